@@ -195,7 +195,10 @@ async function schedulesOf(call: Call, cluster: Cluster) {
   return all.map((stored) => {
     const { metadata, status, schedule, timeZone, continuous, run } =
       readEtcdBackupSchedule(stored);
-    const restorable = status?.continuous?.restorable.at(-1);
+    const ranges = status?.continuous?.restorable ?? [];
+    // The last range at the destination may be that of a drill.
+    const own = ranges.findLastIndex(({ clusterID }) => clusterID === cluster.status.clusterID);
+    const restorable = ranges.at(own);
     return {
       name: metadata.name,
       schedule,
@@ -204,6 +207,7 @@ async function schedulesOf(call: Call, cluster: Cluster) {
       isContinuous: continuous !== undefined,
       isEncrypted: run.encryption !== undefined,
       restorable,
+      otherRanges: Math.max(0, ranges.length - 1),
     };
   });
 }

@@ -10,6 +10,7 @@ import { ManualClock } from '../../test/support/manual-clock.ts';
 import { FakeApiServer } from '../../test/support/operator/fake-api-server.ts';
 import { clusterOf, startMs } from '../../test/support/operator/operator-fixtures.ts';
 import { formed, run } from '../../test/support/operator/reconcile-rows.ts';
+import { backupOf, historyOf, scheduleWith } from '../../test/support/operator/stored-backups.ts';
 import { readFlags } from '../command-line/read-flags.ts';
 import { processInput } from '../ctl/terminal/input.ts';
 import { KubernetesError } from '../operator/kubernetes-client/kubernetes-client.ts';
@@ -327,6 +328,53 @@ test('a restore keeps no field of an earlier one, and a failed trial withdraws i
     /^1 .*it is broken\nThe request is withdrawn/s,
   );
   assert.deepEqual(await specOf(), {});
+});
+
+test('restore --latest does not choose an empty successor over the earlier cluster', async () => {
+  const { plugin, put, specOf } = world();
+  const { spec, status } = scheduleWith([historyOf(1, 'c0', 90), historyOf(2, 'c1', 1)]);
+  put('etcdBackupSchedule', 'nightly', { spec, status });
+  assert.match(
+    await plugin('restore --latest -y'),
+    /^1 .*--history 0002abcd for cluster c1 .*began empty.*; --history 0001abcd for cluster c0 .*revision 90/,
+  );
+  assert.deepEqual(await specOf(), {});
+  for (const [flag, field] of [
+    ['--history 0001ABCD', { history: '0001abcd' }],
+    ['--cluster-id 00C0', { clusterID: 'c0' }],
+  ] as const) {
+    const said = await plugin(`restore --latest ${flag} -y --wait=false`);
+    assert.match(said, /^0 .*go back to .* cluster c0 .*revision 90 of 2026-11-01T01:00:00Z/);
+    const restore = { destination, latest: true, replaces: 'c1', ...field };
+    assert.deepEqual(await specOf(), { restore });
+  }
+  assert.match(
+    await plugin('restore --latest --cluster-id c1 -y --wait=false'),
+    /^0 .*cluster c1 .*revision 1 of .*also have cluster c0 .*--latest --history 0001abcd/,
+  );
+});
+
+test('restore says what it takes, and what goes further, before it asks', async () => {
+  const { plugin, put } = world();
+  const own = historyOf(2, 'c1', 90);
+  const { spec, status } = scheduleWith([historyOf(1, 'c0', 50, { isGivenUp: true }), own]);
+  put('etcdBackupSchedule', 'nightly', { spec, status });
+  const snapshot = backupOf('first', { ...own, revision: 60, time: '2026-11-01T01:30:00Z' });
+  put('etcdBackup', 'first', { spec: snapshot.spec, status: snapshot.status });
+  for (const [flags, told] of [
+    [
+      '--backup first',
+      /cluster c1, revision 60 of 2026-11-01T01:30:00Z.*also have cluster c1 .*90/,
+    ],
+    ['--to-revision 70', /revision 70 \(between 2026-11-01T00:00:00Z and .*\) of cluster c1/],
+    ['--to-time 2026-11-01T01:30:00Z', /01:30:00Z \(between revisions 1 and 90\) of cluster c1/],
+    ['--latest', /cluster c1 .*revision 90 of 2026-11-01T02:00:00Z(?!.*also have)/],
+  ] as const) {
+    const said = await plugin(`restore ${flags}`, 'no');
+    assert.match(said.split('Type "main"')[0] ?? '', told);
+    assert.match(said, /nothing was changed/);
+  }
+  assert.match(await plugin('restore --backup first --history 0002abcd'), /^1 .*go with --latest/);
 });
 
 test('a restore is not over before its first member has had its last restart', async () => {

@@ -1,6 +1,8 @@
 /** The overview as one screen of text. */
+
 import { humanBytes } from '../base/human-bytes.ts';
 import { durationText } from '../base/page/format.ts';
+import type { HistoryRange } from '../base/stream-report.ts';
 import type { Overview } from './overview.ts';
 import { findingLines } from './remedies.ts';
 
@@ -112,16 +114,19 @@ function backupRows({ backup, schedules = [] }: Overview, nowMs: number): readon
   return [
     ['Newest', last ? `${told(last)}, ${isVerified ? '' : 'not '}verified` : 'none'],
     ...(verified && !isVerified ? [['Verified', told(verified)]] : []),
-    ...schedules.flatMap(({ name, schedule, timeZone, isSuspended, restorable }) => [
+    ...schedules.flatMap(({ name, schedule, timeZone, isSuspended, restorable, otherRanges }) => [
       [
         'Schedule',
         [name, schedule, timeZone, isSuspended && 'suspended'].filter(Boolean).join(', '),
       ],
-      ...(restorable
-        ? [['Restorable', `any time from ${restorable.fromTime} to ${restorable.toTime}`]]
-        : []),
+      ...(restorable ? [['Restorable', rangesText(restorable, otherRanges)]] : []),
     ]),
   ];
+}
+
+function rangesText({ fromTime, toTime }: HistoryRange, others: number): string {
+  const more = others === 0 ? '' : `, and ${others} other ${others === 1 ? 'range' : 'ranges'}`;
+  return `any time from ${fromTime} to ${toTime}${more}`;
 }
 
 function distance(time: string, nowMs: number): string {

@@ -122,20 +122,19 @@ function givenPlace({ flags }: Call): Settings | undefined {
 async function usualSettings(call: Call, cluster: Cluster): Promise<Settings> {
   const schedules = await declaredFor(call, cluster, resources.etcdBackupSchedule);
   if (schedules.length > 0 || call.flags.isGiven('schedule'))
-    return templateOf(call, cluster, schedules);
+    return chooseSchedule(call, cluster, schedules).spec?.['template'] as Settings;
   const backups = await declaredFor(call, cluster, resources.etcdBackup);
   const newest = backups.findLast((one) => readEtcdBackup(one).status?.phase === 'Completed');
   if (newest?.spec !== undefined) return newest.spec;
   throw new Error(`${cluster.name} has no schedule and no earlier backup: give --to ${places}`);
 }
 
-/** The template of the schedule that `--schedule` names, or of the only one. */
-export function templateOf(
+/** The schedule that `--schedule` names, or the only one. */
+export function chooseSchedule(
   { flags }: Call,
   cluster: Cluster,
   schedules: readonly Stored[],
-): Settings {
+): Stored {
   const name = flags.isGiven('schedule') ? flags.text('schedule') : undefined;
-  const { spec } = chooseOne(schedules, name, `--schedule: ${cluster.name}`, 'EtcdBackupSchedule');
-  return spec?.['template'] as Settings;
+  return chooseOne(schedules, name, `--schedule: ${cluster.name}`, 'EtcdBackupSchedule');
 }

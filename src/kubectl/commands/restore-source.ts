@@ -1,0 +1,181 @@
+/** Turns the flags of `kubectl etcd restore` into a source, and says what that source holds. */
+import { describeHistory, type HistorySummary } from '../../base/history-summary.ts';
+import type { HistoryRange } from '../../base/stream-report.ts';
+import type { BackupDestination } from '../../operator/api/backup/backup-destination.ts';
+import { readEtcdBackup } from '../../operator/api/backup/etcd-backup.ts';
+import { readEtcdBackupSchedule } from '../../operator/api/backup/etcd-backup-schedule.ts';
+import { given } from '../../operator/api/schema.ts';
+import type { ObservedBackups } from '../../operator/core/observed/backup.ts';
+import {
+  currentHistories,
+  historiesAt,
+  historyFlag,
+  predecessorsOf,
+  snapshotOf,
+} from '../../operator/core/stored-histories.ts';
+import { resources } from '../../operator/kubernetes-client/resources.ts';
+import { destinationKey } from '../../operator/resources/backup-place.ts';
+import { type Cluster, chooseOne, declaredFor, type Stored } from '../cluster.ts';
+import type { Call } from '../command.ts';
+import { chooseSchedule } from './backup.ts';
+
+export type ChosenSource = {
+  /** The fields of `spec.restore`. */
+  readonly source: object;
+  /** The cluster, revision and time that will be restored. */
+  readonly text: string;
+  /** A sentence for each history that goes further. */
+  readonly notes: readonly string[];
+  readonly isEncrypted: boolean;
+};
+
+type Point = { readonly toTime?: string; readonly toRevision?: number; readonly latest?: true };
+
+export async function chooseSource(call: Call, cluster: Cluster): Promise<ChosenSource> {
+  const { flags, api, namespace } = call;
+  const toTime = flags.isGiven('to-time') ? flags.text('to-time') : undefined;
+  const toRevision = flags.isGiven('to-revision') ? flags.number('to-revision') : undefined;
+  const point = given({ toTime, toRevision, latest: flags.isOn('latest') || undefined } as const);
+  const last = cluster.status.backup?.lastSuccessful;
+  const hint = last ? `; the newest backup is ${last.name} of ${last.time}` : '';
+  if (Object.keys(point).length + Number(flags.isGiven('backup')) !== 1) {
+    throw new Error(`give one of --backup, --to-time, --to-revision and --latest${hint}`);
+  }
+  const schedules = await declaredFor(call, cluster, resources.etcdBackupSchedule);
+  const { items: backups } = await api.list<Stored>(resources.etcdBackup, namespace, '');
+  const found = {
+    backups: backups.map(readEtcdBackup),
+    schedules: schedules.map(readEtcdBackupSchedule),
+  };
+  if (flags.isGiven('backup')) {
+    const backup = chooseOne(backups, flags.text('backup'), `namespace ${namespace}`, 'EtcdBackup');
+    return fromBackup(call, backup, found);
+  }
+  if (schedules.length === 0) {
+    const cause = `${cluster.name} has no EtcdBackupSchedule, and so no continuous backup`;
+    throw new Error(`${cause}: restore an EtcdBackup with --backup NAME${hint}`);
+  }
+  return fromSchedule(call, cluster, chooseSchedule(call, cluster, schedules), point, found);
+}
+
+function fromBackup({ flags }: Call, stored: Stored, found: ObservedBackups): ChosenSource {
+  const backup = readEtcdBackup(stored);
+  const { metadata, status, clusterRef, run } = backup;
+  const { name } = metadata;
+  if (flags.isGiven('cluster-id') || flags.isGiven('history'))
+    throw new Error('--cluster-id and --history go with --latest, --to-time or --to-revision');
+  if (status?.phase !== 'Completed')
+    throw new Error(`EtcdBackup ${name} is ${status?.phase ?? 'Pending'}, not Completed`);
+  const [saved] = snapshotOf(backup);
+  const what = `cluster ${saved.clusterID}, revision ${saved.revision} of ${saved.time}`;
+  // Without a schedule at that destination, no flag reaches its histories.
+  const destinations = found.schedules.map((schedule) => schedule.run.destination);
+  const isReachable = (destination: BackupDestination) =>
+    destinations.some((one) => destinationKey(one) === destinationKey(destination));
+  const notes = [...Map.groupBy([run.destination, ...destinations], destinationKey).values()]
+    .flatMap((same) => same.slice(0, 1))
+    .flatMap((destination) =>
+      furtherThan(historiesAt(destination, found), saved, isReachable(destination)),
+    );
+  return {
+    source: { backupRef: { name } },
+    text: `backup ${name} of ${clusterRef} (${what})`,
+    notes,
+    isEncrypted: status.encrypted === true,
+  };
+}
+
+function fromSchedule(
+  { flags }: Call,
+  cluster: Cluster,
+  stored: Stored,
+  point: Point,
+  found: ObservedBackups,
+): ChosenSource {
+  const { run, template, status } = readEtcdBackupSchedule(stored);
+  const word = (name: string) =>
+    flags.isGiven(name) ? flags.text(name).trim().toLowerCase() : undefined;
+  const asked = given({
+    clusterID: word('cluster-id')?.replace(/^(0x)?0*(?=.)/, ''),
+    history: word('history'),
+  });
+  const all = historiesAt(run.destination, found);
+  const clusterID = asked.clusterID ?? cluster.status.clusterID;
+  const fitting = asked.history
+    ? all.filter(({ id }) => id === asked.history)
+    : currentHistories(all, clusterID);
+  if (point.latest && !asked.history) requireChoice(all, fitting, asked.clusterID !== undefined);
+  // A restored cluster shares its earlier times and revisions with the one that it came from.
+  const range = status?.continuous?.restorable.findLast(
+    (one) =>
+      (asked.history ? one.history === asked.history : one.clusterID === clusterID) &&
+      covers(one, point),
+  );
+  const history = all.find(({ id }) => id === range?.history) ?? fitting[0];
+  const { toTime, toRevision } = point;
+  const reached = history && {
+    ...history,
+    ...given({ revision: toRevision, time: toTime }),
+    ...(toRevision !== undefined && { time: range?.fromTime ?? history.time }),
+  };
+  const whose = asked.history ? `history ${asked.history}` : `cluster ${clusterID}`;
+  const name = history ? describeHistory(history) : `${whose}, of which no backup is reported yet`;
+  const text = point.latest
+    ? `the last stored change of ${name}`
+    : `${toTime ?? `revision ${toRevision}`}${range ? boundsOf(range, point) : ''} of ${name}`;
+  const others = all.filter((one) => one !== history);
+  return {
+    source: { destination: (template as Stored['spec'])?.['destination'], ...point, ...asked },
+    text,
+    notes: furtherThan(others, reached, true),
+    isEncrypted: run.encryption !== undefined,
+  };
+}
+
+/** `--latest` alone does not choose between histories, nor an empty start over earlier data. */
+function requireChoice(
+  all: readonly HistorySummary[],
+  fitting: readonly HistorySummary[],
+  isClusterNamed: boolean,
+): void {
+  const [own] = fitting;
+  const earlier = own && !isClusterNamed ? predecessorsOf(all, own) : [];
+  const rivals = earlier.filter(({ revision }) => revision > (own?.revision ?? 0));
+  const candidates = [...fitting, ...rivals];
+  if (candidates.length < 2) return;
+  const lines = candidates.map(
+    (one) => `${historyFlag(one).join(' ')} for ${describeHistory(one)}`,
+  );
+  throw new Error(`the destination has several histories, so add one of: ${lines.join('; ')}`);
+}
+
+function covers(range: HistoryRange, { toTime = '', toRevision = 0 }: Point): boolean {
+  const atMs = Date.parse(toTime);
+  return (
+    (range.fromRevision <= toRevision && toRevision <= range.toRevision) ||
+    (Date.parse(range.fromTime) <= atMs && atMs <= Date.parse(range.toTime))
+  );
+}
+
+/** Only the changes themselves say which revision a time has, so the range stands in. */
+function boundsOf(range: HistoryRange, { toTime }: Point): string {
+  return toTime === undefined
+    ? ` (between ${range.fromTime} and ${range.toTime})`
+    : ` (between revisions ${range.fromRevision} and ${range.toRevision})`;
+}
+
+function furtherThan(
+  histories: readonly HistorySummary[],
+  point: HistorySummary | undefined,
+  isReachable: boolean,
+): readonly string[] {
+  const goesFurther = ({ clusterID, revision, time }: HistorySummary): boolean => {
+    if (point === undefined || revision > point.revision) return true;
+    const isSame = clusterID === point.clusterID && revision === point.revision;
+    return !isSame && revision > 1 && Date.parse(time) > Date.parse(point.time);
+  };
+  return histories.filter(goesFurther).map((one) => {
+    const flags = isReachable ? `: --latest ${historyFlag(one).join(' ')} restores it` : '';
+    return `The backups also have ${describeHistory(one)}${flags}.`;
+  });
+}
