@@ -95,7 +95,7 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
   caches.written(resources.pod, pod);
   await actions.execute(cluster, objectActions()['mark-unready']);
   caches.written(resources.pod, { ...pod, metadata: { ...pod.metadata, resourceVersion: '9' } });
-  await claimStrayVolumes(client, cluster, []);
+  await claimStrayVolumes({ client, cluster, image: '', nowMs: 0 }, []);
   await new VolumeAffinities(client, clock).read([{ spec: { volumeName: 'pv' } }]);
   for (const action of Object.values(objectActions())) await actions.execute(cluster, action);
   const budget = disruptionBudget(cluster, 3) as KubernetesObject;

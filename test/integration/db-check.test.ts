@@ -5,6 +5,7 @@ import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
+import { parseContents } from '../../src/operator/features/ownership/volume-contents.ts';
 import { etcdTs } from '../support/processes/launcher.ts';
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 
@@ -50,6 +51,29 @@ test('the check refuses a running member and finds a killed one intact', { skip 
     const json = await db('check', member.config.dataDir, '-w', 'json');
     const report = JSON.parse(json.stdout) as { state: string; findings: unknown[] };
     assert.deepEqual([report.state, report.findings], ['whole', []]);
+  });
+});
+
+test('identify tells whose data a killed member has, up to its last write', { skip }, async (t) => {
+  await withCluster(t, { size: 1 }, async (cluster) => {
+    const member = cluster.member(0);
+    const { dataDir } = member.config;
+    const beganMs = Date.now() - 1_000;
+    await putKeys(cluster, 20);
+    const { header } = await cluster.client(member).status();
+    await member.kill('SIGKILL');
+    const file = join(dataDir, 'result');
+    assert.equal((await db('identify', dataDir, `--result-file=${file}`)).code, 0);
+    const found = parseContents(readFileSync(file, 'utf8'));
+    assert.ok(found?.kind === 'data');
+    const id = header?.memberId.toString(16);
+    assert.deepEqual(
+      [found.clusterID, found.memberID, found.voters, found.revision],
+      [header?.clusterId.toString(16), id, [id], 21],
+    );
+    assert.ok(Date.parse(found.writtenAt) >= beganMs);
+    assert.equal((await db('identify', join(dataDir, 'none'), `--result-file=${file}`)).code, 0);
+    assert.deepEqual(parseContents(readFileSync(file, 'utf8')), { kind: 'empty' });
   });
 });
 

@@ -9,6 +9,7 @@ import { type DbCommand, DbRefusal, ExitCode } from './command.ts';
 import { defragCommand } from './defrag.ts';
 import { exportCommand } from './export.ts';
 import { hashCommand } from './hash.ts';
+import { identifyCommand } from './identify.ts';
 import { importCommand } from './import.ts';
 import { formatResult, outputFormats, type Result } from './output.ts';
 import { resetRootCommand } from './reset-root.ts';
@@ -20,6 +21,7 @@ import { surgeryCommands } from './surgery.ts';
 const commands: readonly DbCommand[] = [
   statusCommand,
   hashCommand,
+  identifyCommand,
   exportCommand,
   restoreCommand,
   importCommand,

@@ -6,6 +6,7 @@ import type { Log } from '../../base/log.ts';
 import { endSignals } from '../../base/signals.ts';
 import { readApplied } from '../apply/applied-index.ts';
 import { exportBuckets } from '../apply/state-transfer.ts';
+import type { ReadTxn } from '../backend/backend.ts';
 import { readCheckpoint } from '../backend/checkpoint-file.ts';
 import { LmdbBackend, openLmdbToRead } from '../backend/lmdb-backend.ts';
 import { checkpointName, dataName, metaBytes } from '../backend/prepare-file.ts';
@@ -28,15 +29,14 @@ export type StoppedMember = {
   readonly log: Log;
 };
 
+type UseState<T> = (source: BboltSource, txn: ReadTxn) => T | Promise<T>;
+
 /**
  * Provides the buckets that the member would have after its next start, including the log's
  * committed entries. The member's files are not changed: any rollback or replay happens in a
  * temporary copy under TMPDIR.
  */
-export async function withStoppedMember<T>(
-  member: StoppedMember,
-  use: (source: BboltSource) => T | Promise<T>,
-): Promise<T> {
+export async function withStoppedMember<T>(member: StoppedMember, use: UseState<T>): Promise<T> {
   const lock = await lockMember(member.dataDir, member.disk);
   try {
     const dir = new DataDir(member.dataDir, member.walDir);
@@ -45,7 +45,8 @@ export async function withStoppedMember<T>(
       const pin = openLmdbToRead(path);
       try {
         const tail = await readTail(dir.wal, readApplied(pin), member.disk);
-        if (tail.entries.length === 0 && !mayHoldOrphans(pin)) return await use(exportBuckets(pin));
+        if (tail.entries.length === 0 && !mayHoldOrphans(pin))
+          return await use(exportBuckets(pin), pin);
       } finally {
         pin.close();
       }
@@ -103,7 +104,7 @@ async function inCopy<T>(
   { disk, log }: StoppedMember,
   dir: DataDir,
   path: string,
-  use: (source: BboltSource) => T | Promise<T>,
+  use: UseState<T>,
 ): Promise<T> {
   const scratch = await makeScratchFolder();
   const copy = scratch.path;
@@ -125,7 +126,7 @@ async function inCopy<T>(
         leaseTtlSecondsMin: leaseTtlSecondsMin(electionTimeoutMsDefault),
         learnersMax: await notedLearnersMax(dir, disk),
       });
-      return await use(exportBuckets(backend.latest));
+      return await use(exportBuckets(backend.latest), backend.latest);
     } finally {
       await backend.close();
     }

@@ -184,7 +184,8 @@ export class KubernetesActions {
         if (known?.uid !== uid || origin === undefined || origin === cluster.metadata.uid) return;
         return await patch({
           labels: memberLabels(cluster, action.memberName),
-          annotations: { [annotationKeys.origin]: origin },
+          // The member will write to the volume, so what was read of it is outdated.
+          annotations: { [annotationKeys.origin]: origin, [annotationKeys.contents]: null },
         });
       }
       case 'own-volume': {

@@ -8,6 +8,7 @@ import {
 import type { Action, PlatformAction } from '../core/action.ts';
 import { standstillOf } from '../core/state.ts';
 import type { Obstacle } from '../core/status.ts';
+import type { ReconcileSettings } from '../core/step.ts';
 import { dependsOnPolicies } from '../core/template/default-requests.ts';
 import { readGovernedResources } from '../features/admission/io/read-policies.ts';
 import { withRefusals } from '../features/admission/io/read-refusals.ts';
@@ -45,6 +46,7 @@ export type KubernetesParts = {
   readonly copies?: CopyLimit;
   readonly events: Pick<Platform, 'record'>;
   readonly clock: Clock;
+  readonly settings: Pick<ReconcileSettings, 'defaultImage'>;
   /** False as soon as the lease may have been lost. */
   readonly mayAct: () => boolean;
 };
@@ -86,7 +88,7 @@ export class KubernetesPlatform implements Platform {
 
   /** An object that the caches lack is looked up at the API server before it counts as missing. */
   async observe(cluster: EtcdCluster): Promise<PlatformObserved | Obstacle> {
-    const { client, caches, backups } = this.#parts;
+    const { client, caches, backups, settings, clock } = this.#parts;
     const volumeAffinities = await this.#affinities.read(caches.objectsOf(cluster).volumeClaims);
     if (standstillOf(cluster) === undefined && this.mayAct(cluster)) {
       const mayAct = (): boolean => this.mayAct(cluster);
@@ -106,9 +108,10 @@ export class KubernetesPlatform implements Platform {
         onRelabelled,
       });
       const found = caches.objectsOf(cluster);
+      const reader = { client, cluster, image: settings.defaultImage, nowMs: clock.wallMs() };
       const obstacle =
         leftInTheWay(cluster, found) ??
-        (await claimStrayVolumes(client, cluster, [...found.statefulSets, ...found.volumeClaims]));
+        (await claimStrayVolumes(reader, [...found.statefulSets, ...found.volumeClaims]));
       if (obstacle !== undefined) return obstacle;
     }
     // Taken first: a later one could lack objects that have not been looked up.

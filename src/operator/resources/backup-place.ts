@@ -29,6 +29,8 @@ const nothing = {
   ...{ flags: [], writeFlags: [], labels: {} },
   ...{ env: [], envFrom: [], volumes: [], volumeMounts: [] },
 };
+/** For a pod that opens no destination. */
+export const noPlace: BackupPlace = { ...nothing, location: '' };
 /** Azure's webhook gives a token only to a pod with this label. */
 const azureIdentityLabels = { 'azure.workload.identity/use': 'true' };
 /** Where a node's identity comes from. The SDKs of Azure and Google would ask through the proxy. */

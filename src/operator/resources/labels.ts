@@ -23,6 +23,10 @@ export const annotationKeys = Object.freeze({
   restartedAt: 'etcd-ts.dev/restarted-at',
   /** On an EtcdCluster, with its UID: it starts although volumes may hold earlier data. */
   ignoreVolumes: 'etcd-ts.dev/ignore-volumes',
+  /** On an EtcdCluster, as UID:CLAIM,CLAIM: the earlier volumes that it starts on. */
+  adoptVolumes: 'etcd-ts.dev/adopt-volumes',
+  /** On a claim that no member uses: what its volume holds. */
+  contents: 'etcd-ts.dev/contents',
   ordinal: 'etcd-ts.dev/ordinal',
   initialCluster: 'etcd-ts.dev/initial-cluster',
   initialClusterState: 'etcd-ts.dev/initial-cluster-state',

@@ -87,7 +87,7 @@ export function streamDeployment(
   // A stream follows one cluster id, so a restored cluster needs a new pod.
   const annotations = { 'etcd-ts.dev/cluster-id': source.cluster.status?.clusterID ?? '' };
   const pod = writerPod(schedule.run, source, {
-    verb: 'stream',
+    command: ['backup', 'stream'],
     args: [`--max-lag=${maxLagSeconds}s`, `--listen-status=:${streamStatusPort}`],
     marks: { labels: matchLabels, annotations },
   });
@@ -142,7 +142,7 @@ function jobSpec(
     `--report=${terminationMessagePath}`,
     `--once=${once}`,
   ];
-  const template = writerPod(run, source, { verb: 'save', args, env });
+  const template = writerPod(run, source, { command: ['backup', 'save'], args, env });
   return { ...backupTries(run.timeoutSeconds), template };
 }
 
@@ -150,7 +150,7 @@ function jobSpec(
 function writerPod(
   { destination, encryption, pod: settings }: BackupRun,
   source: BackupSource,
-  work: Pick<BackupWork, 'verb' | 'args' | 'env' | 'marks'>,
+  work: Pick<BackupWork, 'command' | 'args' | 'env' | 'marks'>,
 ) {
   const place = backupPlace(destination);
   const access = accessTo(source);

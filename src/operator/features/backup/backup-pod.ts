@@ -14,7 +14,7 @@ import { backupLabel } from '../../resources/labels.ts';
 import { literalVariable } from '../../resources/literal-text.ts';
 import { podSecurityContext, withAdditions } from '../../resources/pod-additions.ts';
 
-/** The pod shared by backup Jobs, trial restores and streams. */
+/** The pod shared by backup Jobs, trial restores, streams and the Jobs that read volumes. */
 
 export const backupContainer = 'backup';
 export const terminationMessagePath = '/dev/termination-log';
@@ -35,8 +35,8 @@ const scratchVolume = 'scratch';
 
 export type BackupWork = Partial<Pick<BackupPlace, 'env' | 'volumes' | 'volumeMounts'>> & {
   readonly image: string;
-  /** The subcommand of `etcd-ts backup`. */
-  readonly verb: 'save' | 'stream' | 'restore';
+  /** The subcommand of `etcd-ts`. */
+  readonly command: readonly string[];
   readonly args: readonly string[];
   readonly settings: BackupPodSettings | undefined;
   /** The operator's own labels and annotations, which win over those of the manifest. */
@@ -93,7 +93,15 @@ export function shortageOf(pod: V1Pod): string | undefined {
 
 export function backupPod(cluster: EtcdCluster, place: BackupPlace, work: BackupWork) {
   const { spec } = cluster.spec.podTemplate;
-  const { image, verb, args, env = [], volumes = [], volumeMounts = [], marks = jobMarks } = work;
+  const {
+    image,
+    command,
+    args,
+    env = [],
+    volumes = [],
+    volumeMounts = [],
+    marks = jobMarks,
+  } = work;
   const { resources, securityContext, podMetadata } = work.settings ?? {};
   const metadata: V1ObjectMeta = {
     labels: { ...place.labels, ...podMetadata?.labels, ...backupLabels(cluster), ...marks.labels },
@@ -103,7 +111,7 @@ export function backupPod(cluster: EtcdCluster, place: BackupPlace, work: Backup
     name: backupContainer,
     image,
     ...(spec.imagePullPolicy && { imagePullPolicy: spec.imagePullPolicy }),
-    command: ['etcd-ts', 'backup', verb],
+    command: ['etcd-ts', ...command],
     args: [...args],
     env: [...env, ...place.env.map(literalVariable), { name: 'TMPDIR', value: scratchPath }],
     ...(place.envFrom.length > 0 && { envFrom: place.envFrom }),

@@ -33,7 +33,7 @@ export function trialJob(
   const isSmall = own === undefined && resources !== undefined && !isFullSize;
   const template = backupPod(cluster, place, {
     image,
-    verb: 'restore',
+    command: ['backup', 'restore'],
     args: [...from, ...place.flags, `--data-dir=${scratchPath}/trial`].map(literal),
     // A variable, because an older image would refuse a flag.
     env: [...restoreEnvironment(cluster, source), { name: 'ETCD_TS_RESTORE_TRIAL', value: 'true' }],

@@ -58,7 +58,8 @@ export const membership: Feature = {
  */
 function recordedClusterId({ cluster, state }: PlanInput): string {
   const recorded = cluster.status?.clusterID ?? '';
-  if (formedId(cluster) !== '' || !state.hasFormed) return recorded;
+  // While members disagree, recording the first answer would choose between two clusters.
+  if (formedId(cluster) !== '' || !state.hasFormed || state.clusterIdConflict) return recorded;
   return state.clusterId?.toString(16) ?? recorded;
 }
 

@@ -4,7 +4,7 @@ import { isOverdue } from '../../core/member-health.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import { start, stopAll } from '../../core/operations/phases.ts';
 import type { Requester } from '../../core/operations/request.ts';
-import { about, requested } from '../../core/operations/request.ts';
+import { about, operationsIn, requested } from '../../core/operations/request.ts';
 import { unfinishedOf } from '../../core/operations/size.ts';
 import { keptMembers } from '../../core/state.ts';
 import {
@@ -87,9 +87,22 @@ function planCleanup({ cluster, state, nowMs }: PlanInput): StepOutcome {
   return proceed;
 }
 
-function release({ spec }: EtcdCluster, volume: ObservedVolume): StepOutcome {
+/**
+ * Only a member that the operator has removed itself is known to have held this cluster's data. Any
+ * other may be missing from the list because the cluster has gone back to older data.
+ */
+function release({ spec, status }: EtcdCluster, volume: ObservedVolume): StepOutcome {
   if (spec.storageSpec.retentionPolicy.whenScaled === 'Retain' && volume.state !== 'lost')
     return act('RemovingMember', retention(volume));
+  const wasRemoved = operationsIn(status).some(
+    ({ member, phase }) =>
+      member === volume.memberName && (phase === 'Leaving' || phase === 'Joining'),
+  );
+  if (!wasRemoved && volume.state === 'bound' && volume.isOwned !== undefined) {
+    const why =
+      'the operator did not remove that member, so it may hold newer data than the cluster';
+    return act('RemovingMember', retention(volume, why));
+  }
   const notice = event('Normal', 'VolumeDeleted', `deleted the volume of ${volume.memberName}`);
   return act('RemovingMember', [{ kind: 'delete-volume', ...volumeNamed(volume) }, notice]);
 }

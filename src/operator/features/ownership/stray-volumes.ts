@@ -1,4 +1,5 @@
 import type { V1PersistentVolume, V1PersistentVolumeClaim } from '@kubernetes/client-node';
+import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { advised } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { isInMemory } from '../../core/state.ts';
@@ -6,28 +7,42 @@ import type { Obstacle } from '../../core/status.ts';
 import { annotationKeys, labelKeys } from '../../resources/labels.ts';
 import { dataVolumeName, maybeOrdinal } from '../../resources/names.ts';
 import { kubectlAdvice } from '../../resources/pod-settings.ts';
+import { describeReleased, freeingCommand, releasedVolumes } from './released-volumes.ts';
+import {
+  type Candidate,
+  type Contents,
+  candidatesAmong,
+  contentsOf,
+  lastWriteOf,
+} from './volume-contents.ts';
 
 /**
  * A cluster's data can outlive every label: a deleted namespace leaves its retained
  * PersistentVolumes, and a person binds them to new claims. Only the names then connect them with
  * the cluster. That is too little to use them unasked, and enough not to start empty beside them.
+ *
+ * Once a person has handed them over, each is read. The cluster starts by itself only if they hold
+ * one history and nothing is left unread. Otherwise a person chooses. No volume is ever deleted.
  */
 
+type Claim = V1PersistentVolumeClaim;
+
 export type StrayVolumes = {
-  readonly claims: readonly V1PersistentVolumeClaim[];
+  readonly claims: readonly Claim[];
   /** Those whose `claimRef` is in the cluster's namespace. */
   readonly volumes: readonly V1PersistentVolume[];
+  /** By claim name: why it cannot be read for now. */
+  readonly delays?: ReadonlyMap<string, string>;
 };
 
-/** Both writes give a claim the labels of a kept volume, which adopt-volumes.ts then adopts. */
+/** A label makes a claim either a kept volume, which adopt-volumes.ts then adopts, or an unused one. */
 export type StrayPlan =
-  | { readonly kind: 'label' | 'create'; readonly claim: V1PersistentVolumeClaim }
+  | { readonly kind: 'create' | 'label'; readonly claim: Claim }
+  | { readonly kind: 'read'; readonly claims: readonly Claim[] }
   | { readonly kind: 'ask'; readonly obstacle: Obstacle };
 
 /** Stands for the UID of the earlier cluster where no label has it. */
 const unknownOrigin = 'unknown';
-/** The claims of one cluster go within this time; a volume released before was a removed member's. */
-const RELEASED_TOGETHER_MS = 10 * 60_000;
 
 /** The member whose claim would have this name. */
 export function memberOfClaim(cluster: EtcdCluster, name = ''): string | undefined {
@@ -39,54 +54,185 @@ export function memberOfClaim(cluster: EtcdCluster, name = ''): string | undefin
 export function planStrayVolumes(cluster: EtcdCluster, found: StrayVolumes): StrayPlan | undefined {
   const { namespace, name } = cluster.metadata;
   const claims = found.claims.filter((claim) => mayHoldData(cluster, claim));
-  const volumes = unclaimedVolumes(cluster, found, claims);
+  const released = releasedVolumes(
+    found.volumes.filter(({ spec }) => memberOfClaim(cluster, spec?.claimRef?.name)),
+    found.claims,
+  );
   if (isInMemory(cluster)) {
     const action = 'To use that data, delete this EtcdCluster and apply it without medium: Memory';
-    const all = [...claims, ...volumes];
-    return ask(cluster, all, action, `kubectl delete etcdcluster -n ${namespace} ${name}`);
+    const command = `kubectl delete etcdcluster -n ${namespace} ${name}`;
+    const all = [...claims, ...released];
+    return all.length === 0 ? undefined : askToUse(cluster, namesOf(all), { action, command });
   }
-  const origin = claims.map((claim) => labelOf(claim, 'clusterUid')).find(Boolean) ?? unknownOrigin;
-  const metadataOf = (claimName = '') => ({
-    namespace,
-    name: claimName,
-    labels: {
-      [labelKeys.cluster]: name,
-      [labelKeys.member]: memberOfClaim(cluster, claimName) ?? '',
-      [labelKeys.clusterUid]: origin,
-    },
-  });
-  const marked = claims.find(
-    (claim) =>
-      labelOf(claim, 'cluster') && !(labelOf(claim, 'clusterUid') && labelOf(claim, 'member')),
-  );
-  if (marked) return { kind: 'label', claim: { metadata: metadataOf(marked.metadata?.name) } };
-  const reserved = volumes.find(({ spec }) => !spec?.claimRef?.uid);
-  if (reserved)
-    return { kind: 'create', claim: claimFor(reserved, metadataOf(reserved.spec?.claimRef?.name)) };
+  const chosen = chosenAmong(cluster, claims);
+  if (chosen !== undefined) return adopt(cluster, claims, chosen);
 
-  const action = 'To start with that data';
-  const askToFree = (released: readonly V1PersistentVolume[]) => {
-    const patch = `kubectl patch pv ${namesOf(released)} -p '{"spec":{"claimRef":{"uid":null}}}'`;
-    return ask(cluster, released, action, patch);
-  };
+  const isFreed = ({ spec }: V1PersistentVolume) =>
+    !spec?.claimRef?.uid && !found.claims.some((claim) => nameOf(claim) === spec?.claimRef?.name);
+  const freed = released.find(isFreed);
+  if (freed) return { kind: 'create', claim: claimFor(cluster, freed) };
+
   const awaited = found.volumes.filter((volume) => claims.some((claim) => waitsFor(claim, volume)));
-  if (awaited.length > 0) return askToFree(awaited);
+  if (awaited.length > 0) return askToFree(cluster, awaited, []);
   const unmarked = claims.filter((claim) => !labelOf(claim, 'cluster'));
-  if (unmarked.length > 0) {
-    const label = `kubectl label pvc -n ${namespace} ${namesOf(unmarked)} ${labelKeys.cluster}=${name}`;
-    return ask(cluster, unmarked, action, label);
+  if (unmarked.length > 0 && !isIgnoring(cluster)) {
+    const command = `kubectl label pvc -n ${namespace} ${namesOf(unmarked)} ${labelKeys.cluster}=${name}`;
+    return askToUse(cluster, namesOf(unmarked), { action: handingOver, command });
   }
-  if (claims.length >= cluster.spec.size) return undefined;
-  return askToFree(lastReleased(cluster, volumes));
+  const marked = claims.filter((claim) => labelOf(claim, 'cluster'));
+  if (!areKeptTogether(marked))
+    return planChoice(cluster, marked, isIgnoring(cluster) ? [] : released, found);
+  if (marked.length >= cluster.spec.size) return undefined;
+  const members = marked.map((claim) => memberOfClaim(cluster, nameOf(claim)));
+  const missing = released.filter(
+    ({ spec }) => !members.includes(memberOfClaim(cluster, spec?.claimRef?.name)),
+  );
+  return missing.length === 0 ? undefined : askToFree(cluster, missing, found.claims);
+}
+
+/** Whether the labels still say that these are the claims which one cluster has left. */
+function areKeptTogether(claims: readonly Claim[]): boolean {
+  const origins = new Set(claims.map((claim) => labelOf(claim, 'clusterUid')));
+  return (
+    origins.size <= 1 && claims.every((one) => labelOf(one, 'clusterUid') && labelOf(one, 'member'))
+  );
+}
+
+function planChoice(
+  cluster: EtcdCluster,
+  claims: readonly Claim[],
+  released: readonly V1PersistentVolume[],
+  found: StrayVolumes,
+): StrayPlan | undefined {
+  if (claims.length === 1 && released.length === 0) return adopt(cluster, claims, claims);
+  const unread = claims.filter((claim) => !contentsOf(claim) && !found.delays?.has(nameOf(claim)));
+  if (unread.length > 0) return { kind: 'read', claims: unread };
+  const read = claims.map((claim): [string, Contents] => [
+    nameOf(claim),
+    contentsOf(claim) ?? { kind: 'unreadable', why: found.delays?.get(nameOf(claim)) ?? '' },
+  ]);
+  const candidates = candidatesAmong(
+    read.flatMap(([claimName, contents]) =>
+      contents.kind === 'data'
+        ? { ...contents, claimName, memberName: memberOfClaim(cluster, claimName) ?? '' }
+        : [],
+    ),
+  );
+  const doubts = [
+    ...(candidates.length > 1 ? [`they hold ${candidates.length} histories`] : []),
+    ...read.flatMap(([name, one]) =>
+      one.kind === 'unreadable' ? `${name} is not read: ${one.why}` : [],
+    ),
+    ...(released.length > 0 ? [`these are not read: ${describeReleased(released)}`] : []),
+  ];
+  const [only] = candidates;
+  if (doubts.length === 0 && (only || isIgnoring(cluster))) {
+    const chosen = claims.filter((claim) => only?.some((one) => one.claimName === nameOf(claim)));
+    return adopt(cluster, claims, chosen);
+  }
+  const unreadable = read.flatMap(([name, { kind }]) => (kind === 'unreadable' ? name : []));
+  const reading = {
+    action: 'To have the others read',
+    command: freeingCommand(released, found.claims),
+  };
+  const suggestions = [
+    ...(released.length > 0 ? [reading] : []),
+    ...candidates.map((candidate) => starting(cluster, candidate)),
+    ...(only || unreadable.length === 0 ? [] : [startingUnread(cluster, unreadable)]),
+    ...(only || unreadable.length > 0 ? [] : [ignoring(cluster)]),
+  ];
+  const why = doubts.join('; ') || 'none of them has a data directory';
+  return ask(
+    `no member is started until you choose among the volumes, because ${why}`,
+    suggestions,
+  );
+}
+
+function starting(cluster: EtcdCluster, candidate: Candidate): Suggestion {
+  const [{ clusterID, revision, voters }] = candidate;
+  const names = candidate.map(({ claimName }) => claimName).sort();
+  const present = candidate.filter(({ memberID }) => voters.includes(memberID)).length;
+  const facts = [
+    `revision ${revision}`,
+    `last written ${lastWriteOf(candidate).replace(/\.\d+Z$/, 'Z')}`,
+    `${present} of ${voters.length} voters`,
+  ];
+  const action = `To start cluster ${clusterID} (${facts.join(', ')}), and keep the other volumes unused`;
+  return { action, command: choosing(cluster, names) };
+}
+
+/** The way on if no pod can read a volume. One claim for each member is only a proposal. */
+function startingUnread(cluster: EtcdCluster, names: readonly string[]): Suggestion {
+  const byMember = Map.groupBy(names.toSorted(), (name) => memberOfClaim(cluster, name));
+  return {
+    action: 'To start without reading them, on claims that you know to belong together',
+    command: choosing(
+      cluster,
+      [...byMember.values()].flatMap((same) => same.slice(-1)),
+    ),
+  };
+}
+
+/** Each answer has this object's UID, so a copy of the manifest cannot answer for a later cluster. */
+function choosing(cluster: EtcdCluster, names: readonly string[]): string {
+  const value = `${cluster.metadata.uid}:${names.join()}`;
+  return kubectlAdvice.annotate(cluster, annotationKeys.adoptVolumes, value);
+}
+
+function ignoring(cluster: EtcdCluster): Suggestion {
+  return {
+    action: 'To start without that data, and keep the volumes',
+    command: kubectlAdvice.annotate(cluster, annotationKeys.ignoreVolumes, cluster.metadata.uid),
+  };
+}
+
+function isIgnoring({ metadata }: EtcdCluster): boolean {
+  return metadata.annotations[annotationKeys.ignoreVolumes] === metadata.uid;
+}
+
+/** Undefined unless the annotation names existing claims, each of another member. */
+function chosenAmong(cluster: EtcdCluster, claims: readonly Claim[]): readonly Claim[] | undefined {
+  const { uid, annotations } = cluster.metadata;
+  const [answered, list = ''] = (annotations[annotationKeys.adoptVolumes] ?? '').split(':');
+  const names = list.split(',').map((name) => name.trim());
+  const chosen = claims.filter((claim) => names.includes(nameOf(claim)));
+  const members = new Set(chosen.map((claim) => memberOfClaim(cluster, nameOf(claim))));
+  return answered === uid && members.size === names.length ? chosen : undefined;
+}
+
+/**
+ * One write at a time. The unused claims come first, so that a restarted operator finds the same
+ * candidate among the rest. They get the labels of a restore's unused claims, and are kept like them.
+ */
+function adopt(cluster: EtcdCluster, all: readonly Claim[], chosen: readonly Claim[]) {
+  const label = (claim: Claim, labels: object): StrayPlan => {
+    const metadata = metadataOf(cluster, nameOf(claim));
+    return {
+      kind: 'label',
+      claim: { metadata: { ...metadata, labels: { ...metadata.labels, ...labels } } },
+    };
+  };
+  const unused = all.find((claim) => !chosen.includes(claim));
+  if (unused !== undefined) {
+    const contents = contentsOf(unused);
+    const id = contents?.kind === 'data' ? contents.clusterID : unknownOrigin;
+    return label(unused, { [labelKeys.retained]: 'true', [labelKeys.replaced]: `${id}-unused` });
+  }
+  const origin = chosen.map((claim) => labelOf(claim, 'clusterUid')).find(Boolean) ?? unknownOrigin;
+  const next = chosen.find(
+    (one) =>
+      labelOf(one, 'clusterUid') !== origin || !labelOf(one, 'member') || !labelOf(one, 'cluster'),
+  );
+  return next && label(next, { [labelKeys.clusterUid]: origin });
 }
 
 /** A new claim that names a released volume stays pending while that has the old claim's UID. */
-function waitsFor(claim: V1PersistentVolumeClaim, { metadata, spec }: V1PersistentVolume): boolean {
+function waitsFor(claim: Claim, { metadata, spec }: V1PersistentVolume): boolean {
   const { uid } = spec?.claimRef ?? {};
   return claim.spec?.volumeName === metadata?.name && Boolean(uid) && uid !== claim.metadata?.uid;
 }
 
-function mayHoldData(cluster: EtcdCluster, claim: V1PersistentVolumeClaim): boolean {
+function mayHoldData(cluster: EtcdCluster, claim: Claim): boolean {
   return (
     memberOfClaim(cluster, claim.metadata?.name) !== undefined &&
     claim.metadata?.deletionTimestamp === undefined &&
@@ -95,85 +241,61 @@ function mayHoldData(cluster: EtcdCluster, claim: V1PersistentVolumeClaim): bool
   );
 }
 
-/** The retained volumes that have served a member which has no claim now, the newest first. */
-function unclaimedVolumes(
-  cluster: EtcdCluster,
-  found: StrayVolumes,
-  claims: readonly V1PersistentVolumeClaim[],
-): readonly V1PersistentVolume[] {
-  const members = claims.map(({ metadata }) => memberOfClaim(cluster, metadata?.name));
-  return found.volumes
-    .filter(({ metadata, spec }) => {
-      const { name, uid } = spec?.claimRef ?? {};
-      const member = memberOfClaim(cluster, name);
-      // An administrator may also reserve a new, empty volume for a claim's name.
-      const wasBound =
-        uid ||
-        metadata?.annotations?.['pv.kubernetes.io/provisioned-by'] ||
-        metadata?.annotations?.['pv.kubernetes.io/bound-by-controller'];
-      const isKept =
-        spec?.persistentVolumeReclaimPolicy === 'Retain' && !metadata?.deletionTimestamp;
-      const isSetAside = found.claims.some(
-        (claim) => claim.metadata?.name === name && !claim.metadata?.deletionTimestamp,
-      );
-      return member && wasBound && isKept && !isSetAside && !members.includes(member);
-    })
-    .sort((a, b) => msOf(b.metadata?.creationTimestamp) - msOf(a.metadata?.creationTimestamp));
+function metadataOf(cluster: EtcdCluster, name: string) {
+  const { namespace, name: clusterName } = cluster.metadata;
+  const member = memberOfClaim(cluster, name) ?? '';
+  return {
+    namespace,
+    name,
+    labels: { [labelKeys.cluster]: clusterName, [labelKeys.member]: member },
+  };
 }
 
-/** One volume for each member of the cluster that was deleted last. */
-function lastReleased(
-  cluster: EtcdCluster,
-  volumes: readonly V1PersistentVolume[],
-): readonly V1PersistentVolume[] {
-  const releasedMs = ({ status }: V1PersistentVolume) => msOf(status?.lastPhaseTransitionTime);
-  const sinceMs = Math.max(...volumes.map(releasedMs)) - RELEASED_TOGETHER_MS;
-  const byMember = Map.groupBy(
-    volumes.filter((volume) => releasedMs(volume) >= sinceMs),
-    ({ spec }) => memberOfClaim(cluster, spec?.claimRef?.name),
-  );
-  return [...byMember.values()].flatMap((ofMember) => ofMember.slice(0, 1));
-}
-
-function claimFor(volume: V1PersistentVolume, metadata: object): V1PersistentVolumeClaim {
-  const { accessModes = [], storageClassName = '', capacity = {} } = volume.spec ?? {};
-  const volumeName = volume.metadata?.name ?? '';
+function claimFor(cluster: EtcdCluster, volume: V1PersistentVolume): Claim {
+  const { accessModes = [], storageClassName = '', capacity = {}, claimRef } = volume.spec ?? {};
+  const volumeName = nameOf(volume);
   const spec = { accessModes, storageClassName, volumeName, resources: { requests: capacity } };
+  const metadata = metadataOf(cluster, claimRef?.name ?? '');
   return { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec };
 }
 
-function ask(
+const handingOver = 'To start with that data, or to choose if it is that of several clusters';
+
+function askToFree(
   cluster: EtcdCluster,
-  objects: readonly (V1PersistentVolume | V1PersistentVolumeClaim)[],
-  action: string,
-  command: string,
+  volumes: readonly V1PersistentVolume[],
+  claims: readonly Claim[],
 ): StrayPlan | undefined {
-  const { name, uid, annotations } = cluster.metadata;
-  // The value is this object's UID, so a copy of the manifest cannot answer for a later cluster.
-  if (objects.length === 0 || annotations[annotationKeys.ignoreVolumes] === uid) return undefined;
+  const { size } = cluster.spec;
+  const surplus =
+    volumes.length > size
+      ? `. ${volumes.length} volumes for ${size} ${size === 1 ? 'member' : 'members'}: some are from before a restore or a replacement`
+      : '';
+  const command = freeingCommand(volumes, claims);
+  return askToUse(cluster, describeReleased(volumes) + surplus, { action: handingOver, command });
+}
+
+function askToUse(cluster: EtcdCluster, which: string, using: Suggestion): StrayPlan | undefined {
+  if (isIgnoring(cluster)) return undefined;
   const message =
-    `volumes with the names of its members may hold the data of an earlier cluster ${name} ` +
-    `(${namesOf(objects)}), so no member is started`;
-  const ignore = kubectlAdvice.annotate(cluster, annotationKeys.ignoreVolumes, uid);
-  const obstacle = advised(
-    { reason: 'VolumesFound', message, isPassing: false },
-    { action, command },
-    { action: 'To start without it, and leave the volumes as they are', command: ignore },
-  );
+    'no member is started, because volumes with the names of its members may hold the data of an ' +
+    `earlier cluster ${cluster.metadata.name}: ${which}`;
+  return ask(message, [using, ignoring(cluster)]);
+}
+
+function ask(message: string, suggestions: readonly Suggestion[]): StrayPlan {
+  const obstacle = advised({ reason: 'VolumesFound', message, isPassing: false }, ...suggestions);
   return { kind: 'ask', obstacle };
 }
 
-function labelOf({ metadata }: V1PersistentVolumeClaim, key: keyof typeof labelKeys) {
+function labelOf({ metadata }: Claim, key: keyof typeof labelKeys) {
   return metadata?.labels?.[labelKeys[key]];
 }
 
-function namesOf(objects: readonly Pick<V1PersistentVolume, 'metadata'>[]): string {
-  return objects
-    .map(({ metadata }) => metadata?.name ?? '')
-    .sort()
-    .join(' ');
+function nameOf({ metadata }: Pick<Claim, 'metadata'>): string {
+  return metadata?.name ?? '';
 }
 
-function msOf(time: Date | string | undefined): number {
-  return new Date(time ?? 0).getTime();
+function namesOf(objects: readonly Pick<Claim, 'metadata'>[]): string {
+  return objects.map(nameOf).sort().join(' ');
 }

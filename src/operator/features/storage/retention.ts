@@ -36,8 +36,8 @@ export function retainAtStandstill(input: PlanInput): StepOutcome {
 }
 
 /** Keeps the volume of a member that has left, until a user deletes it. */
-export function retention(volume: ObservedVolume): readonly Action[] {
-  const message = `retained the volume of ${volume.memberName}; its name is not used again`;
+export function retention(volume: ObservedVolume, why?: string): readonly Action[] {
+  const message = `retained the volume of ${volume.memberName}${why ? `: ${why}` : ''}; its name is not used again`;
   const notice = event('Normal', 'VolumeRetained', message);
   return [{ kind: 'retain-volume', ...volumeNamed(volume) }, notice];
 }

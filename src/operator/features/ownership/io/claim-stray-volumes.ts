@@ -4,15 +4,13 @@ import type {
   V1PersistentVolumeClaim,
 } from '@kubernetes/client-node';
 import { messageOf } from '../../../../base/error-text.ts';
-import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import { wantedRestore } from '../../../core/open-restore.ts';
 import type { Obstacle } from '../../../core/status.ts';
-import { type ApiVerbs, hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
+import { hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { belongsTo, labelKeys } from '../../../resources/labels.ts';
 import { memberOfClaim, planStrayVolumes, type StrayVolumes } from '../stray-volumes.ts';
-
-type Client = ApiVerbs<'list' | 'create' | 'mergePatch'>;
+import { endReading, type Reader, readVolume } from './read-volume.ts';
 
 /** Several times the claims of the largest cluster; more of these names are not read. */
 const CLAIMS_MAX = 64;
@@ -28,27 +26,46 @@ const claiming: Obstacle = {
  * pass; it is undefined if the cluster may go on. `cached` has its labelled claims and workloads.
  */
 export async function claimStrayVolumes(
-  client: Client,
-  cluster: EtcdCluster,
+  reader: Reader,
   cached: readonly KubernetesObject[],
 ): Promise<Obstacle | undefined> {
+  const { client, cluster } = reader;
   // A takeover and a restore in place both name the data that they are about.
   if (cluster.spec.bootstrap?.adopt || wantedRestore(cluster)) return undefined;
   if (cached.some((object) => belongsTo(cluster, object))) return undefined;
-  const found = await readStrayVolumes(client, cluster);
-  const plan = planStrayVolumes(cluster, found);
+  const found = await readStrayVolumes(reader);
+  let plan = planStrayVolumes(cluster, found);
+  if (plan?.kind === 'read') {
+    const delays = new Map<string, string>();
+    for (const claim of plan.claims) {
+      const why = await readVolume(reader, claim);
+      if (why !== undefined) delays.set(nameOf(claim).name, why);
+    }
+    plan = planStrayVolumes(cluster, { ...found, delays });
+  }
+  if (plan?.kind === 'read') {
+    const names = plan.claims.map((claim) => nameOf(claim).name).sort();
+    return { ...claiming, message: `reading which cluster's data is on ${names.join(', ')}` };
+  }
   if (plan === undefined) {
     // The pass decides from the cache, and would found a cluster beside a claim that it lacks.
+    // It would also miss a claim whose labels have only just changed.
     const isUncached = ({ metadata }: KubernetesObject) =>
       metadata?.labels?.[labelKeys.cluster] === cluster.metadata.name &&
-      !cached.some((object) => object.metadata?.uid === metadata.uid);
+      !cached.some(
+        ({ metadata: other }) =>
+          other?.uid === metadata.uid && other?.resourceVersion === metadata.resourceVersion,
+      );
     return found.claims.some(isUncached) ? claiming : undefined;
   }
   if (plan.kind === 'ask') return plan.obstacle;
   const at = nameOf(plan.claim);
   try {
     if (plan.kind === 'create') await client.create(resources.volumeClaim, plan.claim);
-    else await client.mergePatch(resources.volumeClaim, at, plan.claim);
+    else {
+      await endReading(reader, plan.claim);
+      await client.mergePatch(resources.volumeClaim, at, plan.claim);
+    }
     return claiming;
   } catch (error) {
     if (!hasStatus(error, 403) && !hasStatus(error, 422)) throw error;
@@ -57,7 +74,7 @@ export async function claimStrayVolumes(
   }
 }
 
-async function readStrayVolumes(client: Client, cluster: EtcdCluster): Promise<StrayVolumes> {
+async function readStrayVolumes({ client, cluster }: Reader): Promise<StrayVolumes> {
   let count = 0;
   const keep = (claim: V1PersistentVolumeClaim) =>
     memberOfClaim(cluster, claim.metadata?.name) && (count += 1) <= CLAIMS_MAX ? claim : undefined;

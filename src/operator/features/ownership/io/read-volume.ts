@@ -1,0 +1,128 @@
+/** Reads one claim's volume with a Job, and records the result on the claim. */
+
+import type { V1Job, V1PersistentVolumeClaim, V1Pod } from '@kubernetes/client-node';
+import { messageOf } from '../../../../base/error-text.ts';
+import { shortened } from '../../../../base/shortened.ts';
+import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
+import { splitReference } from '../../../core/template/image.ts';
+import { type ApiVerbs, hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
+import { matching, resources } from '../../../kubernetes-client/resources.ts';
+import { noPlace } from '../../../resources/backup-place.ts';
+import { contentHash } from '../../../resources/content-hash.ts';
+import { annotationKeys, isOwnedBy, ownerReference } from '../../../resources/labels.ts';
+import { dataDirectory, dataMountPath, dataVolumeName } from '../../../resources/names.ts';
+import { podRefusalOf } from '../../admission/io/read-refusals.ts';
+import {
+  backupLabels,
+  backupPod,
+  containerOf,
+  terminationMessagePath,
+} from '../../backup/backup-pod.ts';
+import { lastLines, obstacleOf } from '../../backup/backup-status.ts';
+import { parseContents } from '../volume-contents.ts';
+
+export type Reader = {
+  readonly client: ApiVerbs<'get' | 'list' | 'create' | 'mergePatch' | 'delete'>;
+  readonly cluster: EtcdCluster;
+  /** The operator's own image. The members' may be too old to have the command. */
+  readonly image: string;
+  readonly nowMs: number;
+};
+
+/** Enough to attach a volume and pull an image. After that, a person may choose without waiting. */
+const PATIENCE_MS = 120_000;
+
+/** Takes the next step. Resolves to the cause if the reading is overdue or refused; it still goes on. */
+export async function readVolume(
+  reader: Reader,
+  claim: V1PersistentVolumeClaim,
+): Promise<string | undefined> {
+  const { client, nowMs } = reader;
+  const at = jobNameOf(reader, claim);
+  const job = await client.get<V1Job>(resources.job, at);
+  if (job === undefined) return await create(reader, claim);
+  if (!isOwnedBy(job, reader.cluster.metadata.uid)) return `an unrelated Job is named ${at.name}`;
+  if (job.metadata?.deletionTimestamp) return undefined;
+  const selector = matching({ 'batch.kubernetes.io/job-name': at.name });
+  const [pod] = (await client.list<V1Pod>(resources.pod, at.namespace, selector)).items;
+  const result = resultOf(job, pod);
+  if (result !== undefined) {
+    // A crash between these writes leaves a finished Job, which goes when the claim is labelled.
+    const metadata = {
+      uid: claim.metadata?.uid,
+      annotations: { [annotationKeys.contents]: result },
+    };
+    await client.mergePatch(resources.volumeClaim, nameOf(claim), { metadata });
+    return void (await endReading(reader, claim));
+  }
+  if (nowMs - new Date(job.metadata?.creationTimestamp ?? nowMs).getTime() < PATIENCE_MS) return;
+  const why = (await podRefusalOf(client, job, pod)) ?? (pod && obstacleOf(pod)?.message);
+  return `Job ${at.name} has not finished${why ? `: ${shortened(why, 300)}` : ''}`;
+}
+
+export async function endReading(reader: Reader, claim: V1PersistentVolumeClaim): Promise<void> {
+  const { client, cluster } = reader;
+  const at = jobNameOf(reader, claim);
+  const job = await client.get(resources.job, at);
+  if (isOwnedBy(job, cluster.metadata.uid))
+    await client.delete(resources.job, at, { uid: job?.metadata?.uid ?? '' });
+}
+
+/** A sidecar may keep the pod running, so our own container decides. */
+function resultOf(job: V1Job, pod: V1Pod | undefined): string | undefined {
+  const { exitCode, message = '', reason = 'Error' } = containerOf(pod)?.state?.terminated ?? {};
+  if (exitCode === 0 && parseContents(message) !== undefined) return message.trim();
+  const hasEnded = job.status?.conditions?.some(
+    ({ type, status }) => (type === 'Failed' || type === 'Complete') && status === 'True',
+  );
+  if (exitCode === undefined && !hasEnded) return undefined;
+  const why =
+    lastLines(message) || pod?.status?.message || `its pod ended without a result (${reason})`;
+  return JSON.stringify({ why: shortened(why, 300) });
+}
+
+async function create(reader: Reader, claim: V1PersistentVolumeClaim): Promise<string | undefined> {
+  try {
+    return void (await reader.client.create(resources.job, readingJob(reader, claim)));
+  } catch (error) {
+    if (hasStatus(error, 409)) return undefined;
+    if (!hasStatus(error, 403) && !hasStatus(error, 422)) throw error;
+    return `its Job is refused: ${shortened(messageOf(error), 300)}`;
+  }
+}
+
+/** The UID tells this Job from one that an earlier EtcdCluster has left. */
+function jobNameOf({ cluster: { metadata } }: Reader, claim: V1PersistentVolumeClaim) {
+  const hash = contentHash([metadata.uid, claim.metadata?.name]).slice(0, 8);
+  return { namespace: metadata.namespace, name: `${metadata.name}-read-${hash}` };
+}
+
+/** The pod has a member's account, labels and resources, so it is admitted wherever a member is. */
+function readingJob(reader: Reader, claim: V1PersistentVolumeClaim): V1Job {
+  const { cluster, image } = reader;
+  const { imageRegistry, podTemplate } = cluster.spec;
+  const { resources: amounts, serviceAccountName } = podTemplate.spec;
+  const claimName = claim.metadata?.name ?? '';
+  const template = backupPod(cluster, noPlace, {
+    image: imageRegistry === undefined ? image : `${imageRegistry}:${splitReference(image)[1]}`,
+    command: ['db', 'identify'],
+    args: [dataDirectory, `--result-file=${terminationMessagePath}`],
+    volumes: [{ name: dataVolumeName, persistentVolumeClaim: { claimName } }],
+    volumeMounts: [{ name: dataVolumeName, mountPath: dataMountPath }],
+    settings: {
+      podMetadata: podTemplate.metadata,
+      ...(amounts && { resources: amounts }),
+      ...(serviceAccountName && { serviceAccountName }),
+    },
+  });
+  return {
+    apiVersion: 'batch/v1',
+    kind: 'Job',
+    metadata: {
+      ...jobNameOf(reader, claim),
+      labels: backupLabels(cluster),
+      ownerReferences: [ownerReference(cluster)],
+    },
+    spec: { backoffLimit: 0, template },
+  };
+}
