@@ -2,6 +2,7 @@
 
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { RestoreRefusal } from '../base/restore-refusal.ts';
 import type { Flag } from '../command-line/flag-values.ts';
 import { badArguments, Failure } from '../ctl/failure.ts';
 import type { Call } from '../ctl/session/command.ts';
@@ -56,7 +57,7 @@ export type RestoreResult = {
 };
 
 /** Writes in place, because kubelet mounts the termination message as a single file. */
-export function writeResult({ flags }: Call, result: RestoreResult): void {
+export function writeResult({ flags }: Call, result: RestoreResult | RestoreRefusal): void {
   const path = flags.text('result-file');
   if (path === '') return;
   writeFileSync(path, `${JSON.stringify(result)}\n`);
@@ -66,9 +67,10 @@ export function writeResult({ flags }: Call, result: RestoreResult): void {
  * The operator shows a refusal to the author of a manifest, who has no flags. Its trial ends at the
  * exit code for bad arguments, and is retried for minutes after any other.
  */
-export function refusalFor({ flags, session }: Call, error: unknown): unknown {
+export function refusalFor(call: Call, error: unknown): unknown {
   if (!(error instanceof Ambiguous || error instanceof WrongKey)) return error;
   const message = error.inFields;
-  if (session.environment['ETCD_TS_RESTORE_TRIAL']) return badArguments(message);
-  return flags.isGiven('result-file') ? new Failure(error.exitCode, message) : error;
+  if (call.session.environment['ETCD_TS_RESTORE_TRIAL']) return badArguments(message);
+  if (error instanceof Ambiguous) writeResult(call, { refusal: message, choices: error.choices });
+  return call.flags.isGiven('result-file') ? new Failure(error.exitCode, message) : error;
 }

@@ -53,7 +53,8 @@ function flagOf(flag: Flag): Flag {
 async function runRestore(call: Call): Promise<void> {
   const { flags, session } = call;
   const { store, name } = await locationOf(call);
-  const wanted = wantedOf(flags, name);
+  // No person reads a warning before the member starts.
+  const wanted = { ...wantedOf(flags, name), isUnattended: flags.isGiven('result-file') };
   const { form } = session;
   if (form === 'protobuf') throw new Failure(exitCodes.badFeature, `${form} is not supported`);
   const bump = flags.number('bump-revision');

@@ -35,8 +35,10 @@ import { disarmAlarms } from './features/recovery/disarm-alarms.ts';
 import { awaitSurvivors, recovery } from './features/recovery/feature.ts';
 import { deleteExpiredVolume, rebuildFailed } from './features/recovery/rebuild-failed.ts';
 import { recoverQuorum } from './features/recovery/recover-quorum.ts';
+import { undecidedRestore } from './features/restore/choose-history.ts';
 import { restore } from './features/restore/feature.ts';
 import { restoreInPlace } from './features/restore/restore-in-place.ts';
+import { keepExpiringVolumes, revisionDrop } from './features/restore/revision-drop.ts';
 import { awaitTrial, tryRestore } from './features/restore/try-restore.ts';
 import { rollout } from './features/rollout/feature.ts';
 import { holdRestarts, rollOut } from './features/rollout/roll-out.ts';
@@ -74,14 +76,14 @@ import { changeUsers, users } from './features/users/feature.ts';
 export const operatorParts: Parts = {
   features: [
     ...[membership, rollout, upgrades, failover, placement, storage, volumeMoves],
-    ...[tls, users, backup, recovery, restore, maintenance, fencing, hibernation],
+    ...[tls, users, backup, recovery, restore, revisionDrop, maintenance, fencing, hibernation],
     ...[network, monitoring, takeover],
     // This one sums up what the others have said.
     readiness,
   ],
   holds: [retainAtStandstill, keepOldObjects, standStill],
   chores: [
-    ...[forgetDeadLeader, applyRetention, tryRestore, deliverCertificates],
+    ...[forgetDeadLeader, applyRetention, keepExpiringVolumes, tryRestore, deliverCertificates],
     ...[ensureServices, ensureNetworkPolicy, ensureCertificates, ensureDisruptionBudget],
     ...[resetReplicas, trackVolumes, holdRestarts, leaveCordonedNode],
     ...[backUpFirst, changeUsers, reclaimSpace, disarmAlarms],
@@ -104,7 +106,7 @@ export const operatorParts: Parts = {
       awaitTakeover,
     ],
   ],
-  obstacles: [newerData, failedJoin, refusedPods],
+  obstacles: [newerData, failedJoin, refusedPods, undecidedRestore],
 };
 
 /** Plans one pass. The same input gives the same result. */

@@ -6516,6 +6516,10 @@ spec:
                         location:
                           type: string
                           description: Where it is stored.
+                highestRevision:
+                  type: integer
+                  description: The highest revision that was seen of this cluster ID. A lower one means lost writes.
+                  format: int64
                 restoring:
                   type: object
                   description: Present during an in-place restore, once its trial has passed.

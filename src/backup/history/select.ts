@@ -1,12 +1,14 @@
 /** Resolves every way to ask for a restore to one history and revision, or refuses. */
+import { describeHistory } from '../../base/history-summary.ts';
 import { inShell } from '../../base/in-shell.ts';
+import type { RestoreChoice } from '../../base/restore-refusal.ts';
 import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
 import { type Backup, isSound, snapshotFile } from '../backups.ts';
 import { snapshotSuffix } from '../note.ts';
 import { joined } from '../stream/series.ts';
 import type { Work } from '../work.ts';
 import type { Catalog } from './catalog.ts';
-import { historyText, strayText } from './coverage.ts';
+import { historyText, strayText, summaryOf } from './coverage.ts';
 import { currentOf, type History, makerOf, sharedWith } from './histories.ts';
 import { momentsAt, noMomentWords } from './moments.ts';
 import { type Route, reachOf, routesTo, routesToEnd, unreachableWords } from './reach.ts';
@@ -24,6 +26,8 @@ export type Wanted = {
   readonly name?: string | undefined;
   readonly clusterId?: string | undefined;
   readonly history?: string | undefined;
+  /** Refuses to choose among clusters even for a snapshot: the newest may be that of a drill. */
+  readonly isUnattended?: boolean;
 };
 
 export type Choice = {
@@ -45,14 +49,21 @@ type Scope = {
 /** Several histories or revisions fit. `inFields` says so to the author of a manifest. */
 export class Ambiguous extends Failure {
   readonly inFields: string;
+  /** The newest first. */
+  readonly choices: readonly RestoreChoice[];
 
-  constructor(exitCode: number, message: string, inFields: string) {
-    super(exitCode, message);
-    this.inFields = inFields;
+  constructor(exitCode: number, message: string, why: string, candidates: readonly Candidate[]) {
+    super(exitCode, [message, ...candidates.map(({ lines }) => lines)].join('\n'));
+    this.choices = candidates.map(({ choice }) => choice).toReversed();
+    const fields = this.choices.map(({ history, toRevision }) => {
+      const revision = toRevision === undefined ? '' : `, toRevision: ${toRevision}`;
+      return `history: "${history.id}"${revision} for ${describeHistory(history)}`;
+    });
+    this.inFields = `${why}. Set one of these in the manifest: ${fields.join('; ')}`;
   }
 }
 
-type Candidate = { readonly lines: string; readonly fields: string };
+type Candidate = { readonly lines: string; readonly choice: RestoreChoice };
 
 /** A refusal or warning names this many of the newest candidates; `list` has all. */
 const shownMax = 5;
@@ -110,19 +121,13 @@ function scopeOf(work: Work, histories: readonly History[], wanted: Wanted): Sco
   }
   if (id !== undefined) narrow((one) => one.id === id, `there is no ${such} in history ${id}`);
   const ids = [...new Set(allowed.map((one) => one.clusterId))];
-  if (ids.length > 1 && point.kind !== 'snapshot') {
-    const lines = allowed
+  if (ids.length > 1 && (point.kind !== 'snapshot' || wanted.isUnattended)) {
+    const candidates = allowed
       .slice(-shownMax)
       .map((one) => candidate({ work, all: histories }, one, pointFlag(point)));
-    const words = `there are backups of several clusters: say --cluster-id, one of ${ids.join(', ')}`;
-    throw new Ambiguous(
-      exitCodes.badArguments,
-      [
-        `${words}; or take one of these, with your other flags:`,
-        ...lines.map((one) => one.lines),
-      ].join('\n'),
-      inFields('there are backups of several clusters', lines),
-    );
+    const why = 'there are backups of several clusters';
+    const message = `${why}: say --cluster-id, one of ${ids.join(', ')}; or take one of these, with your other flags:`;
+    throw new Ambiguous(exitCodes.badArguments, message, why, candidates);
   }
   if (name === undefined) return { work, all: histories, allowed };
   const only = (one: History): History => ({ ...one, backups: one.backups.filter(isNamed) });
@@ -240,16 +245,8 @@ function reach({ all }: Scope, history: History, revision: number): Choice {
 }
 
 function ambiguous(why: string, candidates: readonly Candidate[]): Error {
-  const shown = candidates.slice(-shownMax);
-  const lines = [
-    `${why}; take one of these, with your other flags:`,
-    ...shown.map((one) => one.lines),
-  ];
-  return new Ambiguous(exitCodes.error, lines.join('\n'), inFields(why, shown));
-}
-
-function inFields(why: string, candidates: readonly Candidate[]): string {
-  return `${why}. Set one of these in the manifest: ${candidates.map(({ fields }) => fields).join('; ')}`;
+  const message = `${why}; take one of these, with your other flags:`;
+  return new Ambiguous(exitCodes.error, message, why, candidates.slice(-shownMax));
 }
 
 function withOthers(scope: Scope, own: History, words: string, flag: string): string {
@@ -265,15 +262,10 @@ function candidate(
   history: History,
   flag: string,
 ): Candidate {
-  const { id, clusterId, end, backups } = history;
-  const revision = flag.startsWith('--to-revision=') ? `, toRevision: ${flag.split('=')[1]}` : '';
-  const saved = backups
-    .slice(-1)
-    .map(({ note }) => `, saved ${note.savedAt.slice(0, 16)}Z`)
-    .join('');
+  const revision = flag.startsWith('--to-revision=') && { toRevision: Number(flag.split('=')[1]) };
   return {
     lines: `  ${historyText(all, history)}\n    ${command(work, history, flag)}`,
-    fields: `history: "${id}"${revision} (cluster ${clusterId}, to revision ${end}${saved})`,
+    choice: { history: summaryOf(all, history), ...revision },
   };
 }
 
@@ -281,7 +273,8 @@ function command({ store }: Work, { id }: History, flag: string): string {
   return `etcd-ts backup restore ${inShell(store.location)} --history=${id} ${flag}`.trimEnd();
 }
 
-function pointFlag(point: Exclude<Point, { kind: 'snapshot' }>): string {
+function pointFlag(point: Point): string {
+  if (point.kind === 'snapshot') return '';
   if (point.kind === 'latest') return '--latest';
   if (point.kind === 'revision') return `--to-revision=${point.revision}`;
   return `--to-time=${new Date(point.atMs).toISOString()}`;

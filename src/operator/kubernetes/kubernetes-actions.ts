@@ -197,7 +197,11 @@ export class KubernetesActions {
       }
       case 'retain-volume':
         if (action.until === undefined)
-          return await patch({ labels: retained, ownerReferences: null });
+          return await patch({
+            labels: retained,
+            annotations: { [annotationKeys.keptUntil]: null },
+            ownerReferences: null,
+          });
         return await patch({
           labels: retained,
           annotations: { [annotationKeys.keptUntil]: action.until },

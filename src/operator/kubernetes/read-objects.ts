@@ -4,6 +4,7 @@ import type {
   V1Pod,
   V1StatefulSet,
 } from '@kubernetes/client-node';
+import { maybeParseRefusal } from '../../base/restore-refusal.ts';
 import { shortened } from '../../base/shortened.ts';
 import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 import { quantityValue } from '../api/quantity.ts';
@@ -217,6 +218,7 @@ export function readInstance(
   // Until the restore has finished, its init container represents the member.
   const status = before === undefined || restored !== undefined ? own : before;
   const ended = status?.state?.terminated ?? status?.lastState?.terminated;
+  const refused = status === before ? maybeParseRefusal(ended?.message) : undefined;
   // A pod has no container statuses until it has a node.
   const isUnstarted = own ? own.state?.waiting && own.restartCount === 0 : !pod.spec?.nodeName;
   return {
@@ -234,7 +236,8 @@ export function readInstance(
     ...given({ heldBy: holdingContainer(pod, container) }),
     ...(isUnstarted && { waitingSinceMs: toMs(pod.metadata?.creationTimestamp) }),
     restartCount: status?.restartCount ?? 0,
-    lastOutput: ended?.message ?? '',
+    lastOutput: refused?.refusal ?? ended?.message ?? '',
+    ...given({ restoreChoices: refused?.choices }),
     lastEnd: ended === undefined ? '' : `${ended.reason} (exit code ${ended.exitCode})`,
     ...(ended?.finishedAt && { endedMs: toMs(ended.finishedAt) }),
     ...(before && !restored && { restoringSinceMs: toMs(pod.metadata?.creationTimestamp) }),

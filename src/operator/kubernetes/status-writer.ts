@@ -26,6 +26,8 @@ export function isWorthWriting(
   const hashOf = (status: EtcdClusterStatus): string =>
     contentHash({
       ...status,
+      // This follows the members' revisions, and the CRDs of earlier releases drop it.
+      highestRevision: 0,
       members: status.members.map((one) => ({ ...one, ...pagesOf(one), ...ignored })),
     });
   return hashOf(stored) !== hashOf(next);

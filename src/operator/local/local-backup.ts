@@ -1,4 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
+import { maybeParseRefusal } from '../../base/restore-refusal.ts';
 import type { RestoreSource } from '../api/cluster/restore.ts';
 import type { RestoredStatus } from '../api/etcd-cluster.ts';
 import type { MemberPlan } from '../core/member-plan.ts';
@@ -32,5 +33,6 @@ export function backupArguments(source: RestoreSource): readonly string[] {
 
 /** undefined until the restore has succeeded. */
 export function restoredIn(file: string): RestoredStatus | undefined {
-  return existsSync(file) ? readRestored(readFileSync(file, 'utf8')) : undefined;
+  const text = existsSync(file) ? readFileSync(file, 'utf8') : undefined;
+  return text === undefined || maybeParseRefusal(text) ? undefined : readRestored(text);
 }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { maybeParseRefusal } from '../../../src/base/restore-refusal.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import type { MemberProcess, ServerKind } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
@@ -292,7 +293,13 @@ for (const kind of ['etcd-ts', 'etcd'] satisfies ServerKind[]) {
     assert.equal(refused.code, 1);
     assert.ok(refused.stderr.includes(`--history=${before?.history} --latest`), refused.stderr);
     const inPod = await world.try('etcd-ts', ...restore, `--result-file=${world.path('result')}`);
-    assert.match(inPod.stderr, new RegExp(`in the manifest: history: "${before?.history}"`));
+    const newestFirst = `in the manifest: history: "${after?.history}".*; history: "${before?.history}"`;
+    assert.match(inPod.stderr, new RegExp(newestFirst));
+    const { choices = [] } = maybeParseRefusal(readFileSync(world.path('result'), 'utf8')) ?? {};
+    assert.deepEqual(
+      choices.map(({ history }) => [history.id, history.revision]),
+      [after, before].map((one) => [one?.history, one?.revision]),
+    );
     assert.doesNotMatch(inPod.stderr, /--history/);
     await world.run('etcd-ts', 'backup', 'prune', place, `--drop-history=${after?.history}`);
     assert.match(await world.run('etcd-ts', ...restore), new RegExp(`, ${lost}\\n`));

@@ -105,7 +105,7 @@ function changeVolume(world: World, action: Extract<PlatformAction, { volumeName
       if (action.until !== undefined) {
         judgeReplacement(world, memberName);
         volume.keptUntilMs = Date.parse(action.until);
-      }
+      } else delete volume.keptUntilMs;
       Object.assign(volume, { retained: true, retainedMs: world.clock.wallMs() });
       return;
     case 'set-volume-aside': {

@@ -228,6 +228,9 @@ export const restoreFields = {
       .exactOptional(),
   },
   status: {
+    highestRevision: integer(
+      'The highest revision that was seen of this cluster ID. A lower one means lost writes.',
+    ).exactOptional(),
     restoring: restoring.optional(),
     restored: reported('The backup that the cluster was restored from.', {
       backup: text('Its location; absent if it was not observed.').exactOptional(),

@@ -1,0 +1,21 @@
+import { describeHistory } from '../../../base/history-summary.ts';
+import { advised, type Cause } from '../../api/conditions.ts';
+import { openRestore } from '../../core/open-restore.ts';
+import type { PlanInput } from '../../core/step.ts';
+
+/** The first member restores nothing while the manifest fits several histories. A person chooses. */
+export function undecidedRestore({ cluster, observed, settings }: PlanInput): Cause | undefined {
+  const { restoreChoices: choices } = observed.instances.find((one) => one.restoreChoices) ?? {};
+  if (choices === undefined || choices.length === 0) return undefined;
+  const isInPlace = openRestore(cluster) !== undefined;
+  const field = isInPlace ? 'spec.restore' : 'spec.bootstrap.restore';
+  const message = `nothing is restored, because ${field} fits several histories: choose ${field}.history`;
+  const suggestions = choices.map(({ history, toRevision }) => {
+    const restore = { history: history.id, ...(toRevision && { toRevision, toTime: null }) };
+    return {
+      action: `To restore ${toRevision ? `revision ${toRevision} of ` : ''}${describeHistory(history)}`,
+      command: settings.advice.patch(cluster, isInPlace ? { restore } : { bootstrap: { restore } }),
+    };
+  });
+  return advised({ reason: 'Bootstrapping', message }, ...suggestions);
+}

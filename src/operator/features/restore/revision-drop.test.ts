@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { startMs } from '../../../../test/support/operator/operator-fixtures.ts';
+import { Passes } from '../../../../test/support/operator/reconcile-rows.ts';
+import { historyOf, scheduleWith } from '../../../../test/support/operator/stored-backups.ts';
+import { readEtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
+import type { ReconcileResult } from '../../core/pass.ts';
+
+const at = (revision: number, term: number) => ({ 'main-0': { report: { revision, term } } });
+const warns = ({ status }: ReconcileResult) => /revision is below 90,/.test(status.warnings.join());
+
+function atRevision90(): Passes {
+  const passes = new Passes({ size: 1 }, at(90, 2));
+  passes.after(1);
+  assert.equal(passes.after(1).status.highestRevision, 90);
+  return passes;
+}
+
+test('a revision that went back is a warning until the cluster has passed it', () => {
+  const passes = atRevision90();
+  const later = [at(40, 3), at(40, 3), at(50, 4), at(89, 4), at(90, 4)];
+  assert.deepEqual(
+    later.map((members) => warns(passes.after(1, members))),
+    [false, true, true, true, false],
+  );
+});
+
+test('a new leader that is still applying entries causes no warning', () => {
+  const passes = atRevision90();
+  assert.ok(![at(88, 3), at(90, 3)].some((members) => warns(passes.after(1, members))));
+});
+
+test('a recreated cluster learns of its earlier revision from its continuous backup', () => {
+  for (const clusterID of ['c1', 'c0']) {
+    const passes = new Passes({ size: 1 }, at(40, 2));
+    const schedules = [readEtcdBackupSchedule(scheduleWith([historyOf(1, clusterID, 90)]))];
+    passes.more = { backups: { backups: [], schedules } };
+    passes.after(1);
+    assert.equal(warns(passes.after(1)), clusterID === 'c1');
+  }
+});
+
+test('a kept claim no longer expires once the cluster has gone back', () => {
+  const volume = { isRetained: true, keptUntilMs: startMs + 60_000 };
+  const former = {
+    listed: false,
+    workload: false,
+    instance: false,
+    report: false,
+    volume,
+  } as const;
+  for (const revision of [40, 95]) {
+    const passes = atRevision90();
+    passes.after(1, { ...at(revision, 3), 'main-1': former });
+    const kept = passes.after(1).actions.filter(({ kind }) => kind === 'retain-volume');
+    assert.deepEqual(
+      kept.map((action) => 'until' in action),
+      revision < 90 ? [false] : [],
+    );
+  }
+});

@@ -1,0 +1,72 @@
+/**
+ * Notices a cluster whose revision has gone back, as when its volumes were reverted to snapshots.
+ * It has lost writes, and its clients' caches may hold revisions that will be used again.
+ */
+
+import { type Action, event, volumeNamed } from '../../core/action.ts';
+import { formedId, openRestore } from '../../core/open-restore.ts';
+import { standingWarning } from '../../core/standing-warning.ts';
+import { act, chore, type Feature, type PlanInput, proceed } from '../../core/step.ts';
+
+export const revisionDrop: Feature = {
+  report: (input, _, soFar) => {
+    const isSameCluster = soFar.clusterID === formedId(input.cluster);
+    const highestRevision = Math.max(highestOf(input), settledRevision(input) ?? 0);
+    return {
+      status: isSameCluster && highestRevision > 0 ? { highestRevision } : {},
+      ...standingWarning(
+        input,
+        'RevisionWentBack',
+        hasDropped(input) ? warningOf(input) : undefined,
+      ),
+    };
+  },
+};
+
+/** The claim of a replaced member may be the last copy of what a cluster has gone back from. */
+export const keepExpiringVolumes = chore({ needs: ['disks'], goesFirst: true }, (input) => {
+  const expiring = input.observed.volumes.filter(
+    ({ isRetained, keptUntilMs, state }) =>
+      isRetained && keptUntilMs !== undefined && state !== 'deleting',
+  );
+  if (expiring.length === 0 || !(openRestore(input.cluster) || hasDropped(input))) return proceed;
+  const actions = expiring.flatMap((volume): Action[] => {
+    const message = `${volume.name} may hold newer data than the cluster, so it is kept until you delete it`;
+    return [
+      { kind: 'retain-volume', ...volumeNamed(volume) },
+      event('Normal', 'VolumeRetained', message),
+    ];
+  });
+  return act('TrackingVolumes', actions);
+});
+
+/** An EtcdCluster that was recreated has no record, but its continuous backup may. */
+function highestOf({ cluster, observed }: PlanInput): number {
+  const stored = (observed.backups?.schedules ?? [])
+    .flatMap(({ status }) => status?.continuous?.restorable ?? [])
+    .filter(({ clusterID }) => clusterID === formedId(cluster));
+  return Math.max(cluster.status?.highestRevision ?? 0, ...stored.map((one) => one.toRevision));
+}
+
+/** A new leader may not have applied all that was committed, so it counts from its second pass. */
+function settledRevision({ cluster, state: { leader } }: PlanInput): number | undefined {
+  const before = cluster.status?.members.find(({ name }) => name === leader?.name);
+  const isSettled =
+    before?.isLeader && before.isHealthy && before.raftTerm === leader?.report?.term;
+  return isSettled ? leader.report?.revision : undefined;
+}
+
+function hasDropped(input: PlanInput): boolean {
+  if (formedId(input.cluster) === '') return false;
+  const revision = settledRevision(input);
+  if (revision === undefined)
+    return input.cluster.status?.warnings.includes(warningOf(input)) === true;
+  return revision < highestOf(input);
+}
+
+function warningOf(input: PlanInput): string {
+  return (
+    `the revision is below ${highestOf(input)}, which this cluster had reached: writes are lost, and ` +
+    'clients may keep stale caches. To raise it, see docs/guides/restore.md#a-revision-that-went-back'
+  );
+}
