@@ -71,7 +71,14 @@ function setUp(results: readonly AppliedEntry[] | Error) {
     scheduler: unshared().scheduler,
     sliceKeysMax: 10,
   });
-  return { pipeline, proposals, done };
+  /** Registers a caller that records its outcome at once, so that `done` shows the true order. */
+  const addCaller = (id: bigint): void =>
+    void proposals.wait(id, {
+      answered: () => void done.push(`answered ${id}`),
+      failed: () => void done.push(`failed ${id}`),
+      waitsFor: () => {},
+    });
+  return { pipeline, proposals, done, addCaller };
 }
 
 test('callers get their entry’s outcome, and entries without a caller are ignored', async () => {
@@ -90,12 +97,16 @@ test('callers get their entry’s outcome, and entries without a caller are igno
 });
 
 test('changes of a batch are published once, in order, after its callers were answered', () => {
-  const { pipeline, done } = setUp([
-    applied({ changes: [change(2)], leaderNoop: true, term: 4 }),
-    applied({ changes: [change(3), change(4)] }),
+  const outcome = { kind: 'answer', body: emptyBytes, revision: 4 } as const;
+  const { pipeline, done, addCaller } = setUp([
+    applied({ leaderNoop: true, term: 4 }),
+    applied({ requestId: 1n, outcome, changes: [change(2)] }),
+    applied({ requestId: 2n, outcome, changes: [change(3), change(4)] }),
   ]);
+  addCaller(1n);
+  addCaller(2n);
   assert.equal(pipeline.apply([]), 9);
-  assert.deepEqual(done, ['leader entry 4', 'publish 2,3,4']);
+  assert.deepEqual(done, ['leader entry 4', 'answered 1', 'answered 2', 'publish 2,3,4']);
 });
 
 test('a batch without changes publishes nothing', () => {
@@ -131,8 +142,10 @@ test('a no-space error is returned only after the alarm is raised', async () => 
   assert.deepEqual(done, ['alarm', 'told']);
 });
 
-test('an exception in the applier propagates, and no caller is answered', async () => {
-  const { pipeline, done } = setUp(new Error('the state is wrong'));
+test('an exception in the applier propagates, and no caller is answered', () => {
+  const { pipeline, proposals, done, addCaller } = setUp(new Error('the state is wrong'));
+  addCaller(1n);
   assert.throws(() => pipeline.apply([]), /the state is wrong/);
   assert.deepEqual(done, []);
+  assert.ok(proposals.isAwaited(1n));
 });
