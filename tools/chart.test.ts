@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse, parseAllDocuments } from 'yaml';
@@ -31,6 +32,24 @@ test('a tag of digits is taken as text, also from a values file', { skip }, () =
   }
   // It could have been 1.1 or 1.10.
   assert.throws(() => render(['--set-json', 'image.tag=1.10']), /image.tag/);
+});
+
+test('the labels are valid for any version that Flux or Helm gives the chart', { skip }, (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'chart-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const labelsFor = (version: string, appVersion: string) => {
+    run(['package', chart, '--version', version, '--app-version', appVersion, '-d', folder]);
+    const text = run(['template', 'one', join(folder, `etcd-operator-${version}.tgz`)]);
+    const values = text.matchAll(/^ +(?:helm\.sh\/chart|app\.kubernetes\.io\/version): (.*)/gm);
+    return [...new Set(Array.from(values, ([, value = '']) => parse(value) as unknown))];
+  };
+  assert.deepEqual(labelsFor('1.2.3+4fda46fd8c4e', 'v1.2.3+build/7'), [
+    'v1.2.3_build_7',
+    'etcd-operator-1.2.3_4fda46fd8c4e',
+  ]);
+  // The 63rd character of both labels would be a separator.
+  const [long, longer] = [`1.2.3-${'a'.repeat(42)}`, 'b'.repeat(62)];
+  assert.deepEqual(labelsFor(`${long}+1`, `${longer}.1`), [longer, `etcd-operator-${long}`]);
 });
 
 test('the chart for two namespaces asks for no right elsewhere', { skip }, () => {

@@ -6,3 +6,5 @@ version: 0.6.0
 appVersion: v0.6.0
 kubeVersion: ">=1.30.0-0"
 keywords: [etcd, operator]
+home: https://github.com/etcd-ts/etcd-ts
+sources: [https://github.com/etcd-ts/etcd-ts]

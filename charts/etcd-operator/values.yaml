@@ -1,43 +1,45 @@
-# One image holds both programs: the operator, and the members of new clusters that name no other.
-# Another tag restarts no member: a cluster keeps the image that it runs until its manifest names one.
+# The operator's image, which also contains the etcd server. Changing it does not affect existing
+# clusters: each keeps its image until you set its spec.version or spec.image.
 image:
   repository: ghcr.io/etcd-ts/etcd-ts
   # Default: the chart's appVersion.
   tag: ""
-  # Instead of a tag, sha256:...
+  # A digest (sha256:...), which is used instead of the tag.
   digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Image of new clusters that name none. Default: the operator's own.
+# The image for new clusters that set neither spec.version nor spec.image. Default: the operator's.
 defaultMemberImage: ""
 
-# Requests of the members of new clusters, so that they are not the first pods to be evicted. Each yields
-# to the cluster's manifest and to a LimitRange; "" sets none. A change leaves existing clusters alone.
+# Resource requests for the members of new clusters, so that they are not evicted first. A cluster's
+# podTemplate or a LimitRange takes precedence. "" sets no request. Existing clusters are not changed.
 defaultMemberRequests:
   cpu: 50m
   memory: 192Mi
 
-# How many clusters add a member at once. Each new member receives a whole store, and after the loss of a
-# zone every cluster needs one. Degraded clusters go first.
+# How many clusters may add a member at the same time. Each new member copies the whole database, so
+# this limits the network load after a zone failure.
 maxConcurrentCopies: 20
 
-# Two: the second takes over when the first goes. Only the one that holds the lease acts.
+# Operator replicas. One is the elected leader, and the others are standbys.
 replicas: 2
 
-# Namespaces to work in. Empty: all, with a ClusterRole. Otherwise a Role in each of these, and
-# cluster-wide only the reads of rbac.readNodes. No two releases may look after the same namespace.
+# Namespaces to watch. If empty, the operator watches all of them and gets a ClusterRole. Otherwise it
+# gets a Role in each, plus the cluster-wide reads of rbac.readNodes. The lists of two Helm releases
+# must not overlap.
 watchNamespaces: []
 
-# Where releases for all namespaces share a lease, so that one of them acts at a time. "": no such
-# lease, which is safe for a single release only.
+# Helm releases that watch all namespaces share a Lease in this namespace, so that only one of them is
+# active. "" disables that Lease, which is safe only if there is a single release.
 sharedLeaseNamespace: default
 
-# Tells survivors to forget a dead leader. false turns it off for all clusters.
+# Fast failover replaces a dead etcd leader before the election timeout. false disables it for all
+# clusters.
 fastFailover: true
 
-# true: the operator's pod and those of new clusters name no user or group ID, so that the platform
-# can assign them. auto: true on OpenShift. Clusters that have run keep their IDs.
+# If true, the pods of the operator and of new clusters set no user or group ID, so that the platform
+# can assign them. auto means true on OpenShift, and false elsewhere. Existing clusters keep their IDs.
 assignedUserIds: auto
 
 # Merged over the security context of the operator's pod (non-root 65532, RuntimeDefault).
@@ -47,8 +49,8 @@ podSecurityContext: {}
 logLevel: info
 
 crds:
-  # Installs and upgrades the CRD with the release, and keeps it on uninstall. One that was there
-  # before, by hand or of another release, is left alone. false: apply crds/ yourself.
+  # Installs and upgrades the CRDs with the release, and keeps them on uninstall. CRDs that were applied
+  # by hand or belong to another release are not changed. If false, apply crds/ yourself.
   install: true
 
 serviceAccount:
@@ -59,15 +61,15 @@ serviceAccount:
 
 rbac:
   create: true
-  # Reads Nodes and PersistentVolumes, which are cluster-wide. Without it no member of a dead node is
-  # replaced, none is moved, the leadership does not leave a cordoned node, and a new cluster does not
-  # notice the volumes that a deleted namespace has left.
+  # Lets the operator read Nodes and PersistentVolumes, cluster-wide. It needs that to replace members
+  # on dead nodes, rebalance members, move leadership off cordoned nodes, and find the retained volumes
+  # of a deleted namespace.
   readNodes: true
-  # Lets the standard role view read the five resources, and edit and admin change them. A release
-  # with watchNamespaces and without readNodes makes no ClusterRole, so not these either.
+  # Adds the custom resources to the built-in roles view (read), edit and admin (write). Ignored if
+  # watchNamespaces is set and readNodes is false, because the chart then creates no ClusterRoles.
   aggregate: true
-  # For spec.bootstrap.adopt. Whoever may write an EtcdCluster can then take over any etcd of its
-  # namespace. It must stay on for as long as a cluster that was taken over exists.
+  # Grants the permissions for spec.bootstrap.adopt. Anyone who can write an EtcdCluster can then take
+  # over any etcd in its namespace. Keep it enabled while a cluster that was taken over exists.
   takeover: false
 
 metrics:
@@ -80,23 +82,23 @@ metrics:
     enabled: false
     interval: 30s
     labels: {}
-  # Alerts on backups that fail or are too old; needs serviceMonitor, or a scrape of your own.
+  # Alerts for failed or outdated backups. Prometheus must scrape the operator, as serviceMonitor does.
   prometheusRule:
     enabled: false
     labels: {}
     # Maximum age of the last good backup, for clusters with a schedule or an EtcdBackup.
     backupHours: 26
-    # The page that alerts link to, with their name in lower case as the anchor. Default: the
-    # project's docs/monitoring.md.
+    # The runbook that alerts link to. The alert's name in lower case is appended as the anchor.
+    # Default: the project's docs/monitoring.md.
     runbookUrl: ""
 
 resources:
   requests:
-    # With much less, a busy node starves the operator until it loses its lease.
+    # With a much lower request, the operator can lose its leader election Lease on a busy node.
     cpu: 200m
     memory: 128Mi
   limits:
-    # Enough for 200 clusters. Above 50, raise the request too: docs/guides/production.md.
+    # Enough for 200 clusters. Above 50 clusters, raise the memory request: docs/guides/production.md.
     memory: 512Mi
 
 podLabels: {}
@@ -107,7 +109,7 @@ affinity: {}
 priorityClassName: ""
 
 podDisruptionBudget:
-  # Leaves one operator running; only made with two replicas or more.
+  # Keeps one replica running during drains. Created only if there are at least two replicas.
   enabled: true
 
 nameOverride: ""

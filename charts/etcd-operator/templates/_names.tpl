@@ -17,11 +17,19 @@ app.kubernetes.io/name: {{ include "etcd-operator.name" . }}
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
+{{/*
+Turns a version into a valid label value. Flux appends "+DIGEST" to a chart's version, but a label allows no "+", has
+at most 63 characters, and must begin and end with a letter or digit.
+*/}}
+{{- define "etcd-operator.labelValue" -}}
+{{- regexReplaceAll "[^-A-Za-z0-9_.]" . "_" | trunc 63 | trimAll "-_." }}
+{{- end }}
+
 {{- define "etcd-operator.labels" -}}
 {{ include "etcd-operator.selectorLabels" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/version: {{ include "etcd-operator.labelValue" .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
+helm.sh/chart: {{ include "etcd-operator.labelValue" (printf "%s-%s" .Chart.Name .Chart.Version) }}
 {{- end }}
 
 {{- define "etcd-operator.serviceAccountName" -}}
