@@ -1,7 +1,7 @@
 /** `etcd-ts SUBCOMMAND`: picks the program. Each is loaded only when it is asked for. */
 import { enableCompileCache, flushCompileCache } from 'node:module';
 import { join } from 'node:path';
-import { takeSignalsAsEtcdDoes } from './base/signals.ts';
+import { handleSignalsLikeEtcd } from './base/signals.ts';
 import { chooseCommand } from './command-choice.ts';
 import { etcdTsVersion, versionText } from './version.ts';
 
@@ -106,7 +106,7 @@ function printVersion(): number {
   return 0;
 }
 
-takeSignalsAsEtcdDoes();
+handleSignalsLikeEtcd();
 // bin/etcd-ts sets this variable. Remove it, or the server would report an unknown setting.
 const calledAs = process.env['ETCD_TS_NAME'];
 delete process.env['ETCD_TS_NAME'];

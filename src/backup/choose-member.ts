@@ -1,4 +1,4 @@
-import { behindOf, type ClusterView, type MemberView } from '../ctl/status/cluster-view.ts';
+import { type ClusterView, lagOf, type MemberView } from '../ctl/status/cluster-view.ts';
 
 /** A follower may lag by this many entries and still count as up to date. */
 const behindMax = 5_000;
@@ -11,7 +11,7 @@ const behindMax = 5_000;
 export function membersToAsk(view: ClusterView): readonly MemberView[] {
   const rankOf = (member: MemberView): number => {
     const { id, status, error } = member;
-    const isBehind = (behindOf(view, member)?.entries ?? 0) > behindMax;
+    const isBehind = (lagOf(view, member)?.entries ?? 0) > behindMax;
     if (error !== '' || isBehind) return 2;
     return status?.leader === id ? 1 : 0;
   };

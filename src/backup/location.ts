@@ -5,7 +5,7 @@ import { dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { badArguments } from '../ctl/failure.ts';
 import type { Call } from '../ctl/session/command.ts';
-import { allPlaces, cloudUrlOf, refuseNearMisses, storeAt } from './cloud/cloud-url.ts';
+import { cloudUrlOf, locationKinds, refuseMistypedUrl, storeAt } from './cloud/cloud-url.ts';
 import { refuseOtherFlags } from './cloud/clouds.ts';
 import { FolderStore } from './folder-store.ts';
 import { encryptedSuffix, noteSuffix, snapshotSuffix } from './note.ts';
@@ -49,15 +49,15 @@ export async function locationOf({ args, flags, session }: Call): Promise<Locati
 }
 
 function refuseOtherUrls(text: string): void {
-  refuseNearMisses(text, 'folder');
+  refuseMistypedUrl(text, 'folder');
   const scheme = /^(\w[\w+.-]+):\//.exec(text)?.[1];
   if (scheme === undefined || scheme.toLowerCase() === 'file') return;
-  throw badArguments(`backups are kept in ${allPlaces}, not ${scheme}://`);
+  throw badArguments(`backups are kept in ${locationKinds}, not ${scheme}://`);
 }
 
 /** No shell expands a tilde in quotes, a unit file or a manifest. */
 function pathOf(text: string, home: string | undefined): string {
-  if (text === '-') throw badArguments(`backups are kept in ${allPlaces}, not in a pipe`);
+  if (text === '-') throw badArguments(`backups are kept in ${locationKinds}, not in a pipe`);
   if (/^~(?:\/|$)/.test(text)) return (home || homedir()) + text.slice(1);
   if (/^~[^/]+\//.test(text)) throw badArguments(`${text}: write that user's home folder in full`);
   if (!/^file:\//i.test(text)) return text;

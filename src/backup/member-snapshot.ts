@@ -1,6 +1,6 @@
 /** Streams a member's snapshot, with the figures needed to verify it later. */
 
-import { hasWords, received } from '../client/call-error.ts';
+import { hasEtcdError, received } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
 import { Checksum } from '../ctl/cluster/snapshot.ts';
 import type { MemberView } from '../ctl/status/cluster-view.ts';
@@ -124,7 +124,7 @@ async function isCompacted({ source, connection }: Asked, before: number): Promi
     await connection.call(methods.KV.Range, request, hashDeadlineOf(source));
     return false;
   } catch (error) {
-    if (hasWords(error, 'Compacted')) return true;
+    if (hasEtcdError(error, 'Compacted')) return true;
     throw error;
   }
 }

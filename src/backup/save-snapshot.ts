@@ -13,7 +13,7 @@ import { formatJson } from './history/record.ts';
 import { type MemberSnapshot, openSnapshot } from './member-snapshot.ts';
 import { backupName, type Note, noteSuffix, timeText } from './note.ts';
 import type { ReportFile } from './report-file.ts';
-import { findMembers, type Sighting, type Source, sight } from './source.ts';
+import { findMembers, type MemberProbe, probeMember, type Source } from './source.ts';
 import type { Work } from './work.ts';
 
 export type Saving = {
@@ -34,7 +34,7 @@ type Opened = {
   readonly snapshot: MemberSnapshot;
   readonly history: History;
   readonly others: readonly History[];
-  readonly seen: Sighting;
+  readonly seen: MemberProbe;
 };
 
 /** Other programs may take a name or a history's number first. */
@@ -86,13 +86,13 @@ async function openOn(work: Work, source: Source, chosen: Chosen): Promise<Opene
   };
   for (let tried = 1; tried <= triesMax; tried += 1) {
     const catalog = await atDestination(() => readCatalog(store));
-    const seen = await sight(source, connection, view.members);
+    const seen = await probeMember(source, connection, view.members);
     const found = await identify(catalog, seen);
     const history = await atDestination(() => begin(work, catalog, found));
     if (history === undefined) continue;
     const snapshot = await openSnapshot({ source, connection, member, stop });
     // The snapshot must come from the process that was identified.
-    const again = await sight(source, connection).catch(() => undefined);
+    const again = await probeMember(source, connection).catch(() => undefined);
     const isSame =
       again?.clusterId === seen.clusterId &&
       again.origins[0]?.id === seen.origins[0]?.id &&

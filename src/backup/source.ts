@@ -6,7 +6,7 @@ import { exitCodes, Failure } from '../ctl/failure.ts';
 import type { Call } from '../ctl/session/command.ts';
 import type { Session } from '../ctl/session/session.ts';
 import type { ClusterView, MemberView } from '../ctl/status/cluster-view.ts';
-import { lookAtCluster } from '../ctl/status/look-at-cluster.ts';
+import { inspectCluster } from '../ctl/status/inspect-cluster.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
 import type { OriginResponse } from '../etcd/proto/generated/etcdtspb.ts';
 import { formatId } from '../etcd/proto/ids.ts';
@@ -19,17 +19,17 @@ export type Source = {
   readonly answerMs: number;
 };
 
-/** One member's account of its cluster. */
-export type Sighting = {
+/** What one member reports about its cluster. */
+export type MemberProbe = {
   readonly clusterId: string;
   readonly revision: number;
   readonly term: number;
   /** A quorum has confirmed that the member has every acknowledged write. */
   readonly isCurrent: boolean;
   readonly mark: Mark;
-  /** An upper bound of what `mark.indexAhead` is a lower bound of. */
+  /** The raft index minus the revision is at most this, and at least `mark.indexAhead`. */
   readonly indexAheadMost: number;
-  /** Of all members that have one, this member's first. */
+  /** The origin of each member that reported one, beginning with this member's. */
   readonly origins: readonly OriginResponse[];
   /** Whether the member has the backup's keys; undefined if a compaction prevents the comparison. */
   hasHash(note: Note): Promise<boolean | undefined>;
@@ -64,7 +64,7 @@ export async function findMembers(source: Source, given?: readonly string[]): Pr
     settings: () => source.session.settings(),
     connect: (some?: readonly string[]) => source.session.connect(some, otherMemberMs),
   };
-  const view = await lookAtCluster(quick, endpoints).catch((error: Error) => error);
+  const view = await inspectCluster(quick, endpoints).catch((error: Error) => error);
   if (!(view instanceof Error) && view.members.some(({ status }) => status)) return view;
   const direct = async (endpoint: string): Promise<ClusterView> => {
     const status = await askOnce(source, endpoint, (connection) => {
@@ -90,11 +90,11 @@ async function askOnce<T>(
 }
 
 /** Asks the member at `connection`, and `others` for their origins. */
-export async function sight(
+export async function probeMember(
   source: Source,
   connection: Connection,
   others: readonly MemberView[] = [],
-): Promise<Sighting> {
+): Promise<MemberProbe> {
   const status = () => connection.call(methods.Maintenance.Status, {}, deadlineOf(source));
   const own = await originAt(connection, deadlineOf(source));
   const hasLeader = (await status()).leader !== 0n;

@@ -8,17 +8,17 @@ export interface Cursor {
   /** Owned by the cursor and valid until `next`. */
   readonly key: Uint8Array;
   readonly valueBytes: number;
-  /** How much larger a cursor over sizes only has estimated this entry to be. */
+  /** By how many bytes an earlier pass that only measured has overestimated this entry. */
   readonly spareBytes?: number;
   /** Copies the value's bytes from `start` up to `end` into `target` at `at`. */
   copyValue(target: Uint8Array, at: number, start: number, end: number): void;
   /**
-   * Moves past the next entries for as long as `take` accepts them where they lie, which costs half
-   * as much as `next`. It may stop anywhere, and does so ahead of the key `before`. The cursor then
-   * has no entry until `next`.
+   * Passes the following entries to `take` without copying them, until it returns false. That costs
+   * half as much as `next`. It may stop early, and always stops before the key `before`. The cursor
+   * then has no current entry until `next` is called.
    */
   skim?(take: TakeEntry, before?: Uint8Array): void;
-  /** Like `skim`, for as long as `batch` has room. */
+  /** Like `skim`, but copies the entries into `batch` until that is full. */
   fill?(batch: Batch): void;
 }
 
@@ -29,7 +29,7 @@ export type TakeEntry = (
   end: number,
 ) => boolean;
 
-/** Collects entries, each value directly after its key. A cursor over sizes only writes no `data`. */
+/** Collects entries, each value after its key. A cursor that only measures skips `data`. */
 export interface Batch {
   readonly data: Buffer;
   /** Returns where in `data` the entry goes, or −1 if it does not fit. */
@@ -63,7 +63,7 @@ export class IterableCursor implements Cursor {
 }
 
 /**
- * Steps through entries where they lie in a larger buffer, each value directly after its key. The
+ * A cursor whose entries are offsets into a larger buffer, each value directly after its key. The
  * bytes are valid until `next`.
  */
 export interface PlacedCursor {
@@ -74,7 +74,7 @@ export interface PlacedCursor {
   readonly end: number;
 }
 
-/** Places each entry by copying it. */
+/** A `PlacedCursor` over separate keys and values, which it copies into one buffer. */
 export class CopyingCursor implements PlacedCursor {
   bytes = Buffer.alloc(0);
   readonly keyStart = 0;
@@ -99,7 +99,7 @@ export class CopyingCursor implements PlacedCursor {
   }
 }
 
-/** Compares two stretches of bytes, as `compareBytes` compares whole arrays. */
+/** Compares two byte ranges, as `compareBytes` compares whole arrays. */
 export function comparePlaced(
   a: Uint8Array,
   aStart: number,

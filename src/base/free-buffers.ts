@@ -1,4 +1,4 @@
-/** Buffers of one size that wait to be reused. The one given last is taken first. */
+/** A pool of reusable buffers of one size: last in, first out. */
 export class FreeBuffers {
   readonly #bytes: number;
   readonly #countMax: number;

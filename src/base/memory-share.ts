@@ -1,6 +1,6 @@
 import { ownLimits } from './container-limits.ts';
 
-/** The memory limit that the process had at its start, as its heap's size is fixed then too. */
+/** The process's memory limit at startup. Later changes are ignored, as the heap size is fixed. */
 export function memoryLimit(): number | undefined {
   return ownLimits().memoryBytes;
 }

@@ -10,7 +10,7 @@ export const systemRandom: Random = {
   below: (limit) => Math.floor((randomBytes(4).readUInt32LE(0) / 0x1_0000_0000) * limit),
 };
 
-/** For timeouts, which need no secrecy. It spares a start the loading of `node:crypto`. */
+/** Not cryptographic, and meant for timeouts. It avoids loading `node:crypto` at startup. */
 export const plainRandom: Random = {
   below: (limit) => Math.floor(Math.random() * limit),
 };

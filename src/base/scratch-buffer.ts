@@ -5,7 +5,7 @@ const viewBytesMax = 512;
 /** A larger buffer is given up as soon as a smaller one will do. */
 const keptBytesMax = 2 * 1024 * 1024;
 
-/** A buffer for one byte string at a time: each is valid until the next. */
+/** A reusable buffer. Each view of it is valid only until the next is requested. */
 export class ScratchBuffer {
   bytes = new Uint8Array(0);
   /** Kept apart, because reading an array's `buffer` is a call into the runtime. */

@@ -1,4 +1,4 @@
-/** Signals as a Go program takes them. Node.js would end at these, or open its debugger. */
+/** Handles signals as a Go program does. By default Node.js would exit, or open its debugger. */
 const unheeded = [
   ...['SIGUSR1', 'SIGUSR2', 'SIGALRM', 'SIGVTALRM', 'SIGXCPU'],
   ...(process.platform === 'linux' ? ['SIGIO', 'SIGPWR'] : []),
@@ -12,7 +12,7 @@ export const endSignals: readonly NodeJS.Signals[] = ignoresHangUp
   ? ['SIGINT', 'SIGTERM']
   : ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
-export function takeSignalsAsEtcdDoes(): void {
+export function handleSignalsLikeEtcd(): void {
   if (process.platform === 'win32') return;
   for (const name of [...unheeded, ...(ignoresHangUp ? ['SIGHUP'] : [])])
     process.on(name, () => {});

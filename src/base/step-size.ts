@@ -1,6 +1,6 @@
 type StepBounds = { readonly min: number; readonly max: number; readonly quickMs: number };
 
-/** How many items to take in a step whose time depends on the disk: more while steps are quick. */
+/** An adaptive batch size for work that may wait for the disk. It grows while steps are fast. */
 export class StepSize {
   count: number;
   readonly #bounds: StepBounds;

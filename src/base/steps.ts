@@ -1,4 +1,4 @@
-/** Work that yields wherever its slice may end. It holds no iterator of a store across a yield. */
+/** Long work as a generator that yields where it may pause. No store iterator may span a yield. */
 export type Steps<T> = Generator<undefined, T, undefined>;
 
 /** The keys and bytes that the current slice may still visit. */
@@ -29,7 +29,7 @@ export class Budget {
   }
 }
 
-/** Runs work whose budget has no bound. */
+/** Runs the work to its end without pausing. */
 export function atOnce<T>(steps: Steps<T>): T {
   for (;;) {
     const step = steps.next();

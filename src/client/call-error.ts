@@ -1,4 +1,4 @@
-/** Failed calls, in the words of etcd's client library. */
+/** Errors of failed calls, with the same messages as etcd's Go client. */
 import {
   type ClientDuplexStream,
   type ClientReadableStream,
@@ -62,7 +62,7 @@ export function callErrorOf({ code, details }: ServiceError, hint?: string): Cal
   return new CallError(status.RESOURCE_EXHAUSTED, message);
 }
 
-export function hasWords(error: unknown, name: EtcdErrorName): boolean {
+export function hasEtcdError(error: unknown, name: EtcdErrorName): boolean {
   return error instanceof CallError && error.details === etcdMessage(name);
 }
 

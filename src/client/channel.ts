@@ -33,7 +33,7 @@ export type CallOptions = {
   readonly waitForReady?: boolean;
 };
 
-/** gRPC-Go's least interval between pings. etcd disconnects a client that pings within 5 s. */
+/** gRPC-Go's minimum interval between pings. etcd disconnects a client that pings within 5 s. */
 export const keepAliveMsMin = 10_000;
 
 export class Channel {

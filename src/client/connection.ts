@@ -7,7 +7,7 @@ import {
 } from '@grpc/grpc-js';
 import { type ClientTls, grpcTlsContext } from '../base/net/grpc-client.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
-import { CallError, callErrorOf, hasWords } from './call-error.ts';
+import { CallError, callErrorOf, hasEtcdError } from './call-error.ts';
 import {
   type CallOptions,
   Channel,
@@ -106,13 +106,13 @@ export class Connection {
     };
     try {
       const answer = await authenticate(login.password).catch(async (error: unknown) => {
-        const current = hasWords(error, 'AuthFailed') ? await login.reload?.() : undefined;
+        const current = hasEtcdError(error, 'AuthFailed') ? await login.reload?.() : undefined;
         if (current === undefined || current === login.password) throw error;
         return await authenticate(current);
       });
       this.#token = answer.token;
     } catch (error) {
-      if (!hasWords(error, 'AuthNotEnabled')) throw error;
+      if (!hasEtcdError(error, 'AuthNotEnabled')) throw error;
     }
   }
 
@@ -186,12 +186,13 @@ export class Connection {
 
   async #mayRepeat(error: CallError, method: Method<never, unknown>): Promise<boolean> {
     const { login } = this.#settings;
-    const hasOldToken = hasWords(error, 'InvalidAuthToken') || hasWords(error, 'AuthOldRevision');
+    const hasOldToken =
+      hasEtcdError(error, 'InvalidAuthToken') || hasEtcdError(error, 'AuthOldRevision');
     if (hasOldToken && this.#settings.token === undefined) {
       if (login !== undefined) await this.login();
       return true;
     }
-    const isLearner = hasWords(error, 'NotSupportedForLearner');
+    const isLearner = hasEtcdError(error, 'NotSupportedForLearner');
     const isRepeated =
       (isLearner && this.#channels.length > 1) ||
       (repeatable.has(method.path) && error.code === status.UNAVAILABLE);

@@ -12,14 +12,14 @@ import type { Connection } from './connection.ts';
 export type WatchStream = ClientDuplexStream<WatchRequestInit, WatchResponse>;
 
 /** A server response for a watch, or the reason the watch ended. */
-export type WatchNews =
+export type WatchUpdate =
   | { readonly kind: 'response'; readonly response: WatchResponse }
   | { readonly kind: 'lost'; readonly reason: Error }
   | { readonly kind: 'over' };
 
 type Watch = {
   readonly request: WatchCreateRequestInit;
-  readonly tell: (news: WatchNews) => void;
+  readonly tell: (news: WatchUpdate) => void;
   id: bigint | undefined;
   /** The revision to resume from after a disconnect; 0 until the server reports the start. */
   nextRevision: number;
@@ -125,7 +125,7 @@ export class Watcher {
     watch.nextRevision = Math.max(watch.nextRevision, seen + 1);
   }
 
-  #end(watch: Watch, news: WatchNews): void {
+  #end(watch: Watch, news: WatchUpdate): void {
     this.#watches.delete(watch);
     watch.tell(news);
   }

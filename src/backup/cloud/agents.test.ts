@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startConnectProxy } from '../../../test/support/network/connect-proxy.ts';
 import {
-  authorityFile,
+  caFile,
   emptyBuckets,
   ScriptedCloud,
   storeOf,
@@ -23,7 +23,7 @@ test('a web page with the status 200 is no empty bucket', async () => {
   const headers = { 'content-type': 'text/html' };
   for (const body of ['<html><body>Sign in</body></html>', '<!doctype html><meta a=b><p>Hi', '']) {
     using portal = await ScriptedCloud.start(() => ({ status: 200, headers, body }));
-    const flags = { 's3-endpoint': portal.origin, 's3-cacert': authorityFile };
+    const flags = { 's3-endpoint': portal.origin, 's3-cacert': caFile };
     const s3 = await storeOf('s3://backups', flags, { AWS_MAX_ATTEMPTS: '1' });
     for (const store of [s3, ...(await storesAt(portal.origin))])
       await assert.rejects(store.list(), /may be another kind of server/);

@@ -4,16 +4,16 @@ import { Agent as SecureAgent } from 'node:https';
 import { connect, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ConnectionOptions, connect as connectTls, createSecureContext } from 'node:tls';
-import { type Place, type Proxy, proxyFor, tunnel } from '../../base/net/proxy.ts';
+import { type HostPort, type Proxy, proxyFor, tunnel } from '../../base/net/proxy.ts';
 import type { Environment } from '../../ctl/session/global-flags.ts';
-import { withUsualAuthorities } from './sdk-logins.ts';
+import { withDefaultCas } from './sdk-logins.ts';
 
 export const connectMs = 10_000;
 export const silenceMs = 60_000;
 
 export function httpProxyFor(
   scheme: 'http' | 'https',
-  place: Place,
+  place: HostPort,
   environment: Environment,
 ): Proxy | undefined {
   if (place.host.endsWith('.localhost')) return undefined; // A bucket's name on loopback.
@@ -41,7 +41,7 @@ export async function dialTls(to: ConnectionOptions, environment: Environment): 
  * to the usual authorities, since tokens come from another host. Plain HTTP takes no proxy.
  */
 export function agentsFor(ca: string | undefined, environment: Environment): (url: URL) => Agent {
-  const trust = ca && { secureContext: createSecureContext({ ca: withUsualAuthorities(ca) }) };
+  const trust = ca && { secureContext: createSecureContext({ ca: withDefaultCas(ca) }) };
   const plain = watching(new Agent({ keepAlive: true }), (to) =>
     Promise.resolve(connect(Number(to.port), to.host ?? '')),
   );

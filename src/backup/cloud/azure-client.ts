@@ -6,7 +6,7 @@ import { agentsFor } from './agents.ts';
 import type { AzureSettings } from './azure-settings.ts';
 import { logIn } from './requests.ts';
 import { prepareSdkLogins } from './sdk-logins.ts';
-import { authoritiesOf } from './settings.ts';
+import { readCaCertificates } from './settings.ts';
 
 /** The same in all of Azure's clouds. The SDK would take another from the endpoint's challenge. */
 const storageScope = 'https://storage.azure.com/.default';
@@ -21,7 +21,7 @@ export function containerClient(
 ): ContainerClient {
   const { endpoint, login } = settings;
   const url = `${endpoint}/${container}`;
-  const ca = authoritiesOf('Azure', settings);
+  const ca = readCaCertificates('Azure', settings);
   prepareSdkLogins(login.kind === 'identity' ? ca : undefined);
   const agent = agentsFor(ca, environment)(new URL(url));
   const options = { agent, retryOptions: { maxTries: 1 } };

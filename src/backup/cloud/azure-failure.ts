@@ -1,4 +1,4 @@
-/** Says what the errors of Azure Blob Storage mean. */
+/** Classifies the errors of Azure Blob Storage, and adds advice to their messages. */
 import type { RestError } from '@azure/storage-blob';
 import {
   endpointRemedy,
@@ -51,8 +51,8 @@ export function hasCode(error: unknown, ...codes: readonly string[]): boolean {
   return codes.includes(refusalOf(error)?.code ?? '');
 }
 
-/** The SDK has repeated its requests for a token already. */
-export function meansAgain(error: unknown): boolean {
+/** A failed login is not retried, because the SDK has already retried it. */
+export function isRetryable(error: unknown): boolean {
   if (error instanceof LoginFailure) return false;
   return hasCode(error, 'Md5Mismatch') || isTemporary(error, refusalOf(error)?.status);
 }

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { setDefaultCACertificates } from 'node:tls';
 import {
   type Answer,
-  authorityFile,
+  caFile,
   certificateFolder,
   json,
   ScriptedCloud,
@@ -21,7 +21,7 @@ const key = { AZURE_STORAGE_ACCOUNT: 'etcd', AZURE_STORAGE_KEY: 'a2V5' };
 const xml = { 'content-type': 'application/xml' };
 
 function open({ origin }: ScriptedCloud, environment: Texts = key) {
-  const flags = { 'azure-endpoint': `${origin}/etcd`, 'azure-cacert': authorityFile };
+  const flags = { 'azure-endpoint': `${origin}/etcd`, 'azure-cacert': caFile };
   return storeOf('azblob://backups/main', flags, environment);
 }
 
@@ -96,7 +96,7 @@ test("a workload's token is exchanged only for storage's, whatever the endpoint 
     ...{ AZURE_FEDERATED_TOKEN_FILE: tokenFile, AZURE_AUTHORITY_HOST: `${entra.origin}/` },
   };
   setSdkVariables(variables);
-  setDefaultCACertificates([readFileSync(authorityFile, 'utf8')]);
+  setDefaultCACertificates([readFileSync(caFile, 'utf8')]);
   await (await open(azure, variables)).list();
   assert.match(`${entra.asked.at(-1)?.body.toString()}`, /client_assertion=projected/);
   for (const { body } of entra.asked) assert.doesNotMatch(body.toString(), /vault/);

@@ -3,10 +3,10 @@ import type { BlockBlobClient, ContainerClient, RestError } from '@azure/storage
 import type { Environment } from '../../ctl/session/global-flags.ts';
 import type { StoredFile } from '../store.ts';
 import { containerClient } from './azure-client.ts';
-import { explain, hasCode, meansAgain } from './azure-failure.ts';
+import { explain, hasCode, isRetryable } from './azure-failure.ts';
 import type { AzureSettings } from './azure-settings.ts';
 import type {
-  CloudPlace,
+  CloudLocation,
   Download,
   Head,
   NewObject,
@@ -15,7 +15,7 @@ import type {
 } from './object-service.ts';
 import { notAListing, withAttempts } from './requests.ts';
 
-/** A name of metadata must be an identifier of C#, and returns in lower case. */
+/** A metadata name must be a C# identifier, and Azure returns it in lower case. */
 const writeIdKey = 'write_id';
 
 type Sending = { readonly abortSignal?: AbortSignal };
@@ -28,7 +28,11 @@ export class AzureService implements ObjectService {
   readonly #container: ContainerClient;
   readonly #prefix: string;
 
-  constructor({ bucket, prefix }: CloudPlace, settings: AzureSettings, environment: Environment) {
+  constructor(
+    { bucket, prefix }: CloudLocation,
+    settings: AzureSettings,
+    environment: Environment,
+  ) {
     this.#container = containerClient(bucket, settings, environment);
     this.#prefix = prefix;
   }
@@ -73,7 +77,7 @@ export class AzureService implements ObjectService {
   }
 
   async create(object: NewObject, body: Uint8Array, stop?: AbortSignal): Promise<void> {
-    await this.#put(object.name, body, exclusively(object), stop);
+    await this.#put(object.name, body, withoutOverwriting(object), stop);
   }
 
   async replace(name: string, body: Uint8Array): Promise<void> {
@@ -93,7 +97,7 @@ export class AzureService implements ObjectService {
         ids.push(id);
       },
       async complete() {
-        await send(() => blob.commitBlockList(ids, exclusively(object)));
+        await send(() => blob.commitBlockList(ids, withoutOverwriting(object)));
       },
       abort: () => Promise.resolve(),
     });
@@ -128,10 +132,10 @@ export class AzureService implements ObjectService {
 }
 
 function send<T>(request: (sending: Sending) => Promise<T>, abortSignal?: AbortSignal): Promise<T> {
-  return withAttempts(() => request(abortSignal ? { abortSignal } : {}), meansAgain, abortSignal);
+  return withAttempts(() => request(abortSignal ? { abortSignal } : {}), isRetryable, abortSignal);
 }
 
-function exclusively({ about, writeId }: NewObject) {
+function withoutOverwriting({ about, writeId }: NewObject) {
   return { conditions: { ifNoneMatch: '*' }, metadata: { ...about, [writeIdKey]: writeId } };
 }
 

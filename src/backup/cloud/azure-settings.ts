@@ -1,8 +1,8 @@
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../../ctl/failure.ts';
 import type { Environment } from '../../ctl/session/global-flags.ts';
-import type { CloudPlace } from './object-service.ts';
-import { type Authorities, endpointUrl, first, givenText } from './settings.ts';
+import type { CloudLocation } from './object-service.ts';
+import { type CaSettings, endpointUrl, firstNonBlank, textFlag } from './settings.ts';
 
 export type AzureLogin =
   | { readonly kind: 'key'; readonly account: string; readonly key: string }
@@ -10,7 +10,7 @@ export type AzureLogin =
   /** Entra ID: a service principal, a workload's or a machine's identity, or `az login`. */
   | { readonly kind: 'identity' };
 
-export type AzureSettings = Authorities & {
+export type AzureSettings = CaSettings & {
   /** The URL of the account's Blob service, without a slash at its end. */
   readonly endpoint: string;
   readonly login: AzureLogin;
@@ -30,15 +30,15 @@ const connectionVariable = 'AZURE_STORAGE_CONNECTION_STRING';
 
 /** Flags take precedence over a connection string, and that over the other variables. */
 export function readAzureSettings(
-  place: CloudPlace,
+  place: CloudLocation,
   flags: FlagValues,
   environment: Environment,
 ): AzureSettings {
   checkPlace(place);
-  const connection = connectionOf(first(environment[connectionVariable]));
-  const flagged = givenText(flags, 'azure-account');
+  const connection = connectionOf(firstNonBlank(environment[connectionVariable]));
+  const flagged = textFlag(flags, 'azure-account');
   const named = connection.get('accountname');
-  const account = first(flagged, named, environment['AZURE_STORAGE_ACCOUNT']);
+  const account = firstNonBlank(flagged, named, environment['AZURE_STORAGE_ACCOUNT']);
   if (account !== undefined && !/^[a-z\d]{3,24}$/.test(account)) {
     throw badArguments("an Azure storage account's name is 3 to 24 lower-case letters and digits");
   }
@@ -48,7 +48,7 @@ export function readAzureSettings(
   const suffix = connection.get('endpointsuffix') ?? 'core.windows.net';
   const endpoint = endpointUrl(
     'Azure',
-    first(givenText(flags, 'azure-endpoint'), connection.get('blobendpoint')) ??
+    firstNonBlank(textFlag(flags, 'azure-endpoint'), connection.get('blobendpoint')) ??
       `https://${required(account)}.blob.${suffix}`,
   );
   if (endpoint.search !== '') {
@@ -66,12 +66,12 @@ export function readAzureSettings(
   return {
     endpoint: endpoint.origin + endpoint.pathname.replace(/\/+$/, ''),
     login,
-    authorityFile: givenText(flags, 'azure-cacert'),
-    authorityText: first(environment['ETCD_TS_AZURE_CA']),
+    caFile: textFlag(flags, 'azure-cacert'),
+    caText: firstNonBlank(environment['ETCD_TS_AZURE_CA']),
   };
 }
 
-function checkPlace({ bucket, prefix }: CloudPlace): void {
+function checkPlace({ bucket, prefix }: CloudLocation): void {
   if (!/^(?=.{3,63}$)[a-z\d]+(?:-[a-z\d]+)*$/.test(bucket)) {
     const rule = '3 to 63 lower-case letters, digits and single hyphens';
     throw badArguments(`${bucket} is not the name of an Azure container: ${rule}`);
@@ -88,7 +88,7 @@ function required(account: string | undefined): string {
 }
 
 function loginOf(account: string | undefined, keyText?: string, sasText?: string): AzureLogin {
-  const [key, token] = [first(keyText), first(sasText)?.replace(/^\?/, '')];
+  const [key, token] = [firstNonBlank(keyText), firstNonBlank(sasText)?.replace(/^\?/, '')];
   if (key !== undefined) {
     if (/^[A-Za-z\d+/]+={0,2}$/.test(key)) return { kind: 'key', account: required(account), key };
     throw badArguments('the Azure account key is not base64: copy it from "Access keys"');

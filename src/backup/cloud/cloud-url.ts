@@ -1,14 +1,14 @@
-/** Reads a place in a cloud as people type it. */
+/** Parses the URL of a cloud destination, and explains common typos. */
 import type { FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../../ctl/failure.ts';
 import type { Environment } from '../../ctl/session/global-flags.ts';
 import type { Store } from '../store.ts';
-import { type Cloud, clouds, formOf, refuseOtherFlags } from './clouds.ts';
+import { type Cloud, clouds, refuseOtherFlags, urlSyntaxOf } from './clouds.ts';
 import { ObjectStore } from './object-store.ts';
 
 export type CloudUrl = { readonly cloud: Cloud; readonly bucket: string; readonly key: string };
 
-export const allPlaces = `folders, ${clouds.map(({ scheme }) => `${scheme}://`).join(', ')}`;
+export const locationKinds = `folders, ${clouds.map(({ scheme }) => `${scheme}://`).join(', ')}`;
 
 const serverName = /:\d*$|\.amazonaws\.com$|\.blob\.core\.\w+\.\w+$|^storage\.googleapis\.com$/;
 
@@ -17,7 +17,7 @@ export function cloudUrlOf(text: string): CloudUrl | undefined {
   const [, scheme, bucket = '', key = ''] = /^(\w+):\/\/([^/]*)\/*(.*)$/s.exec(text) ?? [];
   const cloud = clouds.find((one) => one.scheme === scheme?.toLowerCase());
   if (cloud === undefined) return undefined;
-  const form = formOf(cloud);
+  const form = urlSyntaxOf(cloud);
   if (bucket.includes('@')) throw badArguments(`${form} takes no login: set ${cloud.keys}`);
   if (/[?&]sig=/.test(text)) {
     throw badArguments(`${form} takes no SAS token: set AZURE_STORAGE_SAS_TOKEN`);
@@ -44,26 +44,27 @@ export async function storeAt(
   return new ObjectStore(location, await cloud.open({ bucket, prefix }, flags, environment));
 }
 
-/** A near miss must not become a local `folder` or `file`, which is lost with the machine. */
-export function refuseNearMisses(text: string, local: 'folder' | 'file'): void {
+/** A mistyped URL must not become a local `folder` or `file`, which is lost with the machine. */
+export function refuseMistypedUrl(text: string, local: 'folder' | 'file'): void {
   const url = /^(?:s3:)?https?:\//i.test(text) ? URL.parse(text.replace(/^s3:/i, '')) : null;
-  if (url !== null) throw badArguments(`a bucket is not named by its URL: write ${meantBy(url)}`);
+  if (url !== null)
+    throw badArguments(`a bucket is not named by its URL: write ${suggestedUrl(url)}`);
   const shown = text.replace(/\?.*/s, ''); // A query may be a SAS token.
   const typed = shown.replace(/^arn:aws[\w-]*:s3:::/i, 's3:/');
   const [, word = '', marks = '', rest = ''] = /^(\w+)([:;][/\\]*|\/\/)(.*)$/s.exec(typed) ?? [];
   const scheme = word.toLowerCase();
   const other = clouds.find(({ otherSchemes }) => otherSchemes.includes(scheme));
   if (other !== undefined && marks.startsWith(':/')) {
-    throw badArguments(`${scheme}:// is another tool's name: write ${formOf(other)}`);
+    throw badArguments(`${scheme}:// is another tool's name: write ${urlSyntaxOf(other)}`);
   }
   const cloud = clouds.find((one) => one.scheme === scheme);
   if (cloud === undefined) return;
-  const meant = rest === '' ? formOf(cloud) : `${scheme}://${rest}`;
+  const meant = rest === '' ? urlSyntaxOf(cloud) : `${scheme}://${rest}`;
   const remedy = `write ${meant} for a ${cloud.bucketWord}, ./${shown} for a ${local}`;
   throw badArguments(`${shown} is not a destination: ${remedy}`);
 }
 
-function meantBy({ hostname, origin, pathname }: URL): string {
+function suggestedUrl({ hostname, origin, pathname }: URL): string {
   const path = pathname === '/' ? '/BUCKET/PREFIX/' : pathname;
   const inHost = (scheme: string, [, bucket]: RegExpExecArray): string =>
     bucket === undefined ? `${scheme}:/${path}` : `${scheme}://${bucket}${pathname}`;

@@ -4,7 +4,7 @@ import { badArguments } from '../../ctl/failure.ts';
 import type { Environment } from '../../ctl/session/global-flags.ts';
 import { azureFlags, readAzureSettings } from './azure-settings.ts';
 import { gcsFlags, readGcsSettings } from './gcs-settings.ts';
-import type { CloudPlace, ObjectService } from './object-service.ts';
+import type { CloudLocation, ObjectService } from './object-service.ts';
 import { readS3Settings, s3Flags } from './s3-settings.ts';
 
 export type Cloud = {
@@ -17,7 +17,7 @@ export type Cloud = {
   readonly keys: string;
   /** Schemes that other tools use for this cloud. */
   readonly otherSchemes: readonly string[];
-  open(place: CloudPlace, flags: FlagValues, environment: Environment): Promise<ObjectService>;
+  open(place: CloudLocation, flags: FlagValues, environment: Environment): Promise<ObjectService>;
 };
 
 export const clouds: readonly Cloud[] = [
@@ -64,15 +64,15 @@ export const clouds: readonly Cloud[] = [
 
 export const cloudFlags = clouds.flatMap(({ flags }) => flags);
 
-export function formOf({ scheme, bucketWord }: Cloud): string {
+export function urlSyntaxOf({ scheme, bucketWord }: Cloud): string {
   return `${scheme}://${bucketWord.toUpperCase()}/PREFIX/`;
 }
 
-/** Throws if the command line has a flag that this place could not obey. `fact` says what it is. */
+/** Throws if a flag of another cloud is given. `fact` describes the destination in the message. */
 export function refuseOtherFlags(flags: FlagValues, fact: string, own?: Cloud): void {
   for (const cloud of clouds) {
     const given = cloud.flags.find(({ name }) => flags.isGiven(name));
     if (given === undefined || cloud === own) continue;
-    throw badArguments(`--${given.name} is for ${formOf(cloud)}, but ${fact}`);
+    throw badArguments(`--${given.name} is for ${urlSyntaxOf(cloud)}, but ${fact}`);
   }
 }

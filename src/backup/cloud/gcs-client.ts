@@ -3,11 +3,11 @@ import { type Bucket, Storage } from '@google-cloud/storage';
 import { type AuthClient, GoogleAuth, JWT, PassThroughClient } from 'google-auth-library';
 import type { Environment } from '../../ctl/session/global-flags.ts';
 import { agentsFor } from './agents.ts';
-import { meansAgain } from './gcs-failure.ts';
+import { isRetryable } from './gcs-failure.ts';
 import type { GcsSettings } from './gcs-settings.ts';
 import { logIn, withAttempts } from './requests.ts';
 import { prepareSdkLogins } from './sdk-logins.ts';
-import { authoritiesOf } from './settings.ts';
+import { readCaCertificates } from './settings.ts';
 
 const scopes = ['https://www.googleapis.com/auth/devstorage.read_write'];
 /** No request here needs a project. Without one, the SDK asks gcloud and the metadata server. */
@@ -21,7 +21,7 @@ export class GcsClient {
   readonly auth: GoogleAuth<AuthClient>;
 
   constructor(bucket: string, settings: GcsSettings, environment: Environment) {
-    const ca = authoritiesOf('Cloud Storage', settings);
+    const ca = readCaCertificates('Cloud Storage', settings);
     const agent = agentsFor(ca, environment);
     const clientOptions = { transporterOptions: { agent } };
     const authClient = givenClient(settings, clientOptions);
@@ -43,7 +43,7 @@ export class GcsClient {
       await logIn('Google Cloud', loginRemedy, () => this.auth.getRequestHeaders());
       return await request();
     };
-    return await withAttempts(attempt, meansAgain, stop);
+    return await withAttempts(attempt, isRetryable, stop);
   }
 }
 

@@ -1,4 +1,4 @@
-/** Says what the errors of Google Cloud Storage mean. */
+/** Classifies the errors of Google Cloud Storage, and adds advice to their messages. */
 import {
   endpointRemedy,
   isTemporary,
@@ -60,7 +60,7 @@ export function statusOf(error: unknown): number | undefined {
   return refusalOf(error)?.status;
 }
 
-export function meansAgain(error: unknown): boolean {
+export function isRetryable(error: unknown): boolean {
   const cause = error instanceof LoginFailure ? error.cause : error;
   return isTemporary(cause, statusOf(cause));
 }

@@ -8,7 +8,7 @@ import { type TestContext, test } from 'node:test';
 import { CRC32C } from '@google-cloud/storage';
 import {
   type Answer,
-  authorityFile,
+  caFile,
   json,
   type Script,
   ScriptedCloud,
@@ -22,7 +22,7 @@ const key = { ETCD_TS_GCS_CREDENTIALS: serviceAccountKey() };
 const mib = 1024 * 1024;
 
 function open({ origin }: ScriptedCloud, environment: Texts = key) {
-  const flags = { 'gcs-endpoint': origin, 'gcs-cacert': authorityFile };
+  const flags = { 'gcs-endpoint': origin, 'gcs-cacert': caFile };
   return storeOf('gs://backups/main', flags, environment);
 }
 

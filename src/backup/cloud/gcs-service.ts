@@ -6,7 +6,7 @@ import { GcsClient } from './gcs-client.ts';
 import { explain, statusOf } from './gcs-failure.ts';
 import type { GcsSettings } from './gcs-settings.ts';
 import { GcsUpload } from './gcs-upload.ts';
-import type { CloudPlace, Download, Head, NewObject, ObjectService } from './object-service.ts';
+import type { CloudLocation, Download, Head, NewObject, ObjectService } from './object-service.ts';
 import { notAListing, withAttempts } from './requests.ts';
 
 const writeIdKey = 'write-id';
@@ -22,7 +22,7 @@ export class GcsService implements ObjectService {
   readonly #client: GcsClient;
   readonly #prefix: string;
 
-  constructor({ bucket, prefix }: CloudPlace, settings: GcsSettings, environment: Environment) {
+  constructor({ bucket, prefix }: CloudLocation, settings: GcsSettings, environment: Environment) {
     this.#client = new GcsClient(bucket, settings, environment);
     this.#prefix = prefix;
   }

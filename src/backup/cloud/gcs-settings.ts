@@ -1,8 +1,8 @@
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../../ctl/failure.ts';
 import type { Environment } from '../../ctl/session/global-flags.ts';
-import type { CloudPlace } from './object-service.ts';
-import { type Authorities, endpointUrl, first, givenText } from './settings.ts';
+import type { CloudLocation } from './object-service.ts';
+import { type CaSettings, endpointUrl, firstNonBlank, textFlag } from './settings.ts';
 
 export type ServiceAccountKey = {
   readonly type: 'service_account';
@@ -10,7 +10,7 @@ export type ServiceAccountKey = {
   readonly private_key: string;
 };
 
-export type GcsSettings = Authorities & {
+export type GcsSettings = CaSettings & {
   /** An origin; undefined means Google's own. */
   readonly endpoint: string | undefined;
   /** Undefined means Google's Application Default Credentials. */
@@ -30,7 +30,7 @@ export const gcsFlags: readonly Flag[] = [
 const keyVariable = 'ETCD_TS_GCS_CREDENTIALS';
 
 export function readGcsSettings(
-  { bucket }: CloudPlace,
+  { bucket }: CloudLocation,
   flags: FlagValues,
   environment: Environment,
 ): GcsSettings {
@@ -39,19 +39,19 @@ export function readGcsSettings(
     const rule = 'at least 3 lower-case letters, digits, dots, hyphens and underscores';
     throw badArguments(`${bucket} is not the name of a Cloud Storage bucket: ${rule}`);
   }
-  const flagged = givenText(flags, 'gcs-endpoint');
+  const flagged = textFlag(flags, 'gcs-endpoint');
   const emulator = environment['STORAGE_EMULATOR_HOST'];
   const [endpoint, other = endpoint] = [flagged, emulator].flatMap((text) =>
     text === undefined ? [] : originOf(text),
   );
   // The SDK would send some requests to each.
   if (other !== endpoint) throw badArguments('give either --gcs-endpoint or STORAGE_EMULATOR_HOST');
-  const keyText = first(environment[keyVariable]);
+  const keyText = firstNonBlank(environment[keyVariable]);
   return {
     endpoint,
     key: keyText === undefined ? undefined : keyOf(keyText),
-    authorityFile: givenText(flags, 'gcs-cacert'),
-    authorityText: first(environment['ETCD_TS_GCS_CA']),
+    caFile: textFlag(flags, 'gcs-cacert'),
+    caText: firstNonBlank(environment['ETCD_TS_GCS_CA']),
   };
 }
 

@@ -1,7 +1,7 @@
-/** The requests that a store needs of a cloud. Each one repeats itself where that may help. */
+/** The requests that each cloud implements for the object store. Each one handles its own retries. */
 import type { StoredFile } from '../store.ts';
 
-export type CloudPlace = {
+export type CloudLocation = {
   /** Azure calls it a container. */
   readonly bucket: string;
   /** Ends with a slash, unless it is empty. */
@@ -40,7 +40,7 @@ export interface Upload {
   tidy?(): Promise<void>;
 }
 
-/** Names are relative to the place's prefix. Errors are the SDK's own. */
+/** Names are relative to the location's prefix. Errors are the SDK's own. */
 export interface ObjectService {
   /** The objects directly below the prefix, from all pages. */
   list(): Promise<readonly StoredFile[]>;

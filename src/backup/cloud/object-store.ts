@@ -4,7 +4,7 @@ import { systemClock } from '../../base/clock.ts';
 import { FileExists, type Store, type StoredFile, type Write } from '../store.ts';
 import type { Download, NewObject, ObjectService } from './object-service.ts';
 import { inParts, PartSender, partBytesFor } from './parts.ts';
-import { wordsOf } from './requests.ts';
+import { errorText } from './requests.ts';
 
 /** Broken connections tolerated while reading one file. */
 const breaksMax = 20;
@@ -172,6 +172,8 @@ export class ObjectStore implements Store {
   }
 
   #failure(name: string, error: unknown): Error {
-    return new Error(`${this.location}${name}: ${this.#service.explain(error) ?? wordsOf(error)}`);
+    return new Error(
+      `${this.location}${name}: ${this.#service.explain(error) ?? errorText(error)}`,
+    );
   }
 }

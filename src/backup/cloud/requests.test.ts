@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../base/clock.ts';
-import { isTemporary, withAttempts, wordsOf } from './requests.ts';
+import { errorText, isTemporary, withAttempts } from './requests.ts';
 
 test('a request is made five times at most, and ends at once when it is stopped', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
@@ -33,7 +33,7 @@ test('a broken connection is temporary, and a bad certificate is not', () => {
 
 test('an error shows no query of a URL', () => {
   const error = new Error('request to https://host/o?upload_id=secret failed,\nreason: reset');
-  assert.equal(wordsOf(error), 'request to https://host/o failed, reason: reset');
+  assert.equal(errorText(error), 'request to https://host/o failed, reason: reset');
 });
 
 test('a throttled request is made eight times, and waits as asked for up to a minute', async (t) => {

@@ -1,5 +1,5 @@
 /**
- * Attempts and errors of requests to a cloud. The SDKs of Azure and Google make one attempt: their
+ * Retries and errors of requests to a cloud. The SDKs of Azure and Google make one attempt: their
  * own rules differ by operation, and miss answers that the services call temporary.
  */
 import { randomInt } from 'node:crypto';
@@ -16,7 +16,7 @@ const loginMs = 60_000;
 /** Azure's SDK gives a reason for each of its sources, those of a pod first. */
 const reasonCharsMax = 800;
 
-/** What a service has answered to a request that failed. */
+/** A service's error response. */
 export type Refusal = {
   readonly status: number;
   readonly code: string;
@@ -28,12 +28,12 @@ type Answered = {
   readonly response?: { readonly status: number; readonly headers?: Partial<Headers> };
 };
 
-export const otherServer =
+export const wrongServerHint =
   'the endpoint may be another kind of server: check its host, port and path';
 
 /** A console or a portal answers every request with a page, which must not mean "no backups". */
 export function notAListing(): Error {
-  return new Error(`the server answers 200, but not with a listing (${otherServer})`);
+  return new Error(`the server answers 200, but not with a listing (${wrongServerHint})`);
 }
 
 /** The SDK found no credentials, or got no token for them. */
@@ -53,7 +53,7 @@ export function isTemporary(error: unknown, status: number | undefined): boolean
 
 export async function withAttempts<T>(
   send: () => Promise<T>,
-  meansAgain: (error: unknown) => boolean,
+  isRetryable: (error: unknown) => boolean,
   stop?: AbortSignal,
 ): Promise<T> {
   for (let attempt = 1, pauseMs = firstPauseMs; ; attempt += 1, pauseMs *= 2) {
@@ -63,7 +63,7 @@ export async function withAttempts<T>(
       const { response } = error as Answered;
       const isThrottled = [429, 503].includes(response?.status ?? 0);
       const isLast = attempt >= (isThrottled ? throttledAttemptsMax : attemptsMax);
-      if (isLast || !meansAgain(error)) throw error;
+      if (isLast || !isRetryable(error)) throw error;
       const askedMs = retryAfterMs(response?.headers?.get?.('retry-after') ?? '');
       await systemClock.after(Math.max(askedMs, randomInt(pauseMs, 2 * pauseMs)), stop);
     }
@@ -79,7 +79,7 @@ function retryAfterMs(text: string): number {
 /** Gets a token within a bounded time, or fails with the SDK's reason and the remedy. */
 export async function logIn<T>(cloud: string, remedy: string, ask: () => Promise<T>): Promise<T> {
   return await until(systemClock.timeout(loginMs), ask).catch((cause: unknown) => {
-    const reason = wordsOf(cause).slice(0, reasonCharsMax);
+    const reason = errorText(cause).slice(0, reasonCharsMax);
     throw new LoginFailure(`cannot log in to ${cloud}: ${reason} (${remedy})`, { cause });
   });
 }
@@ -99,7 +99,7 @@ function until<T>(stop: AbortSignal | undefined, call: () => Promise<T>): Promis
 /** A storage service gives an error code with these statuses. Other servers do not. */
 export function endpointRemedy(status: number, code: string): string | undefined {
   if (code !== '' || ![400, 404, 405].includes(status)) return undefined;
-  return otherServer;
+  return wrongServerHint;
 }
 
 export function refusalText(server: string, refusal: Refusal, remedy: string | undefined): string {
@@ -107,7 +107,7 @@ export function refusalText(server: string, refusal: Refusal, remedy: string | u
   return `${server} answers ${said.filter(Boolean).join(' ')}`;
 }
 
-export function wordsOf(error: unknown): string {
+export function errorText(error: unknown): string {
   // The error for several failed addresses may have no message of its own.
   const { code, message, errors } = error as NodeJS.ErrnoException & { errors?: readonly Error[] };
   const words = message || errors?.map((one) => one.message).join(', ') || code;

@@ -1,12 +1,12 @@
-/** Sets up the SDK's client: endpoint, checksums and what is attempted again. */
+/** Sets up the SDK's client: endpoint, checksums and retries. */
 import { S3Client } from '@aws-sdk/client-s3';
 import type { Environment } from '../../ctl/session/global-flags.ts';
 import { attemptsMax } from './requests.ts';
-import { hasCode, meansAgain } from './s3-failure.ts';
+import { hasCode, isRetryable } from './s3-failure.ts';
 import type { S3Settings } from './s3-settings.ts';
 import { S3Transport } from './s3-transport.ts';
-import { withUsualAuthorities } from './sdk-logins.ts';
-import { authoritiesOf } from './settings.ts';
+import { withDefaultCas } from './sdk-logins.ts';
+import { readCaCertificates } from './settings.ts';
 
 /** The SDK takes omitted settings from its own variables and files. */
 export function s3Client(settings: S3Settings, environment: Environment): S3Client {
@@ -31,7 +31,7 @@ export function s3Client(settings: S3Settings, environment: Environment): S3Clie
     (next, { commandName }) =>
       async (request) => {
         const answer = await next(request).catch((error: Error) => {
-          throw meansAgain(error) ? Object.assign(error, { $retryable: {} }) : error;
+          throw isRetryable(error) ? Object.assign(error, { $retryable: {} }) : error;
         });
         const isCompletion = commandName === 'CompleteMultipartUploadCommand';
         if (!isCompletion || 'ETag' in answer.output || 'Key' in answer.output) return answer;
@@ -47,8 +47,8 @@ export function s3Client(settings: S3Settings, environment: Environment): S3Clie
 
 /** A file replaces the public CAs, as in Amazon's own tools. A Secret's `ca.crt` adds to them. */
 function trustOf(settings: S3Settings): string | undefined {
-  const ca = authoritiesOf('S3', settings);
-  return ca && settings.authorityFile === undefined ? withUsualAuthorities(ca).join('\n') : ca;
+  const ca = readCaCertificates('S3', settings);
+  return ca && settings.caFile === undefined ? withDefaultCas(ca).join('\n') : ca;
 }
 
 /**

@@ -1,6 +1,6 @@
-/** Says what S3's errors mean. */
+/** Classifies the errors of S3, and adds advice to their messages. */
 import { S3ServiceException } from '@aws-sdk/client-s3';
-import { endpointRemedy, otherServer } from './requests.ts';
+import { endpointRemedy, wrongServerHint } from './requests.ts';
 
 export function explain(error: unknown): string | undefined {
   // The SDK's error has no code. If its words change, only the remedy is lost.
@@ -10,7 +10,7 @@ export function explain(error: unknown): string | undefined {
   const remedy = endpointRemedy(status, '');
   // The SDK fails to parse another server's page.
   if (!(error instanceof S3ServiceException)) {
-    if (status === 200) return `the S3 server's answer cannot be parsed (${otherServer})`;
+    if (status === 200) return `the S3 server's answer cannot be parsed (${wrongServerHint})`;
     return remedy && `the S3 server answers ${status} (${remedy})`;
   }
   // An answer without a body has no code, and the SDK makes one up.
@@ -24,7 +24,7 @@ export function explain(error: unknown): string | undefined {
 }
 
 /** Whether another attempt may succeed, beyond the cases that the SDK knows. */
-export function meansAgain(error: unknown): boolean {
+export function isRetryable(error: unknown): boolean {
   const concurrent = ['ConditionalRequestConflict', 'OperationAborted'];
   const damagedInTransit = ['BadDigest', 'IncompleteBody', 'XAmzContentSHA256Mismatch'];
   // An error with the status 200 is an answer that cannot be parsed.
@@ -32,16 +32,16 @@ export function meansAgain(error: unknown): boolean {
 }
 
 /** Whether the server lacks support for some header. Its answer does not say which. */
-export function isUnknownToServer(error: unknown): boolean {
+export function isUnsupportedHeader(error: unknown): boolean {
   return statusOf(error) === 501 || hasCode(error, 'NotImplemented');
 }
 
 export function mayRefuseChecksum(error: unknown): boolean {
   const codes = ['InvalidDigest', 'InvalidRequest', 'InvalidArgument'];
-  return isUnknownToServer(error) || hasCode(error, ...codes);
+  return isUnsupportedHeader(error) || hasCode(error, ...codes);
 }
 
-export function isWithoutFile(error: unknown): boolean {
+export function isNotFound(error: unknown): boolean {
   return hasCode(error, 'NoSuchKey', 'NotFound');
 }
 

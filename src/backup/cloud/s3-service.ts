@@ -8,7 +8,7 @@ import {
 import type { Environment } from '../../ctl/session/global-flags.ts';
 import type { StoredFile } from '../store.ts';
 import type {
-  CloudPlace,
+  CloudLocation,
   Download,
   Head,
   NewObject,
@@ -17,9 +17,9 @@ import type {
 } from './object-service.ts';
 import { notAListing } from './requests.ts';
 import { s3Client } from './s3-client.ts';
-import { explain, isWithoutFile, statusOf, wasRefused } from './s3-failure.ts';
+import { explain, isNotFound, statusOf, wasRefused } from './s3-failure.ts';
 import type { S3Settings } from './s3-settings.ts';
-import { beginUpload, exclusively, type S3Object, Uploader } from './s3-upload.ts';
+import { beginUpload, type S3Object, Uploader, withoutOverwriting } from './s3-upload.ts';
 
 const writeIdKey = 'write-id';
 
@@ -32,7 +32,7 @@ export class S3Service implements ObjectService {
   readonly #bucket: string;
   readonly #prefix: string;
 
-  constructor({ bucket, prefix }: CloudPlace, settings: S3Settings, environment: Environment) {
+  constructor({ bucket, prefix }: CloudLocation, settings: S3Settings, environment: Environment) {
     this.#bucket = bucket;
     this.#prefix = prefix;
     this.#client = s3Client(settings, environment);
@@ -73,7 +73,9 @@ export class S3Service implements ObjectService {
 
   async create(object: NewObject, body: Uint8Array, stop?: AbortSignal): Promise<void> {
     const fields = this.#newObject(object);
-    await exclusively((condition) => this.#uploader.put({ ...fields, ...condition }, body, stop));
+    await withoutOverwriting((condition) =>
+      this.#uploader.put({ ...fields, ...condition }, body, stop),
+    );
   }
 
   async replace(name: string, body: Uint8Array): Promise<void> {
@@ -87,7 +89,7 @@ export class S3Service implements ObjectService {
   /** In a versioned bucket this adds a delete marker, which Object Lock allows. */
   async remove(name: string): Promise<void> {
     await this.#client.send(new DeleteObjectCommand(this.#object(name))).catch((error: unknown) => {
-      if (!isWithoutFile(error)) throw error;
+      if (!isNotFound(error)) throw error;
     });
   }
 
@@ -114,7 +116,7 @@ export class S3Service implements ObjectService {
       try {
         return await ask();
       } catch (error) {
-        if (isWithoutFile(error)) return undefined;
+        if (isNotFound(error)) return undefined;
         if (statusOf(error) !== 403 || isListed) throw error;
       }
       const files = await this.list(name, sending).catch((error: unknown) => {

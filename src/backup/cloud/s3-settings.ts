@@ -1,9 +1,9 @@
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../../ctl/failure.ts';
 import type { Environment } from '../../ctl/session/global-flags.ts';
-import { type Authorities, endpointUrl, first, givenText } from './settings.ts';
+import { type CaSettings, endpointUrl, firstNonBlank, textFlag } from './settings.ts';
 
-export type S3Settings = Authorities & {
+export type S3Settings = CaSettings & {
   /** Undefined means AWS, or the endpoint in the SDK's own configuration. */
   readonly endpoint: string | undefined;
   readonly region: string | undefined;
@@ -19,7 +19,7 @@ export type S3Settings = Authorities & {
 };
 
 const encryptions = ['AES256', 'aws:kms', 'aws:kms:dsse'] as const;
-const authorityVariable = 'ETCD_TS_S3_CA';
+const caVariable = 'ETCD_TS_S3_CA';
 
 export const s3Flags: readonly Flag[] = [
   { name: 's3-endpoint', type: 'text', about: 'URL of an S3-compatible server' },
@@ -44,10 +44,10 @@ export const s3Flags: readonly Flag[] = [
 
 /** Flags take precedence over the standard AWS variables. */
 export function readS3Settings(flags: FlagValues, environment: Environment): S3Settings {
-  const flag = (name: string): string | undefined => givenText(flags, name);
+  const flag = (name: string): string | undefined => textFlag(flags, name);
   const { AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, AWS_REGION, AWS_DEFAULT_REGION } = environment;
-  const endpoint = first(flag('s3-endpoint'), AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL);
-  const region = first(flag('s3-region'), AWS_REGION, AWS_DEFAULT_REGION);
+  const endpoint = firstNonBlank(flag('s3-endpoint'), AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL);
+  const region = firstNonBlank(flag('s3-region'), AWS_REGION, AWS_DEFAULT_REGION);
   const isOwn = endpoint !== undefined;
   if (isOwn) endpointUrl('S3', endpoint);
   const checksums = environment['AWS_REQUEST_CHECKSUM_CALCULATION'];
@@ -56,8 +56,8 @@ export function readS3Settings(flags: FlagValues, environment: Environment): S3S
     // Self-hosted servers rarely have regions, but every signature needs one.
     region: region ?? (isOwn ? 'us-east-1' : undefined),
     isPathStyle: flags.isGiven('s3-path-style') ? flags.isOn('s3-path-style') : isOwn,
-    authorityFile: first(flag('s3-cacert'), environment['AWS_CA_BUNDLE']),
-    authorityText: first(environment[authorityVariable]),
+    caFile: firstNonBlank(flag('s3-cacert'), environment['AWS_CA_BUNDLE']),
+    caText: firstNonBlank(environment[caVariable]),
     sendsSdkChecksums: checksums?.toUpperCase() === 'WHEN_SUPPORTED',
     encryption: encryptionOf(flag('s3-sse'), flag('s3-sse-kms-key-id')),
   };

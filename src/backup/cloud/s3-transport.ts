@@ -1,9 +1,9 @@
-/** Carries the SDK's requests, directly or through the proxy that the environment names. */
+/** Sends the SDK's requests, directly or through the proxy that the environment names. */
 import { Agent } from 'node:https';
 import type { Duplex, Readable } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
 import { NodeHttpHandler } from '@smithy/node-http-handler';
-import { type Proxy, placeText } from '../../base/net/proxy.ts';
+import { hostPortText, type Proxy } from '../../base/net/proxy.ts';
 import type { Environment } from '../../ctl/session/global-flags.ts';
 import { connectMs, dialTls, httpProxyFor, silenceMs } from './agents.ts';
 
@@ -42,7 +42,7 @@ export class S3Transport {
     const direct: Handle = (...all) => this.#direct.handle(...all);
     const proxy = httpProxyFor(scheme, place, this.#environment);
     if (proxy === undefined) return await direct(request, options);
-    const known = this.#ways.get(placeText(place));
+    const known = this.#ways.get(hostPortText(place));
     if (known !== undefined) return await known(request, options);
     const proxied: Handle =
       scheme === 'https' ? (...all) => this.#tunnelled.handle(...all) : this.#forwarding(proxy);
@@ -50,7 +50,7 @@ export class S3Transport {
     for (const way of [proxied, direct]) {
       try {
         const answer = await way(request, options);
-        this.#ways.set(placeText(place), way);
+        this.#ways.set(hostPortText(place), way);
         return answer;
       } catch (error) {
         errors.push(error);
@@ -70,7 +70,7 @@ export class S3Transport {
       const isProxys = [403, 407, 500, 502, 503, 504].includes(response.statusCode);
       if (!isProxys || 'x-amz-request-id' in response.headers) return { response };
       (response.body as Readable).destroy();
-      const error = new Error(`the proxy ${placeText(proxy)} answers ${response.statusCode}`);
+      const error = new Error(`the proxy ${hostPortText(proxy)} answers ${response.statusCode}`);
       // With the status, the SDK and the store treat it as they would the server's own answer.
       throw Object.assign(error, { $metadata: { httpStatusCode: response.statusCode } });
     };

@@ -1,4 +1,4 @@
-/** Uploads that never overwrite, in one request or in parts, to servers that differ. */
+/** Single and multipart uploads that never overwrite. They adapt to what each server supports. */
 import { createHash, getFips } from 'node:crypto';
 import {
   AbortMultipartUploadCommand,
@@ -11,7 +11,7 @@ import {
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
 import type { Upload } from './object-service.ts';
-import { hasCode, isUnknownToServer, mayRefuseChecksum } from './s3-failure.ts';
+import { hasCode, isUnsupportedHeader, mayRefuseChecksum } from './s3-failure.ts';
 import type { S3Settings } from './s3-settings.ts';
 
 /** Pages of a thousand unfinished uploads that one cleanup reads. */
@@ -54,7 +54,7 @@ export class Uploader {
       if (!mayRefuseChecksum(first)) throw first;
       const answer = await send({}).catch((second: unknown) => {
         // The checksum was not the cause, and its absence may hide the one that was.
-        throw mayRefuseChecksum(second) && !isUnknownToServer(second) ? first : second;
+        throw mayRefuseChecksum(second) && !isUnsupportedHeader(second) ? first : second;
       });
       this.#sendsMd5 = false;
       return answer;
@@ -67,7 +67,8 @@ export class Uploader {
    */
   async abortAll({ Bucket, Key: Prefix }: S3Object, isMeant = (_key: string) => true) {
     const unlessHopeless = (error: unknown): undefined => {
-      if (!hasCode(error, 'AccessDenied', 'NoSuchUpload') && !isUnknownToServer(error)) throw error;
+      if (!hasCode(error, 'AccessDenied', 'NoSuchUpload') && !isUnsupportedHeader(error))
+        throw error;
     };
     let after = {};
     for (let pages = 0; pages < pagesMax; pages += 1) {
@@ -84,10 +85,12 @@ export class Uploader {
   }
 }
 
-/** Sends a request that must not overwrite; without the condition if the server has none. */
-export async function exclusively(send: (condition: Condition) => Promise<unknown>): Promise<void> {
+/** Sends a conditional write, and repeats it without the condition if the server lacks support. */
+export async function withoutOverwriting(
+  send: (condition: Condition) => Promise<unknown>,
+): Promise<void> {
   await send({ IfNoneMatch: '*' }).catch(async (error: unknown) => {
-    if (!isUnknownToServer(error)) throw error;
+    if (!isUnsupportedHeader(error)) throw error;
     await send({});
   });
 }
@@ -112,7 +115,7 @@ export async function beginUpload(
     },
     async complete() {
       const input = { ...upload, MultipartUpload: { Parts } };
-      await exclusively((condition) =>
+      await withoutOverwriting((condition) =>
         client.send(new CompleteMultipartUploadCommand({ ...input, ...condition })),
       );
     },

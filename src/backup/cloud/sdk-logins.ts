@@ -7,12 +7,12 @@ import * as tls from 'node:tls';
 export function prepareSdkLogins(ca: string | undefined): void {
   // Node.js before 22.19 cannot change its CAs. NODE_EXTRA_CA_CERTS does it there.
   if (ca !== undefined && 'setDefaultCACertificates' in tls)
-    tls.setDefaultCACertificates(withUsualAuthorities(ca));
+    tls.setDefaultCACertificates(withDefaultCas(ca));
   for (const name of ['HTTPS_PROXY', 'ALL_PROXY', 'HTTP_PROXY']) normalizeProxy(name);
 }
 
 /** Includes those of NODE_EXTRA_CA_CERTS, if this Node.js lists them. */
-export function withUsualAuthorities(ca: string): string[] {
+export function withDefaultCas(ca: string): string[] {
   const { getCACertificates } = tls as Partial<typeof tls>;
   return [...(getCACertificates?.() ?? tls.rootCertificates), ca];
 }

@@ -1,23 +1,23 @@
-/** What the settings of all clouds are read with. */
+/** Helpers for reading the settings of any cloud. */
 import { readFileSync } from 'node:fs';
 import type { FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../../ctl/failure.ts';
 
-export type Authorities = {
-  readonly authorityFile: string | undefined;
+export type CaSettings = {
+  readonly caFile: string | undefined;
   /** CA certificates as text, so that a container can take them from an optional Secret key. */
-  readonly authorityText: string | undefined;
+  readonly caText: string | undefined;
 };
 
-/** Refuses an empty value. */
-export function givenText(flags: FlagValues, name: string): string | undefined {
+/** Returns the flag's trimmed value. Throws if the flag is given but empty. */
+export function textFlag(flags: FlagValues, name: string): string | undefined {
   const text = flags.text(name).trim();
   if (text === '' && flags.isGiven(name)) throw badArguments(`--${name} is empty`);
   return text || undefined;
 }
 
 /** The first text that is not blank. A Secret made from a file ends with a newline. */
-export function first(...texts: readonly (string | undefined)[]): string | undefined {
+export function firstNonBlank(...texts: readonly (string | undefined)[]): string | undefined {
   return texts.map((text) => text?.trim()).find(Boolean);
 }
 
@@ -28,10 +28,10 @@ export function endpointUrl(cloud: string, text: string): URL {
   throw badArguments(`the ${cloud} endpoint ${shown} is not a URL with https:// or http://`);
 }
 
-export function authoritiesOf(cloud: string, given: Authorities): string | undefined {
-  const { authorityFile, authorityText } = given;
+export function readCaCertificates(cloud: string, given: CaSettings): string | undefined {
+  const { caFile, caText } = given;
   try {
-    return authorityFile === undefined ? authorityText : readFileSync(authorityFile, 'utf8');
+    return caFile === undefined ? caText : readFileSync(caFile, 'utf8');
   } catch (error) {
     const { message } = error as Error;
     throw new Error(`cannot read the ${cloud} server's CA certificates: ${message}`);

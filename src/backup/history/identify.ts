@@ -3,7 +3,7 @@
  * new one: that costs a question at the restore, while a wrong guess would give other data.
  */
 import { isSound } from '../backups.ts';
-import type { Sighting } from '../source.ts';
+import type { MemberProbe } from '../source.ts';
 import type { Store } from '../store.ts';
 import type { Work } from '../work.ts';
 import type { Catalog } from './catalog.ts';
@@ -14,12 +14,12 @@ import { formatJson, type HistoryRecord, historyId, type Mark, recordName } from
 const parentTriesMax = 4;
 
 /**
- * `catalog` must be read before the sighting, or it may be ahead of the cluster. `left` names a
+ * `catalog` must be read before the probe, or it may be ahead of the cluster. `left` names a
  * history that the cluster is known to have left. Returns the history, or the record of a new one.
  */
 export async function identify(
   { histories, nextNumber }: Catalog,
-  seen: Sighting,
+  seen: MemberProbe,
   left?: string,
 ): Promise<History | HistoryRecord> {
   const { clusterId, mark } = seen;
@@ -51,7 +51,7 @@ export async function identify(
   return { ...record, ...bump, parent: { history: history.id, revision }, replaces };
 }
 
-async function isOf(history: History, seen: Sighting): Promise<boolean> {
+async function isOf(history: History, seen: MemberProbe): Promise<boolean> {
   const verdict = judge(marksOf(history), history.end, seen);
   if (verdict === 'other') return false;
   return (await sharesBackup(history, seen)) ?? verdict === 'same';
@@ -61,7 +61,7 @@ async function isOf(history: History, seen: Sighting): Promise<boolean> {
 export function judge(
   marks: readonly Mark[],
   end: number,
-  seen: Sighting,
+  seen: MemberProbe,
 ): 'same' | 'other' | 'needs-proof' {
   if (contradicts(marks, end, seen)) return 'other';
   if (sharesOrigin(marks, seen)) return 'same';
@@ -78,7 +78,7 @@ function isConfirmed(marks: readonly Mark[]): boolean {
   return marks.some(({ term }) => term > 0);
 }
 
-function contradicts(marks: readonly Mark[], end: number, seen: Sighting): boolean {
+function contradicts(marks: readonly Mark[], end: number, seen: MemberProbe): boolean {
   const { origins } = seen.mark;
   const isRenewed = ([member, id]: [string, string]): boolean => {
     const before = marks.flatMap((mark) => mark.origins[member] ?? []);
@@ -99,7 +99,7 @@ function contradicts(marks: readonly Mark[], end: number, seen: Sighting): boole
   return (seen.isCurrent && seen.revision < end) || passed.some(wentBack);
 }
 
-function sharesOrigin(marks: readonly Mark[], { mark }: Sighting): boolean {
+function sharesOrigin(marks: readonly Mark[], { mark }: MemberProbe): boolean {
   const pairs = Object.entries(mark.origins);
   return marks.some(({ origins }) => pairs.some(([member, id]) => origins[member] === id));
 }
@@ -119,13 +119,13 @@ export function marksOf({
 }
 
 /** Compares the newest backup that the member has passed; undefined if that proves nothing. */
-async function sharesBackup(history: History, seen: Sighting): Promise<boolean | undefined> {
+async function sharesBackup(history: History, seen: MemberProbe): Promise<boolean | undefined> {
   const [note] = comparable(history, seen);
   return note && (await seen.hasHash(note));
 }
 
 /** Newest first. All empty clusters are alike, so revision 1 proves nothing. */
-function comparable({ backups }: History, seen: Sighting) {
+function comparable({ backups }: History, seen: MemberProbe) {
   return backups
     .filter((backup) => isSound(backup) && backup.note.hasNoFigures !== true)
     .map(({ note }) => note)
@@ -135,7 +135,7 @@ function comparable({ backups }: History, seen: Sighting) {
 
 type Parent = { readonly history: History; readonly revision: number };
 
-async function parentOf(all: readonly History[], seen: Sighting): Promise<Parent | undefined> {
+async function parentOf(all: readonly History[], seen: MemberProbe): Promise<Parent | undefined> {
   for (const { kind, source, revision } of seen.origins) {
     const hasSource = (one: History): boolean =>
       kind === 'restored'

@@ -1,6 +1,6 @@
 import { badArguments } from '../../ctl/failure.ts';
 import type { Call } from '../../ctl/session/command.ts';
-import { cloudUrlOf, refuseNearMisses, storeAt } from '../cloud/cloud-url.ts';
+import { cloudUrlOf, refuseMistypedUrl, storeAt } from '../cloud/cloud-url.ts';
 import { refuseOtherFlags } from '../cloud/clouds.ts';
 import type { Store } from '../store.ts';
 
@@ -20,7 +20,7 @@ export async function pathArgument(
     if (/^\.*$/.test(name)) throw badArguments(`${path} is a folder: give the name of a file`);
     return { store: await storeAt({ ...url, key }, flags, session.environment), name };
   }
-  refuseNearMisses(path, 'file');
+  refuseMistypedUrl(path, 'file');
   if (/^[a-z][a-z\d+.-]+:\//i.test(path)) {
     throw badArguments(`${path} is not a local file: use a pipe, with - for the ${side}`);
   }

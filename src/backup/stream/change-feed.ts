@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import { hasWords, received } from '../../client/call-error.ts';
+import { hasEtcdError, received } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import type { WatchStream } from '../../client/watcher.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
@@ -250,7 +250,7 @@ async function dropsDeletions(connection: Connection): Promise<boolean> {
 async function assertWhole(connection: Connection, revision: number): Promise<void> {
   const before = { key: Uint8Array.of(0), serializable: true, revision: revision - 1 };
   await connection.call(methods.KV.Range, before, Date.now() + callMsMin).catch((error) => {
-    if (!hasWords(error, 'Compacted')) throw error;
+    if (!hasEtcdError(error, 'Compacted')) throw error;
     const reason = `the cluster compacted revision ${revision} while it was read`;
     throw new SeriesEnded(reason, { compactRevision: revision });
   });

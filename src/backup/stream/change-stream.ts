@@ -179,7 +179,7 @@ export class ChangeStream {
 
   async #recognise(running: Running, connection: Connection, revision: number): Promise<number> {
     const { members } = this.#options;
-    const seen = await members.sight(connection);
+    const seen = await members.probeMember(connection);
     if (judge([...running.marks, running.mark ?? []].flat(), revision, seen) !== 'same') {
       const wentBack = `the cluster is at revision ${seen.revision} and was at ${revision} before`;
       const renewed = 'the cluster was restored, forced or started empty';

@@ -3,7 +3,7 @@ import { type ClusterView, nameOf } from '../../ctl/status/cluster-view.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import { formatId } from '../../etcd/proto/ids.ts';
 import { membersToAsk } from '../choose-member.ts';
-import { findMembers, type Sighting, type Source, sight } from '../source.ts';
+import { findMembers, type MemberProbe, probeMember, type Source } from '../source.ts';
 
 /** A cluster with another id serves at the endpoints, as it does after an in-place restore. */
 export class ClusterReplaced extends Error {
@@ -45,16 +45,16 @@ export class MemberChoice {
     return formatId(this.#clusterId);
   }
 
-  /** Connects and sights, without making the next connection avoid that member. */
-  async look(): Promise<Sighting> {
-    const seen = await this.sight(await this.connect());
+  /** Connects to a member and probes it. The next connection may choose the same member. */
+  async look(): Promise<MemberProbe> {
+    const seen = await this.probeMember(await this.connect());
     this.#left = '';
     return seen;
   }
 
   /** Throws unless the connected member has a quorum. */
-  async sight(connection: Connection): Promise<Sighting> {
-    const seen = await sight(this.#source, connection, this.#view.members);
+  async probeMember(connection: Connection): Promise<MemberProbe> {
+    const seen = await probeMember(this.#source, connection, this.#view.members);
     if (seen.clusterId !== this.clusterId)
       throw new Error(`another cluster answers at ${this.#left}`);
     if (!seen.isCurrent) throw new Error(`${this.name} has no quorum`);

@@ -6,7 +6,7 @@ import { begin, identify, marksOf } from '../history/identify.ts';
 import { filesOf, spanFrom } from '../history/reach.ts';
 import { formatJson, type Mark } from '../history/record.ts';
 import { timeText } from '../note.ts';
-import type { Sighting } from '../source.ts';
+import type { MemberProbe } from '../source.ts';
 import type { Work } from '../work.ts';
 import type { Position, SeriesEnded } from './change-feed.ts';
 import { readChanges } from './changes-file.ts';
@@ -92,7 +92,7 @@ function mayGoOn({ clock, encryption }: Work, series: Series, revision: number):
 async function createSeries(
   { store, clock, encryption, stop }: Work,
   { id: history, clusterId }: History,
-  { mark }: Sighting,
+  { mark }: MemberProbe,
   about: Pick<SeriesNote, 'firstRevision' | 'base' | 'reason'>,
 ): Promise<Pick<Started, 'name' | 'note'>> {
   const { recipients } = encryption;

@@ -12,7 +12,7 @@ import {
 } from '../../../test/support/network/certificate-maker.ts';
 import { behindProxy, notLoopback, proxyIn } from '../../../test/support/network/http-proxy.ts';
 import { patienceMs } from '../../../test/support/until.ts';
-import { grpcClient, grpcTlsContext, steerLibraryChannel } from './grpc-client.ts';
+import { bypassProxyForLoopback, grpcClient, grpcTlsContext } from './grpc-client.ts';
 import { TlsContext } from './tls-context.ts';
 
 const own = make({ subject: 'member', extensions: [x.names(`DNS:${behindProxy}`)] });
@@ -75,7 +75,7 @@ for (const variable of ['http_proxy', 'https_proxy', 'grpc_proxy']) {
     assert.match(await call(grpcClient({ target, tls: undefined }, {})), reached);
     const direct = grpcClient({ target: `${behindProxy}:1`, tls, isDirect: true }, {});
     assert.match(await call(direct), /lookup x+: no such host/);
-    steerLibraryChannel(target);
+    bypassProxyForLoopback(target);
     assert.match(await call(new Client(target, credentials.createInsecure())), reached);
     assert.deepEqual(seen, []);
   });
@@ -84,7 +84,7 @@ for (const variable of ['http_proxy', 'https_proxy', 'grpc_proxy']) {
 test('a library’s own channel follows grpc_proxy', async (t) => {
   await proxyIn(t, 'grpc_proxy');
   const target = `${behindProxy}:${await serve(t, false)}`;
-  steerLibraryChannel(target);
+  bypassProxyForLoopback(target);
   assert.match(await call(new Client(target, credentials.createInsecure())), reached);
 });
 

@@ -12,7 +12,7 @@ import {
 import { systemClock } from '../clock.ts';
 import { messageOf } from '../error-text.ts';
 import { nameLookup } from './name-lookup.ts';
-import { grpcRoute, isLoopback, type Place, type Proxy, placeText, tunnel } from './proxy.ts';
+import { grpcRoute, type HostPort, hostPortText, isLoopback, type Proxy, tunnel } from './proxy.ts';
 import { TlsContext, type TlsContextOptions } from './tls-context.ts';
 
 export type GrpcServerAddress = {
@@ -42,9 +42,9 @@ const lookupPauseMs = 500;
 const scheme = 'etcd-host';
 /** The places that a channel connects to: the server, its proxy or both. */
 type FirstHop = {
-  readonly places: readonly Place[];
+  readonly places: readonly HostPort[];
   /** The addresses that were last found for each. */
-  readonly addresses: Map<Place, readonly string[]>;
+  readonly addresses: Map<HostPort, readonly string[]>;
   /** Why there is no address to dial. */
   failure: string | undefined;
 };
@@ -70,7 +70,7 @@ export function grpcClient(server: GrpcServerAddress, options: ChannelOptions): 
     return isAtProxy ? proxy : undefined;
   };
   const client = new Client(
-    isSocket ? target : `${scheme}:${placeText(place)}`,
+    isSocket ? target : `${scheme}:${hostPortText(place)}`,
     isPlain ? ChannelCredentials.createInsecure() : new Handshake(place, proxyAt, tls),
     { ...options, 'grpc.enable_http_proxy': 0, [firstHopOption]: firstHop },
   );
@@ -88,19 +88,19 @@ export function lookupFailureOf(client: Client): string | undefined {
   return lookups.get(client)?.failure;
 }
 
-/** A channel that a library opens follows grpc-js's variables. This keeps loopback from them. */
-export function steerLibraryChannel(target: string, env = process.env): void {
+/** Adds a loopback target to `no_grpc_proxy`, for channels that another library opens. */
+export function bypassProxyForLoopback(target: string, env = process.env): void {
   const place = placeOf(target);
   const list = env['no_grpc_proxy'] || env['no_proxy'];
   if (isLoopback(place)) env['no_grpc_proxy'] = list ? `${list},${place.host}` : place.host;
 }
 
-/** gRPC's own variable adds to the system's authorities. */
+/** Trusts the CAs in GRPC_DEFAULT_SSL_ROOTS_FILE_PATH in addition to the system's. */
 export function grpcTlsContext(files: TlsContextOptions, env = process.env): TlsContext {
   return new TlsContext({ ...files, furtherCaFile: env['GRPC_DEFAULT_SSL_ROOTS_FILE_PATH'] });
 }
 
-function placeOf(target: string): Place {
+function placeOf(target: string): HostPort {
   const text = target.replace(/^dns:\/\/\//, '');
   const { host = text, port = 443 } = experimental.splitHostPort(text) ?? {};
   return { host: host || 'localhost', port };
@@ -111,11 +111,11 @@ type ProxyAt = (socket: Socket) => Proxy | undefined;
 
 /** What happens between the TCP connection and HTTP/2: a proxy's tunnel, then TLS. */
 class Handshake extends ChannelCredentials {
-  readonly #place: Place;
+  readonly #place: HostPort;
   readonly #proxyAt: ProxyAt;
   readonly #tls: ClientTls | undefined;
 
-  constructor(place: Place, proxyAt: ProxyAt, tls: ClientTls | undefined) {
+  constructor(place: HostPort, proxyAt: ProxyAt, tls: ClientTls | undefined) {
     super();
     this.#place = place;
     this.#proxyAt = proxyAt;
@@ -208,7 +208,7 @@ class HostResolver implements experimental.Resolver {
   }
 
   /** Tells the channel all that is known by then, so that a slow name holds up no other. */
-  async #lookUp(place: Place, stopped: AbortSignal): Promise<void> {
+  async #lookUp(place: HostPort, stopped: AbortSignal): Promise<void> {
     const { places, addresses } = this.#hop;
     let details = '';
     const found = await nameLookup.addresses(place.host).catch((error: unknown) => {

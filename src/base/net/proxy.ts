@@ -13,9 +13,9 @@ export type Proxy = {
 };
 
 /** An IPv6 host has no brackets. */
-export type Place = { readonly host: string; readonly port: number };
+export type HostPort = { readonly host: string; readonly port: number };
 
-export function placeText({ host, port }: Place): string {
+export function hostPortText({ host, port }: HostPort): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
@@ -25,7 +25,7 @@ export function placeText({ host, port }: Place): string {
  */
 export function proxyFor(
   scheme: 'http' | 'https',
-  to: Place,
+  to: HostPort,
   env: NodeJS.ProcessEnv = process.env,
 ): Proxy | undefined {
   const variable = (name: string): string => env[name.toUpperCase()] || env[name] || '';
@@ -44,7 +44,7 @@ export function proxyFor(
   };
 }
 
-export function isLoopback(to: Place): boolean {
+export function isLoopback(to: HostPort): boolean {
   return to.host === 'localhost' || ['127.0.0.0/8', '::1'].some((one) => covers(one, to));
 }
 
@@ -56,7 +56,7 @@ type GrpcRoute = { readonly proxy?: Proxy | undefined; readonly isDirectToo?: bo
  * which has other variables. Where only one of the two would take a proxy, either way may be the
  * one that works.
  */
-export function grpcRoute(to: Place, env: NodeJS.ProcessEnv = process.env): GrpcRoute {
+export function grpcRoute(to: HostPort, env: NodeJS.ProcessEnv = process.env): GrpcRoute {
   const text = env['grpc_proxy'] || env['https_proxy'] || env['http_proxy'] || '';
   const list = env['no_grpc_proxy'] || env['no_proxy'];
   const isExempt = list && list.split(',').some((suffix) => to.host.endsWith(suffix));
@@ -70,7 +70,7 @@ export function grpcRoute(to: Place, env: NodeJS.ProcessEnv = process.env): Grpc
 }
 
 /** An entry is `*`, a network, an address or a domain; the last two may have a port. */
-function covers(entry: string, to: Place): boolean {
+function covers(entry: string, to: HostPort): boolean {
   if (entry === '*') return true;
   const [, bracketed, plain, port] = /^(?:\[(.*)\]|([^:]*)):(\d*)$/.exec(entry) ?? [];
   if (port && port !== String(to.port)) return false;
@@ -92,14 +92,14 @@ function isInNetwork(address: string, network: string): boolean {
   return list.check(address, familyOf(address));
 }
 
-/** Asks the proxy at the other end of `socket` to connect it to a place. */
-export function tunnel(socket: Socket, proxy: Proxy, to: Place): Promise<void> {
+/** Asks the proxy at the other end of `socket` to connect it to a host and port. */
+export function tunnel(socket: Socket, proxy: Proxy, to: HostPort): Promise<void> {
   return new Promise((resolve, reject) => {
     const fail = (reason: string): void => {
       socket.destroy();
-      reject(new Error(`proxyconnect ${placeText(proxy)}: ${reason}`));
+      reject(new Error(`proxyconnect ${hostPortText(proxy)}: ${reason}`));
     };
-    const path = placeText(to);
+    const path = hostPortText(to);
     const headers = { Host: path, ...proxy.headers };
     request({ method: 'CONNECT', path, headers, createConnection: () => socket })
       .on('error', (error) => fail(error.message))

@@ -5,7 +5,7 @@ import { type Certificate, parseCertificate } from '../x509/certificate.ts';
 import { certificatesIn } from '../x509/pem.ts';
 import type { Anchors } from '../x509/verify.ts';
 
-/** Where the distributions keep their authorities. Go reads the first file and every directory. */
+/** Where Linux distributions keep their CAs. Go reads the first file and every directory. */
 const usualPlaces = {
   files: [
     '/etc/ssl/certs/ca-certificates.crt',
@@ -20,7 +20,7 @@ const usualPlaces = {
 
 let ofThisProcess: Anchors | undefined;
 
-/** The authorities that count when no CA file is given. As in Go, they are read once. */
+/** The CAs that are trusted if no CA file is given. As in Go, they are read once. */
 export function systemAuthorities(furtherFile?: string): Anchors {
   const further = lazily(certificatesAt(furtherFile));
   return (subject) => {

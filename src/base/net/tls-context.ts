@@ -33,7 +33,7 @@ export type TlsContextOptions = {
   readonly isServer?: boolean;
 };
 
-/** What a dialed server has to show. */
+/** What the server's certificate must match. */
 export type ExpectedServer = {
   readonly host: string;
   /** Whether any certificate will do. */
@@ -44,8 +44,8 @@ export type ExpectedServer = {
   readonly onCommonName?: () => void;
 };
 
-/** The other side's certificate, and those that came with it. */
-export type Shown = readonly [own: Certificate, ...others: Certificate[]];
+/** The peer's certificate, and the chain that it sent. */
+export type PeerCertificates = readonly [own: Certificate, ...others: Certificate[]];
 
 /** Go's defaults. The post-quantum key exchanges need OpenSSL 3.5, which Node.js 22.13 lacks. */
 const hasPostQuantum = !/^(?:[012]|3\.[0-4])\./.test(process.versions.openssl);
@@ -105,7 +105,7 @@ export class TlsContext {
   }
 
   /** Judges the caller after the handshake. Throws the reason for a refusal. */
-  verifyClient(socket: TLSSocket): Shown {
+  verifyClient(socket: TLSSocket): PeerCertificates {
     const shown = shownBy('client', socket);
     this.#requireTrust(socket, shown, { usage: 'client' });
     return shown;
@@ -152,7 +152,7 @@ export class TlsContext {
     return trustProblem(own, others, { usage, anchors: this.#anchors }) === undefined;
   }
 
-  #requireTrust(socket: TLSSocket, shown: Shown, as: Purpose): void {
+  #requireTrust(socket: TLSSocket, shown: PeerCertificates, as: Purpose): void {
     const [own, ...others] = shown;
     const demands = { ...as, anchors: this.#anchors, nowMs: systemClock.wallMs() };
     const problem = trustProblem(own, others, demands);
@@ -166,7 +166,7 @@ function refuse(problem: string | undefined): void {
 }
 
 /** Must be called once for a socket: Node.js 22 forgets the certificates that it has handed out. */
-function shownBy(side: 'client' | 'server', socket: TLSSocket): Shown {
+function shownBy(side: 'client' | 'server', socket: TLSSocket): PeerCertificates {
   if (socket.isSessionReused()) throw new Error('tls: sessions cannot be resumed');
   const shown: Certificate[] = [];
   for (let at = socket.getPeerX509Certificate(); at !== undefined; at = at.issuerCertificate) {

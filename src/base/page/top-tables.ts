@@ -1,4 +1,4 @@
-/** The words and figures of `top`, for the terminal and the page alike. */
+/** Builds the tables of `top`, for both the terminal and the web page. */
 
 import { humanBytes } from '../human-bytes.ts';
 import { countText, rateText } from './format.ts';
@@ -55,7 +55,7 @@ const shared = {
   Refused: (row) => countText(row.refused),
 } satisfies Columns<Share>;
 
-/** The most telling tables come first. */
+/** The most useful tables come first. */
 export function topTables(traffic: Traffic, space: Space | undefined, order?: Order): TopTable[] {
   const { prefixes = [], keys = [] } = space?.report ?? {};
   const large = innermost(prefixes, (row) => row.liveBytes + row.historyBytes);

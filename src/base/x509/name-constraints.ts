@@ -1,4 +1,4 @@
-/** A certificate's alternative names, and the limits that its authorities put on them. */
+/** A certificate's alternative names, and the constraints that its CAs put on them. */
 import { isIP } from 'node:net';
 import { contextTag, type DerReader, type DerValue } from './der.ts';
 import { ipText } from './ip-bytes.ts';

@@ -1,4 +1,4 @@
-import { hasWords } from '../../client/call-error.ts';
+import { hasEtcdError } from '../../client/call-error.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import { encodeAuthStatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
 import { badArguments } from '../failure.ts';
@@ -19,7 +19,7 @@ async function runEnable({ args, session }: Call): Promise<void> {
   try {
     await connection.call(methods.Auth.AuthEnable, {}, deadline);
   } catch (error) {
-    if (!hasWords(error, 'RootRoleNotExist')) throw error;
+    if (!hasEtcdError(error, 'RootRoleNotExist')) throw error;
     await connection.call(methods.Auth.RoleAdd, { name: 'root' }, deadline);
     await connection.call(methods.Auth.UserGrantRole, { user: 'root', role: 'root' }, deadline);
     await connection.call(methods.Auth.AuthEnable, {}, deadline);

@@ -1,7 +1,7 @@
 import { bytesOf, quoted } from '../../base/go-text.ts';
 import { humanBytes } from '../../base/human-bytes.ts';
 import { formatTable } from '../../base/table.ts';
-import { hasWords } from '../../client/call-error.ts';
+import { hasEtcdError } from '../../client/call-error.ts';
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { formatGoDuration } from '../../etcd/config/go-values.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
@@ -42,7 +42,7 @@ raft term, raft index, applied index, errors, and the target of a downgrade.`,
 };
 
 /** The endpoints that a command should query individually. */
-export async function wantedEndpoints(
+export async function targetEndpoints(
   session: Session,
   flags: FlagValues,
 ): Promise<readonly string[]> {
@@ -72,7 +72,7 @@ type Health = {
 };
 
 async function runHealth({ flags, session }: Call): Promise<void> {
-  const endpoints = await wantedEndpoints(session, flags);
+  const endpoints = await targetEndpoints(session, flags);
   const all = await Promise.all(endpoints.map((one) => healthOf(one, session)));
   const healthy = all.filter(({ error }) => error === '');
   const unhealthy = all.filter(({ error }) => error !== '');
@@ -111,9 +111,9 @@ async function healthOf(name: string, session: Session): Promise<Health> {
       .call(methods.KV.Range, { key: bytesOf('health') }, deadline)
       .catch((error: unknown) => {
         // "Permission denied" still shows that the cluster is serving.
-        if (!hasWords(error, 'PermissionDenied')) throw error;
+        if (!hasEtcdError(error, 'PermissionDenied')) throw error;
       });
-    const answered = tookSince(startedAt);
+    const answered = elapsedText(startedAt);
     const { alarms } = await connection.call(methods.Maintenance.Alarm, {}, deadline).catch(() => {
       return { alarms: undefined };
     });
@@ -122,7 +122,7 @@ async function healthOf(name: string, session: Session): Promise<Health> {
     if (names !== '') return failed(new Error(`Active Alarm(s): ${names}`), answered);
     return { endpoint: name, health: true, took: answered, error: '' };
   } catch (error) {
-    return failed(error, tookSince(startedAt));
+    return failed(error, elapsedText(startedAt));
   } finally {
     connection.close();
   }
@@ -148,7 +148,7 @@ async function askEach<R>(
 ): Promise<Asked<R>> {
   const answers: Answered<R>[] = [];
   let lastError: Error | undefined;
-  for (const name of await wantedEndpoints(session, flags)) {
+  for (const name of await targetEndpoints(session, flags)) {
     const connection = await session.connect([name]);
     try {
       answers.push({ endpoint: name, answer: await ask(connection, session.deadlineFromNow()) });
@@ -259,6 +259,6 @@ async function runHashKv(call: Call): Promise<void> {
 }
 
 /** The time since `startedAt`, a `performance.now()` reading, as etcdctl prints it. */
-export function tookSince(startedAt: number): string {
+export function elapsedText(startedAt: number): string {
   return formatGoDuration(performance.now() - startedAt);
 }

@@ -5,8 +5,8 @@ import { CallError, received } from '../../client/call-error.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Call, CommandBody } from '../session/command.ts';
-import { isPlaceGiven } from '../session/local-cluster.ts';
-import { fileWords } from '../session/tls.ts';
+import { isClusterSpecified } from '../session/local-cluster.ts';
+import { fileErrorText } from '../session/tls.ts';
 
 export const snapshot: CommandBody = {
   commands: [
@@ -35,7 +35,7 @@ async function runSave({ args, flags, session }: Call): Promise<void> {
   }
   const { endpoints } = await session.settings();
   // For this folder's cluster, any member will do.
-  if (endpoints.length !== 1 && isPlaceGiven(flags)) {
+  if (endpoints.length !== 1 && isClusterSpecified(flags)) {
     const words = 'snapshot must be requested to one selected node, not multiple';
     throw interrupted(`${words} [${endpoints.join(' ')}]`);
   }
@@ -104,7 +104,7 @@ function openFile(path: string): number {
   try {
     return openSync(path, 'w', 0o600);
   } catch (error) {
-    throw interrupted(`could not open ${path} (${fileWords('open', path, error)})`);
+    throw interrupted(`could not open ${path} (${fileErrorText('open', path, error)})`);
   }
 }
 

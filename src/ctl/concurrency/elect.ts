@@ -13,7 +13,7 @@ import { prefixRange } from '../keys/key-range.ts';
 import type { Call, CommandBody } from '../session/command.ts';
 import { stopAsked } from '../session/program.ts';
 import type { Session } from '../session/session.ts';
-import { QueuePlace } from './queue.ts';
+import { Contender } from './queue.ts';
 
 export const elect: CommandBody = {
   usage: '<election-name> [proposal]',
@@ -49,7 +49,7 @@ async function campaign(
   proposal: string,
   session: Session,
 ): Promise<void> {
-  const place = await QueuePlace.take(connection, name, ttlSeconds, proposal);
+  const place = await Contender.take(connection, name, ttlSeconds, proposal);
   const stop = stopAsked();
   if ((await Promise.race([place.turn(), stop])) === 'stop') {
     await place.leave();

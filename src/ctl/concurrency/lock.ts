@@ -4,7 +4,7 @@ import { badArguments, exitCodes, Failure } from '../failure.ts';
 import { rangeAnswer } from '../keys/get.ts';
 import type { Call, CommandBody } from '../session/command.ts';
 import { runProgram, stopAsked } from '../session/program.ts';
-import { QueuePlace } from './queue.ts';
+import { Contender } from './queue.ts';
 
 export const lock: CommandBody = {
   usage: '<lockname> [exec-command arg1 arg2 ...]',
@@ -30,7 +30,7 @@ async function runLock({ args, flags, session }: Call): Promise<void> {
   }
   const connection = await session.connect();
   const ttl = flags.number('ttl');
-  const place = await QueuePlace.take(connection, name, ttl > 0 ? ttl : usualTtlSeconds);
+  const place = await Contender.take(connection, name, ttl > 0 ? ttl : usualTtlSeconds);
   const stop = stopAsked();
   const turn = await Promise.race([place.turn(), stop]);
   if (turn === 'stop') {

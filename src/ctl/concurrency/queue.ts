@@ -18,7 +18,7 @@ import { formatId } from '../../etcd/proto/ids.ts';
 import { exitCodes, Failure } from '../failure.ts';
 import { prefixRange } from '../keys/key-range.ts';
 
-export class QueuePlace {
+export class Contender {
   readonly key: string;
   /** Resolves when the lease is gone, and the key with it. */
   readonly expired: Promise<void>;
@@ -29,7 +29,7 @@ export class QueuePlace {
 
   static async take(connection: Connection, name: string, ttlSeconds: number, value = '') {
     const { ID } = await connection.call(methods.Lease.LeaseGrant, { TTL: ttlSeconds }, Infinity);
-    const place = new QueuePlace(connection, `${name}/`, ID);
+    const place = new Contender(connection, `${name}/`, ID);
     await place.#enter(bytesOf(value));
     return place;
   }

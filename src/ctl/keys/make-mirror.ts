@@ -1,6 +1,6 @@
 import { bytesOf } from '../../base/go-text.ts';
 import type { Connection } from '../../client/connection.ts';
-import { Watcher, type WatchNews } from '../../client/watcher.ts';
+import { Watcher, type WatchUpdate } from '../../client/watcher.ts';
 import { etcdMessage } from '../../etcd/errors.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import {
@@ -137,7 +137,7 @@ class Mirror {
   async follow(startRevision: number): Promise<never> {
     const failed = Promise.withResolvers<never>();
     let copying: Promise<void> = Promise.resolve();
-    const tell = (news: WatchNews): void => {
+    const tell = (news: WatchUpdate): void => {
       copying = copying.then(() => this.#take(news));
       copying.catch(failed.reject);
     };
@@ -145,7 +145,7 @@ class Mirror {
     return await failed.promise;
   }
 
-  async #take(news: WatchNews): Promise<void> {
+  async #take(news: WatchUpdate): Promise<void> {
     if (news.kind === 'lost') throw new Failure(exitCodes.error, news.reason.message);
     if (news.kind === 'over') throw new Failure(exitCodes.error, 'the watch has ended');
     if (news.response.compactRevision !== 0) {

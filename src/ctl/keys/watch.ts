@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline';
 import { quoted } from '../../base/go-text.ts';
-import { Watcher, type WatchNews } from '../../client/watcher.ts';
+import { Watcher, type WatchUpdate } from '../../client/watcher.ts';
 import { readCommandLine } from '../../command-line/command-line.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
 import { etcdMessage } from '../../etcd/errors.ts';
@@ -136,11 +136,11 @@ async function printInOrder(
 ): Promise<void> {
   const failed = Promise.withResolvers<void>();
   let printed: Promise<void> = Promise.resolve();
-  const print = async (news: WatchNews): Promise<void> => {
+  const print = async (news: WatchUpdate): Promise<void> => {
     if (news.kind !== 'over') await printNews(news, command, session);
     if (news.kind !== 'response') onOver();
   };
-  const tell = (news: WatchNews): void => {
+  const tell = (news: WatchUpdate): void => {
     printed = printed.then(() => print(news));
     printed.catch(failed.reject);
   };
@@ -160,7 +160,7 @@ const nothing: WatchResponse = {
 };
 
 async function printNews(
-  news: Exclude<WatchNews, { kind: 'over' }>,
+  news: Exclude<WatchUpdate, { kind: 'over' }>,
   command: readonly string[],
   session: Session,
 ): Promise<void> {

@@ -99,7 +99,7 @@ const otherVariables: ReadonlySet<string> = new Set([
  * Applies environment variables and returns warnings. As in etcdctl, a setting given both as a flag
  * and as a variable is rejected as ambiguous.
  */
-export function takeEnvironment(
+export function applyEnvironment(
   flags: FlagValues,
   known: readonly Flag[],
   environment: Environment,

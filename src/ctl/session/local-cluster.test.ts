@@ -7,7 +7,7 @@ import { freePort } from '../../../test/support/network/ports.ts';
 import { FlagValues } from '../../command-line/flag-values.ts';
 import { processInput } from '../terminal/input.ts';
 import { globalFlags } from './global-flags.ts';
-import { takeLocalCluster } from './local-cluster.ts';
+import { useLocalCluster } from './local-cluster.ts';
 import { Session } from './session.ts';
 
 const from = process.cwd();
@@ -45,7 +45,7 @@ test("this folder's cluster and its credentials are the default", () => {
   writeFileSync('password', 'secret');
   record(secured);
   const flags = flagsWith();
-  assert.equal(takeLocalCluster(flags), undefined);
+  assert.equal(useLocalCluster(flags), undefined);
   assert.deepEqual(flags.list('endpoints'), endpoints);
   const told = ['cacert', 'cert', 'key', 'user', 'password'].map((name) => flags.text(name));
   assert.deepEqual(told, ['/ca', '/cert', '/key', 'root', 'secret']);
@@ -55,12 +55,12 @@ test("this folder's cluster and its credentials are the default", () => {
 test('explicit flags win, and other endpoints never get the local password', () => {
   record(secured);
   const ann = flagsWith({ user: 'ann:hers', cacert: '/other' });
-  takeLocalCluster(ann);
+  useLocalCluster(ann);
   assert.deepEqual(ann.list('endpoints'), endpoints);
   const told = ['cacert', 'cert', 'user', 'password'].map((name) => ann.text(name));
   assert.deepEqual(told, ['/other', '', 'ann:hers', '']);
   const elsewhere = flagsWith({ endpoints: '127.0.0.1:1' });
-  takeLocalCluster(elsewhere);
+  useLocalCluster(elsewhere);
   assert.deepEqual([elsewhere.text('cert'), elsewhere.text('password')], ['', '']);
 });
 
@@ -69,7 +69,7 @@ test('a stopped local cluster causes a warning only before connecting elsewhere'
   for (const status of [{ phase: 'Stopped', endpoints, pid: null }, gone]) {
     record({ ...status, command: 'etcd-ts up -f a.yaml', folder: '/some where' });
     const flags = flagsWith();
-    const warning = takeLocalCluster(flags);
+    const warning = useLocalCluster(flags);
     const complaints: string[] = [];
     const output = {
       lines: () => {},
@@ -88,7 +88,7 @@ test('a stopped local cluster causes a warning only before connecting elsewhere'
       'warning: the cluster c of this folder is stopped; to start it: ' +
         "cd '/some where' && etcd-ts up -f a.yaml",
     ]);
-    assert.equal(takeLocalCluster(flagsWith({ endpoints: address })), undefined);
+    assert.equal(useLocalCluster(flagsWith({ endpoints: address })), undefined);
   }
 });
 
@@ -96,7 +96,7 @@ test('a truncated or foreign status file is ignored', () => {
   for (const text of ['', '{"phase":', 'null', '[]', '{}', '{"endpoints":7}']) {
     writeFileSync('.etcd-ts/status.json', text);
     const flags = flagsWith();
-    assert.equal(takeLocalCluster(flags), undefined, text);
+    assert.equal(useLocalCluster(flags), undefined, text);
     assert.deepEqual(flags.list('endpoints'), ['127.0.0.1:2379'], text);
   }
 });

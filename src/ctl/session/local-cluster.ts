@@ -75,12 +75,12 @@ function startOf({ command, folder }: Recorded): string {
 }
 
 /** The warning that the local cluster is stopped, so a different cluster may respond. */
-export function stoppedWords({ name, start }: StoppedCluster): string {
+export function stoppedWarning({ name, start }: StoppedCluster): string {
   return `the cluster ${name} of this folder is stopped; to start it: ${start}`;
 }
 
 /** Whether a flag or a variable says which cluster is meant. */
-export function isPlaceGiven(flags: FlagValues): boolean {
+export function isClusterSpecified(flags: FlagValues): boolean {
   return flags.isGiven('endpoints') || flags.isGiven('discovery-srv');
 }
 
@@ -92,11 +92,11 @@ const logins = ['user', 'password', 'auth-jwt-token'];
  * Returns a warning if the cluster is stopped, because the default address may then reach a
  * different cluster.
  */
-export function takeLocalCluster(flags: FlagValues): string | undefined {
-  if (isPlaceGiven(flags)) return undefined;
+export function useLocalCluster(flags: FlagValues): string | undefined {
+  if (isClusterSpecified(flags)) return undefined;
   const found = maybeLocalCluster();
   if (found === undefined) return undefined;
-  if (found.kind === 'stopped') return stoppedWords(found);
+  if (found.kind === 'stopped') return stoppedWarning(found);
   if (found.endpoints.length === 0) return undefined;
   const { cacert, cert, key, user, passwordFile } = found.client ?? {};
   const assume = (name: string, text: string | undefined): void => {

@@ -5,8 +5,8 @@ import { type CommandLine, flagsOf, type ParseError } from '../../command-line/c
 import { type FlagValues, shownValue } from '../../command-line/flag-values.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Command } from './command.ts';
-import { globalFlags, takeEnvironment, variableOf } from './global-flags.ts';
-import { isPlaceGiven, takeLocalCluster } from './local-cluster.ts';
+import { globalFlags, applyEnvironment, variableOf } from './global-flags.ts';
+import { isClusterSpecified, useLocalCluster } from './local-cluster.ts';
 import { Session, type Surroundings } from './session.ts';
 
 /** Returns the exit code. */
@@ -29,10 +29,10 @@ export async function runCommand(
       return 0;
     }
     const inherited = [...globalFlags, ...flagsOf(path.slice(1, -1))];
-    for (const warning of takeEnvironment(flags, inherited, environment)) {
+    for (const warning of applyEnvironment(flags, inherited, environment)) {
       output.complaint(`warning: ${warning}`);
     }
-    const warning = surroundings.cluster ? takeFoundCluster(flags) : takeLocalCluster(flags);
+    const warning = surroundings.cluster ? takeFoundCluster(flags) : useLocalCluster(flags);
     if (flags.isOn('debug')) for (const line of settingLines(flags)) output.complaint(line);
     const session = new Session(flags, surroundings, warning);
     try {
@@ -53,9 +53,9 @@ export async function runCommand(
   }
 }
 
-/** Its credentials must reach no other endpoint, and the way to it is longer than a direct one. */
+/** Refuses --endpoints, to keep the credentials safe, and allows more time for the tunnel. */
 function takeFoundCluster(flags: FlagValues): undefined {
-  if (isPlaceGiven(flags))
+  if (isClusterSpecified(flags))
     throw badArguments('the endpoints are those of the cluster: choose one with --member');
   for (const flag of globalFlags) {
     const isTimeout = flag.name === 'dial-timeout' || flag.name === 'command-timeout';

@@ -5,7 +5,7 @@ import { Connection, type ConnectionSettings } from '../../client/connection.ts'
 import { parseEndpoint } from '../../client/endpoint.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
 import { exitCodes, Failure } from '../failure.ts';
-import { type Answer, type OutputForm, outputForms, showAnswer } from '../terminal/answer.ts';
+import { type Answer, type OutputFormat, outputFormats, showAnswer } from '../terminal/answer.ts';
 import type { Input } from '../terminal/input.ts';
 import type { Output } from '../terminal/output.ts';
 import type { Environment } from './global-flags.ts';
@@ -60,7 +60,7 @@ export class Session {
     return this.#flags.isOn('hex');
   }
 
-  get form(): OutputForm {
+  get form(): OutputFormat {
     return outputFormOf(this.#flags.text('write-out'));
   }
 
@@ -177,8 +177,8 @@ function timerMs(givenMs: number, unsetMs: number): number {
   return givenMs > 0 ? Math.min(givenMs, timerMsMax) : unsetMs;
 }
 
-function outputFormOf(text: string): OutputForm {
-  const form = outputForms.find((one) => one === text);
+function outputFormOf(text: string): OutputFormat {
+  const form = outputFormats.find((one) => one === text);
   if (form === undefined) throw new Failure(exitCodes.badFeature, 'unsupported output format');
   return form;
 }

@@ -75,7 +75,7 @@ function readFile(path: string): Buffer | undefined {
   try {
     return readFileSync(path);
   } catch (error) {
-    throw badArguments(fileWords('open', path, error));
+    throw badArguments(fileErrorText('open', path, error));
   }
 }
 
@@ -89,7 +89,7 @@ const fileErrors: Readonly<Record<string, string>> = {
 };
 
 /** Formats a file error as Go does. */
-export function fileWords(what: string, path: string, error: unknown): string {
+export function fileErrorText(what: string, path: string, error: unknown): string {
   const { code = '', message } = error as NodeJS.ErrnoException;
   return `${what} ${path}: ${fileErrors[code] ?? message}`;
 }

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
 import {
-  behindOf,
+  lagOf,
   type ClusterView,
   leaderOf,
-  leaveToUp,
+  managedByUpAdvice,
   type MemberView,
   notesOf,
   problemsOf,
@@ -132,19 +132,19 @@ for (const [what, view, expected] of notes) {
 test('a lag of a few entries is shown but is not a problem', () => {
   const late = member(3n, { status: status(3n, { raftAppliedIndex: 9_990 }) });
   const view = { clusterId: 9n, members: [member(1n), member(2n), late] };
-  assert.deepEqual(behindOf(view, late), { entries: 10, revisions: 0 });
+  assert.deepEqual(lagOf(view, late), { entries: 10, revisions: 0 });
   assert.deepEqual(problemsOf(view), []);
-  assert.equal(behindOf(view, member(4n, away)), undefined);
+  assert.equal(lagOf(view, member(4n, away)), undefined);
 });
 
 test('under up, no advice is to start, remove, replace or promote a member by hand', () => {
-  const byHand = /\b(start (it|the)|restart|remove|replace|promote|force-new-cluster)\b/;
+  const manualAdvice = /\b(start (it|the)|restart|remove|replace|promote|force-new-cluster)\b/;
   const adviceOn = (view: ClusterView) =>
     [...problemsOf(view), ...notesOf(view)].map(({ next }) => next);
   const views = [...problems, ...notes].map(([, view]) => view);
-  assert.ok(views.flatMap(adviceOn).some((next) => byHand.test(next)));
+  assert.ok(views.flatMap(adviceOn).some((next) => manualAdvice.test(next)));
   for (const view of views) {
-    const expected = adviceOn(view).map((next) => (byHand.test(next) ? leaveToUp : next));
+    const expected = adviceOn(view).map((next) => (manualAdvice.test(next) ? managedByUpAdvice : next));
     assert.deepEqual(adviceOn({ ...view, isManaged: true }), expected);
   }
 });

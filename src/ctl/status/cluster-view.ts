@@ -26,11 +26,11 @@ export type ClusterView = {
   readonly isManaged?: boolean;
 };
 
-export const leaveToUp = 'leave the members to "etcd-ts up"; its output says if it needs you';
+export const managedByUpAdvice = 'leave the members to "etcd-ts up"; its output says if it needs you';
 
 /** A member that is started, removed or promoted by hand would get in the way of `up`. */
-function byHand({ isManaged }: ClusterView, advice: string): string {
-  return isManaged ? leaveToUp : advice;
+function unlessManagedByUp({ isManaged }: ClusterView, advice: string): string {
+  return isManaged ? managedByUpAdvice : advice;
 }
 
 /** A lag up to this many entries is normal replication delay, not a problem. */
@@ -42,10 +42,10 @@ export function leaderOf({ members }: ClusterView): MemberView | undefined {
   return members.find(({ id, status }) => status !== undefined && status.leader === id);
 }
 
-export type Behind = { readonly entries: number; readonly revisions: number };
+export type Lag = { readonly entries: number; readonly revisions: number };
 
 /** How far a member lags behind the most advanced one. */
-export function behindOf({ members }: ClusterView, member: MemberView): Behind | undefined {
+export function lagOf({ members }: ClusterView, member: MemberView): Lag | undefined {
   const { status } = member;
   if (status === undefined) return undefined;
   const most = (of: (one: StatusResponse) => number): number =>
@@ -78,7 +78,7 @@ function quorumProblem(view: ClusterView): Finding[] {
     const next =
       'start the others again; if their data is lost for good, start the one with the most ' +
       'data once with --force-new-cluster';
-    return [{ what, next: byHand(view, next) }];
+    return [{ what, next: unlessManagedByUp(view, next) }];
   }
   if (leaderOf(view) !== undefined) return [];
   const next =
@@ -90,7 +90,7 @@ function corrupt(view: ClusterView): Finding {
   const names = view.members.filter(({ alarms }) => alarms.includes('CORRUPT')).map(nameOf);
   return {
     what: `${names.join(', ')} has different data from the rest`,
-    next: byHand(
+    next: unlessManagedByUp(
       view,
       'compare with "etcd-ts ctl endpoint hashkv --cluster", then replace that member',
     ),
@@ -114,17 +114,17 @@ function memberProblem(view: ClusterView, member: MemberView): Finding[] {
     const remove = `"etcd-ts ctl member remove ${formatId(id)}"`;
     const next = `start it with --initial-cluster-state=existing, or ${remove}`;
     return [
-      { what: `${nameOf(member)} was added and has never started`, next: byHand(view, next) },
+      { what: `${nameOf(member)} was added and has never started`, next: unlessManagedByUp(view, next) },
     ];
   }
   if (status === undefined) {
-    const next = byHand(view, 'restart it, or check the network connection to it');
+    const next = unlessManagedByUp(view, 'restart it, or check the network connection to it');
     return [{ what: `${name} does not answer at ${endpoint}: ${error}`, next }];
   }
   if (error !== '' && alarms.length === 0 && leaderOf(view) !== undefined) {
     return [{ what: `${name} does not serve: ${error}`, next: 'check its log' }];
   }
-  const { entries = 0 } = behindOf(view, member) ?? {};
+  const { entries = 0 } = lagOf(view, member) ?? {};
   if (entries <= behindMax) return [];
   const next = 'check its disk and network; it catches up automatically once they recover';
   return [{ what: `${name} is ${entries} entries behind`, next }];
@@ -136,7 +136,7 @@ export function notesOf(view: ClusterView): Finding[] {
   const versions = new Set(members.flatMap(({ status }) => status?.version ?? []));
   const mixed = {
     what: `members have different versions: ${[...versions].sort().join(', ')}`,
-    next: byHand(view, 'replace the older ones, one after the other'),
+    next: unlessManagedByUp(view, 'replace the older ones, one after the other'),
   };
   return [
     ...(versions.size > 1 ? [mixed] : []),
@@ -152,7 +152,7 @@ function memberNotes(view: ClusterView, member: MemberView): Finding[] {
   const name = nameOf(member);
   if (isLearner) {
     const next = `when it has caught up: "etcd-ts ctl member promote ${formatId(id)}"`;
-    notes.push({ what: `${name} is a learner and has no vote`, next: byHand(view, next) });
+    notes.push({ what: `${name} is a learner and has no vote`, next: unlessManagedByUp(view, next) });
   }
   if (dbSizeQuota > 0 && dbSize > dbSizeQuota * nearlyFull && !alarms.includes('NOSPACE')) {
     const percent = Math.round((dbSize * 100) / dbSizeQuota);

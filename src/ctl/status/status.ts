@@ -8,22 +8,22 @@ import { formatId, stringifyBigJson } from '../../etcd/proto/ids.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Call, Command } from '../session/command.ts';
 import { type Environment, globalFlags } from '../session/global-flags.ts';
-import { isPlaceGiven, maybeLocalCluster, type RunningCluster } from '../session/local-cluster.ts';
+import { isClusterSpecified, maybeLocalCluster, type RunningCluster } from '../session/local-cluster.ts';
 import { runCommand } from '../session/run-command.ts';
 import { processInput } from '../terminal/input.ts';
 import { processOutput } from '../terminal/output.ts';
 import {
-  behindOf,
+  lagOf,
   type ClusterView,
   type Finding,
   leaderOf,
-  leaveToUp,
+  managedByUpAdvice,
   type MemberView,
   nameOf,
   notesOf,
   problemsOf,
 } from './cluster-view.ts';
-import { lookAtCluster } from './look-at-cluster.ts';
+import { inspectCluster } from './inspect-cluster.ts';
 
 const command: Command = {
   name: 'etcd-ts status',
@@ -51,24 +51,24 @@ async function runStatusCommand({ flags, session }: Call): Promise<void> {
     throw badArguments('status prints text, or with "-w json" JSON');
   }
   const local = maybeLocalCluster();
-  if (local?.kind === 'stopped' && !isPlaceGiven(flags)) {
+  if (local?.kind === 'stopped' && !isClusterSpecified(flags)) {
     const what = `the cluster ${local.name} of this folder is stopped`;
-    throw unseen(session, { what, next: `start it with "${local.start}"` });
+    throw reportUnreachable(session, { what, next: `start it with "${local.start}"` });
   }
   const { endpoints } = await session.settings();
   const isMeant = (one: RunningCluster) =>
-    !isPlaceGiven(flags) || endpoints.join() === one.endpoints.join();
+    !isClusterSpecified(flags) || endpoints.join() === one.endpoints.join();
   const up = local?.kind === 'running' && isMeant(local) ? local : undefined;
   const fromUp = up === undefined ? [] : notesFrom(up);
   // The default endpoint may lead to another cluster.
   if (up?.endpoints.length === 0) {
     const what = 'the cluster of this folder runs no member now';
-    throw unseen(session, asTyped({ what, next: leaveToUp }), fromUp);
+    throw reportUnreachable(session, asTyped({ what, next: managedByUpAdvice }), fromUp);
   }
-  const seen = await lookAtCluster(session, endpoints).catch((error: Error) => error);
+  const seen = await inspectCluster(session, endpoints).catch((error: Error) => error);
   if (seen instanceof Error) {
     const what = `the cluster cannot be seen: ${seen.message}`;
-    throw unseen(session, asTyped({ what, next: adviceFor(seen.message, up) }), fromUp);
+    throw reportUnreachable(session, asTyped({ what, next: adviceFor(seen.message, up) }), fromUp);
   }
   const view = { ...seen, isManaged: up !== undefined };
   const problems = problemsOf(view).map(asTyped);
@@ -92,7 +92,7 @@ function notesFrom({ unapplied = [], progress }: RunningCluster): readonly Findi
 }
 
 /** Prints why the cluster is unreachable and returns a failure that prints nothing more. */
-function unseen(
+function reportUnreachable(
   { form, output }: Call['session'],
   problem: Finding,
   fromUp: readonly Finding[] = [],
@@ -116,7 +116,7 @@ function asTyped({ what, next }: Finding): Finding {
 function adviceFor(message: string, up: RunningCluster | undefined): string {
   if (mentions(message, 'UserEmpty')) return 'log in with --user=NAME:PASSWORD';
   if (mentions(message, 'AuthFailed', 'NoPasswordUser')) return 'check the user name and password';
-  if (up?.progress !== undefined) return leaveToUp;
+  if (up?.progress !== undefined) return managedByUpAdvice;
   if (/certificate|socket disconnected|TLS|SSL|ECONNRESET/i.test(message)) {
     return 'for a cluster with TLS give --cacert, and --cert and --key if it asks for them';
   }
@@ -171,7 +171,7 @@ function table(view: ClusterView): string[] {
 
 function cells(view: ClusterView, member: MemberView): string[] {
   const { status } = member;
-  const behind = behindOf(view, member);
+  const behind = lagOf(view, member);
   return [
     nameOf(member),
     roleOf(member),
@@ -229,7 +229,7 @@ function json(view: ClusterView, problems: readonly Finding[], notes: readonly F
     leader: leader === undefined ? null : formatId(leader.id),
     members: view.members.map((member) => {
       const { id, name, endpoint, status, error, alarms } = member;
-      const behind = behindOf(view, member);
+      const behind = lagOf(view, member);
       return {
         id: formatId(id),
         name,

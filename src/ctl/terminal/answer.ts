@@ -8,8 +8,8 @@ import { exitCodes, Failure } from '../failure.ts';
 import { goJson } from './go-json.ts';
 import type { Output } from './output.ts';
 
-export const outputForms = ['fields', 'json', 'protobuf', 'simple', 'table'] as const;
-export type OutputForm = (typeof outputForms)[number];
+export const outputFormats = ['fields', 'json', 'protobuf', 'simple', 'table'] as const;
+export type OutputFormat = (typeof outputFormats)[number];
 
 export type Line = string | Uint8Array;
 
@@ -23,7 +23,7 @@ export type Answer = {
   readonly protobuf?: () => Uint8Array;
 };
 
-export function showAnswer(output: Output, form: OutputForm, answer: Answer): void {
+export function showAnswer(output: Output, form: OutputFormat, answer: Answer): void {
   switch (form) {
     case 'simple':
       return output.lines(answer.simple());
@@ -41,7 +41,7 @@ export function showAnswer(output: Output, form: OutputForm, answer: Answer): vo
   }
 }
 
-function unsupported(form: OutputForm): () => never {
+function unsupported(form: OutputFormat): () => never {
   return () => {
     throw new Failure(exitCodes.badFeature, `${form} not supported as output format`);
   };

@@ -24,7 +24,7 @@ export async function showLive(
   let view = first;
   let drawing: NodeJS.Timeout | undefined;
   const draw = (): void => {
-    const lines = screenLines(members.look, view, stdout.columns || 80, stdout.rows || 24);
+    const lines = screenLines(members.sample, view, stdout.columns || 80, stdout.rows || 24);
     output.raw(`\x1b[H${lines.map((line) => `\x1b[2K${line}`).join('\r\n')}`);
   };
   const onKeys = (typed: Buffer): void => {

@@ -1,5 +1,5 @@
 import type { MemberTraffic, Space } from '../../base/page/top-picture.ts';
-import { CallError, hasWords } from '../../client/call-error.ts';
+import { CallError, hasEtcdError } from '../../client/call-error.ts';
 import type { Method } from '../../client/channel.ts';
 import type { Connection } from '../../client/connection.ts';
 import { Code } from '../../etcd/errors.ts';
@@ -8,8 +8,8 @@ import type { TrafficRequestInit, TrafficResponse } from '../../etcd/proto/gener
 import { Failure } from '../failure.ts';
 import type { Session } from '../session/session.ts';
 
-/** What the members have said last. */
-export type Look = {
+/** The members' latest responses. */
+export type Sample = {
   readonly traffic: readonly MemberTraffic[];
   readonly space: Space | undefined;
   readonly problems: readonly string[];
@@ -33,7 +33,7 @@ export class Members {
     this.#question = question;
   }
 
-  get look(): Look {
+  get sample(): Sample {
     const problems = this.#listProblem === undefined ? [] : [this.#listProblem];
     for (const [endpoint, answer] of this.#answers) {
       if (answer instanceof Error) problems.push(`${endpoint}: ${answer.message}`);
@@ -45,10 +45,10 @@ export class Members {
     return { traffic, space: space instanceof Error ? undefined : space, problems };
   }
 
-  /** An endpoint that still owes an answer is not asked again, and holds up no other. */
+  /** An endpoint with a request in flight is not asked again, and does not delay the others. */
   async askTraffic(): Promise<void> {
     const ask = (endpoint: string): Promise<void> =>
-      this.#alone(endpoint, async () => {
+      this.#singleFlight(endpoint, async () => {
         const answer = await this.#call(endpoint, methods.Top.Traffic, this.#question);
         this.#answers.set(endpoint, answer);
       });
@@ -57,7 +57,7 @@ export class Members {
 
   /** Stays with one member as long as it answers, so that only that one scans. */
   askSpace(): Promise<void> {
-    return this.#alone('the space', async () => {
+    return this.#singleFlight('the space', async () => {
       const others = this.#answering().map(([endpoint]) => endpoint);
       for (const endpoint of new Set([
         ...others.filter((one) => one === this.#scanner),
@@ -104,7 +104,7 @@ export class Members {
     return header?.clusterId === this.#answered()[0]?.[1].header?.clusterId;
   }
 
-  #alone(name: string, work: () => Promise<void>): Promise<void> {
+  #singleFlight(name: string, work: () => Promise<void>): Promise<void> {
     const running = this.#asking.get(name) ?? work().finally(() => this.#asking.delete(name));
     this.#asking.set(name, running);
     return running;
@@ -118,7 +118,7 @@ export class Members {
       return await connection.call(method, request, this.#session.deadlineFromNow());
     } catch (error) {
       // A connection whose new login has failed has no token, and would never get one.
-      if (hasWords(error, 'UserEmpty')) {
+      if (hasEtcdError(error, 'UserEmpty')) {
         this.#connections.get(endpoint)?.close();
         this.#connections.delete(endpoint);
       }
@@ -132,7 +132,7 @@ function reasonOf(error: unknown): string {
   if (error.code === Code.unimplemented) {
     return 'this server cannot answer top: it is Go etcd, a proxy or an older etcd-ts';
   }
-  if (hasWords(error, 'UserEmpty') || hasWords(error, 'PermissionDenied')) {
+  if (hasEtcdError(error, 'UserEmpty') || hasEtcdError(error, 'PermissionDenied')) {
     return 'top needs a user with the root role: give --user=root or its certificate';
   }
   return error.hint?.replace(/^.*?: /, '') ?? error.message;

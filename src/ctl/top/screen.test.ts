@@ -29,14 +29,14 @@ function member(name: string, windowMs: number, counts: Record<string, number>):
 }
 
 test('rates add up over members that have counted for different times', () => {
-  const look = lookAt(member('m1', 60_000, { a: 600, b: 60 }), member('m2', 2_000, { b: 40 }));
-  assert.match(reportLines(look, view).join('\n'), /^CLIENTS.*\nb +21 .*\na +10 /m);
+  const sample = lookAt(member('m1', 60_000, { a: 600, b: 60 }), member('m2', 2_000, { b: 40 }));
+  assert.match(reportLines(sample, view).join('\n'), /^CLIENTS.*\nb +21 .*\na +10 /m);
 });
 
 test('a prefix is left out if a longer one explains it', () => {
-  const look = lookAt(member('m1', 1_000, { '/a/': 100, '/a/b/': 95, '/a/b/c/': 50 }));
+  const sample = lookAt(member('m1', 1_000, { '/a/': 100, '/a/b/': 95, '/a/b/c/': 50 }));
   assert.match(
-    reportLines(look, view).join('\n'),
+    reportLines(sample, view).join('\n'),
     /^REQUESTS BY.*\n\/a\/b\/ .*\n\/a\/b\/c\/ .*\n\n/m,
   );
 });
@@ -44,9 +44,9 @@ test('a prefix is left out if a longer one explains it', () => {
 test('a screen fits its terminal, and obeys nothing that a server sends', () => {
   const hostile = '\x1b]0;title\x07\r\n\u009b2J\u202e';
   const counts = { [hostile]: 3, ['long'.repeat(100)]: 2, ['鍵'.repeat(90)]: 1 };
-  const look = { ...lookAt(member(hostile, 1_000, counts)), problems: [hostile] };
+  const sample = { ...lookAt(member(hostile, 1_000, counts)), problems: [hostile] };
   const obeyed = /[\p{Cc}\u202e]/u;
-  for (const line of reportLines(look, view)) assert.doesNotMatch(line, obeyed);
+  for (const line of reportLines(sample, view)) assert.doesNotMatch(line, obeyed);
   for (const [columns, rows] of [
     [80, 24],
     [200, 70],
@@ -54,7 +54,7 @@ test('a screen fits its terminal, and obeys nothing that a server sends', () => 
     [1, 1],
   ] as const) {
     for (const table of [0, 5, 9]) {
-      const lines = screenLines(look, { ...view, table }, columns, rows);
+      const lines = screenLines(sample, { ...view, table }, columns, rows);
       assert.equal(lines.length, rows);
       for (const line of lines) {
         assert.doesNotMatch(line.replace(/^.\[[\d;]+m|.\[0m$/g, ''), obeyed);

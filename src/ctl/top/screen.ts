@@ -2,7 +2,7 @@
 import { mergeTraffic, type Order } from '../../base/page/top-picture.ts';
 import { type TopTable, topSummary, topTables } from '../../base/page/top-tables.ts';
 import { printable } from '../../base/printable.ts';
-import type { Look } from './members.ts';
+import type { Sample } from './members.ts';
 
 export type View = {
   readonly order: Order | undefined;
@@ -22,26 +22,27 @@ export const tableKeys = [...'123456789w'];
 /** A short screen shows fewer tables rather than fewer rows than this. */
 const rowsMin = 3;
 
-/** Everything, with whole names and without styles. */
-export function reportLines(look: Look, view: View): string[] {
-  const traffic = mergeTraffic(look.traffic, view.order);
-  const tables = topTables(traffic, look.space, view.order);
+/** The full report: no truncated names and no terminal styles. */
+export function reportLines(sample: Sample, view: View): string[] {
+  const traffic = mergeTraffic(sample.traffic, view.order);
+  const tables = topTables(traffic, sample.space, view.order);
   return [
-    ...topSummary(traffic, look.space).map(printable),
+    ...topSummary(traffic, sample.space).map(printable),
     ...tables.flatMap((table) => tableLines(table, view.rowsMax)).map(({ text }) => text),
   ];
 }
 
 /** As much as fits a terminal, with a last line that names the keys. */
-export function screenLines(look: Look, view: View, columns: number, rows: number): string[] {
+export function screenLines(sample: Sample, view: View, columns: number, rows: number): string[] {
   const width = Math.min(columns, columnsMax);
-  const traffic = mergeTraffic(look.traffic, view.order);
-  const summary = look.traffic.length > 0 ? topSummary(traffic, look.space) : ['No member answers'];
+  const traffic = mergeTraffic(sample.traffic, view.order);
+  const summary =
+    sample.traffic.length > 0 ? topSummary(traffic, sample.space) : ['No member answers'];
   const head = [
     ...summary.map((text): Line => ({ text })),
-    ...look.problems.map((text): Line => ({ text: `! ${text}`, style: 'marked' })),
+    ...sample.problems.map((text): Line => ({ text: `! ${text}`, style: 'marked' })),
   ];
-  const all = topTables(traffic, look.space, view.order).map((table, at) => ({
+  const all = topTables(traffic, sample.space, view.order).map((table, at) => ({
     ...table,
     columns: table.columns.with(0, `${tableKeys[at]} ${table.columns[0]}`),
   }));

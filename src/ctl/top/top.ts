@@ -15,7 +15,7 @@ import type { Surroundings } from '../session/session.ts';
 import { processInput } from '../terminal/input.ts';
 import { type Output, processOutput } from '../terminal/output.ts';
 import { showLive } from './live.ts';
-import { type Look, Members } from './members.ts';
+import { type Sample, Members } from './members.ts';
 import { reportLines, type View } from './screen.ts';
 
 const ownFlags: readonly Flag[] = [
@@ -81,16 +81,16 @@ async function runTopCommand({ args, flags, session }: Call): Promise<void> {
   });
   await members.askTraffic();
   if (flags.isOn('cluster')) await members.findOthers();
-  if (members.look.traffic.length > 0) {
+  if (members.sample.traffic.length > 0) {
     await members.askSpace();
     if (isLive) return await showLive(members, view, flags.number('interval'), output);
     await measure(members, durationMs, output);
   }
-  const { look } = members;
-  if (form === 'json') output.lines([json(look, view)]);
-  else if (look.traffic.length > 0) output.lines(reportLines(look, view));
-  for (const problem of look.problems) output.complaint(`Error: ${printable(problem)}`);
-  if (look.problems.length > 0) throw new Failure(exitCodes.error, 'incomplete', false);
+  const { sample } = members;
+  if (form === 'json') output.lines([json(sample, view)]);
+  else if (sample.traffic.length > 0) output.lines(reportLines(sample, view));
+  for (const problem of sample.problems) output.complaint(`Error: ${printable(problem)}`);
+  if (sample.problems.length > 0) throw new Failure(exitCodes.error, 'incomplete', false);
 }
 
 function viewOf(flags: FlagValues): View {
@@ -106,14 +106,14 @@ function viewOf(flags: FlagValues): View {
 
 /** Waits until the members have counted for long enough, and the scan has ended. */
 async function measure(members: Members, durationMs: number, output: Output): Promise<void> {
-  const leftMs = durationMs - Math.min(...members.look.traffic.map(({ windowMs }) => windowMs));
+  const leftMs = durationMs - Math.min(...members.sample.traffic.map(({ windowMs }) => windowMs));
   if (leftMs > 0 && process.stderr.isTTY) {
     output.complaint(`Counting requests for ${Math.ceil(leftMs / 1_000)} s…`);
   }
   const endMs = performance.now() + leftMs;
   let toldMs = performance.now();
   for (;;) {
-    const { traffic, space } = members.look;
+    const { traffic, space } = members.sample;
     const isScanning = space?.isScanning === true;
     if (traffic.length === 0 || (!isScanning && performance.now() >= endMs)) break;
     if (performance.now() - toldMs >= progressMs) {
@@ -128,7 +128,7 @@ async function measure(members: Members, durationMs: number, output: Output): Pr
   await members.askTraffic();
 }
 
-function json({ traffic, space, problems }: Look, { order, rowsMax }: View): string {
+function json({ traffic, space, problems }: Sample, { order, rowsMax }: View): string {
   const all = { traffic: mergeTraffic(traffic, order), space: space?.report ?? null, problems };
   const text = JSON.stringify(all, (name, value: unknown) => {
     if (typeof value === 'number') return Number(value.toFixed(3));

@@ -8,7 +8,7 @@ import { utf8Text } from '../../base/bytes.ts';
 import { type Clock, systemClock } from '../../base/clock.ts';
 import { type Log, silentLog } from '../../base/log.ts';
 import { nameLookup } from '../../base/net/name-lookup.ts';
-import { type Place, type Proxy, tunnel } from '../../base/net/proxy.ts';
+import { type HostPort, type Proxy, tunnel } from '../../base/net/proxy.ts';
 import { TlsContext } from '../../base/net/tls-context.ts';
 import { Agent as HttpAgent, request as httpRequest, nodeHttps } from '../../base/node-http.ts';
 import { parseSocketUrl, peerSocketFile } from '../../base/socket-url.ts';
@@ -165,7 +165,7 @@ export class PeerDialer {
     return agent;
   }
 
-  async #tunnel(proxy: Proxy, to: Place) {
+  async #tunnel(proxy: Proxy, to: HostPort) {
     const socket = connect({ host: proxy.host, port: proxy.port, ...this.#source() });
     const done = new AbortController();
     const giveUp = (): void => {

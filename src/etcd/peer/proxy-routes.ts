@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { type Place, type Proxy, placeText, proxyFor } from '../../base/net/proxy.ts';
+import { type HostPort, hostPortText, type Proxy, proxyFor } from '../../base/net/proxy.ts';
 
 /** Whether a member answers at this URL, directly or through a proxy. Never rejects. */
 type Trial = (url: string, proxy: Proxy | undefined, signal: AbortSignal) => Promise<boolean>;
@@ -73,12 +73,12 @@ export class ProxyRoutes {
     route.nextTrialMs = this.#clock.monotonicMs() + trialPauseMs;
     if (route.way === before) return;
     const how = route.way === 'proxy' ? 'through' : 'without';
-    this.#log.info(`a member is dialed ${how} the proxy`, { url, proxy: placeText(proxy) });
+    this.#log.info(`a member is dialed ${how} the proxy`, { url, proxy: hostPortText(proxy) });
   }
 }
 
 /** The proxy through which etcd would reach a peer URL, and the member's place behind it. */
-export function peerProxy(peerUrl: string): (Proxy & { readonly to: Place }) | undefined {
+export function peerProxy(peerUrl: string): (Proxy & { readonly to: HostPort }) | undefined {
   const url = URL.parse(peerUrl);
   if (url?.protocol !== 'http:' && url?.protocol !== 'https:') return undefined;
   const scheme = url.protocol === 'http:' ? 'http' : 'https';

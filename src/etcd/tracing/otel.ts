@@ -23,7 +23,7 @@ import {
 } from '@opentelemetry/sdk-trace';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { steerLibraryChannel } from '../../base/net/grpc-client.ts';
+import { bypassProxyForLoopback } from '../../base/net/grpc-client.ts';
 import { limits } from '../config/limits.ts';
 import type { TracingSettings } from '../config/tracing-settings.ts';
 
@@ -57,7 +57,7 @@ export class OpenTelemetry {
     const logger = { error: warn, warn, info: quiet, debug: quiet, verbose: quiet };
     diag.setLogger(logger, { logLevel: DiagLogLevel.WARN, suppressOverrideMessage: true });
     const { serviceName, instanceId } = settings;
-    steerLibraryChannel(settings.address);
+    bypassProxyForLoopback(settings.address);
     this.#provider = new TracerProvider({
       resource: resourceFromAttributes({
         'service.name': serviceName,

@@ -14,7 +14,7 @@ import { startConnectProxy } from '../../support/network/connect-proxy.ts';
 import {
   type Answer,
   type Asked,
-  authorityFile,
+  caFile,
   certificateFolder,
   emptyBuckets,
   json,
@@ -26,7 +26,7 @@ import { repositoryRoot } from '../../support/processes/peers.ts';
 
 const program = installBundle(repositoryRoot);
 const origin = 'https://cloud.test';
-const ca = readFileSync(authorityFile, 'utf8');
+const ca = readFileSync(caFile, 'utf8');
 const never = '2099-01-01T00:00:00Z';
 
 function fileWith(name: string, text: string): string {
@@ -136,7 +136,7 @@ test("a Secret's CA adds to the usual ones on S3, and a file replaces them", asy
   using cloud = await ScriptedCloud.start(answer);
   const { file } = new CertificateAuthority(mkdtempSync(join(certificateFolder, 'other-')));
   const place = [`--s3-endpoint=${cloud.origin}`, 's3://backups/'];
-  const usual = { NODE_EXTRA_CA_CERTS: authorityFile };
+  const usual = { NODE_EXTRA_CA_CERTS: caFile };
   await list(place, { ...usual, ETCD_TS_S3_CA: readFileSync(file, 'utf8') });
   await assert.rejects(list([...place, `--s3-cacert=${file}`], usual), /certificate/);
 });

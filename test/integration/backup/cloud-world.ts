@@ -12,7 +12,7 @@ import { cloudVariables } from '../../support/network/cloud-variables.ts';
 import { freePort } from '../../support/network/ports.ts';
 import {
   type Asked,
-  authorityFile,
+  caFile,
   serviceAccountKey,
   type Texts,
 } from '../../support/network/scripted-cloud.ts';
@@ -55,7 +55,7 @@ const s3: Emulator = {
   scheme: 's3',
   missing: missingS3(),
   start: async (t, world) => ({ port: (await S3Server.start(t, world)).port, keys: {} }),
-  flags: (origin) => ({ 's3-endpoint': origin, 's3-cacert': authorityFile }),
+  flags: (origin) => ({ 's3-endpoint': origin, 's3-cacert': caFile }),
   isFinal: ({ method, url }) => method === (url.includes('uploadId=') ? 'POST' : 'PUT'),
   isDownload: ({ url }) => url.includes('x-id=GetObject'),
 };
@@ -81,7 +81,7 @@ async function startAzurite(t: TestContext, world: DbWorld) {
 export const azure: Emulator = {
   name: 'Azure',
   scheme: 'azblob',
-  missing: existsSync(azurite) ? false : 'needs Azurite: run "make backup"',
+  missing: existsSync(azurite) ? false : 'needs Azurite: run ".ci/run --long backup"',
   async start(t, world) {
     const { port } = await startAzurite(t, world);
     const wrongKeys = { AZURE_STORAGE_KEY: btoa('another') };
@@ -89,7 +89,7 @@ export const azure: Emulator = {
   },
   flags: (origin) => ({
     ...{ 'azure-account': account, 'azure-endpoint': `${origin}/${account}` },
-    'azure-cacert': authorityFile,
+    'azure-cacert': caFile,
   }),
   isFinal: ({ method, url }) => method === 'PUT' && !url.includes('blockid='),
   isDownload: ({ method, url }) => method === 'GET' && !url.includes('comp=list'),
@@ -115,7 +115,7 @@ export const azureWithSas: Emulator = {
 const gcs: Emulator = {
   name: 'Cloud Storage',
   scheme: 'gs',
-  missing: existsSync(fakeGcs) ? false : 'needs fake-gcs-server: run "make backup" (needs Go)',
+  missing: existsSync(fakeGcs) ? false : 'needs fake-gcs-server: run ".ci/run --long backup"',
   async start(t, world) {
     const port = await freePort();
     mkdirSync(world.path(`gcs/${bucket}`), { recursive: true });
@@ -124,7 +124,7 @@ const gcs: Emulator = {
     await serve(t, port, spawn(fakeGcs, args, { env: cloudVariables }));
     return { port, keys: { ETCD_TS_GCS_CREDENTIALS: serviceAccountKey() } };
   },
-  flags: (origin) => ({ 'gcs-endpoint': origin, 'gcs-cacert': authorityFile }),
+  flags: (origin) => ({ 'gcs-endpoint': origin, 'gcs-cacert': caFile }),
   isFinal: ({ headers }) => /\/\d+$/.test(headers['content-range'] ?? ''),
   isDownload: ({ url }) => url.includes('alt=media'),
   smallPages: 'maxResults=2',

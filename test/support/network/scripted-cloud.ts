@@ -65,7 +65,7 @@ export const certificateFolder = mkdtempSync(join(tmpdir(), 'scripted-cloud-'));
 after(() => rmSync(certificateFolder, { recursive: true }));
 const authority = new CertificateAuthority(certificateFolder);
 const certificate = authority.issue('cloud', 'cloud', ['127.0.0.1', 'cloud.test']);
-export const authorityFile = authority.file;
+export const caFile = authority.file;
 
 export class ScriptedCloud implements Disposable {
   readonly asked: Asked[] = [];
@@ -126,10 +126,10 @@ export function json(value: unknown, status = 200, headers: Texts = {}): Answer 
 export function storesAt(origin: string, environment: Texts = {}): Promise<readonly Store[]> {
   const keys = { AZURE_STORAGE_KEY: 'a2V5', ETCD_TS_GCS_CREDENTIALS: serviceAccountKey() };
   const azure = { 'azure-account': 'etcd', 'azure-endpoint': `${origin}/etcd` };
-  const gcs = { 'gcs-endpoint': origin, 'gcs-cacert': authorityFile };
+  const gcs = { 'gcs-endpoint': origin, 'gcs-cacert': caFile };
   const all = { ...keys, ...environment };
   return Promise.all([
-    storeOf('azblob://backups', { ...azure, 'azure-cacert': authorityFile }, all),
+    storeOf('azblob://backups', { ...azure, 'azure-cacert': caFile }, all),
     storeOf('gs://backups', gcs, all),
   ]);
 }

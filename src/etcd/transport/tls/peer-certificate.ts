@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { messageOf } from '../../../base/error-text.ts';
 import type { NameLookup } from '../../../base/net/name-lookup.ts';
-import type { Shown } from '../../../base/net/tls-context.ts';
+import type { PeerCertificates } from '../../../base/net/tls-context.ts';
 import type { Certificate } from '../../../base/x509/certificate.ts';
 import { hostProblem, isCertificateFor } from '../../../base/x509/host-names.ts';
 import type { TlsSettings } from '../../config/tls-settings.ts';
@@ -12,7 +12,7 @@ export type Names = Pick<NameLookup, 'addresses' | 'names'>;
 
 /** Returns the reason to refuse a caller from `address`, with etcd's message. */
 export async function callerProblem(
-  shown: Shown | undefined,
+  shown: PeerCertificates | undefined,
   address: string,
   settings: TlsSettings,
   names: Names,
@@ -81,7 +81,10 @@ async function resolveTo(
   ).catch(({ errors }: AggregateError) => errors.filter((one) => one !== mismatch).map(messageOf));
 }
 
-async function revocationProblem(shown: Shown, crlFile: string): Promise<string | undefined> {
+async function revocationProblem(
+  shown: PeerCertificates,
+  crlFile: string,
+): Promise<string | undefined> {
   const revoked = revokedSerials(await readFile(crlFile));
   const hex = shown.find(({ serial }) => revoked.has(serial))?.serial.toString(16);
   return hex && `transport: certificate serial ${hex.length % 2 === 0 ? '' : '0'}${hex} revoked`;

@@ -1,5 +1,5 @@
 import { bytesOf } from '../../base/go-text.ts';
-import { CallError, hasWords } from '../../client/call-error.ts';
+import { CallError, hasEtcdError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import type { Member, StatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
@@ -11,7 +11,7 @@ import type { ClusterView, MemberView } from './cluster-view.ts';
 type Dialer = Pick<Session, 'connect' | 'settings'>;
 
 /** One endpoint's response or error. */
-type Look = {
+type Probe = {
   readonly endpoint: string;
   readonly status: StatusResponse | undefined;
   /** Empty when it serves. */
@@ -29,59 +29,59 @@ const answerMs = 2_000;
  * Queries the given endpoints, then the client URLs of any remaining members. Throws if no given
  * endpoint responds.
  */
-export async function lookAtCluster(
+export async function inspectCluster(
   session: Dialer,
   endpoints: readonly string[],
 ): Promise<ClusterView> {
-  const given = await Promise.all(endpoints.map((endpoint) => lookAt(session, endpoint)));
+  const given = await Promise.all(endpoints.map((endpoint) => probeEndpoint(session, endpoint)));
   const first = given.find(({ status }) => status !== undefined);
   if (first?.status === undefined) {
     const reasons = given.map(({ endpoint, error }) => `${endpoint}: ${error}`);
     throw new Error(reasons.join('\n'));
   }
   const list = given.find(({ members }) => members !== undefined)?.members ?? [];
-  const found = await Promise.all(list.map((member) => lookAtMember(session, member, given)));
+  const found = await Promise.all(list.map((member) => probeMember(session, member, given)));
   const { login } = await session.settings();
-  const looks = login === undefined ? found : await Promise.all(found.map(refreshed));
+  const probes = login === undefined ? found : await Promise.all(found.map(refreshed));
   for (const { connection } of [...given, ...found]) connection?.close();
-  const alarms = [...given, ...looks].find((look) => look.alarms.length > 0)?.alarms ?? [];
-  const viewOf = ({ ID, name, isLearner }: Member, look: Look): MemberView => ({
+  const alarms = [...given, ...probes].find((probe) => probe.alarms.length > 0)?.alarms ?? [];
+  const viewOf = ({ ID, name, isLearner }: Member, probe: Probe): MemberView => ({
     id: ID,
     name,
     isLearner,
-    endpoint: look.endpoint,
-    status: look.status,
-    error: look.error,
+    endpoint: probe.endpoint,
+    status: probe.status,
+    error: probe.error,
     alarms: alarms.filter(({ memberID }) => memberID === ID).map(({ alarm }) => alarmName(alarm)),
   });
-  const members = list.map((member, i) => viewOf(member, looks[i] as Look));
+  const members = list.map((member, i) => viewOf(member, probes[i] as Probe));
   return { clusterId: first.status.header?.clusterId ?? 0n, members };
 }
 
-async function lookAtMember(
+async function probeMember(
   session: Dialer,
   { ID, clientURLs }: Member,
-  given: readonly Look[],
-): Promise<Look> {
+  given: readonly Probe[],
+): Promise<Probe> {
   const known = given.find(({ status }) => status?.header?.memberId === ID);
   if (known !== undefined) return known;
-  let look = silent(clientURLs[0] ?? '', 'it has no client URL');
+  let probe = silent(clientURLs[0] ?? '', 'it has no client URL');
   for (const url of clientURLs) {
-    look = await lookAt(session, url);
-    const id = look.status?.header?.memberId;
-    if (id === ID) return look;
-    look.connection?.close();
+    probe = await probeEndpoint(session, url);
+    const id = probe.status?.header?.memberId;
+    if (id === ID) return probe;
+    probe.connection?.close();
     // The address now belongs to a different member or cluster.
-    if (id !== undefined) look = silent(url, 'a different member answers there');
+    if (id !== undefined) probe = silent(url, 'a different member answers there');
   }
-  return look;
+  return probe;
 }
 
-function silent(endpoint: string, error: string): Look {
+function silent(endpoint: string, error: string): Probe {
   return { endpoint, status: undefined, error, alarms: [], members: undefined };
 }
 
-async function lookAt(session: Dialer, endpoint: string): Promise<Look> {
+async function probeEndpoint(session: Dialer, endpoint: string): Promise<Probe> {
   let connection: Connection | undefined;
   try {
     connection = await session.connect([endpoint]);
@@ -106,15 +106,15 @@ async function lookAt(session: Dialer, endpoint: string): Promise<Look> {
  * Reads a serving member's status again after all logins. Each login is a log entry, so a member
  * queried earlier would appear to lag. The linearizable read waits until it has applied them.
  */
-async function refreshed(look: Look): Promise<Look> {
-  const { connection } = look;
-  if (connection === undefined || look.error !== '') return look;
+async function refreshed(probe: Probe): Promise<Probe> {
+  const { connection } = probe;
+  if (connection === undefined || probe.error !== '') return probe;
   const deadline = Date.now() + answerMs;
   const error = await servingError(connection, deadline);
   const status = await connection
     .call(methods.Maintenance.Status, {}, deadline)
-    .catch(() => look.status);
-  return { ...look, error, status };
+    .catch(() => probe.status);
+  return { ...probe, error, status };
 }
 
 /** Tries a linearizable read. Returns its error message, or '' if the member is serving. */
@@ -123,8 +123,8 @@ async function servingError(connection: Connection, deadline: number): Promise<s
     await connection.call(methods.KV.Range, { key: bytesOf('health') }, deadline);
     return '';
   } catch (error) {
-    const isLearner = hasWords(error, 'NotSupportedForLearner');
-    const isServing = isLearner || hasWords(error, 'PermissionDenied');
+    const isLearner = hasEtcdError(error, 'NotSupportedForLearner');
+    const isServing = isLearner || hasEtcdError(error, 'PermissionDenied');
     return isServing ? '' : (error as Error).message;
   }
 }

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Session } from '../session/session.ts';
-import { behindOf } from './cluster-view.ts';
-import { lookAtCluster } from './look-at-cluster.ts';
+import { lagOf } from './cluster-view.ts';
+import { inspectCluster } from './inspect-cluster.ts';
 
 /** Three members with auth on. A member applies the others' logins only when a read forces it. */
 async function lagsOf(stuckId?: bigint): Promise<readonly (number | undefined)[]> {
@@ -31,9 +31,9 @@ async function lagsOf(stuckId?: bigint): Promise<readonly (number | undefined)[]
     };
   };
   const settings = () => ({ login: { user: 'root', password: 'secret' } });
-  const view = await lookAtCluster({ connect, settings } as unknown as Session, ['1']);
+  const view = await inspectCluster({ connect, settings } as unknown as Session, ['1']);
   assert.equal(open, 0, 'every connection is closed');
-  return view.members.map((member) => behindOf(view, member)?.entries);
+  return view.members.map((member) => lagOf(view, member)?.entries);
 }
 
 test("the command's own logins do not make a healthy member appear to lag", async () => {
