@@ -23,7 +23,7 @@ export const azureFlags: readonly Flag[] = [
     type: 'text',
     about: "URL of the account's Blob service, if it is not in Azure's public cloud",
   },
-  { name: 'azure-cacert', type: 'text', about: 'Further CA certificates for verifying Azure' },
+  { name: 'azure-cacert', type: 'text', about: 'Extra CA certificates for verifying Azure' },
 ];
 
 const connectionVariable = 'AZURE_STORAGE_CONNECTION_STRING';

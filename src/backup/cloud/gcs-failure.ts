@@ -27,7 +27,7 @@ const remedies: Readonly<Record<string, string>> = {
     'Object Versioning',
   // A missing object is no error, so this is about the bucket or the server.
   '404': 'check that the bucket exists, and the endpoint if you set one',
-  '410': 'the upload has lost its session: run the command again',
+  '410': 'the upload session has ended: run the command again',
 };
 
 function refusalOf(error: unknown): Refusal | undefined {

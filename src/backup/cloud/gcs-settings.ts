@@ -23,7 +23,7 @@ export const gcsFlags: readonly Flag[] = [
     type: 'text',
     about: 'URL of Google Cloud Storage, if it is not storage.googleapis.com',
   },
-  { name: 'gcs-cacert', type: 'text', about: 'Further CA certificates for verifying Google' },
+  { name: 'gcs-cacert', type: 'text', about: 'Extra CA certificates for verifying Google' },
 ];
 
 /** Holds the key itself, so that a container can take it from a Secret without a volume. */

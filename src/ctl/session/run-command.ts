@@ -5,7 +5,7 @@ import { type CommandLine, flagsOf, type ParseError } from '../../command-line/c
 import { type FlagValues, shownValue } from '../../command-line/flag-values.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Command } from './command.ts';
-import { globalFlags, applyEnvironment, variableOf } from './global-flags.ts';
+import { applyEnvironment, globalFlags, variableOf } from './global-flags.ts';
 import { isClusterSpecified, useLocalCluster } from './local-cluster.ts';
 import { Session, type Surroundings } from './session.ts';
 
@@ -56,7 +56,7 @@ export async function runCommand(
 /** Refuses --endpoints, to keep the credentials safe, and allows more time for the tunnel. */
 function takeFoundCluster(flags: FlagValues): undefined {
   if (isClusterSpecified(flags))
-    throw badArguments('the endpoints are those of the cluster: choose one with --member');
+    throw badArguments('the endpoints come from the cluster: choose one with --member');
   for (const flag of globalFlags) {
     const isTimeout = flag.name === 'dial-timeout' || flag.name === 'command-timeout';
     if (isTimeout && !flags.isGiven(flag.name)) flags.assume(flag, '20s');

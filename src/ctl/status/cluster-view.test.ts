@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
 import {
-  lagOf,
   type ClusterView,
+  lagOf,
   leaderOf,
-  managedByUpAdvice,
   type MemberView,
+  managedByUpAdvice,
   notesOf,
   problemsOf,
 } from './cluster-view.ts';
@@ -64,14 +64,14 @@ const problems: readonly (readonly [what: string, ClusterView, readonly RegExp[]
   [
     'the quorum is away',
     cluster({}, away, away),
-    [/^1 of 3 voting members answer, 2 must: no writes/, /^m2 does not answer/, /^m3 does not/],
+    [/^1 of 3 voting members answer, but writes need 2/, /^m2 does not answer/, /^m3 does not/],
   ],
   [
     'there is no leader',
     cluster(
       ...[1n, 2n, 3n].map((id) => ({ status: status(id, { leader: 0n }), error: 'no leader' })),
     ),
-    [/^no member leads/],
+    [/^there is no leader/],
   ],
   ['the quota is reached', cluster({ alarms: ['NOSPACE'] }), [/^the database of m1 has reached/]],
   [
@@ -144,7 +144,9 @@ test('under up, no advice is to start, remove, replace or promote a member by ha
   const views = [...problems, ...notes].map(([, view]) => view);
   assert.ok(views.flatMap(adviceOn).some((next) => manualAdvice.test(next)));
   for (const view of views) {
-    const expected = adviceOn(view).map((next) => (manualAdvice.test(next) ? managedByUpAdvice : next));
+    const expected = adviceOn(view).map((next) =>
+      manualAdvice.test(next) ? managedByUpAdvice : next,
+    );
     assert.deepEqual(adviceOn({ ...view, isManaged: true }), expected);
   }
 });

@@ -26,7 +26,8 @@ export type ClusterView = {
   readonly isManaged?: boolean;
 };
 
-export const managedByUpAdvice = 'leave the members to "etcd-ts up"; its output says if it needs you';
+export const managedByUpAdvice =
+  'leave the members to "etcd-ts up"; its output says if you must act';
 
 /** A member that is started, removed or promoted by hand would get in the way of `up`. */
 function unlessManagedByUp({ isManaged }: ClusterView, advice: string): string {
@@ -74,7 +75,7 @@ function quorumProblem(view: ClusterView): Finding[] {
   const needed = Math.floor(voters.length / 2) + 1;
   const there = voters.filter(({ status }) => status !== undefined).length;
   if (there < needed) {
-    const what = `${there} of ${voters.length} voting members answer, ${needed} must: no writes`;
+    const what = `${there} of ${voters.length} voting members answer, but writes need ${needed}`;
     const next =
       'start the others again; if their data is lost for good, start the one with the most ' +
       'data once with --force-new-cluster';
@@ -83,7 +84,7 @@ function quorumProblem(view: ClusterView): Finding[] {
   if (leaderOf(view) !== undefined) return [];
   const next =
     'wait for the election; if it does not finish, check the network between the members';
-  return [{ what: 'no member leads: nothing can be written', next }];
+  return [{ what: 'there is no leader, so writes fail', next }];
 }
 
 function corrupt(view: ClusterView): Finding {
@@ -114,7 +115,10 @@ function memberProblem(view: ClusterView, member: MemberView): Finding[] {
     const remove = `"etcd-ts ctl member remove ${formatId(id)}"`;
     const next = `start it with --initial-cluster-state=existing, or ${remove}`;
     return [
-      { what: `${nameOf(member)} was added and has never started`, next: unlessManagedByUp(view, next) },
+      {
+        what: `${nameOf(member)} was added and has never started`,
+        next: unlessManagedByUp(view, next),
+      },
     ];
   }
   if (status === undefined) {
@@ -152,7 +156,10 @@ function memberNotes(view: ClusterView, member: MemberView): Finding[] {
   const name = nameOf(member);
   if (isLearner) {
     const next = `when it has caught up: "etcd-ts ctl member promote ${formatId(id)}"`;
-    notes.push({ what: `${name} is a learner and has no vote`, next: unlessManagedByUp(view, next) });
+    notes.push({
+      what: `${name} is a learner and has no vote`,
+      next: unlessManagedByUp(view, next),
+    });
   }
   if (dbSizeQuota > 0 && dbSize > dbSizeQuota * nearlyFull && !alarms.includes('NOSPACE')) {
     const percent = Math.round((dbSize * 100) / dbSizeQuota);

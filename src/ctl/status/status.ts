@@ -8,17 +8,21 @@ import { formatId, stringifyBigJson } from '../../etcd/proto/ids.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Call, Command } from '../session/command.ts';
 import { type Environment, globalFlags } from '../session/global-flags.ts';
-import { isClusterSpecified, maybeLocalCluster, type RunningCluster } from '../session/local-cluster.ts';
+import {
+  isClusterSpecified,
+  maybeLocalCluster,
+  type RunningCluster,
+} from '../session/local-cluster.ts';
 import { runCommand } from '../session/run-command.ts';
 import { processInput } from '../terminal/input.ts';
 import { processOutput } from '../terminal/output.ts';
 import {
-  lagOf,
   type ClusterView,
   type Finding,
+  lagOf,
   leaderOf,
-  managedByUpAdvice,
   type MemberView,
+  managedByUpAdvice,
   nameOf,
   notesOf,
   problemsOf,
@@ -48,7 +52,7 @@ export async function runStatus(
 async function runStatusCommand({ flags, session }: Call): Promise<void> {
   const { form, output } = session;
   if (form !== 'simple' && form !== 'json') {
-    throw badArguments('status prints text, or with "-w json" JSON');
+    throw badArguments('status supports only "-w simple" and "-w json"');
   }
   const local = maybeLocalCluster();
   if (local?.kind === 'stopped' && !isClusterSpecified(flags)) {
@@ -62,12 +66,12 @@ async function runStatusCommand({ flags, session }: Call): Promise<void> {
   const fromUp = up === undefined ? [] : notesFrom(up);
   // The default endpoint may lead to another cluster.
   if (up?.endpoints.length === 0) {
-    const what = 'the cluster of this folder runs no member now';
+    const what = 'the cluster of this folder has no running member';
     throw reportUnreachable(session, asTyped({ what, next: managedByUpAdvice }), fromUp);
   }
   const seen = await inspectCluster(session, endpoints).catch((error: Error) => error);
   if (seen instanceof Error) {
-    const what = `the cluster cannot be seen: ${seen.message}`;
+    const what = `the cluster cannot be reached: ${seen.message}`;
     throw reportUnreachable(session, asTyped({ what, next: adviceFor(seen.message, up) }), fromUp);
   }
   const view = { ...seen, isManaged: up !== undefined };
@@ -84,7 +88,7 @@ async function runStatusCommand({ flags, session }: Call): Promise<void> {
 
 /** What only `up` knows: the parts of the manifest that are not in effect, and what it is doing. */
 function notesFrom({ unapplied = [], progress }: RunningCluster): readonly Finding[] {
-  const next = 'do as it says, or check the manifest; it is read again whenever the file changes';
+  const next = 'follow that message or fix the manifest, which is reloaded when it changes';
   const notes = unapplied.map((why) => ({ what: printableLines(why), next }));
   if (progress === undefined || unapplied.includes(progress)) return notes;
   const what = `up reports: ${printableLines(progress)}`;
@@ -120,7 +124,7 @@ function adviceFor(message: string, up: RunningCluster | undefined): string {
   if (/certificate|socket disconnected|TLS|SSL|ECONNRESET/i.test(message)) {
     return 'for a cluster with TLS give --cacert, and --cert and --key if it asks for them';
   }
-  return 'look whether the members run, and at --endpoints';
+  return 'check that the members are running, and that --endpoints is correct';
 }
 
 function* text(

@@ -37,7 +37,7 @@ export class Members {
     const problems = this.#listProblem === undefined ? [] : [this.#listProblem];
     for (const [endpoint, answer] of this.#answers) {
       if (answer instanceof Error) problems.push(`${endpoint}: ${answer.message}`);
-      else if (!this.#isOurs(answer)) problems.push(`${endpoint}: it is of another cluster`);
+      else if (!this.#isOurs(answer)) problems.push(`${endpoint}: it belongs to another cluster`);
     }
     const space = this.#space;
     if (space instanceof Error) problems.push(`no member reports its space: ${space.message}`);

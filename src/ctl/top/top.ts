@@ -15,18 +15,18 @@ import type { Surroundings } from '../session/session.ts';
 import { processInput } from '../terminal/input.ts';
 import { type Output, processOutput } from '../terminal/output.ts';
 import { showLive } from './live.ts';
-import { type Sample, Members } from './members.ts';
+import { Members, type Sample } from './members.ts';
 import { reportLines, type View } from './screen.ts';
 
 const ownFlags: readonly Flag[] = [
   { name: 'cluster', type: 'bool', about: 'Also ask the members that --endpoints does not name' },
   { name: 'depth', type: 'integer', initial: '3', about: 'Levels of prefixes' },
-  { name: 'duration', type: 'duration', initial: '5s', about: 'How long --once counts at least' },
-  { name: 'interval', type: 'duration', initial: '2s', about: 'Time between two screens' },
+  { name: 'duration', type: 'duration', initial: '5s', about: 'Minimum sampling time for --once' },
+  { name: 'interval', type: 'duration', initial: '2s', about: 'Refresh interval' },
   { name: 'limit', type: 'integer', initial: '10', about: 'Rows of each table' },
-  { name: 'once', type: 'bool', about: 'Print one report, as without a terminal' },
+  { name: 'once', type: 'bool', about: 'Print one report (the default without a tty)' },
   { name: 'prefix', type: 'text', about: 'Show only the keys and prefixes below this one' },
-  { name: 'sort', type: 'text', about: 'Order of the traffic: requests, bytes or time' },
+  { name: 'sort', type: 'text', about: 'Sort traffic by requests, bytes or time' },
   { name: 'window', type: 'duration', initial: '1m', about: 'Time that rates are averaged over' },
 ];
 
@@ -68,7 +68,7 @@ async function runTopCommand({ args, flags, session }: Call): Promise<void> {
   const { form, output, environment } = session;
   if (args.length > 0) throw badArguments('top takes no arguments; for a prefix, give --prefix');
   if (form !== 'simple' && form !== 'table' && form !== 'json') {
-    throw badArguments('top prints tables, or with "-w json" JSON');
+    throw badArguments('top supports only "-w simple" and "-w json"');
   }
   const view = viewOf(flags);
   const hasScreen = process.stdout.isTTY && environment['TERM'] !== 'dumb';

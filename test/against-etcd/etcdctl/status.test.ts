@@ -68,9 +68,9 @@ test('without --endpoints it uses this folder’s cluster, and no answer counts 
     writeFileSync(join(folder, '.etcd-ts/status.json'), text);
     const seen = await status(folder, '--command-timeout=10s');
     assert.equal(seen.code, 1, seen.stderr);
-    assert.match(seen.stdout, /^! the cluster cannot be seen: http:.*: connect ECONNREFUSED/);
+    assert.match(seen.stdout, /^! the cluster cannot be reached: http:.*: connect ECONNREFUSED/);
     assert.ok(seen.stdout.includes(endpoint), seen.stdout);
-    assert.match(seen.stdout, /→ look whether the members run, and at --endpoints/);
+    assert.match(seen.stdout, /→ check that the members are running/);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
