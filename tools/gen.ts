@@ -12,6 +12,7 @@ const generated = [
   'crds/*',
   'charts/etcd-operator/templates/crd.yaml',
   'docs/reference/fields/*',
+  'docs/reference/server-flags.md',
   'docs/guides/security.md',
   'docs/reference/openapi.json',
   'src/base/page/generated/*',

@@ -18,7 +18,7 @@ export const usageHead = `Usage:
 `;
 
 /** The groups in etcd's order. */
-const groups: readonly FlagGroup[] = [
+export const flagGroups: readonly FlagGroup[] = [
   'Member',
   'Clustering',
   'Security',
@@ -32,7 +32,7 @@ const groups: readonly FlagGroup[] = [
 
 /** The text of --help: every flag by group, with its default and what it does. */
 export function flagUsage(): string {
-  const sections = groups.map((group) => {
+  const sections = flagGroups.map((group) => {
     const flags = [...flagsByName.values()].filter((flag) => flag.group === group);
     return flags.length === 0 ? '' : `\n${group}:\n${flags.map(describe).join('')}`;
   });
@@ -41,8 +41,14 @@ export function flagUsage(): string {
 
 const unsafeWarning = 'Unsafe features break what a cluster promises to its clients.';
 
-function describe({ name, byDefault, usage, isIgnored }: Flag): string {
+/** The default as users see it. That of --data-dir depends on the member's name. */
+export function shownDefault({ name, byDefault }: Flag): string {
+  return name === 'data-dir' ? '${name}.etcd' : byDefault;
+}
+
+function describe(flag: Flag): string {
+  const { name, usage, isIgnored } = flag;
   const mark = isIgnored === true ? ' (no effect)' : '';
   const text = usage.replaceAll('\n', '\n    ');
-  return `  --${name} '${name === 'data-dir' ? '${name}.etcd' : byDefault}'${mark}\n    ${text}\n`;
+  return `  --${name} '${shownDefault(flag)}'${mark}\n    ${text}\n`;
 }
