@@ -84,6 +84,16 @@ test('the index lists every page', () => {
   );
 });
 
+test('docs/adr/README.md lists every decision, and no number is used twice', () => {
+  const index = read('docs/adr/README.md');
+  const pages = find('docs/adr/0*.md').map((path) => relative('docs/adr', path));
+  assert.deepEqual(
+    pages.filter((page) => !index.includes(`](${page})`)),
+    [],
+  );
+  assert.equal(new Set(pages.map((page) => page.slice(0, 4))).size, pages.length);
+});
+
 test('the addresses in released alerts, messages and charts still lead to their answers', () => {
   const alerts = `EtcdQuorumLost EtcdQuorumAtRisk EtcdMemberDown EtcdNoLeader
     EtcdFrequentElections EtcdMetricsMissing EtcdSlowDisk EtcdQuotaFilling

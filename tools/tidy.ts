@@ -212,7 +212,7 @@ function checkDocument(path: string, text: string): string[] {
   if (!text.startsWith('# ') || titles.length !== 1) {
     complaints.push(`${path}: a document begins with its one title`);
   }
-  if (path.startsWith('docs/adr/') && !/^docs\/adr\/\d{4}-[a-z0-9-]+\.md$/.test(path)) {
+  if (path.startsWith('docs/adr/') && !/^docs\/adr\/(\d{4}-[a-z0-9-]+|README)\.md$/.test(path)) {
     complaints.push(`${path}: decisions are named NNNN-title.md`);
   }
   return complaints;
