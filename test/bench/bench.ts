@@ -1,7 +1,7 @@
 /**
  * `make bench`: measures etcd-ts beside Go etcd in alternating pairs and checks the project's
  * goals. A whole run of three pairs or more writes each row to docs/reference/benchmarks.md as soon
- * as it is measured, and updates README's summary and chart.
+ * as it is measured, and updates the chart and the README's table.
  *
  *   --quick                 one short pair of the scenarios that have a goal
  *   ONLY=name[,name…]       the scenarios whose names start this way, long ones too

@@ -1,6 +1,6 @@
 /**
- * Derives the README's chart, and its sentence on what Go etcd does better, from the figures in
- * docs/reference/benchmarks.md. `make bench` runs this after measuring;
+ * Derives the README's table and the chart of throughput from the figures in
+ * docs/reference/benchmarks.md. `make bench` and `make failover` run this after measuring;
  * `node test/bench/overview.ts` uses the existing figures.
  */
 import { writeFileSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { writeMarkedSection } from '../support/text/marked-section.ts';
 import { parseRows, readPublished } from './published.ts';
-import { columns } from './report.ts';
+import { columns, formatTable } from './report.ts';
 import { tables } from './scenario.ts';
 
 /** `ratios` has the median, the least and the greatest. */
@@ -22,24 +22,14 @@ type OverviewRow = {
   readonly figure: Cell;
 };
 
-/** The columns that count besides a row's first, by table. */
-const further: Readonly<Record<string, readonly string[]>> = {
-  [tables.steady]: [columns.p99Ms],
-  [tables.kubernetes]: [columns.cpuSeconds, columns.p99Ms, columns.cpuMicros],
-};
-
-/** The first figure of every row, its memory, and the `further` ones. */
+/** Every figure that compares the two servers. */
 export function overviewRows(report: string): OverviewRow[] {
   return parseRows(report).flatMap(([[table, title] = ['', ''], ...cells]) => {
     if (!Object.values<string>(tables).includes(table)) return [];
-    return cells
-      .flatMap(([unit, text]) => {
-        const figure = parseCell(text);
-        return figure ? { table, title, unit, figure } : [];
-      })
-      .filter(
-        ({ unit }, at) => at === 0 || unit === columns.anonMib || further[table]?.includes(unit),
-      );
+    return cells.flatMap(([unit, text]) => {
+      const figure = parseCell(text);
+      return figure ? { table, title, unit, figure } : [];
+    });
   });
 }
 
@@ -49,53 +39,70 @@ function parseCell(text: string): Cell | undefined {
   return ours === undefined || theirs === undefined ? undefined : { ours, theirs, ratios };
 }
 
-/** What the README calls a row, by its title. Any other row goes by the title itself. */
-const subjects: readonly (readonly [RegExp, string])[] = [
-  [/^JSON.* get/, 'JSON reads'],
-  [/^JSON.* put/, 'JSON writes'],
-  [/^List a million/, 'lists of a million keys'],
-  [/^Delete/, 'large deletions'],
-  [/^Snapshot/, 'snapshots'],
-  [/^Compact/, 'compaction'],
-  [/restore$/, 'restores'],
-  [/one client puts|1×1/, "a single client's puts"],
-  [/^Store with/, 'size on disk'],
-  [/idle/, 'idle CPU'],
+/** A row of the README: its label, and the published row and column that it quotes. */
+type Quote = readonly [label: string, title: string, column: string];
+
+const failoverQuotes: readonly (readonly [label: string, title: string])[] = [
+  ['Failover: ms without writes, leader killed', 'killed'],
+  ['Failover: ms without writes, leader cut off', 'cut off'],
+  ['Failover: ms without writes, leader shut down', 'stopped in order'],
 ];
 
-function subjectOf(
-  { table, title, unit, figure: { ours, theirs } }: OverviewRow,
-  rows: readonly OverviewRow[],
-): string {
-  if (unit === columns.anonMib && table === tables.starts) return 'memory after a restart';
-  if (unit === columns.anonMib && table !== tables.rest) return memoryUnderLoad(rows);
-  if (unit === columns.anonMib)
-    return `idle memory (three members together: ${theirs} MiB, ours ${ours})`;
-  if (table === tables.steady)
-    return `${unit === columns.p99Ms ? 'p99' : 'CPU'} at an ordinary rate`;
-  if (table !== tables.kubernetes) return subjects.find(([is]) => is.test(title))?.[1] ?? title;
-  if (unit === columns.seconds) return "kube-apiserver's start";
-  return `${unit === columns.p99Ms ? 'p99' : 'CPU'} under kube-apiserver`;
-}
+const steady = 'Three members: 50 updates and 50 gets a second';
+const longList = 'List a million keys beside a writer: keys';
+const quotes: readonly Quote[] = [
+  ['Throughput: gets/s of 1 to 4 kB, 32 clients', '32 clients get', columns.perSecond],
+  [
+    'Throughput: puts/s, 32 clients, three members',
+    'Three members: 32 clients put',
+    columns.perSecond,
+  ],
+  ['Latency: p99 ms at 50 updates/s, three members', steady, columns.p99Ms],
+  ['Memory: MiB of three idle members', 'Three idle members', columns.anonMib],
+  ['Memory: MiB after listing a million keys', longList, columns.anonMib],
+  ['Large store: seconds to restart, a million keys', '1,000,000 keys: restart', columns.seconds],
+  ['Large store: seconds to restore, a million keys', '1,000,000 keys: restore', columns.seconds],
+];
 
-function memoryUnderLoad(rows: readonly OverviewRow[]): string {
+/** The README's table. Throws if the report lacks a figure, so that no row vanishes unnoticed. */
+export function formatOverview(report: string): string {
+  const failovers = parseRows(report).filter((cells) => cells.has('the leader is'));
+  const rows = overviewRows(report);
+  const lines = [
+    ...failoverQuotes.map(([label, title]) => {
+      const cells = failovers.find((one) => one.get('the leader is') === title);
+      const [, ours, theirs] = Array.from(cells?.values() ?? [], (text) => text.split(' ')[0]);
+      return comparison(label, ours, theirs, 'less');
+    }),
+    ...quotes.map(([label, title, column]) => {
+      const figure = rows.find((row) => row.title === title && row.unit === column)?.figure;
+      const better = column === columns.perSecond ? 'more' : 'less';
+      return comparison(label, figure?.ours, figure?.theirs, better);
+    }),
+  ];
   const loads = rows.filter(
     ({ table, unit }) =>
       unit === columns.anonMib && table !== tables.rest && table !== tables.starts,
   );
-  return `memory under ${loads.filter(isBehind).length} of ${loads.length} loads`;
+  const behind = loads.filter(({ figure }) => Number(figure.ratios[0]) > 1).length;
+  const memory = `Go etcd uses less memory under ${behind} of the ${loads.length} measured loads.`;
+  return `${formatTable(['measurement', 'etcd-ts', 'Go etcd'], lines)}\n\n${memory}\n`;
 }
 
-/** One sentence, in lines of up to 100 columns. */
-export function formatOverview(rows: readonly OverviewRow[]): string {
-  const named = new Set(rows.filter(isBehind).map((row) => subjectOf(row, rows)));
-  const behind = new Intl.ListFormat('en').format(named);
-  return `Go etcd is ahead in ${behind || 'no row'}. `.replace(/(.{1,100}) /g, '$1\n');
-}
-
-function isBehind({ unit, figure }: OverviewRow): boolean {
-  const median = Number(figure.ratios[0]);
-  return unit === columns.perSecond ? median < 1 : median > 1;
+function comparison(
+  label: string,
+  ours: string | undefined,
+  theirs: string | undefined,
+  better: 'less' | 'more',
+): string[] {
+  if (ours === undefined || theirs === undefined) throw new Error(`no figure for "${label}"`);
+  const numberOf = (text: string): number => Number(text.replaceAll(',', ''));
+  const cell = (own: string, other: string): string => {
+    const lead = (numberOf(own) - numberOf(other)) * (better === 'more' ? 1 : -1);
+    const text = numberOf(own).toLocaleString('en');
+    return lead > 0 ? `**${text}**` : text;
+  };
+  return [label, cell(ours, theirs), cell(theirs, ours)];
 }
 
 /** All rates that etcd's Go client has measured, whether they look good or not. */
@@ -167,9 +174,10 @@ ${lines.join('\n')}
 }
 
 export function writeOverview(): void {
-  const rows = overviewRows(readPublished());
+  const report = readPublished();
+  const rows = overviewRows(report);
   writeFileSync(join(repositoryRoot, 'docs/images/throughput.svg'), drawOverview(rows));
-  writeMarkedSection('README.md', 'bench', formatOverview(rows));
+  writeMarkedSection('README.md', 'bench', formatOverview(report));
 }
 
 if (import.meta.main) writeOverview();

@@ -5,6 +5,7 @@
  */
 import { missingPeers } from '../../support/processes/peers.ts';
 import { measuredBy, writeMarkedSection } from '../../support/text/marked-section.ts';
+import { writeOverview } from '../overview.ts';
 import { prepareNetwork } from './cut.ts';
 import { goSubject, type Subject, upSubject } from './subjects.ts';
 import { type Fault, Trials } from './trials.ts';
@@ -59,7 +60,10 @@ for (const [key, start] of pick(allColumns, COLUMNS_ONLY ?? 'secured,go-secured'
 const text = `${measuredBy(`KILLS=${kills} make failover`)}\n${formatTable()}`;
 console.log(`\n${text}`);
 const isWhole = (COLUMNS_ONLY ?? ROWS_ONLY) === undefined && canCut && missingGo === false;
-if (kills >= 10 && isWhole) writeMarkedSection('docs/reference/benchmarks.md', 'failover', text);
+if (kills >= 10 && isWhole) {
+  writeMarkedSection('docs/reference/benchmarks.md', 'failover', text);
+  writeOverview();
+}
 
 function pick<T>(all: Readonly<Record<string, T>>, keys: string): readonly [string, T][] {
   return (keys.match(/[^\s,]+/g) ?? []).map((key) => {

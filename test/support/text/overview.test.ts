@@ -10,14 +10,33 @@ import { repositoryRoot } from '../processes/peers.ts';
 
 const read = (name: string): string => readFileSync(join(repositoryRoot, name), 'utf8');
 
-test('README and its picture show what docs/reference/benchmarks.md says', () => {
-  const rows = overviewRows(read('docs/reference/benchmarks.md'));
+const published = read('docs/reference/benchmarks.md');
+/** The formatter pads the cells of tables. */
+const unpadded = (text: string): string => text.replace(/ +/g, ' ').replace(/-{3,}/g, '---');
+
+test("the README's table and the chart show what docs/reference/benchmarks.md says", () => {
+  const rows = overviewRows(published);
   assert.ok(rows.length > 8, `${rows.length} rows`);
   assert.equal(read('docs/images/throughput.svg'), drawOverview(rows));
-  assert.ok(read('README.md').includes(formatOverview(rows)));
+  const [, table = ''] = read('README.md').split(/<!-- bench:\w+ -->/);
+  assert.equal(unpadded(table).trim(), unpadded(formatOverview(published)).trim());
 });
 
-test('README lists what Go etcd does better, with idle memory; the chart has no ceiling', () => {
+test("the README's table marks the better figure, whichever server has it", () => {
+  const changed = published
+    .replace(/^\| killed +\|.*/m, '| killed | 1500 (1600) | 900 (2000) |')
+    .replace(/^\| cut off +\|.*/m, '| cut off | 70 (80) | 70 (90) |')
+    .replace(/(?<=^\| 32 clients get +\| )\S+ \/ [\d,]+/m, '9,000 / 10,000')
+    .replace(/(?<=^\| 1,000,000 keys: restore +\| )\S+ \/ [\d.]+/m, '0.5 / 2');
+  const table = formatOverview(changed);
+  assert.match(table, /leader killed \| 1,500 \| \*\*900\*\* \|/);
+  assert.match(table, /leader cut off \| 70 \| 70 \|/);
+  assert.match(table, /gets\/s.* \| 9,000 \| \*\*10,000\*\* \|/);
+  assert.match(table, /to restore.* \| \*\*0.5\*\* \| 2 \|/);
+  assert.throws(() => formatOverview(published.replace('| Three idle', '| Idle')), /no figure/);
+});
+
+test("the chart has the everyday rates, also poor ones, and not the server's ceiling", () => {
   const rowOf = (table: Scenario['table'], ours: readonly Figures[], theirs: Figures) => ({
     scenario: { title: `${table} row`, table } as Scenario,
     pairs: ours.map((one) => ({ ours: one, theirs })),
@@ -30,11 +49,6 @@ test('README lists what Go etcd does better, with idle memory; the chart has no 
       rowOf('rest', [{ millicores: 5, anonMib: 80 }], { millicores: 10, anonMib: 20 }),
       rowOf('kubernetes', [{ seconds: 1, p99Ms: 3 }], { seconds: 2, p99Ms: 2 }),
     ]),
-  );
-  assert.equal(
-    formatOverview(rows),
-    'Go etcd is ahead in everyday row, idle memory (three members together: 20 MiB, ours 80), ' +
-      'and p99\nunder kube-apiserver.\n',
   );
   assert.deepEqual(drawOverview(rows).match(/\w+ row/g), ['everyday row']);
 });
