@@ -4,22 +4,27 @@
 
 installed := node_modules/.package-lock.json
 
+# The runner behind .ci/run, which here draws fresh seeds instead of the fixed one of CI.
+run := node_modules/.bin/node test/run/run.ts
+
 # npm writes this file last; older than the lock file means that the packages are stale.
+# Everything runs on the Node.js 26 that this installs, so npm's warnings about an older one are noise.
 $(installed): package-lock.json
-	npm ci
+	npm ci --loglevel=error
 	@touch $@
 
 help:
 	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } \
 	  /^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@printf '\nAll other tests\n  .ci/run [--long] --list   the suites\n  .ci/run [--long] SUITE    one of them\n'
 
 ##@ Start here
 
 up: $(installed) ## run examples/quickstart.yaml as processes on this machine
 	bin/etcd-ts up -f examples/quickstart.yaml
 
-test: $(installed) ## unit tests, a few seeds of each simulation, and the main path with real processes
-	npm test
+test: $(installed) ## unit tests, a few seeds of each simulation, and the main path with real processes (ONLY=folder)
+	@$(run) test $${ONLY:+"--only=$$ONLY"}
 
 check: $(installed) ## format, lint, types, import rules, unused code, generated files, unit tests
 	npm run check
@@ -34,78 +39,20 @@ image: $(installed) ## the container image localhost/etcd-ts:dev, also as a file
 	@if docker info >/dev/null 2>&1; then tools/docker-image.sh localhost/etcd-ts:dev .cache/image.tar .; \
 	  else tools/image.sh; fi
 
-e2e: $(installed) ## the operator on a real Kubernetes: the lab, kind or any KUBECONFIG
-	test/e2e/run.sh
-
 clean: ## remove what the targets made, except node_modules
 	rm -rf dist .cache
 
-##@ More tests
+##@ Comparisons with Go etcd
 
-unit: $(installed) ## the tests that need no other process
-	npm run unit
-
-seeds: $(installed) ## the simulations and model tests, with all the seeds of continuous integration
-	npm run seeds
-
-rounds: $(installed) ## the random tests among the unit tests, for longer (ROUNDS=10 times)
-	npm run rounds
-
-integration: $(installed) ## the tests with real member processes and etcd's own tools
-	npm run integration
-
-backup: $(installed) ## backups in folders, on S3 and on emulators of Azure and Google, with faults
-	npm run backup
-
-package: $(installed) ## the npm package, packed and installed, on every maintained Node.js (needs the registry)
-	npm run package
-
-e2e-apiserver: $(installed) ## a real kube-apiserver keeps its data in etcd-ts
-	test/e2e/apiserver.sh
-
-##@ Faults
-
-crash: $(installed) ## kill -9 at random moments under load (CRASH_KILLS=200, SEED=…)
-	npm run crash
-
-faults: $(installed) ## paused leaders and damaged data directories under load (FAULT_ROUNDS=20)
-	npm run faults
-
-power-loss: $(installed) ## power cuts: lost and reordered pages under the store and a member (POWER_LOSS_CUTS=100, SEED=…)
-	npm run power-loss
-
-fuzz: $(installed) ## every decoder on damaged and random input (SEED=1, RUNS=300)
-	npm run fuzz
-
-fuzz-transport: $(installed) ## broken and mutated connections against our HTTP/2 (SEED=1, RUNS=300)
-	npm run fuzz-transport
-
-##@ Compatibility with etcd and its clients
-
-differential: $(installed) peers ## random programs on Go etcd and etcd-ts, every answer equal (OPS=100000, SEED=…, PROGRAM=…)
+differential: $(installed) peers ## random programs on both servers, every answer equal (OPS=100000, SEED=…, PROGRAM=…)
 	npm run differential
 
-etcdctl: $(installed) ## every command and flag of etcdctl on Go etcd and on ours, outputs equal (CASES=auth,keys)
-	npm run etcdctl
-
-mixed: $(installed) ## a living cluster moved from Go etcd to etcd-ts and back; mixed clusters under faults (SEED=…)
-	npm run mixed
-
-round-trip: $(installed) peers ## a million keys from etcd-ts to Go etcd and back through files: hashes, times, memory (KEYS=100000)
+round-trip: $(installed) peers ## a million keys to Go etcd and back through files: hashes, times, memory (KEYS=100000)
 	npm run round-trip
-
-clients: $(installed) ## Go's client library at work on three members that are killed and started again
-	npm run clients
-
-interop: $(installed) ## our HTTP/2 and gRPC with grpc-python, curl and h2load
-	npm run interop
-
-h2spec: $(installed) ## our HTTP/2 against h2spec's conformance suites
-	npm run h2spec
 
 ##@ Benchmarks
 
-bench: $(installed) peers h2load ## throughput and latency beside Go etcd; rewrites docs/reference/benchmarks.md, README's summary and picture (ONLY=put prints)
+bench: $(installed) peers h2load ## throughput and latency beside Go etcd; rewrites docs/reference/benchmarks.md and the README's table (ONLY=put prints)
 	npm run bench
 
 bench-quick: $(installed) peers h2load ## the same in a minute, printed only (ONLY=range,put)
@@ -121,7 +68,7 @@ stable-leader: $(installed) ## counts elections under load, a CPU limit, a slow 
 	npm run stable-leader
 
 fleet: $(installed) ## the operator with many clusters: its cost at rest, a restart, a lost zone; needs root (FLEET_SIZES=0,100,200,1000)
-	npm run fleet
+	$(run) --long fleet && cat .cache/test/long/fleet/*.log
 
 ##@ Releases
 
@@ -142,3 +89,23 @@ peers: ## build Go etcd, etcdctl, etcdutl and benchmark into .cache/peers (needs
 h2load:
 	@command -v h2load >/dev/null || { [ "$$(id -u)" = 0 ] && apt-get install -y nghttp2-client; } || \
 	  { echo 'bench: needs h2load: apt-get install nghttp2-client (as root)' >&2; exit 1; }
+
+# Targets of earlier releases. They are aliases of suites, some with more rounds, and help omits them.
+unit: $(installed); $(run) unit
+seeds: $(installed); $(run) seeds
+package: $(installed); $(run) package
+integration: $(installed); $(run) main-path integration compatibility faults && $(run) --long up data
+etcdctl: $(installed); $(run) etcdctl && $(run) --long ctl
+backup: $(installed); $(run) --long backup
+clients: $(installed); $(run) --long clients
+fuzz: $(installed); $(run) --long fuzz
+h2spec: $(installed); $(run) --long h2spec
+interop: $(installed); $(run) --long interop
+mixed: $(installed); $(run) --long mixed
+rounds: $(installed); ROUNDS=$${ROUNDS:-10} $(run) --long rounds
+crash: $(installed); CRASH_KILLS=$${CRASH_KILLS:-200} $(run) --long crash
+faults: $(installed); $(run) faults && FAULT_ROUNDS=$${FAULT_ROUNDS:-20} $(run) --long faults
+power-loss: $(installed); POWER_LOSS_CUTS=$${POWER_LOSS_CUTS:-100} ROUNDS=$${ROUNDS:-3} FAULT_ROUNDS=$${FAULT_ROUNDS:-5} $(run) --long power-loss
+fuzz-transport: $(installed); node_modules/.bin/node --test test/faults/fuzz/transport.test.ts
+e2e: $(installed); test/e2e/run.sh
+e2e-apiserver: $(installed); test/e2e/apiserver.sh

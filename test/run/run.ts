@@ -5,6 +5,7 @@ import { parseArgs } from 'node:util';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { describeSuite, longDescriptions, shortDescriptions } from './descriptions.ts';
 import { type JobResult, lastLines } from './job.ts';
+import { narrowTo } from './only.ts';
 import { givenSettings, wrongSetting } from './settings.ts';
 import { runSuite, type Suite } from './suite.ts';
 import { allowedSkips, ciSuites, longSuites, testSuites } from './tiers.ts';
@@ -23,6 +24,7 @@ const toldAfterSeconds = 5;
 const usage = `usage: .ci/run [SUITE…]          all suites of continuous integration, or these
        .ci/run --long [SUITE…]   all suites of the long tier, or these
        .ci/run [--long] --list   their names, what each shows, and its settings
+       .ci/run --only PATH …     only the test files in that folder, or in several: a,b
        .ci/run --release --help  the release check
 
 A name may be a pattern, such as 'e2e-*'. "test" stands for the suites of "make test", and "ci" for
@@ -38,7 +40,8 @@ const groups = new Map([
 ]);
 const tier = flags.long ? longSuites : [...testSuites, ...ciSuites];
 const descriptions = flags.long ? longDescriptions : shortDescriptions;
-const chosen = names.length === 0 ? tier : [...new Set(names.flatMap(suitesNamed))];
+const named = names.length === 0 ? tier : [...new Set(names.flatMap(suitesNamed))];
+const chosen = flags.only === undefined ? named : narrowed(flags.only);
 if (flags.help) console.log(usage);
 else if (flags.list) for (const suite of chosen) console.log(describeSuite(suite, descriptions));
 else process.exitCode = (await run(chosen)) ? 0 : 1;
@@ -50,6 +53,7 @@ function commandLine() {
     list: flag,
     help: { ...flag, short: 'h' },
     after: { type: 'string' },
+    only: { type: 'string' },
   } as const;
   try {
     return parseArgs({ options, allowPositionals: true });
@@ -61,6 +65,13 @@ function commandLine() {
 function refuse(why: string): never {
   console.error(why);
   return process.exit(1);
+}
+
+function narrowed(paths: string): readonly Suite[] {
+  const found = narrowTo(paths, named);
+  if ('problem' in found) refuse(found.problem);
+  for (const line of found.notes) console.log(`=== ${line}`);
+  return found.suites;
 }
 
 function suitesNamed(pattern: string): readonly Suite[] {

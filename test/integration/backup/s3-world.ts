@@ -20,7 +20,7 @@ const program = join(repositoryRoot, '.cache/versitygw/versitygw');
 
 /** For node:test's `skip`. */
 export function missingS3(): string | false {
-  return existsSync(program) ? false : 'needs an S3 server: run "make backup" (needs Go)';
+  return existsSync(program) ? false : 'needs an S3 server: run ".ci/run --long backup" (needs Go)';
 }
 
 export const bucket = 'backups';
