@@ -10,7 +10,7 @@ import {
   memberLabels,
   selects,
 } from '../resources/labels.ts';
-import { claimName, maybeOrdinal, podName } from '../resources/names.ts';
+import { claimName, dataVolumeName, maybeOrdinal, podName } from '../resources/names.ts';
 import type { ObjectWriter, WriteCache } from './kubernetes-actions.ts';
 import type { ClusterObjects } from './observe-kubernetes.ts';
 import { readInstance } from './read-objects.ts';
@@ -41,8 +41,14 @@ export async function findMissing(
 /** The objects that members should have but the caches lack; normally empty. */
 function missingOf(cluster: EtcdCluster, found: ClusterObjects): readonly Missing[] {
   const workloadOf = (member: string): string => recordOf(cluster, member)?.workloadName ?? member;
+  // After a restore a claim's name has a suffix, and the status forgets a claim that is gone.
   const claimOf = (member: string): string =>
-    recordOf(cluster, member)?.volumeName || claimName(member);
+    found.statefulSets
+      .find((one) => belongsTo(cluster, one) && memberOf(one).includes(member))
+      ?.spec?.template.spec?.volumes?.find(({ name }) => name === dataVolumeName)
+      ?.persistentVolumeClaim?.claimName ||
+    recordOf(cluster, member)?.volumeName ||
+    claimName(member);
   const kinds = [
     { resource: resources.statefulSet, of: workloadOf, ours: found.statefulSets },
     {
