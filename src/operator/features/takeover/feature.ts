@@ -156,6 +156,19 @@ function unfinished(
 function awaitConfirmation(input: PlanInput): StepOutcome {
   const { source, obstacles, clusterID: confirm } = planOf(input);
   if (source !== undefined) return recording('TakingOver', 'the plan is confirmed');
+  const { cluster, observed, settings } = input;
+  // The manifest of a finished takeover is applied again, as after a deleted namespace.
+  if (
+    cluster.spec.bootstrap?.adopt?.finish &&
+    observed.takeover?.statefulSet === undefined &&
+    obstacles.length > 0
+  ) {
+    const action =
+      'If this takeover was finished before, remove spec.bootstrap from the manifest. The operator then ' +
+      'looks for the volumes of its own members, and starts empty only if there are none';
+    const command = settings.advice.patch(cluster, { bootstrap: null });
+    return advised(fail('TakeoverRefused', obstacles.join('; ')), { action, command });
+  }
   if (obstacles.length > 0) return fail('TakeoverRefused', obstacles.join('; '));
   const wait = waitFor(
     'AwaitingConfirmation',
