@@ -1,5 +1,7 @@
 /** A person with kubectl, who applies the manifests again and types what the status says. */
 import type { V1PersistentVolume, V1PersistentVolumeClaim } from '@kubernetes/client-node';
+import { processInput } from '../../../../src/ctl/terminal/input.ts';
+import { runPluginIn } from '../../../../src/kubectl/plugin.ts';
 import { resourceOf } from '../../../../src/operator/kubernetes-client/resources.ts';
 import { selects } from '../../../../src/operator/resources/labels.ts';
 import type { Installation } from './installation.ts';
@@ -16,19 +18,26 @@ const kinds: Readonly<Record<string, string>> = {
   poddisruptionbudget: 'PodDisruptionBudget',
 };
 
-/** Types the first remedy. One that needs a decision, such as `kubectl edit`, changes nothing. */
+/**
+ * Types the first remedy, or else the restore that a warning offers. One that needs a decision, such
+ * as `kubectl edit`, changes nothing.
+ */
 export async function followStatus(installation: Installation): Promise<void> {
-  const lines = installation.status?.remedies?.[0]?.command.split(' && ') ?? [];
+  const { remedies, warnings = [], phase } = installation.status ?? {};
+  const offered = phase === 'Healthy' ? /kubectl etcd restore .*/.exec(warnings.join('\n')) : null;
+  const lines = (remedies?.[0]?.command ?? offered?.[0])?.split(' && ') ?? [];
   for (const line of lines) await kubectl(installation, line);
 }
 
 export async function kubectl(installation: Installation, line: string): Promise<void> {
   const { api, world } = installation;
   world.trace.push(`person: ${line}`);
+  if (line.startsWith('kubectl etcd restore ')) return await runPlugin(installation, line);
   const [, verb, type = '', ...words] = line.replace(/ -n db| --[\w=]+/g, '').split(' ');
-  const pairs = words.flatMap((word) => (word.includes('=') ? word.split(',') : []));
+  const pairs = words.flatMap((word) => (word.includes('=') ? word.split(/,(?=[^,]*=)/) : []));
   const values = Object.fromEntries(pairs.map((pair) => pair.split('=')));
   const objects = type
+    .replace('etcdclusters.etcd-ts.dev', 'etcdcluster')
     .split(',')
     .flatMap((short) => api.all(kinds[short] ?? ''))
     .filter(({ metadata }) =>
@@ -45,6 +54,34 @@ export async function kubectl(installation: Installation, line: string): Promise
     if (verb === 'annotate') await patch({ metadata: { annotations: values } });
     if (verb === 'patch') await patch(JSON.parse(line.split("'")[1] ?? ''));
   }
+}
+
+/** The real plugin, so that its own choice of a history is judged too. */
+async function runPlugin({ api, world }: Installation, line: string): Promise<void> {
+  const note = (text: unknown) => void world.trace.push(`  ${String(text)}`);
+  const output = {
+    lines: (all: Iterable<unknown>) => [...all].forEach(note),
+    raw: note,
+    complaint: note,
+  };
+  const terminal = {
+    output,
+    input: processInput,
+    clock: world.clock,
+    environment: {},
+    isInteractive: false,
+  };
+  const unused = () => Promise.reject(new Error('a restore needs no pod'));
+  const verbs = Object.assign(api, { log: unused });
+  const open = async () => ({
+    api: verbs,
+    namespace,
+    context: 'model',
+    forward: unused,
+    exec: unused,
+  });
+  const words = line.replace('SECRET', 'backup-identity').split(' ').slice(2);
+  await runPluginIn(terminal, open, [...words, '--yes', '--wait=false']);
 }
 
 function resetRoot({ api, world }: Installation): void {

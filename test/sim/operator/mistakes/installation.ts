@@ -1,5 +1,4 @@
 /** The operator's whole controller on the model of Kubernetes, and the judge of every step. */
-import assert from 'node:assert/strict';
 import { silentLog } from '../../../../src/base/log.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
 import { conditionIn } from '../../../../src/operator/api/conditions.ts';
@@ -13,7 +12,8 @@ import { clusterOf, podSettings } from '../../../support/operator/operator-fixtu
 import { WorldMembers } from '../members.ts';
 import { checkSafety } from '../rest.ts';
 import { World } from '../world.ts';
-import { Kubernetes } from './kubernetes.ts';
+import { runHelperPods } from './helper-pods.ts';
+import { Kubernetes, type Stored } from './kubernetes.ts';
 
 const metrics = new OperatorMetrics({
   queueDepth: () => 0,
@@ -24,27 +24,30 @@ const call = <T>(_: string, work: () => T) => Promise.resolve().then(work);
 
 export class Installation {
   readonly world = new World(clusterOf({}), seededRandom(1));
-  readonly api = new Kubernetes(this.world);
+  readonly api: Kubernetes;
+  /** What the administrator has in a repository, and applies again when it is missing. */
+  manifests: readonly Stored[];
   /** Further checks after every step. */
   readonly checks: (() => void)[] = [];
   #operator: { readonly clock: ManualClock; readonly abort: AbortController } | undefined;
 
   /** With `original`, this begins as its copy, which is quicker than living its history again. */
-  constructor(original?: Installation) {
+  constructor(from: Installation | readonly Stored[]) {
+    const { world } = this;
+    const original = from instanceof Installation ? from : undefined;
+    this.api = new Kubernetes(world, original?.api);
+    this.manifests = original?.manifests ?? (from as readonly Stored[]);
     if (original === undefined) return;
-    const { world, api } = this;
-    const { members, leader, term, committed, isFormed, token, instances, cluster } =
-      original.world;
+    const { members, leader, term, committed, isFormed, token, instances } = original.world;
+    const { cluster, clusterId, recoveries } = original.world;
     Object.assign(
       world,
-      structuredClone({ members, leader, term, committed, isFormed, token, instances }),
+      structuredClone({ members, leader, term, committed, isFormed, token, instances, recoveries }),
     );
-    Object.assign(world, { cluster, auth: original.world.auth.copy() });
+    Object.assign(world, { cluster, clusterId, auth: original.world.auth.copy() });
     world.clock.advance(original.world.clock.wallMs() - world.clock.wallMs());
     for (const used = original.world.nextId(); world.nextId() < used; );
-    const { objects, version, disks } = original.api;
-    Object.assign(api, { objects: new Map(objects), version, disks: structuredClone(disks) });
-    api.tick(0);
+    this.api.tick(0);
   }
 
   get status(): EtcdClusterStatus | undefined {
@@ -59,8 +62,9 @@ export class Installation {
     const note = (text: string, fields?: Record<string, unknown>) =>
       void world.trace.push(`  ${text}: ${String(fields?.['error'])}`);
     const log = { ...silentLog, warn: note, error: note };
+    const readReport = async () => client.data.streamReport();
     const controller = new Controller({
-      client,
+      ...{ client, readReport },
       clock,
       log,
       metrics,
@@ -85,13 +89,13 @@ export class Installation {
     if (parsed.kind === 'cluster') world.cluster = parsed.cluster;
     world.store.compact();
     api.tick(ms);
+    api.data.tick(runHelperPods(api));
     this.#operator?.clock.advance(ms);
     await turns(4);
     const { status: ready, reason, message } = conditionIn(this.status, 'Ready') ?? {};
     const writes = api.writes.splice(0).filter((write) => !write.startsWith('status'));
     world.trace.push(`${this.status?.phase} ${ready} ${reason}: ${message} [${writes.join(', ')}]`);
     checkSafety(world);
-    assert.equal(world.clusterId, 0xc1n, 'an empty cluster is founded');
     for (const check of this.checks) check();
   }
 }

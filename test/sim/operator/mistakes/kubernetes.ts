@@ -25,10 +25,12 @@ import {
   resourceOf,
 } from '../../../../src/operator/kubernetes-client/resources.ts';
 import { contentHash } from '../../../../src/operator/resources/content-hash.ts';
+import { restoreContainerName } from '../../../../src/operator/resources/founder-restore.ts';
 import { annotationKeys, labelKeys } from '../../../../src/operator/resources/labels.ts';
 import { FakeApiServer } from '../../../support/operator/fake-api-server.ts';
-import { containerOf, emptyVolume, type Instance, type Volume, workloadOf } from '../objects.ts';
+import { containerOf, emptyVolume, type Instance, workloadOf } from '../objects.ts';
 import type { World } from '../world.ts';
+import { StoredData } from './stored-data.ts';
 
 export type Stored = KubernetesObject & {
   spec?: object;
@@ -41,13 +43,15 @@ export const namespace = 'db';
 const lingering = ['Pod', 'PersistentVolumeClaim'];
 
 export class Kubernetes extends FakeApiServer {
-  /** The content of each PersistentVolume. Their class retains them. */
-  readonly disks = new Map<string, Volume>();
+  readonly data: StoredData;
   readonly #world: World;
 
-  constructor(world: World) {
+  constructor(world: World, original?: Kubernetes) {
     super();
     this.#world = world;
+    this.data = new StoredData(world, original?.data);
+    if (original)
+      Object.assign(this, { objects: new Map(original.objects), version: original.version });
   }
 
   all<T extends KubernetesObject = Stored>(kind: string): T[] {
@@ -119,8 +123,19 @@ export class Kubernetes extends FakeApiServer {
     const object = this.find(resource.kind, at.name);
     if (!lingering.includes(resource.kind) || object?.metadata?.uid !== options.uid)
       return await super.delete<T>(resource, at, options);
+    const { volumeName } = (object as V1PersistentVolumeClaim).spec ?? {};
+    this.data.judgeDeletion(at.name, volumeName);
     this.terminate(object);
     return await this.get<T>(resource, at);
+  }
+
+  /** The disk behind this claim is gone for good, with its PersistentVolume. */
+  destroyVolume({ spec }: V1PersistentVolumeClaim): void {
+    const name = spec?.volumeName ?? '';
+    for (const [member, { id }] of this.#world.volumes)
+      if (id === name) this.#world.loseVolume(member);
+    this.data.disks.delete(name);
+    this.remove(resourceOf('PersistentVolume'), { namespace: '', name });
   }
 
   tick(ms: number): void {
@@ -137,8 +152,10 @@ export class Kubernetes extends FakeApiServer {
     if (root && !world.hasSettled) world.api.apply(root);
     world.tick(ms);
     for (const pod of this.all('Pod')) {
-      const instance = world.instances.get(pod.metadata?.labels?.[labelKeys.member] ?? '');
-      if (instance?.uid !== pod.metadata?.uid) this.remove(resourceOf('Pod'), nameOf(pod));
+      const { uid, labels, deletionTimestamp } = pod.metadata ?? {};
+      const member = labels?.[labelKeys.member];
+      const hasEnded = member ? world.instances.get(member)?.uid !== uid : deletionTimestamp;
+      if (hasEnded) this.remove(resourceOf('Pod'), nameOf(pod));
     }
     for (const [name, instance] of world.instances) this.#report(name, instance);
   }
@@ -161,16 +178,17 @@ export class Kubernetes extends FakeApiServer {
         return;
       this.remove(resourceOf(claim.kind), nameOf(claim));
       if (volume) this.put({ ...volume, status: phase('Released') });
-    } else if (claim.status?.phase !== 'Bound' && !volume?.spec?.claimRef?.uid) {
+    } else if (claim.status?.phase !== 'Bound' && isFreeFor(name, volume)) {
       const capacity = claim.spec?.resources?.requests;
       const annotations = { 'pv.kubernetes.io/provisioned-by': 'model' };
       const spec = {
         capacity,
+        storageClassName: claim.spec?.storageClassName,
         persistentVolumeReclaimPolicy: 'Retain',
         claimRef: { namespace, name, uid },
       };
       const metadata = volume?.metadata ?? { name: volumeName, annotations };
-      if (!volume) this.disks.set(volumeName, emptyVolume(volumeName));
+      if (!volume) this.data.disks.set(volumeName, emptyVolume(volumeName));
       this.put({ kind: 'PersistentVolume', metadata, spec, status: phase('Bound') });
       this.put({
         ...claim,
@@ -218,9 +236,13 @@ export class Kubernetes extends FakeApiServer {
       'PersistentVolumeClaim',
       claimOf(spec?.template.spec),
     );
-    const disk = claim?.status?.phase === 'Bound' && this.disks.get(claim.spec?.volumeName ?? '');
+    const disk =
+      claim?.status?.phase === 'Bound' && this.data.disks.get(claim.spec?.volumeName ?? '');
     if (disk && !claim.metadata?.deletionTimestamp) volumes.set(name, disk);
     else if (!instance?.nodeName) volumes.delete(name);
+    if (disk) this.data.judgeStart(name, disk.id);
+    if (disk && disk.memberId === 0n && observed.bootstrap.initialClusterState === 'new')
+      this.data.prepareFounder(restoreIn(spec?.template.spec));
   }
 
   /** The kubelet. */
@@ -235,7 +257,13 @@ export class Kubernetes extends FakeApiServer {
       labels: { ...pod.metadata?.labels, 'controller-revision-hash': revision },
       ownerReferences: [{ apiVersion: 'apps/v1', kind: 'StatefulSet', name: member, uid: owner }],
     };
-    const status = podStatus(instance, this.#world.isReady(instance));
+    const hasRestored = restoreIn(pod.spec) && instance.memberId !== 0n;
+    const terminated = { exitCode: 0, message: JSON.stringify(this.data.restored) };
+    const initContainerStatuses = [{ name: restoreContainerName, state: { terminated } }];
+    const status = {
+      ...podStatus(instance, this.#world.isReady(instance)),
+      ...(hasRestored && { initContainerStatuses }),
+    };
     const next = { kind: 'Pod', metadata, spec: { ...pod.spec, nodeName }, status };
     if (!isDeepStrictEqual(before?.status, status)) this.put(next);
     if (instance.stopping > 0) this.terminate(next);
@@ -268,7 +296,16 @@ function podStatus(instance: Instance, isReady: boolean): object {
   return { podIP: '127.0.0.1', conditions: [ready], containerStatuses: [container] };
 }
 
-function claimOf(pod: V1PodSpec | undefined): string | undefined {
+function isFreeFor(claim: string | undefined, volume: V1PersistentVolume | undefined): boolean {
+  const { uid, name = claim } = volume?.spec?.claimRef ?? {};
+  return !uid && name === claim;
+}
+
+function restoreIn(pod: V1PodSpec | undefined) {
+  return pod?.initContainers?.find(({ name }) => name === restoreContainerName);
+}
+
+export function claimOf(pod: V1PodSpec | undefined): string | undefined {
   return pod?.volumes?.flatMap(({ persistentVolumeClaim: claim }) => claim?.claimName ?? [])[0];
 }
 

@@ -2,27 +2,43 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { mistakesOf, runMistake } from './mistakes.ts';
-import { runProduction } from './production.ts';
+import { pasts } from './pasts.ts';
+import { firstPast, runProduction, withPast } from './production.ts';
 
-const production = await runProduction();
-const mistakes = mistakesOf(production);
+const young = await runProduction();
 
-const cases = [
-  ['delete EtcdCluster main / running', false],
-  ['delete every Secret / running', false],
-  ['delete every Secret / stopped', true],
-  ['delete the namespace / running', true],
-  ['delete the namespace, and bind its volumes / stopped', true],
-  ['delete the claims and pods, and bind the volumes / running', false],
-  ['restore the claims once their pods are gone (today) / running', false],
-  ['restore EtcdCluster main (without TLS) / running', true],
-  ['revert everything (without TLS) / running', false],
-  ['revert every Secret (before a leak) / running', false],
-] as const;
+/** By past: the mistake, and whether the administrator has to type a command. */
+const cases: Readonly<Record<string, readonly (readonly [string, boolean])[]>> = {
+  [firstPast]: [
+    ['delete EtcdCluster main / running', false],
+    ['delete every Secret / running', false],
+    ['delete every Secret / stopped', true],
+    ['delete the namespace / running', true],
+    ['delete the namespace, and bind its volumes / stopped', true],
+    ['delete the claims and pods, and bind the volumes / running', false],
+    ['restore the claims once their pods are gone (today) / running', false],
+    ['restore EtcdCluster main (without TLS) / running', true],
+    ['revert everything (without TLS) / running', false],
+    ['revert every Secret (before a leak) / running', false],
+    ['lose every volume / running', true],
+    ['delete the namespace, and lose its volumes / running', true],
+  ],
+  'a restore in place': [
+    ['delete the namespace / running', true],
+    ['delete the claims and pods, and bind the volumes / running', false],
+  ],
+  'a takeover': [['delete the namespace / running', true]],
+};
 
-for (const [name, needsCommand] of cases) {
-  test(`${name}: it recovers ${needsCommand ? 'with a command' : 'by itself'}`, async () => {
-    const mistake = mistakes.find((known) => known.name === name) ?? assert.fail('no such case');
-    assert.equal(await runMistake(production, mistake), needsCommand);
-  });
+for (const [past, rows] of Object.entries(cases)) {
+  const live = pasts[past];
+  const production = live ? await withPast(young, past, live) : young;
+  const mistakes = mistakesOf(production);
+  for (const [row, needsCommand] of rows) {
+    const name = `after ${past}: ${row}`;
+    test(`${name}: it recovers ${needsCommand ? 'with a command' : 'by itself'}`, async () => {
+      const mistake = mistakes.find((known) => known.name === name) ?? assert.fail('no such case');
+      assert.equal(await runMistake(production, mistake), needsCommand);
+    });
+  }
 }

@@ -1,33 +1,56 @@
 /**
  * What an administrator can do to the objects of a production cluster. The list of objects is what
- * the operator has made. Every case must end at the spec with the cluster's data, with no help but
- * the manifests and the commands of the status, and without a port or a login opening on the way.
+ * the operator has made. Every case must end at the spec with the best copy of the cluster's data
+ * that is left, with no help but the manifests and the commands of the status, and without a port
+ * or a login opening on the way.
  */
 import assert from 'node:assert/strict';
+import { replaceCaAnnotation } from '../../../../src/operator/api/cluster/tls.ts';
 import { annotationKeys, labelKeys } from '../../../../src/operator/resources/labels.ts';
 import { traceOf } from '../rest.ts';
-import { overwrite, restore, secretText } from './administrator.ts';
+import { kubectl, overwrite, restore, secretText } from './administrator.ts';
 import { Installation } from './installation.ts';
 import type { Stored } from './kubernetes.ts';
-import { membersSecrets, objectsOf, type Production, settle, titleOf } from './production.ts';
+import {
+  firstPast,
+  membersSecrets,
+  objectsOf,
+  type Production,
+  settle,
+  titleOf,
+} from './production.ts';
 
 type Change = {
   readonly name: string;
   readonly deleted?: readonly Stored[] | 'namespace';
+  /** The volumes of these claims are gone for good. */
+  readonly destroyed?: readonly Stored[] | 'all';
+  /** What a runbook has a person do unasked. */
+  readonly steps?: (installation: Installation) => Promise<void>;
   /** These are put back once the deletion has run its course. */
   readonly copies?: readonly Stored[];
 };
 
 export type Mistake = Change & { readonly isOperatorRunning: boolean };
 
-export function mistakesOf({ copies }: Production): readonly Mistake[] {
-  const { today } = copies;
-  const pairs = today.flatMap((first, at) => today.slice(at + 1).map((second) => [first, second]));
+/** The kinds that hold data, name it or back it up. */
+const dataKinds = /^(EtcdCluster|EtcdBackup.*|StatefulSet|Pod|PersistentVolumeClaim)$/;
+
+/**
+ * After a later past, and unless `isAll`, there are no pairs, and single objects are only those of
+ * `dataKinds`. The others are still deleted and put back by kind, and with the namespace.
+ */
+export function mistakesOf({ past, today, copies }: Production, isAll = false): readonly Mistake[] {
+  const isWhole = isAll || past === firstPast;
+  const paired = isWhole ? today : [];
+  const pairs = paired.flatMap((first, at) =>
+    paired.slice(at + 1).map((second) => [first, second]),
+  );
   const bareClaims = today
-    .filter(({ kind }) => kind === 'PersistentVolumeClaim')
+    .filter(isClaim)
     .map((claim) => ({ ...claim, metadata: { name: claim.metadata?.name ?? '' } }));
   const changes: readonly Change[] = [
-    ...groupsOf(today).map(([name, deleted]) => ({ name: `delete ${name}`, deleted })),
+    ...groupsOf(today, isWhole).map(([name, deleted]) => ({ name: `delete ${name}`, deleted })),
     { name: 'delete the namespace', deleted: 'namespace' },
     {
       name: 'delete the namespace, and bind its volumes',
@@ -39,16 +62,51 @@ export function mistakesOf({ copies }: Production): readonly Mistake[] {
       deleted: today.filter(isClaimOrPod),
       copies: bareClaims,
     },
-    ...Object.entries(copies).flatMap(([age, objects]) => puttingBack(age, objects)),
+    ...disastersOf(today),
+    ...Object.entries(copies).flatMap(([age, objects]) => puttingBack(age, objects, isWhole)),
     ...pairs.map((deleted) => ({
       name: `delete the pair ${deleted.map(titleOf).join(', ')}`,
       deleted,
     })),
   ];
   return changes.flatMap((change) => [
-    { ...change, name: `${change.name} / running`, isOperatorRunning: true },
-    { ...change, name: `${change.name} / stopped`, isOperatorRunning: false },
+    { ...change, name: `after ${past}: ${change.name} / running`, isOperatorRunning: true },
+    { ...change, name: `after ${past}: ${change.name} / stopped`, isOperatorRunning: false },
   ]);
+}
+
+/** The runbooks that no deletion of objects leads to. */
+function disastersOf(today: readonly Stored[]): readonly Change[] {
+  const memberOf = ({ metadata }: Stored) => metadata?.labels?.[labelKeys.member];
+  const members = today.filter(({ kind }) => kind === 'StatefulSet').map(memberOf);
+  const losing = (name: string, lost: readonly unknown[]): Change => {
+    const deleted = today
+      .filter((one) => isClaimOrPod(one) && lost.includes(memberOf(one)))
+      .filter(({ metadata }) => !metadata?.labels?.[labelKeys.retained]);
+    return { name, deleted, destroyed: deleted.filter(isClaim) };
+  };
+  return [
+    losing('lose one volume', members.slice(0, 1)),
+    losing('lose most volumes', members.slice(1)),
+    losing('lose every volume', members),
+    { name: 'delete the namespace, and lose its volumes', deleted: 'namespace', destroyed: 'all' },
+    { name: 'leak the credentials', steps: replaceCredentials },
+  ];
+}
+
+async function replaceCredentials(installation: Installation): Promise<void> {
+  const { peer, client } = installation.status?.tlsAuthorities ?? {};
+  const authorities = [peer?.trusted, client?.trusted].join();
+  for (const line of [
+    `kubectl annotate etcdcluster main ${replaceCaAnnotation}=${authorities}`,
+    'kubectl delete secret main-root main-operator-user',
+    'kubectl etcd reset-root main',
+  ])
+    await kubectl(installation, line);
+}
+
+function isClaim({ kind }: Stored): boolean {
+  return kind === 'PersistentVolumeClaim';
 }
 
 function isClaimOrPod({ kind }: Stored): boolean {
@@ -56,15 +114,19 @@ function isClaimOrPod({ kind }: Stored): boolean {
 }
 
 /** Each object, and all of each kind. */
-function groupsOf(objects: readonly Stored[]): readonly (readonly [string, readonly Stored[]])[] {
+function groupsOf(
+  objects: readonly Stored[],
+  isWhole: boolean,
+): readonly (readonly [string, readonly Stored[]])[] {
   const kinds = Map.groupBy(objects, ({ kind }) => `every ${kind}`);
-  return [...Map.groupBy(objects, titleOf), ...[...kinds].filter(([, all]) => all.length > 1)];
+  const singles = objects.filter(({ kind = '' }) => isWhole || dataKinds.test(kind));
+  return [...Map.groupBy(singles, titleOf), ...[...kinds].filter(([, all]) => all.length > 1)];
 }
 
-function puttingBack(age: string, objects: readonly Stored[]): readonly Change[] {
+function puttingBack(age: string, objects: readonly Stored[], isWhole: boolean): readonly Change[] {
   // A pod cannot be changed, and its StatefulSet makes the next one.
   const saved = objects.filter(({ kind }) => kind !== 'Pod');
-  const groups = groupsOf(saved);
+  const groups = groupsOf(saved, isWhole);
   const overwritten = age === 'today' ? [] : [...groups, ['everything', saved] as const];
   return [
     ...overwritten.map(([name, copies]) => ({ name: `revert ${name} (${age})`, copies })),
@@ -76,7 +138,7 @@ function puttingBack(age: string, objects: readonly Stored[]): readonly Change[]
     {
       name: `restore the claims once their pods are gone (${age})`,
       deleted: objects.filter(isClaimOrPod),
-      copies: saved.filter(({ kind }) => kind === 'PersistentVolumeClaim'),
+      copies: saved.filter(isClaim),
     },
     { name: `restore the namespace (${age})`, deleted: 'namespace', copies: saved },
   ];
@@ -86,12 +148,17 @@ function puttingBack(age: string, objects: readonly Stored[]): readonly Change[]
 export async function runMistake(production: Production, mistake: Mistake): Promise<boolean> {
   const installation = new Installation(production.installation);
   const { api, world } = installation;
-  const { deleted = [], copies = [] } = mistake;
+  const { deleted = [], destroyed = [], copies = [] } = mistake;
   const checkCas = judgeAccess(installation, production, mistake);
   try {
     if (mistake.isOperatorRunning) installation.startOperator();
     for (let step = 0; step < 2; step += 1) await installation.step();
     world.trace.push(`now: ${mistake.name}`);
+    const volumes = api
+      .all('PersistentVolume')
+      .map(({ metadata }) => ({ spec: { volumeName: metadata?.name ?? '' } }));
+    for (const claim of destroyed === 'all' ? volumes : destroyed) api.destroyVolume(claim);
+    await mistake.steps?.(installation);
     for (let step = 0; step < 5; step += 1) {
       const targets = deleted === 'namespace' ? objectsOf(api) : step === 0 ? deleted : [];
       for (const object of targets) api.terminate(object);
@@ -103,7 +170,7 @@ export async function runMistake(production: Production, mistake: Mistake): Prom
     }
     await installation.step();
     installation.startOperator();
-    await settle(installation, production.copies.today.filter(isAlwaysThere));
+    await settle(installation, production.today.filter(isAlwaysThere));
     if (world.cluster.spec.tls) checkCas();
     return world.trace.some((line) => line.startsWith('person:'));
   } catch (cause) {
@@ -114,9 +181,13 @@ export async function runMistake(production: Production, mistake: Mistake): Prom
   }
 }
 
-/** A member may be replaced by one of another name, and a backup that was deleted is not made again. */
+/**
+ * A member may be replaced by one of another name. A backup that was deleted is not made again, nor
+ * are the objects of an installation that was taken over.
+ */
 function isAlwaysThere({ kind, metadata }: Stored): boolean {
-  return !metadata?.labels?.[labelKeys.member] && kind !== 'EtcdBackup' && kind !== 'Job';
+  const isOld = metadata?.name?.includes('old');
+  return !metadata?.labels?.[labelKeys.member] && kind !== 'EtcdBackup' && kind !== 'Job' && !isOld;
 }
 
 /**

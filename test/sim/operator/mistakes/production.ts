@@ -6,6 +6,7 @@ import { parseAllDocuments } from 'yaml';
 import { replaceCaAnnotation } from '../../../../src/operator/api/cluster/tls.ts';
 import { conditionIn } from '../../../../src/operator/api/conditions.ts';
 import { replaceAnnotation } from '../../../../src/operator/core/operations/remedy.ts';
+import { labelKeys } from '../../../../src/operator/resources/labels.ts';
 import { traceOf } from '../rest.ts';
 import { followStatus, overwrite, restore, secretText, setPassword } from './administrator.ts';
 import { Installation } from './installation.ts';
@@ -16,8 +17,7 @@ const example = readFileSync(
   'utf8',
 );
 
-/** What the administrator has in a repository, and applies again when it is missing. */
-export const manifests: readonly Stored[] = [
+const manifests: readonly Stored[] = [
   ...parseAllDocuments(example).map((document) => document.toJS() as Stored),
   { kind: 'Secret', metadata: { name: 'backup-store' }, data: {} },
   { kind: 'Secret', metadata: { name: 'backup-recipients' }, data: { recipients: '' } },
@@ -25,8 +25,11 @@ export const manifests: readonly Stored[] = [
 
 export type Production = {
   readonly installation: Installation;
-  /** The objects of the namespace at earlier times. */
-  readonly copies: Readonly<Record<'without TLS' | 'before a leak' | 'today', readonly Stored[]>>;
+  /** What has happened to it last. */
+  readonly past: string;
+  /** The objects of the namespace, now and at earlier times. */
+  readonly today: readonly Stored[];
+  readonly copies: Readonly<Record<string, readonly Stored[]>>;
   /** The certificates of the CAs that were replaced. */
   readonly removedCas: readonly string[];
 };
@@ -44,13 +47,10 @@ export function objectsOf(api: Kubernetes): readonly Stored[] {
 
 /** The cluster begins without TLS. Later its CAs, root's password, a user and a member go. */
 export async function runProduction(): Promise<Production> {
-  const installation = new Installation();
+  const installation = new Installation(manifests);
   const { api, world } = installation;
   const [cluster = {}] = manifests;
-  const copy = async () => {
-    await settle(installation, []);
-    return objectsOf(api).filter(({ metadata }) => !metadata?.name?.includes('former'));
-  };
+  const copy = () => copyAtRest(installation);
   const { tls: _, ...plain } = cluster.spec as { tls: object };
   restore(api, { ...cluster, spec: plain });
   installation.startOperator();
@@ -72,7 +72,41 @@ export async function runProduction(): Promise<Production> {
   const today = await copy();
   installation.stopOperator();
   const copies = { 'without TLS': withoutTls, 'before a leak': beforeLeak, today };
-  return { installation, copies, removedCas };
+  return { installation, past: firstPast, today, copies, removedCas };
+}
+
+export const firstPast = 'a leak';
+
+export async function withPast(
+  { installation: original, today: before, removedCas }: Production,
+  past: string,
+  live: (installation: Installation) => Promise<void>,
+): Promise<Production> {
+  const installation = new Installation(original);
+  installation.startOperator();
+  try {
+    await installation.step();
+    await live(installation);
+    installation.api.data.isDeliberate = false;
+    const today = await copyAtRest(installation);
+    // A person who puts an earlier member back chooses its data, which the model cannot follow.
+    const earlier = before.filter(({ metadata }) => !metadata?.labels?.[labelKeys.member]);
+    return { installation, past, today, copies: { earlier, today }, removedCas };
+  } catch (cause) {
+    throw new Error(`${past}: ${(cause as Error).message}\n${traceOf(installation.world)}`, {
+      cause,
+    });
+  } finally {
+    installation.stopOperator();
+  }
+}
+
+/** The pods of Jobs and streams are left out: they are made again, and nothing depends on them. */
+async function copyAtRest(installation: Installation): Promise<readonly Stored[]> {
+  await settle(installation, []);
+  return objectsOf(installation.api).filter(
+    ({ metadata }) => !/former|-pod$/.test(metadata?.name ?? ''),
+  );
 }
 
 /** About an hour, which is longer than any deadline of the operator. */
@@ -86,7 +120,7 @@ export async function settle(
   let lack: string | undefined;
   for (let step = 0, calm = 0; calm < 3; step += 1) {
     if (step === STEPS_MAX) throw new Error(`${lack}\n${traceOf(installation.world)}`);
-    for (const manifest of manifests) restore(installation.api, manifest);
+    for (const manifest of installation.manifests) restore(installation.api, manifest);
     // A cluster at rest reads its Secrets only every 100 seconds.
     await installation.step(calm > 0 ? 110_000 : step < 30 ? 10_000 : 30_000);
     await followStatus(installation);
@@ -109,6 +143,7 @@ function lackOf(
   ] as const;
   const untrue = conditions.find((type) => conditionIn(status, type)?.status !== 'True');
   if (untrue) return `${untrue}: ${conditionIn(status, untrue)?.message}`;
+  if (!api.data.isBack) return 'the cluster runs without its data';
   const missing = objects.find(({ kind, metadata }) => !api.find(kind, metadata?.name));
   if (missing && isSecured) return `${titleOf(missing)} is missing`;
   const leaving = objectsOf(api).find(({ metadata }) => metadata?.deletionTimestamp);
