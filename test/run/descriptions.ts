@@ -13,7 +13,7 @@ export const shortDescriptions: Descriptions = {
     members and a snapshot; the gateway and probes; "up"; "db check"; a backup and its restore.`,
   check: 'Format, lint, types, unused code and generated files.',
   seeds: `The simulations, and the unit tests that take long for their rounds or crash points.
-    It needs only Node.js, and is what "make seeds" runs.`,
+    It needs only Node.js.`,
   workflows: 'The hosted workflows, with actionlint.',
   chart: 'The chart, with a real Helm.',
   integration: `Real etcdctl and etcdutl; Go etcd restores our snapshots and shares a cluster with
