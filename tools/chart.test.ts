@@ -64,7 +64,7 @@ test('the chart for two namespaces asks for no right elsewhere', { skip }, () =>
   assertGolden(join(chart, 'testdata/namespaced.yaml'), text);
 });
 
-test('rbac.takeover adds the rights that the security guide lists, and no others', { skip }, () => {
+test('rbac.takeover adds the rights that the manual lists, and no others', { skip }, () => {
   const roles = operatorRoles(withoutCrd(render(['--set', 'rbac.takeover=true'])));
   assert.deepEqual(
     rightsOf(roles.flatMap(({ rules }) => rules)),

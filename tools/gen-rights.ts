@@ -1,4 +1,4 @@
-/** Writes the operator's rights into docs/guides/security.md from the chart. `npm run gen`. */
+/** Writes the operator's rights into docs/reference/permissions.md from the chart. `npm run gen`. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { operatorRoles, type Rule, takeoverRules } from './chart-rights.ts';
 
@@ -39,7 +39,7 @@ const table = rows
   )
   .map((row) => `| ${row.map((cell, at) => cell.padEnd(widths[at] ?? 0)).join(' | ')} |\n`);
 
-const path = 'docs/guides/security.md';
+const path = 'docs/reference/permissions.md';
 const place = /(?<=gen-rights\.ts -->\n\n)(\|.*\n)+/;
 const page = readFileSync(path, 'utf8');
 if (!place.test(page)) throw new Error(`${path} has no table at ${place}`);
