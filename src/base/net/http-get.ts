@@ -4,7 +4,11 @@ import type { RequestOptions } from 'node:https';
 import { nodeHttps, request } from '../node-http.ts';
 import { nameLookup } from './name-lookup.ts';
 
-export type HttpAnswer = { readonly ok: boolean; readonly text: string };
+export type HttpAnswer = {
+  readonly ok: boolean;
+  readonly text: string;
+  readonly headers: IncomingMessage['headers'];
+};
 
 /**
  * Gets a URL, without a proxy, and follows no redirect. `fetch` would use Node's own
@@ -29,5 +33,6 @@ export async function httpGet(
     if (bytes > bytesMax) throw new Error('the answer is too large');
     chunks.push(chunk);
   }
-  return { ok: response.statusCode === 200, text: Buffer.concat(chunks).toString() };
+  const { statusCode, headers } = response;
+  return { ok: statusCode === 200, text: Buffer.concat(chunks).toString(), headers };
 }

@@ -6,6 +6,7 @@ import { reconcileLimits } from './limits.ts';
 import { livenessOf } from './liveness.ts';
 import { healthOf, lossOf, needsNode } from './member-health.ts';
 import { plainUrl } from './member-plan.ts';
+import { type Membership, membershipOf } from './membership.ts';
 import { withoutDoomedCluster } from './memory-founders.ts';
 import { lossWithNode, nodeTroubleOf } from './node-trouble.ts';
 import type { ObservedVolume } from './observed/storage.ts';
@@ -15,16 +16,15 @@ import {
   leaderOf,
   type MemberReport,
   type MemberView,
-  newestConfirmedList,
-  newestList,
   type Observed,
   type ObservedInstance,
   type ObservedWorkload,
   reportsIn,
 } from './observed.ts';
 import { firstData, formedId, openRestore } from './open-restore.ts';
-import type { ClusterState, MemberState } from './state.ts';
-import { isInMemory, isServing, quorumOf, recordedVoters } from './state.ts';
+import { standingOf } from './standing.ts';
+import type { ClusterState, JudgedMember, MemberState } from './state.ts';
+import { isInMemory, isServing, quorumOf } from './state.ts';
 import type { StepInput } from './step.ts';
 import { isUpdated, templateHash, wantedTemplate } from './template/template.ts';
 import { tlsStateOf } from './template/tls-stages.ts';
@@ -34,7 +34,8 @@ export function stateOf(seen: StepInput): ClusterState {
   const input = withoutDoomedCluster(seen);
   const { cluster, observed, nowMs } = input;
   const reports = reportsIn(observed);
-  const list = newestConfirmedList(reports);
+  const membership = membershipOf(reports);
+  const list = membership.kind === 'confirmed' ? membership.members : undefined;
   const { term, leaderId } = leaderOf(reports);
   const leaderIndex = Math.max(0, ...reports.map(({ raftIndex }) => raftIndex));
   const hasFormed = leaderId !== 0n || hasFormedBefore(input);
@@ -43,8 +44,8 @@ export function stateOf(seen: StepInput): ClusterState {
   const wanted = { template, templateHash: templateHash(cluster, template) };
   const around = { hasList: list !== undefined, term, leaderId, leaderIndex, nowMs };
   const isLed = list !== undefined && leaderId !== 0n;
-  const electing = !isLed && isElecting(input);
-  const members = [...memberNames(input, list)].map(([name, listed]): MemberState => {
+  const electing = !isLed && isElecting(input, membership);
+  const judged = [...memberNames(input, list)].map(([name, listed]): JudgedMember => {
     const isIts = ({ memberName }: { readonly memberName: string }) => memberName === name;
     const view = observed.views.find(isIts);
     const report = view?.kind === 'reported' ? view.report : undefined;
@@ -73,17 +74,18 @@ export function stateOf(seen: StepInput): ClusterState {
       isLearner: listed?.isLearner ?? report?.isLearner ?? false,
       isUpdated: workload !== undefined && isUpdated(cluster, wanted, workload, volume),
     });
-    const judged = Object.assign(member, { health: healthOf(member, around) });
-    return Object.assign(judged, { liveness: livenessOf(input, judged, isLed || electing) });
+    const known = Object.assign(member, { health: healthOf(member, around) });
+    return Object.assign(known, { liveness: livenessOf(input, known, isLed || electing) });
   });
-  members.sort(byOrdinal);
+  const all = { membership, tls, leaderId, members: judged.sort(byOrdinal) };
+  const members = judged.map((one) => Object.assign(one, standingOf(input, one, all)));
   const restored = observed.instances.find((one) => one.restored !== undefined)?.restored;
   return {
-    ...{ hasFormed, list, members, term, leaderIndex, tls },
+    ...{ hasFormed, membership, list, members, term, leaderIndex, tls },
     ...wanted,
     ...clusterIds(cluster, reports, restored?.clusterID ?? ''),
     isElecting: electing,
-    isUnseen: hasFormed && !isLed && !electing && isUnseen(cluster, members),
+    isUnseen: hasFormed && !isLed && !electing && isUnseen(cluster, membership, members),
     isLoginRefused: isLoginRefused(observed),
     leader: members.find(({ isLeader }) => isLeader),
   };
@@ -212,7 +214,7 @@ function newestInstance(
   return [...instances].sort((a, b) => rank(b) - rank(a))[0];
 }
 
-function byOrdinal(a: MemberState, b: MemberState): number {
+function byOrdinal(a: JudgedMember, b: JudgedMember): number {
   const difference = (a.identity?.ordinal ?? Infinity) - (b.identity?.ordinal ?? Infinity);
   return Number.isFinite(difference) && difference !== 0 ? difference : a.name < b.name ? -1 : 1;
 }
@@ -221,9 +223,9 @@ function byOrdinal(a: MemberState, b: MemberState): number {
  * Whether a missing leader is only an election in progress: enough voters answer, and they recently
  * followed a leader. If that lasts, something is keeping them apart.
  */
-function isElecting({ observed, nowMs }: StepInput): boolean {
+function isElecting({ observed, nowMs }: StepInput, { members }: Membership): boolean {
   const reports = reportsIn(observed);
-  const voters = newestList(reports)?.filter(({ isLearner }) => !isLearner) ?? [];
+  const voters = members.filter(({ isLearner }) => !isLearner);
   const answering = voters.filter(({ id }) => reports.some(({ memberId }) => memberId === id));
   const wasLed = observed.streams.some(({ last }) => {
     if (last === undefined) return false;
@@ -237,7 +239,11 @@ function isElecting({ observed, nowMs }: StepInput): boolean {
  * A pod is ready only with a quorum. After a node's death that verdict is stale for a minute, so
  * against a member that denies the quorum it takes a quorum of pods.
  */
-function isUnseen({ status, spec }: EtcdCluster, members: readonly MemberState[]): boolean {
+function isUnseen(
+  { spec }: EtcdCluster,
+  membership: Membership,
+  members: readonly MemberState[],
+): boolean {
   const denying = members.filter(
     ({ report }) => report && !(report.memberList?.isConfirmed ?? report.leader !== 0n),
   );
@@ -247,8 +253,6 @@ function isUnseen({ status, spec }: EtcdCluster, members: readonly MemberState[]
       ['Unseen', 'Unready'].includes(one.liveness.state) &&
       !denying.includes(one),
   );
-  return (
-    ready.length >=
-    (denying.length === 0 ? 1 : quorumOf(recordedVoters(status).length || spec.size))
-  );
+  const { length } = membership.members.filter(({ isLearner }) => !isLearner);
+  return ready.length >= (denying.length === 0 ? 1 : quorumOf(length || spec.size));
 }

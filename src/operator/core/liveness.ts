@@ -4,9 +4,7 @@ import { strategyByDefault } from '../api/cluster/upgrades.ts';
 import type { MemberStatus } from '../api/etcd-cluster.ts';
 import { reconcileLimits } from './limits.ts';
 import {
-  awaitsRestart,
   hasData,
-  isOverdue,
   isStuck,
   lacksImage,
   lacksMemory,
@@ -14,12 +12,12 @@ import {
   needsNode,
 } from './member-health.ts';
 import type { ObservedInstance } from './observed.ts';
-import type { Liveness, MemberState } from './state.ts';
+import type { JudgedMember, Liveness, MemberState } from './state.ts';
 import { isServing } from './state.ts';
-import type { PlanInput, StepInput } from './step.ts';
+import type { StepInput } from './step.ts';
 import { isUnproven } from './template/last-good.ts';
 
-type Unjudged = Omit<MemberState, 'liveness'>;
+type Unjudged = Omit<JudgedMember, 'liveness'>;
 type Symptom = Omit<Liveness, 'sinceMs'>;
 
 /** `isLed` is true if the cluster has a quorum or is electing a leader. */
@@ -111,37 +109,19 @@ function sinceOf(
 }
 
 /** Whether another template may end the member's trouble. */
-export function needsTemplate({ liveness: { state, cause }, instance, old }: MemberState): boolean {
+export function needsTemplate({
+  liveness: { state, cause },
+  instance,
+  old,
+}: JudgedMember): boolean {
   if (old || state === 'Lost' || cause === undefined || cause === 'Network') return false;
   if (cause !== 'Node' && cause !== 'Volume') return true;
   return instance?.isBeingDeleted === false && needsNode(instance);
 }
 
 /** Whether it stays down until it gets one, so that a restart costs no vote. */
-export function cannotStart(member: MemberState): boolean {
+export function cannotStart(member: JudgedMember): boolean {
   return member.liveness.state === 'Down' && needsTemplate(member);
-}
-
-/**
- * Whether the member is stuck, or cut off by its TLS settings. A pod whose process has not
- * started for long counts, whatever kubelet says. A member between two pods does not.
- */
-export function hasNoVote({ state, nowMs }: PlanInput, member: MemberState): boolean {
-  if (state.tls.cutOff.includes(member.name)) return true;
-  // Kubelet reports late, so an answer outweighs the pod's status.
-  if (member.report !== undefined && member.liveness.cause !== 'Hang') return false;
-  // One that answers may lack only a quorum, which a restart that is under way may bring.
-  if (member.report !== undefined && state.members.some((one) => isRestarting(one, nowMs)))
-    return false;
-  const { isBeingDeleted, waitingSinceMs = Infinity } = member.instance ?? {};
-  const isLate = !isBeingDeleted && nowMs - waitingSinceMs > reconcileLimits.downMsMin;
-  return cannotStart(member) || isLate;
-}
-
-/** A pod that a finalizer holds beyond its grace period may never restart. */
-function isRestarting({ instance, workload, liveness }: MemberState, nowMs: number): boolean {
-  if (instance === undefined || workload === undefined || liveness.state === 'Down') return false;
-  return awaitsRestart(instance, workload) && !isOverdue(instance, nowMs);
 }
 
 /** Whether it has served nothing for longer than a restart or a probe takes. */

@@ -228,8 +228,9 @@ export type PublicReport = Pick<
   | 'errors'
   | 'logEnd'
   | 'compaction'
-  | 'peerUrls'
 > & {
+  /** The member's own list, from its peer port; undefined if that does not answer. */
+  readonly members?: readonly ListedMember[] | undefined;
   /** Absent for members of 0.2.0 and earlier. */
   readonly voterIds?: readonly bigint[] | undefined;
   /** A linearizable read went through. */
@@ -259,12 +260,10 @@ export type MemberReport = {
   readonly errors: readonly string[];
   /** It has acknowledged a snapshot, and cannot serve until that is loaded. */
   readonly isLoading?: boolean;
-  /** undefined: learners refuse MemberList, and so does a member that lost its quorum. */
+  /** undefined: learners give no list, and a voter may answer on neither of its ports. */
   readonly memberList: MemberList | undefined;
   /** How the store compares with a quorum's at one revision, during a CORRUPT alarm. */
   readonly store?: 'as-the-others' | 'alone';
-  /** The peer URLs that the member's peer port reports, if there is no member list. */
-  readonly peerUrls?: readonly string[] | undefined;
   /** Whether the report was built from public data (public-reports.ts); its cluster id is 0. */
   readonly isLoginRefused?: boolean;
   /** Whether it was built from public data only because no login is possible without a quorum. */
@@ -288,8 +287,8 @@ export type LogEnd = { readonly term: number; readonly index: number };
  */
 export type MemberList = {
   readonly isConfirmed: boolean;
-  /** Whether the status stands in for a member that does not show its voters. */
-  readonly isFromStatus?: boolean;
+  /** Where the voters come from if the member shows no list. Names and URLs are then the operator's. */
+  readonly source?: 'metrics' | 'status';
   readonly members: readonly ListedMember[];
 };
 
@@ -318,11 +317,6 @@ export function newestList(reports: readonly MemberReport[]) {
     .filter(({ memberList }) => memberList)
     .sort((a, b) => b.raftAppliedIndex - a.raftAppliedIndex || b.term - a.term);
   return newest?.memberList?.members;
-}
-
-/** Every confirmed list was true once; the one applied furthest is the latest. */
-export function newestConfirmedList(reports: readonly MemberReport[]) {
-  return newestList(reports.filter(({ memberList }) => memberList?.isConfirmed));
 }
 
 export function isLoginRefused(observed: Observed): boolean {

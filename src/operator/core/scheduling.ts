@@ -9,7 +9,7 @@ import { oncePer } from '../resources/memoize.ts';
 import type { MemberTemplate } from './member-plan.ts';
 import type { ObservedNode } from './observed/placement.ts';
 import type { ObservedInstance } from './observed.ts';
-import { isServing, type MemberState } from './state.ts';
+import type { MemberState } from './state.ts';
 import type { StepInput } from './step.ts';
 
 /** The scheduler's hard rules, as far as they follow from a node's labels and taints. */
@@ -75,17 +75,16 @@ export type NoNode = { readonly nodeName: string } & (
 );
 
 /**
- * Says why a running voter would stay down after a restart: no node that reaches its volume takes
- * its next pod. Nodes and volumes that the operator may not read hold nothing up.
+ * Says why a member that may vote would stay down after a restart: no node that reaches its volume
+ * takes its next pod. Nodes and volumes that the operator may not read hold nothing up.
  */
 export function noNodeFor(input: StepInput, member: MemberState): NoNode | undefined {
   const { cluster, observed } = input;
-  const { instance, volume } = member;
+  const { instance, volume, votes, nodeTrouble } = member;
   const present = observed.nodes?.get(instance?.nodeName ?? '');
-  // A voter that was just promoted is not ready yet, and may miss an answer.
-  const isUp = instance?.container.state === 'running' && member.liveness.state !== 'Down';
-  const hasVote = !member.isLearner && (isServing(member) || member.report !== undefined || isUp);
-  if (!hasVote || instance === undefined || present === undefined) return undefined;
+  if (votes === 'no' || instance === undefined || present === undefined) return undefined;
+  // The taint of a silent node is not for a person to remove, and that node has its own remedy.
+  if (nodeTrouble && votes !== 'yes') return undefined;
   const others = observed.instances.filter(({ memberName }) => memberName !== member.name);
   const suitsTemplate = (node: ObservedNode): boolean =>
     isSelected(input, node) && !others.some((pod) => repels(input, pod, node, cluster.spec));

@@ -3,6 +3,7 @@ import type { MemberStatus } from '../api/etcd-cluster.ts';
 import { type EtcdCluster, reconcileAnnotation } from '../api/etcd-cluster.ts';
 import type { Health, MemberFacts } from './member-health.ts';
 import type { MemberAddress, MemberTemplate, TlsState } from './member-plan.ts';
+import type { Membership } from './membership.ts';
 import type { ObservedNode } from './observed/placement.ts';
 import type { ListedMember, LogEnd, ObservedOldMember } from './observed.ts';
 
@@ -41,7 +42,8 @@ export type ClusterState = {
   /** The conflicting ids if members and status disagree on the cluster id. */
   readonly clusterIdConflict: string | undefined;
   readonly clusterId: bigint | undefined;
-  /** The member list that a quorum confirmed; undefined without a quorum. */
+  readonly membership: Membership;
+  /** The members of a confirmed membership; undefined without a quorum. */
   readonly list: readonly ListedMember[] | undefined;
   /** Whether there is no leader at the moment, but enough members to elect one. */
   readonly isElecting: boolean;
@@ -59,7 +61,21 @@ export type ClusterState = {
   readonly tls: TlsState;
 };
 
-export type MemberState = MemberFacts & {
+export type Answer = 'yes' | 'no' | 'unknown';
+
+/** See standing.ts. */
+export type Standing = {
+  /** Its entry in the membership. Unlike `listed`, that may be a local one. */
+  readonly entry: ListedMember | undefined;
+  /** Whether it takes part in elections and commits now. */
+  readonly votes: Answer;
+  /** Whether it has a copy of the data that the cluster could go on with. */
+  readonly hasData: Answer;
+};
+
+export type MemberState = JudgedMember & Standing;
+
+export type JudgedMember = MemberFacts & {
   readonly name: string;
   /** Undefined for a foreign member. */
   readonly identity: MemberIdentity | undefined;
@@ -87,7 +103,7 @@ export function voters(state: ClusterState): readonly MemberState[] {
   return state.members.filter(({ listed }) => listed !== undefined && !listed.isLearner);
 }
 
-/** The voters of the last status, which stand in where no quorum gives a list. */
+/** The voters of the last status, which may be outdated. */
 export function recordedVoters(status: EtcdCluster['status']): readonly MemberStatus[] {
   return status?.members.filter((one) => !one.isLearner && one.phase !== 'Removing') ?? [];
 }

@@ -17,7 +17,7 @@ import type { ExpectedMember } from '../member-client/member-identity.ts';
 import type { UserTokens } from '../member-client/user-tokens.ts';
 import { isInDoubt, observeMembers } from './observe-members.ts';
 import type { MemberTarget } from './platform.ts';
-import { knownPeerUrls, publicReportOf } from './public-endpoints.ts';
+import { peerListOf, publicReportOf } from './public-endpoints.ts';
 
 /** What the runner needs of the members; the tests' world has its own. */
 export type Members = Pick<
@@ -118,8 +118,8 @@ export class MemberConnections {
       const members = this.#targets.flatMap((target) => {
         const isSilent = this.#streams.isSilent(target.memberName);
         if (!target.isRunning) return [];
-        const readPeerUrls = () => this.#readPeerUrls(target);
-        return { ...target, client: this.#clientFor(target), readPeerUrls, isSilent };
+        const readPeerPort = () => this.#readPeerPort(target);
+        return { ...target, client: this.#clientFor(target), readPeerPort, isSilent };
       });
       const asked = await withStalls(this.#options.clock, () => observeMembers(members));
       const views = asked.result.filter((_, at) => !members[at]?.isSilent);
@@ -133,12 +133,12 @@ export class MemberConnections {
     );
   }
 
-  async #readPeerUrls({ memberName, endpoint }: MemberTarget) {
+  async #readPeerPort({ memberName, endpoint }: MemberTarget) {
     const { expected, credentials } = this.#options;
     const port = URL.parse(expected(memberName)?.peerUrl ?? '')?.port;
     if (!port) return undefined;
     const address = `${new URL(endpoint).hostname}:${port}`;
-    return await knownPeerUrls(address, credentials(memberName).peerTls);
+    return await peerListOf(address, credentials(memberName).peerTls);
   }
 
   #clientFor(target: StreamTarget): MemberClient {

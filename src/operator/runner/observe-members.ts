@@ -5,15 +5,14 @@ import { alarmsIn } from '../core/alarms.ts';
 import type { MemberList, MemberReport, MemberView } from '../core/observed.ts';
 import type { MemberClient } from '../member-client/member-client.ts';
 import { asksForUser, isAuthRefusal } from '../member-client/user-tokens.ts';
-import { maybeLeaderless, publicReportOf } from './public-endpoints.ts';
+import { maybeLeaderless, type PeerList, publicReportOf } from './public-endpoints.ts';
 
 type AskedMember = {
   readonly memberName: string;
   readonly client: MemberClient;
   /** The probe address, if it cannot be derived from the client's endpoint. */
   readonly probesUrl?: string;
-  /** Asks its peer port. */
-  readonly readPeerUrls?: () => Promise<readonly string[] | undefined>;
+  readonly readPeerPort?: () => Promise<PeerList | undefined>;
   /** Whether it is known not to answer, so that no pass waits for it. */
   readonly isSilent?: boolean;
 };
@@ -35,31 +34,48 @@ async function viewOf({
   memberName,
   client,
   probesUrl,
-  readPeerUrls,
+  readPeerPort,
   isSilent,
 }: AskedMember): Promise<MemberView> {
   if (isSilent) return { kind: 'unreachable', memberName, reason: lateReason };
   const probes = probesUrl ?? client.endpoint;
+  // A list may cost a member its volume, so it counts only if it is this cluster's.
+  const unlessForeign = (list: Partial<PeerList> | undefined, view: MemberView): MemberView => {
+    const { clusterId, members } = list ?? {};
+    const peerUrls = members?.flatMap((member) => member.peerUrls);
+    const reason = clusterId !== undefined && client.foreignReason({ clusterId, peerUrls });
+    return reason ? { kind: 'foreign', memberName, reason } : view;
+  };
   try {
     const told = await withLogEnd(await reportOf(client), client, probes);
     // With authentication on, the list needs a login, which is impossible without a leader.
-    const lacksList = told.memberList === undefined && !told.isLearner;
-    const report = lacksList ? { ...told, peerUrls: await readPeerUrls?.() } : told;
-    const peerUrls = report.memberList?.members.flatMap((member) => member.peerUrls);
-    const reason = client.foreignReason({ clusterId: report.clusterId, peerUrls });
-    if (reason !== undefined) return { kind: 'foreign', memberName, reason };
-    return { kind: 'reported', memberName, report };
+    const own = told.memberList || told.isLearner ? undefined : await readPeerPort?.();
+    const memberList = own ? { isConfirmed: false, members: own.members } : told.memberList;
+    const report = { ...told, memberList };
+    return unlessForeign({ ...report, ...memberList }, { kind: 'reported', memberName, report });
   } catch (error) {
-    if (isAuthRefusal(error)) return await publicViewOf(memberName, probes, await readPeerUrls?.());
+    if (isAuthRefusal(error)) {
+      const view = await publicViewOf(memberName, probes);
+      if (view.kind !== 'public') return view;
+      // This follows the probe's linearizable read, which thereby confirms the list.
+      const own = await readPeerPort?.();
+      return unlessForeign(own, { ...view, report: { ...view.report, members: own?.members } });
+    }
     // A member lets a call wait if its token is from a log entry that the member lacks.
     const isLate = (error as { readonly code?: unknown }).code === grpcStatus.DEADLINE_EXCEEDED;
     const mayLackLogin = asksForUser(error) || (isLate && client.hasUser);
-    const leaderless = mayLackLogin ? await maybeLeaderless(probes) : undefined;
-    const view = { ...unreachable(memberName, error), ...(leaderless && { leaderless }) };
+    const shown = mayLackLogin ? await maybeLeaderless(probes) : undefined;
+    const view = unreachable(memberName, error);
     // A starting member opens its client port only after it has heard from a leader.
-    const isThere = asksForUser(error) || view.isRefused;
-    if (!isThere) return view;
-    return { ...view, peerUrls: await readPeerUrls?.() };
+    const isThere = shown !== undefined || asksForUser(error) || view.isRefused;
+    const own = isThere ? await readPeerPort?.() : undefined;
+    const peerUrls = own?.members.flatMap((member) => member.peerUrls);
+    if (shown === undefined) return { ...view, peerUrls };
+    return unlessForeign(own, {
+      ...view,
+      peerUrls,
+      leaderless: { ...shown, members: own?.members },
+    });
   }
 }
 
@@ -74,17 +90,9 @@ async function withLogEnd(
   return shown === undefined ? report : { ...report, lacksLogin: true, logEnd: shown.logEnd };
 }
 
-async function publicViewOf(
-  memberName: string,
-  endpoint: string,
-  peerUrls: readonly string[] | undefined,
-): Promise<MemberView> {
+async function publicViewOf(memberName: string, endpoint: string): Promise<MemberView> {
   try {
-    return {
-      kind: 'public',
-      memberName,
-      report: { ...(await publicReportOf(endpoint)), peerUrls },
-    };
+    return { kind: 'public', memberName, report: await publicReportOf(endpoint) };
   } catch (error) {
     return unreachable(memberName, error);
   }

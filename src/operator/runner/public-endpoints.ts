@@ -1,5 +1,6 @@
 import { httpGet } from '../../base/net/http-get.ts';
-import type { PublicReport } from '../core/observed.ts';
+import { maybeParseId, parseBigJson } from '../../etcd/proto/ids.ts';
+import type { ListedMember, PublicReport } from '../core/observed.ts';
 import { MEMBERS_MAX } from '../member-client/member-client.ts';
 import type { TlsCredentials } from '../member-client/member-credentials.ts';
 import { ports } from '../resources/names.ts';
@@ -20,20 +21,22 @@ export async function publicReportOf(endpoint: string): Promise<PublicReport> {
   const at = endpoint.startsWith('https:') ? probesOf(endpoint) : endpoint;
   const ask = (path: string) =>
     httpGet(new URL(path, at), signal, path === '/metrics' ? METRICS_BYTES_MAX : ANSWER_BYTES_MAX);
-  const [version, { text: metrics }] = await Promise.all([ask('/version'), ask('/metrics')]);
+  const [version, first] = await Promise.all([ask('/version'), ask('/metrics')]);
+  // Without a leader the probe would wait for one.
+  const hasLeader = gaugeOf(first.text, 'etcd_server_has_leader') === 1;
+  const hasQuorum = hasLeader && (await ask('/readyz/linearizable_read')).ok;
+  // The probe confirms only what is read after it.
+  const { text: metrics } = hasQuorum ? await ask('/metrics') : first;
   const gauge = (name: string): number => gaugeOf(metrics, name);
   const [memberId] = idsOf(metrics, 'etcd_server_id');
   if (memberId === undefined) throw new Error('its metrics contain no member id');
-  const hasLeader = gauge('etcd_server_has_leader') === 1;
-  // Without a leader this would wait for one.
-  const ready = hasLeader ? await ask('/readyz/linearizable_read') : undefined;
   const alarms = alarmsOf(metrics);
   const voterIds = idsOf(metrics, 'etcd_ts_voter');
   const logEnd = { term: gauge('etcd_ts_log_last_term'), index: gauge('etcd_ts_log_last_index') };
   return {
     memberId,
     ...(voterIds.length > 0 && { voterIds, logEnd }),
-    hasQuorum: ready?.ok === true,
+    hasQuorum,
     hasLeader,
     isLeader: gauge('etcd_server_is_leader') === 1,
     isLearner: gauge('etcd_server_is_learner') === 1,
@@ -54,14 +57,16 @@ export async function publicReportOf(endpoint: string): Promise<PublicReport> {
   };
 }
 
+export type PeerList = { readonly clusterId: bigint; readonly members: readonly ListedMember[] };
+
 /**
- * Reads a member's peer URLs from its peer port. This is the only source without a login, and
- * before the member has heard from a leader. Undefined if the port does not answer.
+ * Reads a member's own list from its peer port. This is the only source without a login, and
+ * before the member has heard from a leader. Undefined if the port does not answer with one.
  */
-export async function knownPeerUrls(
+export async function peerListOf(
   address: string,
   tls: TlsCredentials | undefined,
-): Promise<readonly string[] | undefined> {
+): Promise<PeerList | undefined> {
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   const options = tls && {
     ca: tls.caBundle,
@@ -72,14 +77,25 @@ export async function knownPeerUrls(
   for (const scheme of tls ? ['https', 'http'] : ['http']) {
     try {
       const url = `${scheme}://${address}/members`;
-      const { text } = await httpGet(url, signal, ANSWER_BYTES_MAX, options);
-      const members = JSON.parse(text) as readonly { readonly peerURLs?: readonly string[] }[];
-      return members.flatMap(({ peerURLs = [] }) => peerURLs).map(String);
+      const { text, headers } = await httpGet(url, signal, ANSWER_BYTES_MAX, options);
+      const clusterId = maybeParseId(String(headers['x-etcd-cluster-id']));
+      const members = (parseBigJson(text) as readonly MemberJson[]).map(listedOf);
+      const isList = clusterId !== undefined && members.length > 0 && members.length <= MEMBERS_MAX;
+      if (isList) return { clusterId, members };
     } catch {
       // The port may be at another stage than the Secrets suggest.
     }
   }
   return undefined;
+}
+
+type MemberJson = Partial<Record<'id' | 'name' | 'peerURLs' | 'isLearner', unknown>>;
+
+/** etcd omits an empty name and a false flag. */
+function listedOf({ id, name = '', peerURLs, isLearner }: MemberJson): ListedMember {
+  if (typeof id !== 'bigint' || typeof name !== 'string' || !Array.isArray(peerURLs))
+    throw new Error('this is no member');
+  return { id, name, peerUrls: peerURLs.map(String), isLearner: isLearner === true };
 }
 
 /** The probe address, which stays plain when the client port uses TLS. */

@@ -32,6 +32,7 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
       const lacking = quorum(world.voters().length + 1) - intact;
       if (lacking > 0)
         world.blame('promotes into a lost quorum', ...downAmong(world, world.voters(), lacking));
+      world.lists.beforeChange();
       member.isLearner = false;
       Object.assign(world.instances.get(member.name) ?? {}, { ticksToReady: 2 });
     }),
@@ -83,6 +84,7 @@ function addLearner(world: World, peerUrl: string): void {
   );
   if (name !== undefined) world.accuse(`adds ${name}, whose disk is not new`);
   const id = BigInt(world.nextId());
+  world.lists.beforeChange();
   world.members.push({ id, name: '', peerUrl, isLearner: true, hasServed: false });
 }
 
@@ -106,6 +108,7 @@ function remove(world: World, member: World['members'][number]): void {
   }
   // `loseQuorum` may cut a survivor's log back behind this one, which no member can run on.
   Object.assign(world.volumeOf(member.id) ?? {}, { isOfLast: false });
+  world.lists.beforeChange();
   world.members = world.members.filter((one) => one !== member);
   world.ourDown.delete(member.name);
   for (const instance of world.instances.values()) {

@@ -36,9 +36,12 @@ import type { World } from './world.ts';
 /**
  * What the operator sees of members with users while it has no token. `released` members show
  * neither their log's end nor their voters. A `certificate` names a user without rights, which gets
- * reports but no stream.
+ * reports but no stream. A `closed port` is a peer port that the operator cannot reach.
  */
-export const loginKinds = ['password', 'released', 'certificate'] as const;
+export const loginKinds = [
+  ...(['password', 'released', 'certificate'] as const),
+  ...(['password, closed port', 'released, closed port'] as const),
+] as const;
 
 export type Reach = {
   readonly loginKind: (typeof loginKinds)[number];
@@ -60,6 +63,7 @@ export class WorldMembers implements Members {
     this.#wire = wire;
     this.#reach = reach;
     this.#options = options;
+    world.isPeerPortClosed = reach.loginKind.endsWith('closed port');
     options.tokens.join((user) => this.#logIn(user, false));
   }
 
@@ -287,7 +291,7 @@ export class WorldMembers implements Members {
         if (!shown.hasLeader) report = { ...report, lacksLogin: true, logEnd: shown.logEnd };
       } else if (isAuthRefusal(error)) return { kind: 'public', memberName, report: shown };
       else {
-        const { peerUrls } = this.#identity();
+        const peerUrls = shown.members?.flatMap((one) => one.peerUrls);
         const leaderless = shown.hasLeader ? undefined : shown;
         return { ...silent, reason: 'no login', leaderless, peerUrls };
       }
@@ -301,24 +305,33 @@ export class WorldMembers implements Members {
 
   /** Followers name a dead leader until the next tick, but confirm no list. */
   #report(name: string, memberId: bigint): MemberReport {
-    const { clusterId, term, members, store } = this.#world;
+    const { clusterId, term, store } = this.#world;
     const leader = this.#world.runs(memberId) ? this.#world.leader : 0n;
     const hasQuorum = this.#world.hasQuorum && leader !== 0n;
     const isLearner = this.#isLearner(memberId);
     const index = this.#world.indexOf(memberId);
+    const { members, lags } = this.#listOf(memberId);
     return {
       ...{ clusterId, memberId, leader, term, isLearner, version: '3.7.0' },
-      ...{ raftIndex: index, raftAppliedIndex: index, revision: index },
+      ...{ raftIndex: index, raftAppliedIndex: Math.max(0, index - Number(lags)), revision: index },
       ...store.report(name, memberId, this.#world.voters().length),
-      memberList: isLearner ? undefined : { isConfirmed: hasQuorum, members: listOf(members) },
+      memberList: isLearner ? undefined : { isConfirmed: hasQuorum, members },
     };
+  }
+
+  /** A linearizable read brings a member's list up to date. */
+  #listOf(memberId: bigint) {
+    const world = this.#world;
+    const own = world.hasQuorum && world.runs(memberId) ? undefined : world.lists.of(memberId);
+    return { members: listOf(own ?? world.members), lags: own !== undefined };
   }
 
   #publicReport(report: MemberReport): PublicReport {
     const world = this.#world;
     const { memberId, raftIndex, raftAppliedIndex, revision, version, isLearner, leader } = report;
     const logEnd = { term: world.volumeOf(memberId)?.term ?? 0, index: raftIndex };
-    const voterIds = world.voters().map(({ id }) => id);
+    const { members } = this.#listOf(memberId);
+    const voterIds = members.flatMap((one) => (one.isLearner ? [] : one.id));
     return {
       ...{ memberId, raftIndex, raftAppliedIndex, revision, version, isLearner },
       ...{ dbSize: report.dbSize, dbSizeInUse: report.dbSizeInUse },
@@ -327,9 +340,9 @@ export class WorldMembers implements Members {
         hasLeader: leader !== 0n,
         isLeader: leader === memberId,
       },
-      peerUrls: this.#identity().peerUrls,
+      members: world.isPeerPortClosed ? undefined : members,
       ...{ alarms: report.alarms, errors: report.errors },
-      ...(this.#reach.loginKind !== 'released' && { logEnd, voterIds }),
+      ...(!this.#reach.loginKind.startsWith('released') && { logEnd, voterIds }),
     };
   }
 }

@@ -43,9 +43,10 @@ export function judgeStatus(world: World, status: EtcdClusterStatus): void {
       return pod !== undefined && world.isReady(pod);
     });
   const isWhole = serves && voters.every(({ id }) => world.runs(id));
-  // Without a login, the operator cannot tell a removal that its status has missed from a failure.
+  // Without a list, the operator cannot tell a removal that its status has missed from a failure.
   const hasMissedRemoval =
     isRejected &&
+    world.isPeerPortClosed &&
     before?.members.some(
       ({ name, phase }) => phase !== 'Removing' && !world.members.some((one) => one.name === name),
     );

@@ -35,6 +35,7 @@ import { ApiObjects } from './api-objects.ts';
 import { AuthModel } from './auth-model.ts';
 import { type Fact, Facts } from './facts.ts';
 import { enableAuthAsFounder } from './founder-auth.ts';
+import { LaggingLists } from './lagging-lists.ts';
 import { Nodes } from './nodes.ts';
 import {
   containerOf,
@@ -70,6 +71,7 @@ export class World {
   readonly nodes = new Nodes(this);
   readonly strains = new Strains(this);
   readonly ports = new Ports(this);
+  readonly lists = new LaggingLists(this);
   readonly admission = new Admission();
   /** Whether the nodes' load sometimes outweighs a pod's wish to be spread. */
   isLoadUneven = false;
@@ -102,6 +104,8 @@ export class World {
   readonly unanswered = new Set<string>();
   /** Whether a member has refused the operator's credentials in this pass. */
   isLoginRefused = false;
+  /** Whether the operator cannot reach the peer ports. */
+  isPeerPortClosed = false;
   readonly facts = new Facts(this);
   /** The moment at which this pass began, and that of its cached nodes, which may be older. */
   seen = { at: 0, nodesAt: 0, isStale: false, backupCount: 0 };
@@ -184,6 +188,7 @@ export class World {
     this.#offer();
     this.#elect();
     this.#replicate();
+    this.lists.tick();
     if (this.leader !== 0n && ms > 0) this.store.write(this.leader);
     this.#collect();
     this.trials.tick();
@@ -224,13 +229,16 @@ export class World {
     Object.assign(volume, { wiped: true, memberId: 0n, index: 0 });
   }
 
-  /** Destroys enough volumes to lose the quorum. The surviving logs may lag behind. */
+  /** Destroys enough volumes to lose the quorum. The surviving logs and lists may lag behind. */
   loseQuorum(): readonly string[] {
     const voters = [...this.voters()].sort(() => this.random.below(3) - 1);
     const left = 1 + this.random.below(Math.max(1, quorum(voters.length) - 1));
     for (const { id } of voters.slice(0, left)) {
       const volume = this.volumeOf(id);
-      if (volume !== undefined) volume.index -= this.random.below(Math.min(3, volume.index));
+      if (volume === undefined) continue;
+      const missed = this.random.below(Math.min(3, volume.index));
+      volume.index -= missed;
+      if (missed === 2) this.lists.missLastChange(id);
     }
     const lost = voters.slice(left).map(({ name }) => name);
     for (const name of lost) this.loseVolume(name);
@@ -461,6 +469,9 @@ export class World {
       .some((one) => (one.term - volume.term || one.index - volume.index) > 0);
     if (further) this.accuse(`has ${name} go on, although another volume has more`);
     this.recoveries.set(word, volume.index);
+    if (!Object.values(this.cluster.metadata.annotations).includes(word))
+      this.events.push('automatic recovery');
+    if (this.lists.of(volume.memberId)) this.events.push('recovery from a lagging list');
     volume.recovery = word;
     for (const one of this.volumes.values()) one.isOfLast = one === volume;
     this.members = this.members.filter(({ id }) => id === volume.memberId);

@@ -3,6 +3,7 @@
  * permit, and only this file makes one: after its checks, or for a named exemption.
  */
 import type { Permit } from '../action.ts';
+import { cannotStart } from '../liveness.ts';
 import type { ObservedWorkload } from '../observed.ts';
 import { noNodeFor } from '../scheduling.ts';
 import type { MemberState } from '../state.ts';
@@ -17,8 +18,6 @@ export type Change =
 export type Exemption =
   /** No member has reported a leader yet. Founders whose pods are ready restart one at a time. */
   | 'NotFormed'
-  /** The member cannot start or cannot reach its peers, and a new template may be the fix. */
-  | 'NoVote'
   /** The member's claim never got a volume, so the member has never run. */
   | 'NoVolume'
   /** A quorum has confirmed that it is no longer a member. */
@@ -83,8 +82,17 @@ export function exempt(exemption: Exemption, workload: Judged | undefined): Perm
 
 type Judged = Pick<ObservedWorkload, 'uid' | 'version'>;
 
-function permitFor(ground: Exemption | 'Checked', workload: Judged | undefined): Permit {
+function permitFor(ground: Exemption | 'NoVote' | 'Checked', workload: Judged | undefined): Permit {
   return { ground, uid: workload?.uid, version: workload?.version } as Permit;
+}
+
+/**
+ * The permit to restart a member that is known not to vote, for which a new template may be the
+ * fix. A learner that can start takes its turn like any member.
+ */
+export function noVotePermit(member: MemberState): Permit | undefined {
+  if (member.votes !== 'no' || (member.listed?.isLearner && !cannotStart(member))) return undefined;
+  return permitFor('NoVote', member.workload);
 }
 
 export function mayRemove(input: PlanInput, member: MemberState): boolean {
@@ -101,7 +109,7 @@ function largerQuorumIsHealthy({ member, others }: Case): string | undefined {
 }
 
 function mayGrow(present: readonly MemberState[]): boolean {
-  return healthyCount(present) + 1 >= quorumOf(present.length + 1);
+  return reliableVotes(present) + 1 >= quorumOf(present.length + 1);
 }
 
 /** The operator never has two voters down, even if the quorum could spare them. */
@@ -149,7 +157,7 @@ function nextPodHasNode({ input, member }: Case): string | undefined {
 
 /** A stopped voter stays in the list, so the quorum does not shrink. */
 function quorumSurvivesStop({ member, others }: Case): string | undefined {
-  if (member.isLearner || healthyCount(others) >= quorumOf(others.length + 1)) return undefined;
+  if (member.isLearner || reliableVotes(others) >= quorumOf(others.length + 1)) return undefined;
   return `the quorum needs ${member.name}`;
 }
 
@@ -163,11 +171,8 @@ function noFailedVoterStays({ member, others }: Case): string | undefined {
 function quorumSurvivesRemoval({ member, others }: Case): string | undefined {
   if (member.isLearner) return undefined;
   // A voter whose store differs still votes, and could otherwise never leave beside a lost one.
-  const differing = others.filter(
-    ({ health, report }) =>
-      !health.isHealthy && (report?.store === 'alone' || report?.alarms.includes('CORRUPT')),
-  );
-  const voting = healthyCount(others) + (member.report === undefined ? differing.length : 0);
+  const differing = others.filter(({ votes, hasData }) => votes === 'yes' && hasData !== 'yes');
+  const voting = reliableVotes(others) + (member.report === undefined ? differing.length : 0);
   if (voting >= quorumOf(others.length)) return undefined;
   return `${member.name} cannot be removed yet: the others would have no quorum`;
 }
@@ -175,6 +180,11 @@ function quorumSurvivesRemoval({ member, others }: Case): string | undefined {
 /** Whether the server runs, and only another container keeps its pod unready. */
 export function isHeld({ liveness: { state, cause }, report }: MemberState): boolean {
   return state === 'Unready' && cause === 'Pod' && report?.isLoading !== true;
+}
+
+/** A voter that lags or is unready does vote, but no change relies on it. */
+function reliableVotes(members: readonly MemberState[]): number {
+  return healthyCount(members.filter(({ votes }) => votes === 'yes'));
 }
 
 export function healthyCount(members: readonly MemberState[]): number {

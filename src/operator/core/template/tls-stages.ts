@@ -162,13 +162,11 @@ function hasOwnUrl(input: StepInput, urls: readonly string[], scheme: Goal): boo
   return urls.filter(hasScheme(scheme)).some(isOwn);
 }
 
-/** The peer URLs in one member's data. A list that was built from the status does not count. */
+/** The peer URLs in one member's data. A list that the operator has built does not count. */
 function storedPeerUrls(view: MemberView): readonly string[] {
   if (view.kind === 'unreachable') return view.peerUrls ?? [];
-  if (view.kind !== 'reported') return [];
-  const { memberList, peerUrls = [], isProbed, isLoginRefused: isRefused } = view.report;
-  if (isProbed || isRefused) return peerUrls;
-  return memberList?.members.flatMap((member) => member.peerUrls) ?? peerUrls;
+  const list = view.kind === 'reported' ? view.report.memberList : undefined;
+  return list && !list.source ? list.members.flatMap(({ peerUrls }) => peerUrls) : [];
 }
 
 function stageNow({ tls }: Pick<ObservedWorkload, 'tls'>, surface: TlsSurface): TlsStage {

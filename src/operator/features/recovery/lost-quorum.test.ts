@@ -21,8 +21,8 @@ type Seen = MemberOptions & { readonly log?: readonly [term: number, index: numb
 const found = (members: readonly Seen[], isConfirmed = false) =>
   lostQuorumOf(...seen(members, isConfirmed));
 
-function seen(members: readonly Seen[], isConfirmed = false) {
-  const cluster = clusterOf({ size: 3 }, { status: { clusterID: 'c1' } });
+function seen(members: readonly Seen[], isConfirmed = false, recorded: MemberStatus[] = []) {
+  const cluster = clusterOf({ size: 3 }, { status: { clusterID: 'c1', members: recorded } });
   const named = Object.fromEntries(members.map((member, at) => [`main-${at}`, member]));
   const streams = members.map(({ log: [lastTerm, lastIndex] = [2, 100] }, at) =>
     streamOf(`main-${at}`, BigInt(at + 1), 0n, { lastTerm, lastIndex }),
@@ -72,12 +72,6 @@ test('a quorum that could come back is never called lost for good', () => {
   assert.equal(found([{}, lost, lost], true), undefined, 'a quorum has answered');
   const unnamed = { ...silent, listed: { name: '' } };
   assert.deepEqual(silentMembers(...seen([{}, unnamed, lost])), [], 'it may be the silent one');
-  const leaving = {
-    ...silent,
-    volume: { state: 'deleting' },
-    instance: { isReady: false },
-  } as const;
-  assert.equal(found([{}, leaving, lost]), undefined, 'a running pod holds its deleted claim');
   const led = { report: { leader: 2n } };
   assert.equal(found([led, lost, lost]), undefined, 'a member still hears a leader');
   const learner = { listed: { isLearner: true }, volume: false, report: false } as const;
@@ -86,16 +80,58 @@ test('a quorum that could come back is never called lost for good', () => {
   assert.equal(found([{}, lost, foreign as Seen]), undefined, 'one that others run may be well');
 });
 
+test('a running pod that holds its deleted claim has not lost its data by missing an answer', () => {
+  const leaving = { volume: { state: 'deleting' }, instance: { isReady: false } } as const;
+  assert.equal(found([{}, { ...silent, ...leaving }, lost]), undefined);
+});
+
+// The status has none of the lost voters, so the survivor's list may be behind.
+const givenUp = (...members: readonly Seen[]) =>
+  silentMembers(...seen(members)).map(({ name }) => name);
+
+test('a silent learner without a workload does not promise a quorum', () => {
+  const learner = { ...silent, listed: { isLearner: true } };
+  assert.deepEqual(givenUp({}, lost, learner), []);
+  assert.deepEqual(givenUp({}, lost, { ...learner, workload: false, instance: false }), ['main-2']);
+});
+
+test('a silent member that exits as removed does not promise a quorum', () => {
+  const container = { state: 'waiting', reason: 'CrashLoopBackOff' } as const;
+  const exiting = (code: number) => ({
+    ...silent,
+    instance: { container, isReady: false, lastEnd: `Completed (exit code ${code})` },
+  });
+  assert.deepEqual(givenUp({}, exiting(1), lost, lost), []);
+  assert.deepEqual(givenUp({}, exiting(0), lost, lost), ['main-1']);
+});
+
 test('a silent voter is not given up for a list that still has a removed member', () => {
   const [state, cluster] = seen([{}, silent, lost, lost]);
-  const givenUp = (...ids: readonly string[]) => {
+  const withStatus = (...ids: readonly string[]) => {
     const members = ids.map((id) => ({ id }) as MemberStatus);
     const status = cluster.status && { ...cluster.status, members };
     return silentMembers(state, { ...cluster, status }).map(({ name }) => name);
   };
-  assert.deepEqual(givenUp('1', '2', '3', '4'), ['main-1'], 'two of four are lost');
-  assert.deepEqual(givenUp('1', '2', '3'), [], 'the operator has seen the fourth leave');
+  assert.deepEqual(withStatus('1', '2', '3', '4'), ['main-1'], 'two of four are lost');
+  assert.deepEqual(withStatus('1', '2', '3'), [], 'the operator has seen the fourth leave');
 });
+
+for (const [learner, name] of [
+  ['a learner', 'main-2'],
+  ['a learner that has never started', ''],
+] as const) {
+  test(`a silent voter is not given up because the survivor still lists it as ${learner}`, () => {
+    const recorded = [1, 2, 3].map(
+      (id) => ({ name: `main-${id - 1}`, id: `${id}`, isLearner: false }) as MemberStatus,
+    );
+    const input = seen(
+      [{}, lost, { ...silent, listed: { isLearner: true, name } }],
+      false,
+      recorded,
+    );
+    assert.deepEqual([lostQuorumOf(...input), silentMembers(...input)], [undefined, []]);
+  });
+}
 
 test('lost voters are named in their order, and one without a name yet still counts', () => {
   const cluster = clusterOf({ size: 3 }, { status: { clusterID: 'c1' } });

@@ -1,10 +1,9 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { recordOf } from '../../core/identity.ts';
-import { endsAsAsked, hasData } from '../../core/member-health.ts';
-import { plainUrl } from '../../core/member-plan.ts';
-import type { ListedMember, LogEnd, MemberList } from '../../core/observed.ts';
+import { endsAsAsked } from '../../core/member-health.ts';
+import type { LogEnd } from '../../core/observed.ts';
+import { isAlive, listedVoters, type Voter } from '../../core/standing.ts';
 import { type ClusterState, type MemberState, quorumOf } from '../../core/state.ts';
-import { maybeOrdinal, numerically } from '../../resources/names.ts';
+import { numerically } from '../../resources/names.ts';
 
 /** A cluster that no restart brings back: too many of its voters have lost their data. */
 export type LostQuorum = {
@@ -20,33 +19,26 @@ export type LostQuorum = {
 };
 
 /**
- * Returns undefined while the quorum could still return. The voter with the longest log defines the
- * membership. A silent member may have a longer log, so every member with data must answer.
+ * Returns undefined while the quorum could still return. A silent member may have the longest log,
+ * so every member that may have data must answer.
  */
 export function lostQuorumOf(state: ClusterState, cluster: EtcdCluster): LostQuorum | undefined {
-  const { quorum, silent } = assess(state, cluster);
-  return silent.length === 0 ? quorum : undefined;
+  const found = assess(state, cluster);
+  return found?.silent.length === 0 ? found.quorum : undefined;
 }
 
-/** Members that prevent the verdict because they have data and do not answer. */
+/** Members that prevent the verdict because they may have data and do not answer. */
 export function silentMembers(state: ClusterState, cluster: EtcdCluster): readonly MemberState[] {
-  const { quorum, silent } = assess(state, cluster);
-  return quorum === undefined ? [] : silent;
+  return assess(state, cluster)?.silent ?? [];
 }
 
-/** `quorum` is set if the answering members show that the quorum is permanently lost. */
-function assess(
-  { list, members, hasFormed }: ClusterState,
-  cluster: EtcdCluster,
-): { readonly quorum?: LostQuorum; readonly silent: readonly MemberState[] } {
-  if (list !== undefined || !hasFormed) return { silent: [] };
-  // A pod that stays on a dead node may be all that is left of a member.
-  const withData = members.filter(
-    (one) =>
-      (one.volume ?? one.report ?? one.old) &&
-      (!one.loss || holdsDeletedClaim(one)) &&
-      !isUnstarted(one, members),
-  );
+/** Undefined unless the answering members show that the quorum is permanently lost. */
+function assess(state: ClusterState, cluster: EtcdCluster) {
+  if (state.membership.kind !== 'local' || !state.hasFormed) return undefined;
+  const voters = listedVoters(state, cluster);
+  if (voters.length === 0 || voters.filter(isAlive).length >= quorumOf(voters.length))
+    return undefined;
+  const withData = state.members.filter(({ hasData }) => hasData !== 'no');
   const isByCommit = withData.some(
     ({ logEnd, report, old }) => !old && !logEnd && report?.lacksLogin === true,
   );
@@ -55,41 +47,17 @@ function assess(
     return logEnd === undefined ? [] : [{ member, logEnd }];
   });
   living.sort((a, b) => compare(b.logEnd, a.logEnd));
-  const silent = withData.filter((one) => !living.some(({ member }) => member === one));
   // An old member of a takeover shows only its commit index, and cannot be restarted alone.
   const best = living.find(({ member }) => !member.old);
-  if (living.some(({ member, logEnd }) => member.old && logEnd.index > (best?.logEnd.index ?? 0)))
-    return { silent };
-  // Learners give no list.
-  const own = living.map(({ member }) => member.report?.memberList).find((one) => one);
-  const voters = own?.members.filter(({ isLearner }) => !isLearner) ?? [];
-  if (best === undefined || own === undefined || voters.length === 0) return { silent };
-  // Match by id, because a voter is listed without a name until it has published one.
-  const ids = living.map(({ member }) => member.report?.memberId);
-  const lost = voters.filter(({ id, name }) => {
-    if (ids.includes(id) || silent.some((member) => member.name === name)) return false;
-    if (members.some((one) => one.old && one.name === name)) return true;
-    // Foreign members are not observed, so they may be healthy and connected.
-    return name === '' || (recordOf(cluster, name) ?? maybeOrdinal(cluster, name)) !== undefined;
-  });
-  // A voter without a name may be any silent member that the list does not name.
-  const unsure = Math.min(
-    lost.filter(({ name }) => name === '').length,
-    silent.filter(({ name }) => !voters.some((one) => one.name === name)).length,
-  );
-  // A member whose store differs is no survivor, but it still votes.
-  const differing = lost.filter(({ id }) =>
-    members.some(
-      (one) => one.report?.memberId === id && one.report.store === 'alone' && hasData(one),
-    ),
-  );
-  const left = voters.length - lost.length + unsure + differing.length;
-  if (left >= quorumOf(voters.length)) return { silent };
-  if (mayBeBehind(cluster, own, lost) && mayCompleteQuorum(silent, own, left)) return { silent };
+  if (!best || living.some(({ member, logEnd }) => member.old && logEnd.index > best.logEnd.index))
+    return undefined;
+  const silent = withData.filter((one) => !living.some(({ member }) => member === one));
+  if (mayCompleteQuorum(silent, voters, state.membership.isGuessed, cluster)) return undefined;
   const quorum: LostQuorum = {
     voterCount: voters.length,
-    lost: lost
-      .map((voter) => (voter.name === '' ? voter.peerUrls.join(',') : voter.name))
+    lost: voters
+      .filter(({ hasData }) => hasData === 'no')
+      .map(({ entry }) => entry.name || entry.peerUrls.join(','))
       .sort(numerically),
     best: best.member.name,
     logEnd: best.logEnd,
@@ -100,46 +68,38 @@ function assess(
 }
 
 /**
- * Without a quorum no pod is ready, so such a member looks lost whenever it misses one answer. But
- * it has its data until the pod ends, and a recovery would end it.
+ * Whether the quorum may return because the list is behind. The status shows that where it has seen
+ * a lost voter leave, or a silent member vote. A guessed list may lack either change unseen.
  */
-function holdsDeletedClaim({ volume, workload, instance, nodeTrouble }: MemberState): boolean {
-  if (volume?.state !== 'deleting' || volume.id !== workload?.volumeId || nodeTrouble) return false;
-  return instance?.isBeingDeleted === false && instance.container.state === 'running';
-}
-
-/** Whether this is a newly added, unnamed learner, which holds nothing that the others lack. */
-function isUnstarted({ report, identity }: MemberState, all: readonly MemberState[]) {
-  if (report !== undefined || identity === undefined) return false;
-  return all
-    .flatMap((one) => one.report?.memberList?.members ?? [])
-    .filter(({ isLearner, name }) => isLearner && name === '')
-    .some(({ peerUrls }) => peerUrls.map(plainUrl).includes(identity.peerUrl));
-}
-
-/**
- * The status may have missed the last change of members. So may a survivor, which shows when it
- * lists a lost voter that the operator has seen leave.
- */
-function mayBeBehind({ status }: EtcdCluster, list: MemberList, lost: readonly ListedMember[]) {
-  const recorded = status?.members.filter(({ phase }) => phase !== 'Removing') ?? [];
-  const hasLeft = ({ id }: ListedMember) => !recorded.some((one) => one.id === id.toString(16));
-  return list.isFromStatus === true || lost.some(hasLeft);
-}
-
-/**
- * Whether a silent member brings the quorum back if the list lacks one change: the removal of a
- * lost voter, or that member's promotion. `left` counts the listed voters that have their data.
- * Without a quorum no learner is started, so one that has no workload brings nothing back.
- */
-function mayCompleteQuorum(silent: readonly MemberState[], { members }: MemberList, left: number) {
-  const { length: voterCount } = members.filter(({ isLearner }) => !isLearner);
-  return members.some(({ name, isLearner }) => {
-    const member = silent.find((one) => one.name === name);
-    if (member === undefined || exitsAsRemoved(member)) return false;
-    if (!isLearner) return left >= quorumOf(voterCount - 1);
-    return (member.workload ?? member.old) !== undefined && left + 1 >= quorumOf(voterCount + 1);
-  });
+function mayCompleteQuorum(
+  silent: readonly MemberState[],
+  voters: readonly Voter[],
+  isGuessed: boolean,
+  { status }: EtcdCluster,
+): boolean {
+  const recorded = status?.members.filter(({ id, phase }) => id && phase !== 'Removing') ?? [];
+  const lost = voters.filter((voter) => !isAlive(voter));
+  const hasLeft = lost.some(
+    ({ entry }) => !recorded.some(({ id }) => id === entry.id.toString(16)),
+  );
+  const awaited = silent.filter((one) => !exitsAsRemoved(one));
+  // Without a quorum no learner is started, so one that has no workload brings nothing back.
+  const joined = awaited.filter(
+    (one) => one.entry?.isLearner !== false && (one.workload ?? one.old),
+  );
+  const promoted = joined.filter(({ name }) =>
+    recorded.some((one) => one.name === name && !one.isLearner),
+  );
+  const alive = voters.length - lost.length;
+  const isQuorumAfter = (promotions: number, removals: number): boolean =>
+    alive + promotions >= quorumOf(voters.length + promotions - removals);
+  // Survivors that all answer may be cut off from each other, which only a guess cannot tell.
+  const isVoterAway =
+    awaited.some(({ entry }) => entry?.isLearner === false) ||
+    (isGuessed && alive > 1 && lost.some(({ member }) => member === undefined));
+  if (promoted.length > 0 && isQuorumAfter(promoted.length, Number(hasLeft))) return true;
+  if (!isGuessed && !hasLeft) return false;
+  return (isVoterAway && isQuorumAfter(0, 1)) || (joined.length > 0 && isQuorumAfter(1, 0));
 }
 
 /** A liveness probe ends a server in the same way, so its data still counts as unknown. */

@@ -4,10 +4,10 @@ import { strategyByDefault } from '../../api/cluster/upgrades.ts';
 import type { Action, Permit } from '../../core/action.ts';
 import { event, workloadNamed } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { cannotStart, hasNoVote, isDown } from '../../core/liveness.ts';
+import { cannotStart, isDown } from '../../core/liveness.ts';
 import type { MemberPlan, MemberTemplate } from '../../core/member-plan.ts';
 import { memberPlan } from '../../core/member-plans.ts';
-import { exempt, mayRemove } from '../../core/operations/gate.ts';
+import { mayRemove, noVotePermit } from '../../core/operations/gate.ts';
 import { gated } from '../../core/operations/phases.ts';
 import type { OperationRequest, Requester, Subject } from '../../core/operations/request.ts';
 import { about, operationsIn, subjectOf } from '../../core/operations/request.ts';
@@ -49,14 +49,12 @@ export const rollOut: Requester = (input) => {
   );
   const ways = Object.groupBy(members, (member) => wayOf(input, member));
   const { restart = [], exchange: exchanged = [], rebuild: failed = [] } = ways;
-  const repairs = restart
-    .filter((one) => hasNoVote(input, one))
-    .map(
-      (member): OperationRequest => ({
-        ...({ kind: 'Repair', cause: 'Template', phase: 'Starting', ...about(member) } as const),
-        outcome: act('RollingOut', restartOf(input, member, exempt('NoVote', member.workload))),
-      }),
-    );
+  const repairs = restart.flatMap((member): readonly OperationRequest[] => {
+    const permit = noVotePermit(member);
+    if (permit === undefined) return [];
+    const outcome = act('RollingOut', restartOf(input, member, permit));
+    return [{ kind: 'Repair', cause: 'Template', phase: 'Starting', ...about(member), outcome }];
+  });
   if (!meets(input, 'quorum')) return repairs;
   const isRollback = cluster.status?.update?.phase === 'RolledBack' && input.askedUpdate?.isHeld;
   const subject = { kind: isRollback ? 'Rollback' : 'Update', cause: 'Template' } as const;

@@ -9,13 +9,8 @@ import {
   needsNode,
 } from '../../core/member-health.ts';
 import { reasonOf } from '../../core/member-reason.ts';
-import {
-  hasQuorum,
-  isServing,
-  type MemberState,
-  quorumOf,
-  recordedVoters,
-} from '../../core/state.ts';
+import { isAlive, listedVoters } from '../../core/standing.ts';
+import { hasQuorum, isServing, type MemberState, quorumOf } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { requiredImage } from '../../core/template/data-format.ts';
 import { hasSameSettings, isUnproven } from '../../core/template/last-good.ts';
@@ -37,18 +32,19 @@ export function changedMembers(
     return isChanged(input, one) && !hasOtherCause(input, seen);
   });
   const recorded = (cluster.status?.members ?? []).filter(({ phase }) => phase !== 'Removing');
-  const present = state.members.filter(({ report }) => report !== undefined);
-  const voters = recordedVoters(cluster.status);
-  const { length } = voters.filter(({ name }) => present.some((one) => one.name === name));
-  const lacksVoters = !hasQuorum(state) && length < quorumOf(voters.length);
+  const voters = listedVoters(state, cluster);
+  const answering = voters.filter(({ member }) => member?.report !== undefined);
+  const lacksVoters = !hasQuorum(state) && answering.length < quorumOf(voters.length);
   // A learner that outlives the quorum's volumes may have been promoted unseen, and have the data.
-  const left = voters.filter(
-    ({ name }) => !state.members.some((one) => one.name === name && one.loss),
-  );
-  const mayJoin = !startsAlone(input) && left.length >= quorumOf(voters.length);
+  const isLearner = (name: string) => recorded.some((one) => one.name === name && one.isLearner);
+  const mayReturn =
+    state.membership.kind === 'unknown'
+      ? state.members.some(({ name, hasData }) => hasData !== 'no' && !isLearner(name))
+      : voters.filter(isAlive).length >= quorumOf(voters.length);
+  const mayJoin = !startsAlone(input) && mayReturn;
   return judged.flatMap(({ name, instance, report, health: { isHealthy } }) => {
     // Without a quorum a voter answers but does not get ready, and a new member exits.
-    const isJoining = mayJoin && recorded.some((one) => one.name === name && one.isLearner);
+    const isJoining = mayJoin && isLearner(name);
     const isExcused = report !== undefined || (isJoining && !(instance && lacksImage(instance)));
     if (lacksVoters && isExcused) return [];
     const last = before.find((one) => one.name === name);
@@ -86,11 +82,10 @@ function hasOtherCause(input: PlanInput, member: MemberState): boolean {
   if (instance === undefined) return false;
   const isRestoring = instance.restoringSinceMs !== undefined && !lacksImage(instance);
 
-  // Without a quorum, the status or the others' own lists show that it ends because it was removed.
-  const isIts = ({ name }: { readonly name: string }) => name === member.name;
+  // Without a quorum, a local list or the status shows that it ends because it was removed.
   const hasLeft =
-    input.cluster.status?.members.find(isIts)?.phase === 'Removing' ||
-    input.state.members.some((one) => one.report?.memberList?.members.some(isIts) === false);
+    (input.state.membership.kind === 'local' && member.entry === undefined) ||
+    input.cluster.status?.members.find(({ name }) => name === member.name)?.phase === 'Removing';
   if (isRestoring || (hasLeft && endsAsAsked(instance)) || instance.isNodeGone) return true;
   return instance.isBeingDeleted || awaitsRestart(instance, workload);
 }

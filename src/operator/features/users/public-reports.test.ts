@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
+  bootstrapOf,
   clusterOf,
   hashOf,
   inputOf,
@@ -10,6 +11,7 @@ import {
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import type { MemberView, PublicReport } from '../../core/observed.ts';
 import type { ReconcileResult } from '../../core/pass.ts';
+import { voters } from '../../core/state.ts';
 import { reconcile } from '../../reconcile.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import { disruptionBudget } from '../membership/disruption-budget.ts';
@@ -24,7 +26,7 @@ const status: EtcdClusterStatus = (() => {
   return reconcile(inputOf(formed, observedOf(formed, all))).status;
 })();
 
-function guarded(name: string, more: Partial<PublicReport> = {}): MemberView {
+function guarded(name: string, more: Partial<PublicReport> = {}) {
   const at = names.indexOf(name);
   const report = {
     memberId: BigInt(at + 1),
@@ -42,7 +44,7 @@ function guarded(name: string, more: Partial<PublicReport> = {}): MemberView {
     errors: [],
     ...more,
   };
-  return { kind: 'public', memberName: name, report };
+  return { kind: 'public', memberName: name, report } as const;
 }
 
 function reconciled(
@@ -113,6 +115,74 @@ test('a founder whose workload is newer than the status is not taken for removed
     state.members.map(({ isRemoved }) => isRemoved),
     [false, false, false],
   );
+});
+
+test('a founder of which nothing is left counts as a voter while a member knows one more', () => {
+  const bootstrap = bootstrapOf(clusterOf({}), names);
+  const founder = { workload: { bootstrap } };
+  const { state } = reconciled(
+    {},
+    ['main-0', 'main-1'].map((name) => guarded(name, { voterIds: [1n, 2n, 3n] })),
+    { 'main-0': founder, 'main-1': founder },
+    { ...status, members: status.members.slice(0, 2) },
+  );
+  assert.deepEqual(
+    voters(state).map(({ name }) => name),
+    names,
+  );
+});
+
+const listed = (...ids: readonly number[]) =>
+  ids.map((id) => ({ id: BigInt(id), name: `main-${id - 1}`, peerUrls: [], isLearner: false }));
+
+for (const [claim, shown, expected] of [
+  [
+    'the peer port says who votes, and who is removed',
+    { members: listed(1, 2) },
+    'voter voter removed',
+  ],
+  ['behind a closed port the metrics say who votes', { voterIds: [1n, 2n] }, 'voter voter learner'],
+  ['the status stands in only for a member that shows neither', {}, 'voter voter voter'],
+] as const) {
+  test(`without a login, ${claim}`, () => {
+    const { state } = reconciled({}, [guarded('main-0', shown), guarded('main-1', shown)]);
+    const roles = state.members.map((one) =>
+      one.isRemoved ? 'removed' : one.isLearner ? 'learner' : 'voter',
+    );
+    assert.equal(roles.join(' '), expected);
+  });
+}
+
+test('one open peer port outweighs the guesses for the other members', () => {
+  const open = guarded('main-1', { members: listed(1, 2), raftAppliedIndex: 199 });
+  const { membership } = reconciled({}, [guarded('main-0'), open]).state;
+  assert.deepEqual(membership, { kind: 'confirmed', members: listed(1, 2), isGuessed: false });
+});
+
+test('behind a closed port, a member that an old status lacks keeps its volume', () => {
+  const views = ['main-0', 'main-1'].map((name) => guarded(name, { voterIds: [1n, 2n, 3n] }));
+  const { state } = reconciled({}, views, all, { ...status, members: status.members.slice(0, 2) });
+  assert.equal(voters(state).at(-1)?.name, 'main-2');
+});
+
+test('without a login an alarm stays with the member that has raised it', () => {
+  const errors = ['memberID:2 alarm:NOSPACE'];
+  const views = names.map((name) =>
+    guarded(name, { errors, alarms: name === 'main-1' ? ['NOSPACE'] : [] }),
+  );
+  const { state } = reconciled({}, views);
+  assert.deepEqual(state.members[0]?.report?.errors, errors);
+});
+
+test('a recreated cluster with users is offered a recovery before its first quorum', () => {
+  const leaderless = {
+    ...guarded('main-0', { hasQuorum: false, hasLeader: false, isLeader: false }).report,
+    ...{ voterIds: [1n, 2n, 3n], logEnd: { term: 2, index: 200 } },
+  };
+  const view = { kind: 'unreachable', memberName: 'main-0', reason: '', leaderless } as const;
+  const adopted = { 'main-0': { volume: { origin: 'earlier' } } };
+  const { recovery } = reconciled({}, [view], adopted, { ...status, clusterID: '' }).status;
+  assert.equal(recovery?.quorumLoss?.survivor, 'main-0');
 });
 
 test('members are updated one by one, and the leader hands over by itself', () => {

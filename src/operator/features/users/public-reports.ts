@@ -1,14 +1,12 @@
-import type { MemberStatus } from '../../api/etcd-cluster.ts';
 import { identityOf } from '../../core/identity.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { endsAsRemoved } from '../../core/member-health.ts';
-import { plainUrl } from '../../core/member-plan.ts';
 import {
   type ListedMember,
   leaderOf,
+  type MemberList,
   type MemberReport,
   type MemberView,
-  newestConfirmedList,
   type PublicReport,
   reportsIn,
 } from '../../core/observed.ts';
@@ -18,181 +16,130 @@ import type { StepInput } from '../../core/step.ts';
 
 /**
  * Builds reports for members that refuse the operator. With authentication on, etcd denies
- * anonymous callers its member list, status and membership changes. The public endpoints and the
- * members last recorded in the status are still enough to report health, restart members one by one
- * and recreate deleted objects. They also show a lost quorum, without which no login is possible.
+ * anonymous callers its member list, status and membership changes. The probes, the metrics and the
+ * list on the peer port are still enough to report health, restart members one by one and recreate
+ * deleted objects. They also show a lost quorum, without which no login is possible.
  */
 export function withPublicReports(input: StepInput): StepInput {
   const { observed, cluster } = input;
-  const guarded = observed.views.flatMap((view) => (view.kind === 'public' ? [view] : []));
-  const reports = reportsIn(observed);
-  const isLed =
-    reports.some(({ leader }) => leader !== 0n) || guarded.some(({ report }) => report.hasLeader);
-  // While there is a leader, a login is possible, and a member that grants none is unreachable.
-  // Adopted volumes have a cluster whose ID the status lacks until its first quorum.
-  const hasData = formedId(cluster) !== '' || observed.volumes.some(({ origin }) => origin !== '');
-  const isProbed = !isLed && hasData;
-  const recorded = recordedMembers(input).map((one) => {
-    const shown = guarded.find(({ memberName }) => memberName === one.name)?.report;
-    if (shown !== undefined && one.id === '')
-      return { ...one, id: shown.memberId.toString(16), isLearner: shown.isLearner };
-    // The status may have missed a promotion.
-    const votes =
-      shown?.isLearner === false ||
-      guarded.some(({ report }) => report.voterIds?.includes(idOf(one.id)));
-    return { ...one, isLearner: one.isLearner && !votes };
-  });
-  const identified = recorded.filter(({ id }) => id !== '');
+  const guarded = observed.views.flatMap((view) => (view.kind === 'public' ? [view.report] : []));
   // In the pass that enables authentication, some members have still reported their term.
+  const reports = reportsIn(observed);
   const { term, leaderId } = leaderOf(reports);
   const leader =
-    guarded.find(({ report }) => report.isLeader)?.report.memberId ??
+    guarded.find(({ isLeader }) => isLeader)?.memberId ??
     (leaderId || idOf(cluster.status?.leaderID ?? ''));
-  // A token may be good at some members only. Their list is the true one.
-  const known = newestConfirmedList(reports);
+  // While there is a leader, a login is possible, and a member that grants none is unreachable.
+  const isLed = reports.some((one) => one.leader !== 0n) || guarded.some((one) => one.hasLeader);
+  // Adopted volumes have a cluster whose ID the status lacks until its first quorum.
+  const hasRun = formedId(cluster) !== '' || observed.volumes.some(({ origin }) => origin !== '');
   const viewOf = (memberName: string, shown: PublicReport, more: Partial<MemberReport>) => {
-    const expected = identified.find(({ name }) => name === memberName);
-    if (expected !== undefined && idOf(expected.id) !== shown.memberId) {
+    const { hasLeader, isLeader: _, hasQuorum, voterIds: __, members, ...same } = shown;
+    const known = members ? [] : knownMembers(input);
+    if (known.some(({ name, id }) => name === memberName && id !== shown.memberId && id !== 0n)) {
       const reason = `member ${shown.memberId.toString(16)} answers at its address`;
       return { kind: 'unreachable', memberName, reason } as const;
     }
-    // What a confirmed list lacks is deleted, so it includes members that have not answered yet.
-    const members = withVoters(
-      (shown.hasQuorum ? withoutDeparted(input, recorded, shown) : identified).map((member) =>
-        listedAs(input, member),
-      ),
-      shown.hasQuorum ? undefined : (shown.voterIds ?? likelyVoters(input, identified, shown)),
-    );
-    const report = { ...reportAs(shown, leader, term, known ?? members), ...more };
-    return { kind: 'reported', memberName, report } as const;
+    const list = members ? { members } : behindClosedPort(input, known, shown);
+    const memberList = list.members.length > 0 ? { ...list, isConfirmed: hasQuorum } : undefined;
+    const report = { ...same, clusterId: 0n, leader: hasLeader ? leader : 0n, term, memberList };
+    return { kind: 'reported', memberName, report: { ...report, ...more } } as const;
   };
   const views = observed.views.map((view): MemberView => {
     if (view.kind === 'public')
       return viewOf(view.memberName, view.report, { isLoginRefused: true });
-    if (view.kind !== 'unreachable' || view.leaderless === undefined || !isProbed) return view;
-    const { memberName, leaderless, peerUrls } = view;
-    return viewOf(memberName, { ...leaderless, peerUrls }, { isProbed, lacksLogin: true });
+    if (view.kind !== 'unreachable' || !view.leaderless || isLed || !hasRun) return view;
+    return viewOf(view.memberName, view.leaderless, { isProbed: true, lacksLogin: true });
   });
   return { ...input, observed: { ...observed, views } };
 }
 
-type Recorded = Pick<MemberStatus, 'name' | 'id' | 'isLearner'>;
-
-/** The ID is '' for a member that has never answered, as in a recreated cluster. */
-function recordedMembers({ cluster, observed }: StepInput): readonly Recorded[] {
-  const successors = observed.workloads.filter(({ bootstrap }) => isSuccessors(cluster, bootstrap));
-  // During a restore, the recorded members belong to the old cluster but have the same names.
-  if (openRestore(cluster) !== undefined && successors.length > 0)
-    return successors.map(({ memberName }) => unanswered(memberName));
-  const known = cluster.status?.members ?? [];
-  // A founder votes from the start, even if the status has not seen its workload.
-  const founders = observed.workloads
-    .find(({ bootstrap }) => bootstrap.initialClusterState === 'new')
-    ?.bootstrap.initialCluster.filter(({ name }) => !known.some((one) => one.name === name));
-  return [
-    ...known.filter(({ phase }) => phase !== 'Removing'),
-    ...(founders ?? []).map(({ name }) => unanswered(name)),
-  ];
-}
-
-function unanswered(name: string): Recorded {
-  return { name, id: '', isLearner: false };
+/**
+ * The list of a member whose peer port does not answer. Its metrics have the IDs of the voters, and
+ * the status only names them. What a confirmed list lacks is deleted, so there every other member
+ * of which something is left counts as a learner.
+ */
+function behindClosedPort(
+  input: StepInput,
+  known: readonly ListedMember[],
+  { voterIds, hasQuorum }: PublicReport,
+): Omit<MemberList, 'isConfirmed'> {
+  if (voterIds === undefined) return { source: 'status', members: guess(input, known, hasQuorum) };
+  const unanswered = known.filter(({ id }) => id === 0n && hasQuorum);
+  const voters = voterIds.map((id) => {
+    const nameless = { id, name: '', peerUrls: [`member ${id.toString(16)}`] };
+    const found = known.find((one) => one.id === id) ?? unanswered.shift() ?? nameless;
+    return { ...found, isLearner: false };
+  });
+  const learners = known
+    .filter(({ name }) => !voters.some((one) => one.name === name))
+    .filter(({ name, isLearner }) => isLearner || (hasQuorum && tracesOf(input).has(name)));
+  const members = [...voters, ...learners.map((one) => ({ ...one, isLearner: true }))];
+  return { source: 'metrics', members };
 }
 
 /**
- * The status may have missed a removal or a recovery. A voter of which nothing is left has departed
- * if a member with a quorum does not count it, or could have no quorum if it did.
+ * Members of 0.2.0 and earlier lack that metric, so the status stands in, although it may have
+ * missed the last change. With a quorum, voters of which nothing is left were removed if there
+ * could be no quorum with them. Without one, a removed member shows by how it ends, and a learner
+ * was promoted if a quorum of the recorded voters has long answered and elects no leader.
  */
-function withoutDeparted(
-  input: StepInput,
-  recorded: readonly Recorded[],
-  { voterIds }: PublicReport,
-): readonly Recorded[] {
-  const { workloads, instances, volumes } = input.observed;
-  const remains = [...workloads, ...instances, ...volumes.filter(({ isRetained }) => !isRetained)];
-  const voters = recorded.filter(({ isLearner }) => !isLearner);
-  const gone = voters.filter(
-    ({ name }) => identityOf(input, name) && !remains.some((one) => one.memberName === name),
-  );
-  const mayCount = recorded.length - gone.length >= quorumOf(voters.length);
-  const unknown = voterIds?.filter((id) => !recorded.some((one) => idOf(one.id) === id));
-  const isCounted = ({ id }: Recorded) =>
-    id === '' && unknown ? unknown.length > 0 : (voterIds?.includes(idOf(id)) ?? mayCount);
-  return recorded.filter((one) => !gone.includes(one) || isCounted(one));
-}
-
-/**
- * Members of 0.2.0 and earlier do not show their voters, and the status may have missed the last
- * change. A removed member shows by how it ends, or is missing from the list on the peer port. A
- * learner was promoted if a quorum of the recorded voters has long answered and elects no leader.
- */
-function likelyVoters(
-  input: StepInput,
-  recorded: readonly Recorded[],
-  { peerUrls = [] }: PublicReport,
-): readonly bigint[] {
+function guess(input: StepInput, known: readonly ListedMember[], hasQuorum: boolean) {
   const { cluster, observed, nowMs } = input;
-  const { status } = cluster;
-  const isUnlisted = (name: string): boolean => {
-    const own = identityOf(input, name)?.peerUrl;
-    return own !== undefined && peerUrls.length > 0 && !peerUrls.map(plainUrl).includes(own);
-  };
+  const votersIn = (list: readonly ListedMember[]) => list.filter(({ isLearner }) => !isLearner);
+  if (hasQuorum) {
+    const gone = votersIn(known).filter(
+      ({ name }) => identityOf(input, name) && !tracesOf(input).has(name),
+    );
+    const mayCount = known.length - gone.length >= quorumOf(votersIn(known).length);
+    return known.filter((one) => mayCount || !gone.includes(one));
+  }
   const hasEnded = (name: string): boolean =>
     observed.instances.some((one) => one.memberName === name && endsAsRemoved(one, nowMs));
-  const all = recorded.filter(({ name }) => !isUnlisted(name) && !hasEnded(name));
-  const voters = all.filter(({ isLearner }) => !isLearner);
-  const { length } = (status?.members ?? []).filter(
+  const all = known.filter(({ id, name }) => id !== 0n && !hasEnded(name));
+  const voters = votersIn(all);
+  const { length } = (cluster.status?.members ?? []).filter(
     ({ id, phase, lastTransitionTime }) =>
-      voters.some((one) => one.id === id) &&
+      voters.some((one) => one.id === idOf(id)) &&
       phase === 'Unhealthy' &&
       nowMs - Date.parse(lastTransitionTime) >= reconcileLimits.startingMs,
   );
-  const wasPromoted = status?.leaderID === '' && length >= quorumOf(voters.length);
-  return (wasPromoted ? all : voters).map(({ id }) => idOf(id));
+  const wasPromoted = cluster.status?.leaderID === '' && length >= quorumOf(voters.length);
+  return wasPromoted ? all.map((one) => ({ ...one, isLearner: false })) : all;
 }
 
-/** The status may be behind or lost, so the voters that a member itself knows come first. */
-function withVoters(
-  recorded: readonly ListedMember[],
-  voterIds: readonly bigint[] | undefined,
-): readonly ListedMember[] {
-  if (voterIds === undefined) return recorded;
-  const voters = voterIds.map((id) => {
-    const unknown = { id, name: '', peerUrls: [`member ${id.toString(16)}`] };
-    return { ...(recorded.find((one) => one.id === id) ?? unknown), isLearner: false };
+/** The members that the operator knows of. The ID is 0 for one that has never answered. */
+function knownMembers(input: StepInput): readonly ListedMember[] {
+  const { cluster, observed } = input;
+  const successors = observed.workloads.filter(({ bootstrap }) => isSuccessors(cluster, bootstrap));
+  // During a restore, the recorded members belong to the old cluster but have the same names.
+  const isRestoring = openRestore(cluster) !== undefined && successors.length > 0;
+  const recorded = isRestoring ? [] : (cluster.status?.members ?? []);
+  // A founder votes from the start, even if it has no workload yet.
+  const founders = observed.workloads.flatMap(({ bootstrap }) =>
+    bootstrap.initialClusterState === 'new' ? bootstrap.initialCluster : [],
+  );
+  const names = isRestoring
+    ? successors.map(({ memberName }) => memberName)
+    : [...recorded, ...founders].map(({ name }) => name).concat([...tracesOf(input)]);
+  return [...new Set(names)].flatMap((name) => {
+    const { id = '', isLearner = false, phase } = recorded.find((one) => one.name === name) ?? {};
+    if (phase === 'Removing') return [];
+    const view = observed.views.find(({ memberName }) => memberName === name);
+    const shown = view?.kind === 'public' ? view.report : undefined;
+    const peerUrls = [identityOf(input, name)?.peerUrl ?? []].flat();
+    const own = {
+      id: idOf(id) || (shown?.memberId ?? 0n),
+      isLearner: shown?.isLearner ?? isLearner,
+    };
+    return { name, peerUrls, ...own };
   });
-  return [
-    ...voters,
-    ...recorded.filter(({ id, isLearner }) => isLearner && !voterIds.includes(id)),
-  ];
 }
 
-function reportAs(
-  report: PublicReport,
-  leader: bigint,
-  term: number,
-  members: readonly ListedMember[],
-): MemberReport {
-  const { hasLeader, isLeader: _, hasQuorum, voterIds, ...same } = report;
-  const list = { isConfirmed: hasQuorum, isFromStatus: voterIds === undefined, members };
-  return {
-    ...same,
-    clusterId: 0n,
-    leader: hasLeader ? leader : 0n,
-    term,
-    memberList: members.length === 0 ? undefined : list,
-  };
-}
-
-function listedAs(input: StepInput, member: Recorded): ListedMember {
-  const { name, id, isLearner } = member;
-  const address = identityOf(input, name);
-  return {
-    id: idOf(id),
-    name,
-    peerUrls: address === undefined ? [] : [address.peerUrl],
-    isLearner,
-  };
+/** The names of the members that have a workload, a pod or a volume. */
+function tracesOf({ observed: { workloads, instances, volumes } }: StepInput): ReadonlySet<string> {
+  const traces = [...workloads, ...instances, ...volumes.filter(({ isRetained }) => !isRetained)];
+  return new Set(traces.map(({ memberName }) => memberName));
 }
 
 function idOf(hexadecimal: string): bigint {

@@ -1,0 +1,32 @@
+/** Who the members are. Only members say that: a voter's list, or its metrics. */
+
+import type { ListedMember, MemberList, MemberReport } from './observed.ts';
+
+export type Membership = {
+  /**
+   * A quorum has just confirmed a `confirmed` list, and only that justifies a change. A `local` one
+   * is a member's own, and may lack the last changes. It is `unknown` if no member gives a list.
+   */
+  readonly kind: 'confirmed' | 'local' | 'unknown';
+  readonly members: readonly ListedMember[];
+  /** The one exception: the status stands in for members that show no list (public-reports.ts). */
+  readonly isGuessed: boolean;
+};
+
+/** Every list was true once, so among equally good ones the one applied furthest is the latest. */
+export function membershipOf(reports: readonly MemberReport[]): Membership {
+  const [best] = reports
+    .flatMap(({ memberList: list, raftAppliedIndex, term }) =>
+      list ? [{ list, rank: rankOf(list), raftAppliedIndex, term }] : [],
+    )
+    .sort((a, b) => b.rank - a.rank || b.raftAppliedIndex - a.raftAppliedIndex || b.term - a.term);
+  if (best === undefined) return { kind: 'unknown', members: [], isGuessed: false };
+  const { isConfirmed, members, source } = best.list;
+  return { kind: isConfirmed ? 'confirmed' : 'local', members, isGuessed: source === 'status' };
+}
+
+/** Metrics show the voters as well as a list does, but no learners. */
+function rankOf({ isConfirmed, source }: MemberList): number {
+  if (!isConfirmed) return source === 'status' ? 0 : 1;
+  return source === undefined ? 4 : source === 'metrics' ? 3 : 2;
+}

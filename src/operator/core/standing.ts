@@ -1,0 +1,127 @@
+/**
+ * Whether a member votes, and whether it has data. Silence is `unknown`. The gate counts only `yes`
+ * and exempts only `no`; a verdict of loss counts `unknown` as alive.
+ */
+
+import type { EtcdCluster } from '../api/etcd-cluster.ts';
+import { maybeOrdinal } from '../resources/names.ts';
+import { recordOf } from './identity.ts';
+import { reconcileLimits } from './limits.ts';
+import { cannotStart } from './liveness.ts';
+import { awaitsRestart, isOverdue } from './member-health.ts';
+import { plainUrl } from './member-plan.ts';
+import type { Membership } from './membership.ts';
+import type { ListedMember } from './observed.ts';
+import type { Answer, ClusterState, JudgedMember, MemberState, Standing } from './state.ts';
+import type { StepInput } from './step.ts';
+
+type Around = Pick<ClusterState, 'membership' | 'tls'> & {
+  readonly members: readonly JudgedMember[];
+  /** 0n without a leader. */
+  readonly leaderId: bigint;
+};
+
+export function standingOf(input: StepInput, member: JudgedMember, around: Around): Standing {
+  const entry = member.listed ?? entryOf(member, around.membership);
+  const hasData = dataOf(input.cluster, member, entry);
+  return { entry, hasData, votes: voteOf(input, { ...member, entry, hasData }, around) };
+}
+
+/** A member that answers is found by its ID, because an outdated list may have an earlier namesake. */
+function entryOf({ name, report, identity, old }: JudgedMember, { kind, members }: Membership) {
+  if (kind !== 'local') return undefined;
+  if (report !== undefined) return members.find(({ id }) => id === report.memberId);
+  const peerUrl = plainUrl((identity ?? old)?.peerUrl ?? '');
+  return members.find((one) =>
+    one.name === '' ? one.peerUrls.map(plainUrl).includes(peerUrl) : one.name === name,
+  );
+}
+
+function dataOf(cluster: EtcdCluster, member: JudgedMember, entry?: ListedMember): Answer {
+  const { report, loss, volume, workload, instance, nodeTrouble, old } = member;
+  if (report !== undefined) {
+    if (loss !== undefined) return 'no';
+    const isSuspect = report.alarms.includes('CORRUPT') && report.store !== 'as-the-others';
+    return isSuspect ? 'unknown' : 'yes';
+  }
+  const runs = instance?.container.state === 'running' && !instance.isBeingDeleted && !nodeTrouble;
+  // A running pod holds its deleted claim, and with it the data, until it ends.
+  if (loss !== undefined)
+    return runs && volume?.state === 'deleting' && volume.id === workload?.volumeId
+      ? 'unknown'
+      : 'no';
+  if ((volume ?? old) === undefined) return runs && workload ? 'unknown' : 'no';
+  // A learner has no name until it has started.
+  return entry?.isLearner && entry.name === '' && !hasVoted(cluster, entry.id) ? 'no' : 'unknown';
+}
+
+/** A survivor's list may be older than the promotion that the status has recorded. */
+function hasVoted({ status }: EtcdCluster, id: bigint): boolean {
+  return status?.members.some((one) => one.id === id.toString(16) && !one.isLearner) === true;
+}
+
+function voteOf(
+  { nowMs }: StepInput,
+  member: JudgedMember & Omit<Standing, 'votes'>,
+  { membership, members, tls, leaderId }: Around,
+): Answer {
+  const { name, entry, hasData, report, instance, workload, liveness } = member;
+  const isVoter = entry?.isLearner === false;
+  if (membership.kind === 'confirmed' && !isVoter) return 'no';
+  // A member whose store differs has no data to recover from, but it still votes.
+  if ((hasData === 'no' && report?.store !== 'alone') || tls.cutOff.includes(name)) return 'no';
+  // Kubelet reports late, so an answer outweighs the pod's status. A member that answers and has
+  // missed its deadline may lack only a quorum, which a restart that is under way may bring.
+  const hangs = liveness.cause === 'Hang' && !members.some((one) => isRestarting(one, nowMs));
+  if ((report === undefined || hangs) && staysDown(member, nowMs)) return 'no';
+  const isStopping =
+    instance?.isBeingDeleted ||
+    workload?.isBeingDeleted ||
+    (instance && workload && awaitsRestart(instance, workload));
+  const takesPart = report?.memberId === entry?.id && report?.leader === leaderId;
+  return isVoter && takesPart && !isStopping ? 'yes' : 'unknown';
+}
+
+/** A pod whose process has not started for long counts, whatever kubelet says. */
+function staysDown(member: JudgedMember, nowMs: number): boolean {
+  const { isBeingDeleted, waitingSinceMs = Infinity } = member.instance ?? {};
+  const isLate = !isBeingDeleted && nowMs - waitingSinceMs > reconcileLimits.downMsMin;
+  return isLate || cannotStart(member);
+}
+
+/** A pod that a finalizer holds beyond its grace period may never restart. */
+function isRestarting({ instance, workload, liveness }: JudgedMember, nowMs: number): boolean {
+  if (instance === undefined || workload === undefined || liveness.state === 'Down') return false;
+  return awaitsRestart(instance, workload) && !isOverdue(instance, nowMs);
+}
+
+export type Voter = Omit<Standing, 'entry'> & {
+  readonly entry: ListedMember;
+  readonly member: MemberState | undefined;
+};
+
+/**
+ * Every voter of the membership, also without a quorum. One of ours that has left no trace is gone.
+ * A foreign one is not observed, so it may be well.
+ */
+export function listedVoters(
+  { membership, members }: ClusterState,
+  cluster: EtcdCluster,
+): readonly Voter[] {
+  const voters = membership.members.filter(({ isLearner }) => !isLearner);
+  // A voter of which only the ID is known may be any silent member that the list does not name.
+  const unlisted = members.filter((one) => !one.entry && !one.report && one.hasData !== 'no');
+  return voters.map((entry) => {
+    const { name } = entry;
+    const member =
+      members.find((one) => one.entry === entry) ?? (name === '' ? unlisted.shift() : undefined);
+    const isOurs = !name || (recordOf(cluster, name) ?? maybeOrdinal(cluster, name)) !== undefined;
+    const unseen = isOurs ? 'no' : 'unknown';
+    return { entry, member, votes: member?.votes ?? unseen, hasData: member?.hasData ?? unseen };
+  });
+}
+
+/** Whether the voter is part of a quorum that may still return. */
+export function isAlive({ votes, hasData }: Voter): boolean {
+  return votes !== 'no' || hasData !== 'no';
+}
