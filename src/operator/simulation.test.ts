@@ -1,7 +1,7 @@
 /** Fixed seeds of the operator's simulation (test/sim/operator/run.ts). A failure names its seed. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { misled, without } from '../../test/sim/operator/planted-faults.ts';
+import { misjudging, misled, without } from '../../test/sim/operator/planted-faults.ts';
 import { type RunOptions, runSeed } from '../../test/sim/operator/run.ts';
 import { rounds } from '../../test/support/rounds.ts';
 import { planInputOf } from './core/pass.ts';
@@ -10,7 +10,9 @@ import { awaitHealth } from './core/waits.ts';
 import { recreateUnprovisioned } from './features/admission/unprovisioned-volumes.ts';
 import { ensureServices } from './features/membership/services.ts';
 import { rebuildStranded } from './features/placement/dead-nodes.ts';
+import { recovery } from './features/recovery/feature.ts';
 import { rebuildFailed } from './features/recovery/rebuild-failed.ts';
+import { recoverQuorum } from './features/recovery/recover-quorum.ts';
 import { rollOut } from './features/rollout/roll-out.ts';
 import { changeUsers } from './features/users/feature.ts';
 import { operatorParts } from './reconcile.ts';
@@ -43,13 +45,23 @@ test('in the fixed seeds the cluster is never endangered, its status is true, an
   );
 });
 
-for (const [claim, trait, expected] of [
-  ['a member is replaced for its dead node', 'nodeFaults', 'replaced for its node'],
-  ['an image that has run unseen is found out by the older one', 'updates', 'newer data refused'],
+for (const [claim, only, expected] of [
+  ['a member is replaced for its dead node', ['nodeFaults'], 'replaced for its node'],
+  ['an image that has run unseen is found out by the older one', ['updates'], 'newer data refused'],
+  [
+    'a lost quorum is recovered without a person',
+    ['memberFaults', 'automatic'],
+    'automatic recovery',
+  ],
+  [
+    'a survivor whose member list lags is recovered',
+    ['memberFaults'],
+    'recovery from a lagging list',
+  ],
 ] as const) {
   test(claim, async () => {
     let seed = 1;
-    while (!(await runSeed(seed, { only: [trait] })).includes(expected)) {
+    while (!(await runSeed(seed, { only })).includes(expected)) {
       seed += 1;
       assert.ok(seed <= 60, 'it never happened');
     }
@@ -108,6 +120,17 @@ const canaries: readonly (RunOptions & { fault: string; found: RegExp })[] = [
     ),
     only: ['nodeFaults', 'memberFaults'],
     found: /deletes the data of \S+ at once/,
+  },
+  {
+    fault: 'a verdict that takes a silent voter for lost',
+    canary: misjudging(recovery, recoverQuorum, (input) => {
+      const members = input.state.members.map((one) =>
+        one.hasData === 'unknown' ? ({ ...one, hasData: 'no', votes: 'no' } as const) : one,
+      );
+      return { ...input, state: { ...input.state, members } };
+    }),
+    only: ['nodeFaults', 'automatic'],
+    found: /the operator (stops voter \S+|has \S+ go on alone without need).*RecoveringQuorum/s,
   },
   {
     fault: 'a corrected storage class that does not heal',

@@ -2,7 +2,7 @@
 
 import type { Requester } from '../../../src/operator/core/operations/request.ts';
 import type { Parts } from '../../../src/operator/core/pass.ts';
-import type { Chore, PlanInput } from '../../../src/operator/core/step.ts';
+import type { Chore, Feature, PlanInput } from '../../../src/operator/core/step.ts';
 import { chore } from '../../../src/operator/core/step.ts';
 
 type Part = Chore | Requester;
@@ -17,6 +17,20 @@ export function misled(victim: Part, change: (input: PlanInput) => PlanInput) {
     requesters: parts.requesters.map((one) =>
       one === victim ? (input) => one(change(input)) : one,
     ),
+  });
+}
+
+/** A feature reports on a changed input, and its requester acts on it. */
+export function misjudging(
+  feature: Feature,
+  requester: Requester,
+  change: (input: PlanInput) => PlanInput,
+) {
+  const report: Feature['report'] = (input, ...rest) =>
+    feature.report?.(change(input), ...rest) ?? {};
+  return (parts: Parts): Parts => ({
+    ...misled(requester, change)(parts),
+    features: parts.features.map((one) => (one === feature ? { ...one, report } : one)),
   });
 }
 

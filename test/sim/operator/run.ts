@@ -44,6 +44,7 @@ const traits = {
   updates: 45,
   strains: 50,
   races: 40,
+  automatic: 35,
 };
 type Trait = keyof typeof traits;
 
@@ -117,7 +118,10 @@ class Run {
     this.world.change({
       ...this.#drawSpec(),
       podTemplate: { spec: drawNodes(this.world) },
-      recovery: { keepDamagedVolumeFor: this.#pick(['5m', '24h']) },
+      recovery: {
+        keepDamagedVolumeFor: this.#pick(['5m', '24h']),
+        ...(this.#has.automatic && { quorumLoss: { policy: 'Automatic', graceWindow: '30s' } }),
+      },
       ...(this.#has.backups && this.#chance(35) && { bootstrap }),
     });
     this.world.isLoadUneven = this.#chance(50);
@@ -126,7 +130,8 @@ class Run {
     this.person = new Person(this.world);
     this.operator = new Operator(this.world, {
       parts: canary(isShuffled ? shuffled(this.#random) : operatorParts),
-      loginKind: this.#pick(loginKinds),
+      // Without a login, only the peer port shows that TLS settings keep the members apart.
+      loginKind: this.#pick(loginKinds.filter((one) => !this.#has.tls || !one.endsWith('port'))),
       isUnanswered: () => this.#isTroubled && this.#chance(5),
       mishap: (moment, call) => this.#mishap(moment, call),
       isStale: () => this.#isTroubled && this.#has.races && this.#chance(10),
@@ -157,7 +162,8 @@ class Run {
       if (this.#has.tls && this.#chance(6)) changeAuthorities(world, this.#random);
       if (this.#has.backups && this.#chance(3)) this.#backUp();
       if (this.#chance(12) && this.#fault() && this.#chance(50)) await operator.notice();
-      if (this.#chance(20)) this.person.follow(this.#chance(30));
+      const isUnattended = this.#has.automatic && world.cluster.status?.recovery?.quorumLoss;
+      if (this.#chance(20) && !isUnattended) this.person.follow(this.#chance(30));
       // A user deletes the trial's Job at an arbitrary point.
       if (this.#chance(3)) world.trials.observed = undefined;
       // After an action the next pass may come before anything else has moved.
