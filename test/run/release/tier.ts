@@ -29,7 +29,10 @@ const takeoverSeeds = [
   679602004, 679602049, 119329412, 475122550,
 ];
 
-/** Seeds that have found a fault. A simulation's seed goes here as the command that repeats it. */
+/**
+ * Seeds that have found a fault, each as the command that repeats it. A change of the operator may
+ * give its seeds other faults, so each fix also has a named test (docs/internals/testing.md).
+ */
 const onceFailed: Suite = {
   name: 'once-failed',
   turn: 'background',
