@@ -1,6 +1,7 @@
 /** What people do to a cluster's users, and what must hold once they stop. */
 import assert from 'node:assert/strict';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
+import type { Declared } from '../../../src/operator/features/users/parse-declared.ts';
 import { operatorSecret, rootSecret } from '../../../src/operator/features/users/wanted-access.ts';
 import type { World } from './world.ts';
 
@@ -61,9 +62,16 @@ export function checkAccess({ api, auth, cluster }: World): void {
   const { users, roles } = api.declared();
   assert.equal(auth.isEnabled, cluster.spec.auth?.enabled ?? auth.isEnabled, 'authentication');
   if (cluster.spec.auth) assert.equal(conditionIn(cluster.status, 'AuthReady')?.status, 'True');
-  for (const { metadata, status } of [...users, ...roles]) {
+  const canLogIn = (one: Declared) =>
+    one.kind === 'EtcdRole' ||
+    one.passwordSecretRef !== undefined ||
+    !auth.isEnabled ||
+    cluster.spec.tls?.client?.clientCertAuth === true;
+  for (const one of [...users, ...roles]) {
+    const { metadata, status } = one;
     assert.equal(metadata.isBeingDeleted, false, `${metadata.name} keeps its finalizer`);
-    assert.equal(status?.conditions[0]?.status, 'True', JSON.stringify(status));
+    const reason = canLogIn(one) ? 'AsDeclared' : 'NoCredentials';
+    assert.equal(status?.conditions[0]?.reason, reason, JSON.stringify(status));
   }
   for (const { userName, roles: wanted, passwordSecretRef } of users) {
     const user = auth.users.get(userName);

@@ -92,12 +92,15 @@ function refusedVerdict(
     return { status: 'Unknown', reason: 'LoggingIn', message };
   }
   const password = access?.passwords.get(passwordId(rootUser, secret));
-  const reset = advice.resetRoot(cluster, (password?.kind ?? 'missing') === 'missing');
+  const isMissing = (password?.kind ?? 'missing') === 'missing';
+  const reset = advice.resetRoot(cluster, isMissing);
   const cause = problem && problem.reason !== 'SecretMissing' ? `${problem.message}. ` : '';
   const manage = cluster.spec.auth === undefined ? ' and set spec.auth.enabled: true' : '';
-  const message =
-    `etcd requires authentication and rejects the operator. ${cause}Put root's password into ` +
-    `Secret ${secret.name} (key password)${manage}`;
+  const put =
+    isMissing && isAsked
+      ? `Secret ${secret.name} is missing. If you know root's password, put it there`
+      : `Put root's password into Secret ${secret.name}`;
+  const message = `etcd requires authentication and rejects the operator. ${cause}${put} (key ${secret.key})${manage}`;
   return advised({ status: 'False', reason: 'OperatorRefused', message } as const, {
     action: "If root's password is lost",
     command: reset,

@@ -1,4 +1,4 @@
-import { conditionIn, stamped, standingVerdicts } from '../../api/conditions.ts';
+import { type Cause, conditionIn, stamped, standingVerdicts } from '../../api/conditions.ts';
 import type { DeclaredStatus } from '../../api/users/declared-access.ts';
 import type { EtcdUser } from '../../api/users/etcd-user.ts';
 import type { ObservedAccess } from '../../core/observed/users.ts';
@@ -7,19 +7,23 @@ import { describeChange } from './describe-change.ts';
 import type { Declared } from './parse-declared.ts';
 import type { AccessPlan, Gap } from './plan-access.ts';
 
-/** The status of an EtcdRole or EtcdUser whose cluster is being managed. */
+const asDeclared: AccessVerdict = {
+  status: 'True',
+  reason: 'AsDeclared',
+  message: 'etcd matches the declaration',
+};
+
+/** The status of an EtcdRole or EtcdUser whose cluster is being managed. `noLogin` is why a user cannot log in. */
 export function declaredStatus(
   declared: Declared,
   access: ObservedAccess,
   plan: AccessPlan,
   now: string,
+  noLogin?: Cause,
 ): DeclaredStatus {
   const gap = plan.declared.get(declared.metadata.uid) ?? { changes: [], problem: undefined };
-  const verdict = gapVerdict(gap, access) ?? {
-    status: 'True',
-    reason: 'AsDeclared',
-    message: 'etcd matches the declaration',
-  };
+  const verdict =
+    gapVerdict(gap, access) ?? (noLogin ? { status: 'False', ...noLogin } : asDeclared);
   const lastDrift = driftOf(declared, gap, now) ?? declared.status?.lastDrift;
   const login = declared.kind === 'EtcdUser' ? loginOf(declared, access) : undefined;
   return {
@@ -47,7 +51,7 @@ export function isReleased(declared: Declared, access: ObservedAccess, plan: Acc
 /** These need a person. A missing cluster or Secret may be part of the same release. */
 const blockingReasons = [
   ...['SecretInvalid', 'NotPermitted', 'OperatorRefused', 'NoLogins'],
-  ...['NameTaken', 'NameReserved', 'Refused'],
+  ...['NameTaken', 'NameReserved', 'Refused', 'NoCredentials'],
 ];
 
 function statusWith(declared: Declared, verdict: AccessVerdict, now: string): DeclaredStatus {

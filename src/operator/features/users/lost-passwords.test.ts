@@ -63,6 +63,10 @@ for (const loginKind of ['password', 'certificate'] as const) {
         ],
         ['Degraded', 'False', 'OperatorRefused'],
       );
+      assert.match(
+        conditionIn(status, 'AuthReady')?.message ?? '',
+        what === 'deleted' ? /main-root is missing. If you know/ : /Put root's password into/,
+      );
       const person = new Person(world, 'when stalled');
       person.follow();
       assert.deepEqual([...person.typed], ['reset-root']);

@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Operator } from '../../../../test/sim/operator/operator.ts';
+import { World } from '../../../../test/sim/operator/world.ts';
 import { CertificateWorld } from '../../../../test/support/operator/certificate-world.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
+import { seededRandom } from '../../../base/random.ts';
 import { type EtcdUser, readEtcdUser } from '../../api/users/etcd-user.ts';
-import { userCertificatesOf } from './user-certificates.ts';
+import { loginProblemOf, userCertificatesOf } from './user-certificates.ts';
 
 const cluster = clusterOf({ tls: { client: { clientCertAuth: true } }, auth: { enabled: true } });
 const secretName = 'main-app-certificate';
@@ -38,6 +41,39 @@ test('unusable names and too many users cause a warning', () => {
     assert.equal(wanted.length, users.length - 1);
     assert.match(warnings.join(), /gets no client certificate/);
   }
+});
+
+test('a user without a password can log in only with a certificate that the members ask for', () => {
+  const reasonOf = (spec: object, user: EtcdUser, facts = {}) => {
+    const its = clusterOf(spec);
+    const all = { isRequired: true, isIssued: true, ...facts };
+    return loginProblemOf(its, user, userCertificatesOf(its, [user]), all)?.reason;
+  };
+  const [app, asking] = [userOf('app'), { tls: { client: { clientCertAuth: true } } }];
+  assert.equal(reasonOf(asking, app), undefined);
+  assert.equal(reasonOf(asking, app, { isIssued: false }), 'Issuing');
+  assert.equal(reasonOf({}, app), 'NoCredentials');
+  assert.equal(reasonOf({}, app, { isRequired: false }), undefined);
+  assert.equal(reasonOf({}, userOf('app', { passwordSecretRef: { name: 'login' } })), undefined);
+});
+
+test('a user whose name is too long for a certificate is Stalled, and never Ready', async () => {
+  const spec = { size: 1, tls: { client: { clientCertAuth: true } }, auth: { enabled: true } };
+  const world = new World(clusterOf(spec), seededRandom(1));
+  const operator = new Operator(world);
+  await operator.settle();
+  for (const name of ['app', 'a'.repeat(65)])
+    world.api.apply({ kind: 'EtcdUser', metadata: { name }, spec: { clusterRef: 'main' } });
+  const seen = new Set<string>();
+  for (let pass = 0; pass < 12; pass += 1) {
+    world.tick(15_000);
+    await operator.pass();
+    for (const { userName, status } of world.api.declared().users)
+      for (const { type, status: value, reason } of status?.conditions ?? [])
+        if (value === 'True' && type !== 'Reconciling')
+          seen.add(`${userName.length} ${type} ${reason}`);
+  }
+  assert.deepEqual([...seen].sort(), ['3 Ready AsDeclared', '65 Stalled NoCredentials']);
 });
 
 test('a certificate names its user and no host, and is renewed', () => {

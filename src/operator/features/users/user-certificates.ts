@@ -1,4 +1,5 @@
 import { certificateBounds } from '../../api/cluster/tls.ts';
+import type { Cause } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { EtcdUser } from '../../api/users/etcd-user.ts';
 import type { UserCertificates } from '../../core/observed/tls.ts';
@@ -33,8 +34,42 @@ export function userCertificatesOf(
     .slice(0, USERS_MAX);
   const skipped = all.find((one) => !wanted.includes(one));
   if (skipped === undefined) return { wanted, warnings: [] };
-  const warning =
-    `user ${skipped.userName} gets no client certificate: they are issued for up to ${USERS_MAX} ` +
-    `users with a name of at most ${commonNameLengthMax} characters and a valid Secret name`;
-  return { wanted, warnings: [warning] };
+  return { wanted, warnings: [whySkipped(skipped.userName)] };
+}
+
+function whySkipped(userName: string): string {
+  return (
+    `user ${userName} gets no client certificate: they are issued for up to ${USERS_MAX} users with ` +
+    `a name of at most ${certificateBounds.commonNameLengthMax} characters and a valid Secret name`
+  );
+}
+
+/**
+ * Why a user without a password cannot log in; undefined if it can, or needs no login. `isIssued`
+ * says whether the certificate that the operator owes it has reached its connection Secret.
+ */
+export function loginProblemOf(
+  { spec }: EtcdCluster,
+  { userName, passwordSecretRef, metadata }: EtcdUser,
+  { wanted }: UserCertificates,
+  { isRequired, isIssued }: { readonly isRequired: boolean; readonly isIssued: boolean },
+): Cause | undefined {
+  if (passwordSecretRef !== undefined || metadata.isBeingDeleted) return undefined;
+  const client = spec.tls?.client;
+  if (client?.clientCertAuth !== true) {
+    // Whoever has the key of JWTs can sign one for any user.
+    const mayHaveToken = spec.etcdOptions.some((option) => option.startsWith('--auth-token=jwt'));
+    if (!isRequired || mayHaveToken) return undefined;
+    const message =
+      `user ${userName} has no password, and the members do not ask for client certificates: ` +
+      'set passwordSecretRef, or tls.client.clientCertAuth in the EtcdCluster';
+    return { reason: 'NoCredentials', message };
+  }
+  if (client.source.kind !== 'auto') return undefined;
+  if (!wanted.some((one) => one.userName === userName)) {
+    const message = `${whySkipped(userName)}. Set passwordSecretRef, or declare a shorter name`;
+    return { reason: 'NoCredentials', message };
+  }
+  const message = "its certificate has not been issued yet: see the EtcdCluster's TLSReady";
+  return isIssued ? undefined : { reason: 'Issuing', message };
 }

@@ -3,7 +3,7 @@ import { messageOf } from '../../../../base/error-text.ts';
 import { type Random, systemRandom } from '../../../../base/random.ts';
 import { mentions } from '../../../../etcd/errors.ts';
 import { operatorUser, rootRole } from '../../../api/cluster/users.ts';
-import { isoSeconds } from '../../../api/conditions.ts';
+import { type Cause, isoSeconds } from '../../../api/conditions.ts';
 import { type EtcdCluster, reconcileAnnotation } from '../../../api/etcd-cluster.ts';
 import { accessFinalizer, type DeclaredStatus } from '../../../api/users/declared-access.ts';
 import type { EtcdRole } from '../../../api/users/etcd-role.ts';
@@ -22,6 +22,7 @@ import { type ClientPorts, connectionsOf } from '../connection.ts';
 import { clusterlessStatus, declaredStatus, isReleased } from '../declared-status.ts';
 import { passwordSecret } from '../password-secret.ts';
 import { type AccessPlan, planAccess } from '../plan-access.ts';
+import { loginProblemOf, userCertificatesOf } from '../user-certificates.ts';
 import { changeAccess, type EtcdAccessChange } from './access-actions.ts';
 import type { AccessObserver, DeclaredAccess } from './access-observer.ts';
 import { ConnectionSecrets } from './connection-secrets.ts';
@@ -181,16 +182,20 @@ export class AccessReconciler {
   async tell(managed: ManagedCluster, access: ObservedAccess, ports?: ClientPorts): Promise<void> {
     const { cluster } = managed;
     // The Secrets come first, so that an application that waits for Ready finds its own.
-    if (ports !== undefined) {
-      await this.#connections.write(
-        cluster,
-        connectionsOf(cluster, access, ports, managed.access.passwordInEffect),
-      );
-    }
+    const connections =
+      ports && connectionsOf(cluster, access, ports, managed.access.passwordInEffect);
+    if (connections) await this.#connections.write(cluster, connections);
     const plan = planAccess(cluster, access, this.#options.advice);
     const now = isoSeconds(this.#options.clock.wallMs());
-    for (const declared of [...access.roles, ...access.users]) {
-      await this.#tellOne(declared, access, plan, now);
+    for (const role of access.roles) await this.#tellOne(role, access, plan, now);
+    const certificates = userCertificatesOf(cluster, access.users);
+    const isRequired = access.found?.isEnabled === true;
+    const incomplete = new Set(connections?.flatMap((one) => (one.isComplete ? [] : one.user)));
+    for (const user of access.users) {
+      // A connection Secret that was written earlier outlasts a pass that cannot read its source.
+      const isIssued = !incomplete.has(user) || this.#connections.nameFor(user) !== undefined;
+      const noLogin = loginProblemOf(cluster, user, certificates, { isRequired, isIssued });
+      await this.#tellOne(user, access, plan, now, noLogin);
     }
   }
 
@@ -208,12 +213,13 @@ export class AccessReconciler {
     access: ObservedAccess,
     plan: AccessPlan,
     now: string,
+    noLogin?: Cause,
   ): Promise<void> {
     if (isReleased(declared, access, plan)) return await this.#setFinalizer(declared, false);
     if (!declared.metadata.isBeingDeleted) await this.#setFinalizer(declared, true);
     const connectionSecret = this.#connections.nameFor(declared);
     const status = {
-      ...declaredStatus(declared, access, plan, now),
+      ...declaredStatus(declared, access, plan, now, noLogin),
       ...(connectionSecret && { connectionSecret }),
     };
     const drift = status.lastDrift;
