@@ -73,6 +73,22 @@ function endsWith(
   return reasons.some((reason) => output.search(reason) >= 0);
 }
 
+/**
+ * Whether the server keeps exiting because its disk is empty or unreadable, also while it finds no
+ * peer to ask. A process that has only just started again is judged by its last run.
+ */
+export function findsNoData({ instance, report }: MemberFacts, nowMs: number): boolean {
+  if (instance === undefined || report !== undefined) return false;
+  const { container, restartCount, lastOutput } = instance;
+  if (restartCount < reconcileLimits.emptyStartsMin) return false;
+  if (container.state === 'running' && nowMs - container.startedMs >= reconcileLimits.downMsMin)
+    return false;
+  const output = withoutRequests(lastOutput);
+  return [aloneMessage, ...emptyDiskMessages, ...damageMessages].some(
+    (message) => output.search(message) >= 0,
+  );
+}
+
 /** The server ends with 0 only when it is told to stop, or learns that it is no longer a member. */
 export function endsAsAsked({ lastEnd }: ObservedInstance): boolean {
   return lastEnd.endsWith('(exit code 0)');
@@ -154,9 +170,17 @@ export function healthOf(facts: MemberFacts & Trouble, around: Around): Health {
   if (report === undefined) return unhealthy(facts.unreachable);
   if (report.isLoading === true) return unhealthy('is loading a snapshot');
   if (!listed.isLearner && !instance.isReady && !isWronglyAlarmed(report)) {
-    return unhealthy(instance.heldBy ?? 'not ready');
+    return unhealthy(instance.heldBy ?? whyUnready(instance, report, around));
   }
   return reportHealth(around, report, listed);
+}
+
+/** A member that has just started has no leader either, and that needs no advice. */
+function whyUnready({ container }: ObservedInstance, report: MemberReport, around: Around): string {
+  const ranMs = container.state === 'running' ? around.nowMs - container.startedMs : 0;
+  if (report.leader !== 0n || around.leaderId === 0n || ranMs < reconcileLimits.downMsMin)
+    return 'not ready';
+  return "has no leader, although the others have one: check the cluster's DNS and the network to their peer port; its log names the error";
 }
 
 /** Whether the process is older than its workload's template, and is about to be replaced. */
@@ -338,6 +362,11 @@ function unhealthy(reason: string): Health {
 /** Whether a process that is being deleted should have ended by now. */
 export function isOverdue({ endsByMs = Infinity }: ObservedInstance, nowMs: number): boolean {
   return nowMs > endsByMs;
+}
+
+/** Whether the founder of a restored cluster may have acknowledged writes. */
+export function mayHaveServed(instance: ObservedInstance): boolean {
+  return instance.restored !== undefined || instance.container.state === 'running';
 }
 
 /** A pod on a dead node never ends. Once it is overdue and silent, it is not waited for. */

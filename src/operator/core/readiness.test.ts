@@ -1,10 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf, startMs } from '../../../test/support/operator/operator-fixtures.ts';
-import { formed, run } from '../../../test/support/operator/reconcile-rows.ts';
+import {
+  clusterOf,
+  type MemberOptions,
+  startMs,
+} from '../../../test/support/operator/operator-fixtures.ts';
+import { formed, Passes, run } from '../../../test/support/operator/reconcile-rows.ts';
 import { conditionIn, isoSeconds } from '../api/conditions.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { standings } from '../api/resource.ts';
+import type { PasswordState } from './observed/users.ts';
 import { blockedStatus } from './status.ts';
 
 const cluster = clusterOf({ size: 3 }, formed);
@@ -57,6 +62,110 @@ test('a full store that nothing remedies is Stalled after ten minutes', () => {
   };
   assert.equal(stalledAfter(599_000)?.status, 'False');
   assert.match(stalledAfter(600_000)?.message ?? '', /-- compact \d+/);
+});
+
+const crashing = (more: object): MemberOptions => ({
+  report: false,
+  instance: {
+    ...{ isReady: false, container: { state: 'waiting', reason: 'CrashLoopBackOff' } },
+    ...{ restartCount: 3, endedMs: 0, ...more },
+  },
+});
+const killed = { lastEnd: 'OOMKilled (exit code 137)' };
+
+for (const [what, size, member, field] of [
+  ['keeps running out of memory', 3, crashing(killed), 'memory'],
+  ['is alone and keeps running out of memory', 1, crashing(killed), 'memory'],
+  ['is alone and has a full disk', 1, crashing({ lastOutput: 'ENOSPC' }), 'volumeSizeRequest'],
+  [
+    'has an invalid image',
+    1,
+    crashing({ container: { state: 'waiting', reason: 'InvalidImageName' } }),
+    'image',
+  ],
+  ['was killed once', 3, crashing({ ...killed, restartCount: 1 }), undefined],
+  [
+    'cannot pull its image yet',
+    1,
+    crashing({ container: { state: 'waiting', reason: 'ErrImagePull' } }),
+    undefined,
+  ],
+] as const) {
+  test(`a member that ${what} ${field ? 'stalls the cluster at once' : 'is waited for'}`, () => {
+    const passes = new Passes({ size }, size === 1 ? { 'main-0': {} } : healthy);
+    passes.after(0);
+    const { status } = passes.after(1, {
+      'main-0': member,
+      ...(size > 1 && { 'main-0': {}, 'main-1': member }),
+    });
+    assert.equal(conditionIn(status, 'Stalled')?.status, field ? 'True' : 'False');
+    if (field)
+      assert.deepEqual(
+        status.remedies?.map(({ command }) => command.includes(field)),
+        [true],
+      );
+  });
+}
+
+test('a stall for lack of memory lasts while the process tries again, and ends with a new limit', () => {
+  const passes = new Passes({}, healthy);
+  passes.after(0);
+  passes.after(1, { 'main-1': crashing(killed) });
+  const again = crashing({ ...killed, container: { state: 'running', startedMs: startMs } });
+  const { status } = passes.after(1, { 'main-1': again });
+  assert.match(conditionIn(status, 'Stalled')?.message ?? '', /raise spec.podTemplate/);
+  assert.equal(status.remedies?.length, 1);
+  const old = { templateHash: 'old' };
+  const outdated = { ...again, workload: old, instance: { ...again.instance, ...old } };
+  assert.equal(
+    conditionIn(passes.after(1, { 'main-1': outdated }).status, 'Stalled')?.status,
+    'False',
+  );
+});
+
+test('a setting that keeps authentication off is Stalled at once, and a missing Secret is not', () => {
+  const stalledWith = (state: PasswordState) => {
+    const passes = new Passes(
+      { auth: { enabled: true, rootCredentialsSecretRef: { name: 'mine' } } },
+      healthy,
+    );
+    const passwords = new Map<string, PasswordState>([
+      ['etcd-ts-operator main-operator-user/password', { kind: 'current' }],
+      ['root mine/password', state],
+    ]);
+    const found = {
+      isEnabled: false,
+      roles: new Map(),
+      users: new Map([['etcd-ts-operator', ['root']]]),
+    };
+    passes.more = { access: { roles: [], users: [], passwords, found, refused: new Map() } };
+    passes.after(0);
+    return conditionIn(passes.after(1).status, 'Stalled')?.status;
+  };
+  assert.equal(stalledWith({ kind: 'unusable', reason: 'SecretInvalid', message: '' }), 'True');
+  assert.equal(stalledWith({ kind: 'missing' }), 'False');
+});
+
+test('a member that finds no leader beside a quorum points to DNS and the network', () => {
+  const alone = {
+    ...healthy,
+    'main-2': { report: { leader: 0n, memberList: undefined }, instance: { isReady: false } },
+  };
+  const reasonAfter = (ms: number) => run(ready, alone, {}, startMs + ms).status.members[2]?.reason;
+  assert.equal(reasonAfter(29_000), 'not ready');
+  assert.match(reasonAfter(30_000) ?? '', /has no leader.*DNS/);
+});
+
+test('a crashing member whose volume is retained for its replacement gets no event of its own', () => {
+  const reasonsWith = (volume: object) =>
+    run(ready, {
+      ...healthy,
+      'main-2': { ...crashing({ restartCount: 1 }), volume },
+    }).actions.flatMap((one) => (one.kind === 'emit-event' ? one.reason : []));
+  assert.ok(reasonsWith({}).includes('MemberCannotStart'));
+  assert.ok(
+    !reasonsWith({ isRetained: true, keptUntilMs: Infinity }).includes('MemberCannotStart'),
+  );
 });
 
 test('an obstacle that should pass is Stalled after ten minutes, with its remedy', () => {

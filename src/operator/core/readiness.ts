@@ -1,10 +1,17 @@
 import { type Cause, conditionIn, type Standing, standingVerdicts } from '../api/conditions.ts';
-import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
+import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { event } from './action.ts';
 import { reconcileLimits } from './limits.ts';
-import { remediesOf, urgentRemedies } from './operations/remedy.ts';
+import {
+  cannotRun,
+  lastingTrouble,
+  remediesOf,
+  urgentRemedies,
+  withRestoreOutage,
+} from './operations/remedy.ts';
 import { standstillOf } from './state.ts';
 import type { Feature, PlanInput, StepOutcome } from './step.ts';
+import { isUnderWay } from './template/last-good.ts';
 
 /** Sums the other conditions up as Ready, Reconciling and Stalled. */
 export const readiness: Feature = {
@@ -13,9 +20,12 @@ export const readiness: Feature = {
     const isRefused = outcome.then === 'fail' && outcome.reason !== soFar.update?.reason;
     const before = conditionIn(input.cluster.status, 'Progressing');
     const isNews = isRefused && before?.message !== outcome.message;
-    const [standing, cause] = withLockout(standingOf(input, outcome, soFar), soFar);
+    const [standing, found] = withLockout(standingOf(input, outcome, soFar), soFar);
+    const outage = standing === 'Stalled' ? withRestoreOutage(input, found) : undefined;
+    const cause = outage ?? found;
     const wasLate = conditionIn(input.cluster.status, 'Stalled')?.reason === late;
-    const refusal = isRefused ? remediesOf(input, outcome) : [];
+    const own = outage?.remedies ?? (cause.reason === cannotRun ? cause.remedies : undefined);
+    const refusal = own ?? (isRefused ? remediesOf(input, outcome) : []);
     const isUnadvised = standing === 'Stalled' && !soFar.remedies && refusal.length === 0;
     return {
       conditions: standingVerdicts(standing, cause),
@@ -53,11 +63,28 @@ function withLockout(
   return ['Stalled', { reason: cause.reason, message: `${auth.message}; also, ${cause.message}` }];
 }
 
+/** Reasons of TLSReady and AuthReady that no wait ends. A missing Secret may be on its way. */
+const blocking = ['NotPermitted', 'NameTaken', 'SecretInvalid', 'NoLogins'];
+/** The same, unless cert-manager may be about to issue another certificate. */
+const badCertificate = [
+  ...['SecretIncomplete', 'KeyMismatch', 'Expired', 'WrongUsage', 'NamesMissing'],
+  ...['UnknownAuthority', 'NoAuthority', 'AuthorityWithdrawn'],
+];
+
+function needsPerson({ spec: { tls } }: EtcdCluster, { reason }: Cause): boolean {
+  const isManaged = [tls?.peer, tls?.client].some((one) => one?.source.kind === 'cert-manager');
+  return blocking.includes(reason) || (badCertificate.includes(reason) && !isManaged);
+}
+
+/** Operations that only wait for a member. The others may still replace it, or roll it back. */
+const waiting = ['Repair', 'Bootstrap', 'Scale'];
+
 function standingOf(
-  { cluster, nowMs }: PlanInput,
+  input: PlanInput,
   outcome: StepOutcome,
   status: EtcdClusterStatus,
 ): [Standing | undefined, Cause] {
+  const { cluster, nowMs } = input;
   const { reason, message = '' } = status.update ?? {};
   if (outcome.then === 'fail') {
     // Alone, a refusal of the last good template would read as one of the spec.
@@ -73,10 +100,12 @@ function standingOf(
     return ['Stalled', isLate ? { ...lost, message: overdue } : lost];
   }
   // A failed update stays reported while other work goes on.
-
   if (reason !== undefined)
     return ['Stalled', { reason, message: overdue ? `${overdue}. Also, ${message}` : message }];
   if (overdue !== undefined) return ['Stalled', { reason: late, message: overdue }];
+  const isWaiting = outcome.then === 'wait' && waiting.includes(status.operation?.kind ?? '');
+  const trouble = isWaiting && !isUnderWay(status.update) ? lastingTrouble(input) : undefined;
+  if (trouble !== undefined) return ['Stalled', trouble];
   const before = conditionIn(cluster.status, 'Ready');
   const wasReady =
     before?.status === 'True' && before.observedGeneration === cluster.metadata.generation;
@@ -97,7 +126,9 @@ function standingOf(
   // No operation has a deadline for a full store or a missing Secret. A fence is meant to last.
   const isIdle = outcome.then === 'continue' && before?.reason === cause.reason;
   const isLate = nowMs - Date.parse(cause.lastTransitionTime) >= reconcileLimits.phaseMsMax;
-  return [isIdle && isLate && !status.fencedMembers?.length ? 'Stalled' : 'Reconciling', cause];
+  const isStalled =
+    isIdle && (isLate || needsPerson(cluster, cause)) && !status.fencedMembers?.length;
+  return [isStalled ? 'Stalled' : 'Reconciling', cause];
 }
 
 function overdueOf({ operation }: EtcdClusterStatus, nowMs: number): string | undefined {

@@ -42,6 +42,13 @@ function merge(world: World, path: readonly string[], value: unknown): boolean {
 
 const etcdctl = (words: string) => new RegExp(`^kubectl etcd ctl -n db main -- ${words}$`);
 
+function restore(world: World): boolean {
+  if (!world.isQuorumGone()) world.accuse('advises a restore, although a quorum has its data');
+  const replaces = world.cluster.status?.clusterID;
+  const destination = { pvc: { claimName: 'backups' } };
+  return world.set('restore', { replaces, name: 'good', destination });
+}
+
 export const commands: readonly Command[] = [
   { name: 'recover-quorum', pattern: annotation('recover-quorum'), run: annotate },
   { name: 'accept-data-loss', pattern: annotation('accept-data-loss'), run: annotate },
@@ -85,14 +92,7 @@ export const commands: readonly Command[] = [
   {
     name: 'restore',
     pattern: /^kubectl etcd restore -n db main --backup \S+$/,
-    run: (world) => {
-      if (!world.isQuorumGone()) world.accuse('advises a restore, although a quorum has its data');
-      const [replaces, destination] = [
-        world.cluster.status?.clusterID,
-        { pvc: { claimName: 'backups' } },
-      ];
-      return world.set('restore', { replaces, name: 'good', destination });
-    },
+    run: restore,
   },
   { name: 'wake', pattern: patchOf('hibernate'), isLast: true, run: patch },
   { name: 'unfence', pattern: patchOf('fencedMembers'), isLast: true, run: patch },
@@ -174,6 +174,12 @@ export const commands: readonly Command[] = [
  * where the problem may quote the API server.
  */
 export const corrections: readonly Command[] = [
+  {
+    // The person has a backup that the operator does not know of.
+    name: 'restore',
+    pattern: /^NeedsRestore: no member has usable data/,
+    run: (world, _, { command }) => command.startsWith('kubectl edit') && restore(world),
+  },
   {
     name: 'raise the quota',
     pattern: /exceeded quota: (\w+)/,

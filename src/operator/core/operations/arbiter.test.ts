@@ -88,7 +88,7 @@ test('a cluster is told to start over only if all its members have lost their da
     passes.after(1, { 'main-0': lost, 'main-1': lost, 'main-2': last });
     return stall(passes.after(601)) ?? '';
   };
-  assert.match(adviceFor(lost), /has usable data\. Recreate the cluster, or restore a backup/);
+  assert.match(adviceFor(lost), /^NeedsRestore: no member has usable data/);
   assert.match(adviceFor({ instance: false }), /Let the members reach each other/);
 });
 

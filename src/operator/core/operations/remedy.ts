@@ -1,13 +1,23 @@
 /** What a person can do about an operation that has failed, or has missed its deadline. */
 
-import type { Remedy, Suggestion } from '../../api/cluster/remedies.ts';
-import { type Cause, remediesFor } from '../../api/conditions.ts';
+import { type Remedy, type Suggestion, sentenceOf } from '../../api/cluster/remedies.ts';
+import { advised, type Cause, conditionIn, remediesFor, sentences } from '../../api/conditions.ts';
+import { bytesOf } from '../../api/quantity.ts';
 import { reconcileLimits } from '../limits.ts';
 import { isDown } from '../liveness.ts';
-import { endsAsRemoved, isOverdue, lacksSpace } from '../member-health.ts';
+import { lossOfAllData } from '../lost-data.ts';
+import {
+  awaitsRestart,
+  endsAgainAndAgain,
+  endsAsRemoved,
+  isOverdue,
+  lacksMemory,
+  lacksSpace,
+  mayHaveServed,
+} from '../member-health.ts';
 import { reasonOf } from '../member-reason.ts';
 import { deletionOf } from '../node-trouble.ts';
-import { restoreSuggestions } from '../restore-advice.ts';
+import { isSuccessors, openRestore } from '../open-restore.ts';
 import { cordonKey, matches } from '../scheduling.ts';
 import type { Liveness, MemberState } from '../state.ts';
 import { hasQuorum } from '../state.ts';
@@ -55,6 +65,28 @@ export function remediesOf(
   return stall.remedies ?? remediesFor(stall, { action, command: settings.advice.edit(cluster) });
 }
 
+/** Adds to a stall that a restore in place has stopped the old members, and the way back if any. */
+export function withRestoreOutage(input: PlanInput, stall: Cause): Cause | undefined {
+  const { cluster, observed, state } = input;
+  const restore = openRestore(cluster);
+  if (restore === undefined || state.hasFormed) return undefined;
+  if (!observed.workloads.every(({ bootstrap }) => isSuccessors(cluster, bootstrap)))
+    return undefined;
+  const message = `no member serves, because the restore has stopped the old ones: ${stall.message}`;
+  const mayGoBack =
+    observed.replacedVolumes?.some(({ clusterId }) => clusterId === restore.replaces) &&
+    !observed.instances.some(mayHaveServed);
+  const how = 'remove spec.restore, and the old cluster resumes with its own data';
+  const back = mayGoBack ? [withdrawing(input, how, { restore: null })] : [];
+  const onward = {
+    action: 'To go on, remove the cause or change the spec. Each member needs one new volume',
+    command: input.settings.advice.edit(cluster),
+  };
+  const isRefusal = stall.reason !== 'DeadlineExceeded' && stall.remedies === undefined;
+  const told = advised({ reason: stall.reason, message }, ...(isRefusal ? [onward] : []), ...back);
+  return { ...told, remedies: [...(stall.remedies ?? []), ...(told.remedies ?? [])] };
+}
+
 /** None before the deadline, and at least one after it. */
 export function overdueRemedies(
   input: PlanInput,
@@ -63,6 +95,8 @@ export function overdueRemedies(
   const { state, nowMs } = input;
   const { withdrawal, remedy, outcome, deadlineMs, kind } = request;
   if (nowMs < deadlineMs || outcome.then === 'fail') return [];
+  const lost = lossOfAllData(input);
+  if (lost?.remedies) return lost.remedies;
   const ofMembers = state.members.flatMap((member) => memberRemedies(input, member));
   const own = [remedy, withdrawal].filter((suggestion) => suggestion !== undefined);
   if (ofMembers.length + own.length === 0) own.push(lastResort(input));
@@ -70,21 +104,12 @@ export function overdueRemedies(
   return [...ofMembers, ...remediesFor({ reason: 'DeadlineExceeded', message }, ...own)];
 }
 
-function lastResort(input: PlanInput): Suggestion {
-  const { cluster, state, settings } = input;
-  const { advice } = settings;
+function lastResort({ cluster, state, settings: { advice } }: PlanInput): Suggestion {
   // During a takeover a restore takes more steps, which that feature names.
   if (!state.hasFormed || hasQuorum(state) || state.members.some(({ old }) => old))
     return {
       action: 'The operator keeps trying, and its events say what fails',
       command: advice.describe(cluster, `etcdcluster/${cluster.metadata.name}`),
-    };
-  if (state.members.every(({ loss }) => loss))
-    return {
-      action:
-        'No member that the operator runs has usable data. Recreate the cluster, or restore a backup',
-      command:
-        restoreSuggestions(input)[0]?.command ?? advice.restore(cluster, ['--backup', 'BACKUP']),
     };
   return {
     action: 'Let the members reach each other, or restore a backup with spec.restore',
@@ -93,18 +118,52 @@ function lastResort(input: PlanInput): Suggestion {
 }
 
 /**
- * The remedies that do not wait for a deadline. No wait gives a member memory or space, and an
- * outage is too costly. But an old member of a takeover can only be given up, and the lack of a
- * quorum may be why a member crashes or hangs, so those do wait.
+ * The remedies that do not wait for a deadline. No wait gives a member memory or space, a drain
+ * may be permanent, and an outage is too costly. But an old member of a takeover can only be given
+ * up, and the lack of a quorum may be why a member crashes or hangs, so those do wait.
  */
 export function urgentRemedies(input: PlanInput): readonly Remedy[] {
   const { state } = input;
+  if (lossOfAllData(input) !== undefined) return [];
   const isOut = state.hasFormed && !hasQuorum(state) && !state.isElecting;
   return state.members
     .filter(({ liveness, old }) => liveness.state === 'Down' && !old)
     .filter(({ liveness: { cause } }) => cause !== 'Crash' && cause !== 'Hang')
     .flatMap((member) => memberRemedies(input, member))
-    .filter(({ cause }) => isOut || cause === 'Memory' || cause === 'VolumeFull');
+    .filter(({ cause }) => isOut || ['Memory', 'VolumeFull', 'NodeCordoned'].includes(cause));
+}
+
+export const cannotRun = 'MemberCannotRun';
+
+/**
+ * Names the members that run the wanted template, and cannot until a person changes the spec: they
+ * keep running out of memory or disk space, or their image's name is invalid.
+ */
+export function lastingTrouble(input: PlanInput): Cause | undefined {
+  const remedies = input.state.members.flatMap((member) => {
+    const cause = lastingCauseOf(input, member);
+    const liveness = { ...member.liveness, state: 'Down', cause } as const;
+    return cause === undefined ? [] : memberRemedies(input, { ...member, liveness });
+  });
+  if (remedies.length === 0) return undefined;
+  const problems = [...new Set(remedies.map(({ problem }) => problem))].join('; ');
+  return { reason: cannotRun, message: sentences(problems, ...remedies.map(sentenceOf)), remedies };
+}
+
+function lastingCauseOf({ cluster, nowMs }: PlanInput, member: MemberState): Liveness['cause'] {
+  const { instance, workload, volume, report, isUpdated, loss } = member;
+  if (!instance || !workload || report || loss || !isUpdated) return undefined;
+  if (instance.isBeingDeleted || awaitsRestart(instance, workload)) return undefined;
+  const { container } = instance;
+  if (container.state === 'waiting' && container.reason === 'InvalidImageName') return 'Image';
+  // The verdict stands while the process tries again.
+  const wasTold =
+    conditionIn(cluster.status, 'Stalled')?.reason === cannotRun &&
+    cluster.status?.remedies?.some((remedy) => remedy.member === member.name);
+  if (!wasTold && !endsAgainAndAgain(instance, nowMs)) return undefined;
+  if (lacksMemory(instance)) return 'Memory';
+  const isGrowing = volume?.bytes !== undefined && volume.bytes < bytesOf(volume.sizeRequest);
+  return lacksSpace(instance) && !isGrowing ? 'Volume' : undefined;
 }
 
 /** Says of each suggestion that it is for the member's present trouble. */

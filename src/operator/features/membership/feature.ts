@@ -66,8 +66,9 @@ function recordedClusterId({ cluster, state }: PlanInput): string {
 /** An event for each member that cannot start, when that begins or its cause changes. */
 function memberNotices({ state, cluster }: PlanInput): readonly Action[] {
   return state.members.flatMap((member): readonly Action[] => {
-    const { name, instance } = member;
-    if (instance?.isBeingDeleted !== false || !isStuck(instance)) return [];
+    const { name, instance, loss, isRemoved } = member;
+    // A member that is given up has events of its own, and its volume may only be retained.
+    if (instance?.isBeingDeleted !== false || !isStuck(instance) || loss || isRemoved) return [];
     const reason = reasonOf(member);
     const before = cluster.status?.members.find((one) => one.name === name)?.reason;
     if (before === reason) return [];

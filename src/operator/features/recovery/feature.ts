@@ -5,8 +5,9 @@ import {
   type RecoveryStatus,
   recoverAnnotation,
 } from '../../api/cluster/recovery.ts';
-import { advised, type Cause, isoSeconds, withMessage } from '../../api/conditions.ts';
+import { advised, type Cause, conditionIn, isoSeconds, withMessage } from '../../api/conditions.ts';
 import { type Action, event } from '../../core/action.ts';
+import { lossOfAllData, needsRestore } from '../../core/lost-data.ts';
 import { reasonOf } from '../../core/member-reason.ts';
 import { retaining } from '../../core/operations/remedy.ts';
 import type { Requester } from '../../core/operations/request.ts';
@@ -20,7 +21,8 @@ export const recovery: Feature = {
     const status = recoveryStatusOf(input, isoSeconds(input.nowMs));
     const { quorumLoss, dataLoss } = status ?? {};
     const before = input.cluster.status?.recovery;
-    const advice = quorumLoss ? lossAdvice(input, quorumLoss) : silenceAdvice(input);
+    const allLost = lossOfAllData(input);
+    const advice = quorumLoss ? lossAdvice(input, quorumLoss) : (allLost ?? silenceAdvice(input));
     const conditions =
       advice === undefined
         ? []
@@ -31,6 +33,10 @@ export const recovery: Feature = {
       conditions.push({ type: 'QuorumLost', status: 'True', ...advice, reason });
       const isNews = before?.quorumLoss?.confirmation !== confirmation;
       if (isNews) events.push(event('Warning', 'QuorumLost', advice.message));
+    } else if (allLost !== undefined) {
+      conditions.push({ type: 'QuorumLost', status: 'True', ...allLost });
+      const isNews = conditionIn(input.cluster.status, 'QuorumLost')?.reason !== needsRestore;
+      if (isNews) events.push(event('Warning', 'QuorumLost', allLost.message));
     }
     if (dataLoss !== undefined) {
       const { message, remedies } = costOf(input, dataLoss);
@@ -119,7 +125,8 @@ function costOf({ cluster, settings }: PlanInput, loss: DataLossStatus): Cause {
   const kept = keptVolumes.length === 0 ? '' : `; retained volumes: ${keptVolumes.join(', ')}`;
   const what =
     `at ${recoveredAt} the cluster was recovered from ${survivor} at revision ` +
-    `${revision}; a later write that only ${lostMembers.join(', ')} had is missing${kept}`;
+    `${revision}; any later write that only ${lostMembers.join(' or ')} had is lost, ` +
+    `and there may have been none${kept}`;
   const cost = { reason: 'QuorumRecovered', message: what };
   const command = settings.advice.annotate(cluster, acceptLossAnnotation, confirmation);
   return loss.isAccepted ? cost : advised(cost, { action: 'To acknowledge this', command });

@@ -133,6 +133,10 @@ test('the status reports the possible data loss until a user accepts it', () => 
   const { quorumLoss, dataLoss } = back.status.recovery ?? {};
   assert.equal(quorumLoss, undefined);
   assert.deepEqual([dataLoss?.survivor, dataLoss?.raftIndex], ['main-1', 700]);
+  assert.match(
+    messageOf(back, 'DataLossPossible'),
+    /only main-0 or main-2 had.*may have been none/,
+  );
   assert.match(messageOf(back, 'DataLossPossible'), /accept-data-loss=[0-9a-f]{10}$/);
   const events = back.actions.flatMap((one) => (one.kind === 'emit-event' ? [one.reason] : []));
   assert.ok(events.includes('QuorumRecovered'));

@@ -1,8 +1,8 @@
 import { describeSource } from '../../api/cluster/restore.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
-import { isRunning } from '../../core/member-health.ts';
+import { isRunning, mayHaveServed } from '../../core/member-health.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
-import type { ObservedInstance, ObservedWorkload } from '../../core/observed.ts';
+import type { ObservedWorkload } from '../../core/observed.ts';
 import { isSuccessors, openRestore } from '../../core/open-restore.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { requester } from '../../core/operations/request.ts';
@@ -92,8 +92,4 @@ function takeBack(input: PlanInput): StepOutcome {
     ...own.map((one): Action => ({ kind: 'take-volume-back', ...volumeNamed(one) })),
     event('Normal', 'RestoreTakenBack', `cluster ${recorded} resumes with its own data`),
   ]);
-}
-
-function mayHaveServed(instance: ObservedInstance): boolean {
-  return instance.restored !== undefined || instance.container.state === 'running';
 }

@@ -1,0 +1,96 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type MemberOptions, startMs } from '../../../test/support/operator/operator-fixtures.ts';
+import { Passes } from '../../../test/support/operator/reconcile-rows.ts';
+import { readEtcdBackup } from '../api/backup/etcd-backup.ts';
+import { conditionIn } from '../api/conditions.ts';
+import type { ReconcileResult } from './pass.ts';
+
+const destination = { pvc: { claimName: 'backups' } };
+const nightly = readEtcdBackup({
+  metadata: { name: 'nightly' },
+  ...{
+    spec: { clusterRef: 'main', destination },
+    status: { phase: 'Completed', clusterID: 'c1', savedTime: '2026-10-01', location: 'pvc://b/n' },
+  },
+});
+
+const waiting = (reason: string) =>
+  ({ isReady: false, container: { state: 'waiting', reason } }) as const;
+const lost: MemberOptions = { volume: false, report: false, instance: waiting('Unschedulable') };
+const alone = { restartCount: 3, lastOutput: 'cannot fetch cluster info from peer urls' };
+const emptied: MemberOptions = {
+  report: false,
+  instance: { ...waiting('CrashLoopBackOff'), ...alone },
+};
+const restarted = (agoMs: number): MemberOptions => ({
+  report: false,
+  instance: {
+    ...alone,
+    isReady: false,
+    container: { state: 'running', startedMs: startMs - agoMs },
+  },
+});
+
+/** A healthy cluster with a backup, whose members are then as given. */
+function struck(...members: readonly MemberOptions[]) {
+  const named = (all: readonly MemberOptions[]) =>
+    Object.fromEntries(all.map((one, at) => [`main-${at}`, one]));
+  const passes = new Passes({ size: members.length }, named(members.map(() => ({}))));
+  passes.more = { backups: { backups: [nightly], schedules: [] } };
+  passes.after(0);
+  return { passes, result: passes.after(1, named(members)) };
+}
+
+function stallOf({ status }: ReconcileResult): string | undefined {
+  const stalled = conditionIn(status, 'Stalled');
+  return stalled?.status === 'True' ? stalled.reason : undefined;
+}
+
+const commandsOf = ({ status }: ReconcileResult) => status.remedies?.map(({ command }) => command);
+
+for (const [what, ...members] of [
+  ['three lost volumes', lost, lost, lost],
+  ['the lost volume of the only member', lost],
+  ['the emptied volume of the only member', emptied],
+  ['lost and emptied volumes, also between two crashes', lost, emptied, restarted(0)],
+] as const) {
+  test(`a restore is the only advice, at once and after the deadline, for ${what}`, () => {
+    const { passes, result } = struck(...members);
+    const restore = ['kubectl etcd restore -n db main --backup nightly'];
+    assert.deepEqual([stallOf(result), commandsOf(result)], ['NeedsRestore', restore]);
+    const late = passes.after(601, members.length > 1 ? { 'main-2': lost } : {});
+    assert.deepEqual([stallOf(late), commandsOf(late)], ['NeedsRestore', restore]);
+    assert.ok(late.actions.every((one) => !('reason' in one) || one.reason !== 'QuorumLost'));
+  });
+}
+
+for (const [what, last] of [
+  ['is only silent', { instance: false }],
+  ['has run for a while since it found no data', restarted(60_000)],
+  [
+    'still runs on its deleted claim',
+    { volume: { state: 'deleting' }, report: false, instance: { isReady: false } },
+  ],
+] as const) {
+  test(`no restore is advised while a member ${what}`, () => {
+    assert.equal(stallOf(struck(lost, lost, last).result), undefined);
+  });
+}
+
+test('the advice names no EtcdBackup that does not exist', () => {
+  const { passes } = struck(lost);
+  passes.more = { backups: { backups: [], schedules: [] } };
+  const deleted = passes.after(1);
+  const never = new Passes({ size: 1 }, { 'main-0': lost }).after(0);
+  for (const result of [deleted, never])
+    assert.deepEqual(commandsOf(result), ['kubectl edit etcdcluster -n db main']);
+  assert.match(deleted.status.remedies?.[0]?.action ?? '', /pvc:..b.n.*replaces: "c1"/);
+  assert.match(never.status.remedies?.[0]?.action ?? '', /knows of no backup/);
+});
+
+test('a requested restore ends the stall', () => {
+  const { passes } = struck(lost);
+  passes.spec = { size: 1, restore: { destination, name: 'b', replaces: 'c1' } };
+  assert.equal(stallOf(passes.after(1)), undefined);
+});

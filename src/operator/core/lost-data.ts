@@ -1,0 +1,57 @@
+/** A cluster of which no member has usable data, and the restore that brings it back. */
+
+import type { Suggestion } from '../api/cluster/remedies.ts';
+import { advised, type Cause } from '../api/conditions.ts';
+import { findsNoData } from './member-health.ts';
+import { formedId, wantedRestore } from './open-restore.ts';
+import { restoreSuggestions } from './restore-advice.ts';
+import { hasQuorum, type MemberState } from './state.ts';
+import type { PlanInput } from './step.ts';
+
+export const needsRestore = 'NeedsRestore';
+
+/** Undefined while any member or volume may have the data, and once a restore is requested. */
+export function lossOfAllData(input: PlanInput): Cause | undefined {
+  const { cluster, observed, state, nowMs } = input;
+  const { spec, status } = cluster;
+  const id = formedId(cluster);
+  if (id === '' || hasQuorum(state) || wantedRestore(cluster) || spec.hibernate) return undefined;
+  // The old members of a takeover have volumes too, and that feature names the way to them.
+  if (status?.takeover && status.takeover.phase !== 'Finished') return undefined;
+  const hasOtherVolumes =
+    observed.keptVolumes.length > 0 ||
+    observed.replacedVolumes?.some(({ clusterId }) => clusterId === id);
+  // A member that was added by hand is not observed without a quorum.
+  const hasForeignMember = status?.members.some(
+    ({ peerURL, state }) => peerURL === undefined && state !== undefined && state !== 'Lost',
+  );
+  if (hasOtherVolumes || hasForeignMember) return undefined;
+  if (!state.members.every((member) => isWithoutData(member, nowMs))) return undefined;
+  const message = 'no member has usable data, and only a restore brings the cluster back';
+  const restores = restoreSuggestions(input);
+  const steps = restores.length > 0 ? restores : [withoutBackupObject(input)];
+  return advised({ reason: needsRestore, message }, ...steps);
+}
+
+/** A pod keeps its deleted claim, and the data on it, for as long as it runs. */
+function isWithoutData(member: MemberState, nowMs: number): boolean {
+  const { loss, report, volume, workload, instance, nodeTrouble } = member;
+  if (findsNoData(member, nowMs)) return true;
+  const holdsClaim =
+    volume?.state === 'deleting' &&
+    volume.id === workload?.volumeId &&
+    instance?.container.state === 'running' &&
+    !instance.isBeingDeleted &&
+    !nodeTrouble;
+  return loss !== undefined && report === undefined && !holdsClaim;
+}
+
+/** Stored backups outlive their EtcdBackups, and others may never have had one. */
+function withoutBackupObject({ cluster, settings: { advice } }: PlanInput): Suggestion {
+  const last = cluster.status?.backup?.lastSuccessful;
+  const field = `spec.restore, with replaces: "${cluster.status?.clusterID}"`;
+  const action = last
+    ? `The newest known backup is ${last.location || last.name}. Name its destination in ${field}`
+    : `The operator knows of no backup. Without one, delete the EtcdCluster and its volumes, and apply it again to start empty. If you have one, name it in ${field}`;
+  return { action, command: advice.edit(cluster) };
+}
