@@ -240,15 +240,17 @@ export class KubernetesClient {
     return this.#patch<T>(resource, name, patch, 'application/json-patch+json', subresource);
   }
 
+  /** A dry run passes validation, quotas and webhooks, and stores nothing. */
   async create<T extends KubernetesObject>(
     resource: Resource,
     object: T,
     signal?: AbortSignal,
+    options: { readonly dryRun?: 'All' } = {},
   ): Promise<T> {
     return await this.#json<T>({
       method: 'POST',
       path: collectionPath(resource, nameOf(object).namespace),
-      query: { fieldManager: this.#fieldManager, fieldValidation: 'Strict' },
+      query: { fieldManager: this.#fieldManager, fieldValidation: 'Strict', ...options },
       body: object,
       signal,
     });

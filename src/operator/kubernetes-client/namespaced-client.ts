@@ -58,8 +58,8 @@ export function inNamespace(client: ObjectClient, namespace: string): Namespaced
               );
             });
           }),
-    create: (resource, object, signal) =>
-      within(resource, nameOf(object).namespace, () => client.create(resource, object, signal)),
+    create: (resource, object, ...rest) =>
+      within(resource, nameOf(object).namespace, () => client.create(resource, object, ...rest)),
     apply: (resource, object) =>
       within(resource, nameOf(object).namespace, () => client.apply(resource, object)),
     mergePatch: (resource, at, ...rest) =>

@@ -10,6 +10,7 @@ import { standstillOf } from '../core/state.ts';
 import type { Obstacle } from '../core/status.ts';
 import type { ReconcileSettings } from '../core/step.ts';
 import { dependsOnPolicies } from '../core/template/default-requests.ts';
+import { withClaimRefusal } from '../features/admission/io/admit-restore.ts';
 import { readGovernedResources } from '../features/admission/io/read-policies.ts';
 import { withRefusals } from '../features/admission/io/read-refusals.ts';
 import { RefusedWrites } from '../features/admission/io/refused-writes.ts';
@@ -125,6 +126,7 @@ export class KubernetesPlatform implements Platform {
           return undefined;
         })
       : undefined;
+    const ofBackups = await backups.observe(cluster);
     return {
       ...snapshot,
       ...explained,
@@ -133,7 +135,8 @@ export class KubernetesPlatform implements Platform {
       governedResources,
       isCopyHeldBack: this.#parts.copies?.holdsBack(this.#key),
       monitoring: this.#monitoring?.observed,
-      ...(await backups.observe(cluster)),
+      ...ofBackups,
+      trial: await withClaimRefusal(client, cluster, snapshot, ofBackups.trial),
     };
   }
 

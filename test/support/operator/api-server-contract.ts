@@ -98,6 +98,17 @@ export const apiServerClaims: Readonly<Record<string, Claim>> = {
     await server.delete(resources.etcdCluster, name, { uid: made.metadata?.uid ?? '' });
   },
 
+  'a dry run stores nothing, and finds a name that is taken': async (server, namespace) => {
+    const name = { namespace, name: 'contract-dry-run' };
+    const secret = { apiVersion: 'v1', kind: 'Secret', metadata: name };
+    const dryRun = () => server.create(resources.secret, secret, undefined, { dryRun: 'All' });
+    await dryRun();
+    assert.equal(await server.get(resources.secret, name), undefined);
+    const made = await server.create<KubernetesObject>(resources.secret, secret);
+    await assert.rejects(dryRun(), isConflict);
+    await server.delete(resources.secret, name, { uid: made.metadata?.uid ?? '' });
+  },
+
   'a version is a precondition of an apply, a JSON patch and a delete, but not of a creation':
     async (server, namespace) => {
       const { statefulSet } = resources;

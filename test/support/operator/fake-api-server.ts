@@ -165,14 +165,19 @@ export class FakeApiServer {
   }
 
   /** Events are recorded but not stored. */
-  async create<T extends KubernetesObject>(resource: Resource, object: T): Promise<T> {
+  async create<T extends KubernetesObject>(
+    resource: Resource,
+    object: T,
+    _?: AbortSignal,
+    { dryRun }: { readonly dryRun?: 'All' } = {},
+  ): Promise<T> {
     if (resource.kind !== 'Event') {
       const { namespace = '', name = '' } = object.metadata ?? {};
       this.refuse?.(`create ${resource.kind} ${name}`);
       if (this.objects.has(objectPath(resource, { namespace, name }))) {
         throw new KubernetesError(409, 'AlreadyExists', `${name} already exists`);
       }
-      return this.#stored(resource, object);
+      return dryRun ? object : this.#stored(resource, object);
     }
     const { reason = '', note = '' } = object as { reason?: string; note?: string };
     this.notes.push({ reason, note });

@@ -23,7 +23,7 @@ export function restoringOf({ cluster, observed }: StepInput): RestoringStatus |
   const hash = restoreHash(restore);
   if (known !== undefined && restoreHash(known.source) === hash) return known;
   const { trial } = observed;
-  if (trial?.state !== 'passed' || trial.hash !== hash) return undefined;
+  if (trial?.state !== 'passed' || trial.hash !== hash || trial.claimRefusal) return undefined;
   const { replaces, ...source } = restore;
   return { replaces, source: { ...source, ...bumpBase(cluster) } };
 }
@@ -54,7 +54,10 @@ export function restoreObstacle(input: StepInput): string | undefined {
   if (restore === undefined || openRestore(cluster) !== undefined) return undefined;
   const missing = missingBackup(restore);
   const trial = trialOf(input);
-  const why = missing ?? trial?.message ?? '';
+  const noRoom =
+    trial?.claimRefusal &&
+    `the restore keeps the old volumes and needs a new one for each member, but the first is refused: ${trial.claimRefusal}`;
+  const why = missing ?? noRoom ?? trial?.message ?? '';
   if (why === '') return undefined;
   const what = trial?.state === 'failed' ? `${describeSource(restore)} cannot be restored: ` : '';
   return `spec.restore has stopped no member: ${what}${why}`;

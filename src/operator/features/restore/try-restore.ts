@@ -1,4 +1,5 @@
 import { describeSource } from '../../api/cluster/restore.ts';
+import { advised } from '../../api/conditions.ts';
 import type { Action } from '../../core/action.ts';
 import { openRestore, restoreLimitMs, wantedRestore } from '../../core/open-restore.ts';
 import { withdrawing } from '../../core/operations/remedy.ts';
@@ -35,16 +36,25 @@ export const tryRestore = chore({ needs: [], goesFirst: true }, (input) => {
 
 /** Reports the trial's progress. A restore needs no quorum, so it comes before the lack of one. */
 export const awaitTrial: Requester = (input) => {
-  const { cluster } = input;
+  const { cluster, settings } = input;
   const restore = wantedRestore(cluster);
   if (restore === undefined || openRestore(cluster) !== undefined) return [];
   const obstacle = restoreObstacle(input);
-  const hasFailed = obstacle !== undefined && trialOf(input)?.state === 'failed';
+  const trial = trialOf(input);
+  const hasFailed = obstacle !== undefined && trial?.state === 'failed';
   const message = `${describeSource(restore)} is being restored as a trial; the members stop once that succeeds`;
   const withdrawal = withdrawing(input, 'remove spec.restore', { restore: null });
   const bounds = { limitMs: restoreLimitMs(restore), withdrawal };
+  const makeRoom = {
+    action: 'Raise the quota or meet the policy, and the restore begins',
+    command: settings.advice.describe(cluster, 'resourcequota,limitrange'),
+  };
+  const outcome = (hasFailed || trial?.claimRefusal ? fail : blockedBy)(
+    'Restoring',
+    obstacle ?? message,
+  );
   return requested(
     { kind: 'Restore', cause: 'Backup', rank: 'Last', phase: 'Verifying', ...bounds },
-    (hasFailed ? fail : blockedBy)('Restoring', obstacle ?? message),
+    trial?.claimRefusal ? advised(outcome, makeRoom, withdrawal) : outcome,
   );
 };

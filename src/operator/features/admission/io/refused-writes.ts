@@ -7,6 +7,11 @@ import { hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 
 /** 500 is the answer for a webhook that is down, and for an unknown field in an applied object. */
 const refusals = [400, 403, 422, 500];
+
+export function isRefusal(error: unknown): boolean {
+  return refusals.some((code) => hasStatus(error, code));
+}
+
 /** The oldest refusal is forgotten beyond this number. */
 const REFUSED_MAX = 16;
 
@@ -30,7 +35,7 @@ export class RefusedWrites {
     try {
       return await write;
     } catch (error) {
-      if (action.kind !== 'write-secret' && refusals.some((code) => hasStatus(error, code))) {
+      if (action.kind !== 'write-secret' && isRefusal(error)) {
         const { generation } = metadata;
         const refusal = { what, why: messageOf(error), atMs: this.#clock.wallMs(), generation };
         this.#refused = [...this.#refused, refusal].slice(-REFUSED_MAX);

@@ -1,0 +1,44 @@
+import { messageOf } from '../../../../base/error-text.ts';
+import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
+import { bytesOf } from '../../../api/quantity.ts';
+import type { ObservedTrial } from '../../../core/observed/restore.ts';
+import type { Observed } from '../../../core/observed.ts';
+import { openRestore, wantedRestore } from '../../../core/open-restore.ts';
+import { isInMemory } from '../../../core/state.ts';
+import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import { resources } from '../../../kubernetes-client/resources.ts';
+import { memberVolumeClaim, memberVolumePlan } from '../../../resources/claim.ts';
+import { memberName } from '../../../resources/names.ts';
+import { isRefusal } from './refused-writes.ts';
+
+/**
+ * Adds to a passed trial whether the API server would refuse the restored member's claim. The old
+ * volumes are kept, so stopping their members frees no storage quota. A dry run reserves nothing,
+ * and so leaves nothing behind if the restore is withdrawn.
+ */
+export async function withClaimRefusal(
+  client: ApiVerbs<'create'>,
+  cluster: EtcdCluster,
+  { volumes, replacedVolumes = [] }: Pick<Observed, 'volumes' | 'replacedVolumes'>,
+  trial: ObservedTrial | undefined,
+): Promise<ObservedTrial | undefined> {
+  const isDue = wantedRestore(cluster) !== undefined && openRestore(cluster) === undefined;
+  if (trial?.state !== 'passed' || !isDue || isInMemory(cluster)) return trial;
+  const taken = [...volumes, ...replacedVolumes].map(({ name }) => name);
+  const plan = memberVolumePlan(cluster, memberName(cluster, 0), taken);
+  // The new volume is as large as the largest one that it replaces.
+  const sizeRequest = volumes
+    .filter(({ isRetained, state }) => !isRetained && state !== 'deleting')
+    .map((volume) => volume.sizeRequest || plan.sizeRequest)
+    .reduce((a, b) => (bytesOf(b) > bytesOf(a) ? b : a), plan.sizeRequest);
+  const claim = memberVolumeClaim(cluster, { ...plan, sizeRequest });
+  try {
+    await client.create(resources.volumeClaim, claim, undefined, { dryRun: 'All' });
+    return trial;
+  } catch (error) {
+    if (isRefusal(error)) return { ...trial, claimRefusal: messageOf(error) };
+    // Names are checked after admission, and the restore picks a free one.
+    if (hasStatus(error, 409)) return trial;
+    throw error;
+  }
+}

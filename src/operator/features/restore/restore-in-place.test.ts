@@ -1,0 +1,86 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
+import { FakeApiServer } from '../../../../test/support/operator/fake-api-server.ts';
+import { FormedCluster } from '../../../../test/support/operator/formed-cluster.ts';
+import { clusterOf, volumeOf } from '../../../../test/support/operator/operator-fixtures.ts';
+import { run } from '../../../../test/support/operator/reconcile-rows.ts';
+import { conditionIn } from '../../api/conditions.ts';
+import { KubernetesError } from '../../kubernetes-client/kubernetes-client.ts';
+import { resources } from '../../kubernetes-client/resources.ts';
+import { kubectlAdvice } from '../../resources/pod-settings.ts';
+import { withClaimRefusal } from '../admission/io/admit-restore.ts';
+
+const source = { destination: { pvc: { claimName: 'backups' } }, name: 'b' };
+const quota = 'exceeded quota: disks, requested: requests.storage=1Gi';
+const withdrawal = kubectlAdvice.patch(clusterOf({}), { restore: null });
+
+test('no member stops for a restore until the API server admits its claim', async () => {
+  await using formed = await FormedCluster.start({ size: 3, fastFailover: { enabled: false } });
+  const { server } = formed;
+  server.refuse = (write) => {
+    if (write.includes('PersistentVolumeClaim')) throw new KubernetesError(403, 'Forbidden', quota);
+  };
+  formed.change({ restore: { ...source, replaces: formed.status?.clusterID } });
+  const trial = { namespace: 'db', name: 'main-restore-trial' };
+  const kinds = () => [...server.objects.values()].map(({ kind }) => kind);
+  await formed.passUntil('a trial', () => kinds().includes('Job'));
+  const status = { conditions: [{ type: 'Complete', status: 'True' }] };
+  await server.mergePatch(resources.job, trial, { status }, 'status');
+
+  const stall = () => conditionIn(formed.status, 'Stalled');
+  await formed.passUntil('a stall', () => stall()?.status === 'True');
+  assert.match(stall()?.message ?? '', /^spec.restore has stopped no member: .*exceeded quota/);
+  assert.equal(formed.status?.remedies?.at(-1)?.command, withdrawal);
+  assert.equal(formed.status.restoring, undefined);
+  assert.ok(formed.workload('main-0'));
+
+  server.refuse = undefined;
+  await formed.passUntil('the restore', () => formed.status?.restoring, 1_000);
+});
+
+test('the claim that is tried is as large as the largest old one, and is not stored', async (t) => {
+  const cluster = clusterOf(
+    { restore: { ...source, replaces: 'c1' } },
+    { status: { clusterID: 'c1' } },
+  );
+  const server = new FakeApiServer();
+  const create = t.mock.method(server, 'create');
+  const volumes = [{ ...volumeOf(cluster, 'main-0'), sizeRequest: '50Gi' }];
+  const trial = {
+    uid: 'u',
+    hash: '',
+    state: 'passed',
+    message: '',
+    isBeingDeleted: false,
+  } as const;
+  assert.equal(await withClaimRefusal(server, cluster, { volumes }, trial), trial);
+  const claim: V1PersistentVolumeClaim | undefined = create.mock.calls[0]?.arguments[1];
+  assert.equal(claim?.spec?.resources?.requests?.['storage'], '50Gi');
+  assert.equal(server.objects.size, 0);
+});
+
+test('a refusal after the members have stopped says so, and gives the way back if there is one', () => {
+  const restore = { ...source, replaces: 'c1' };
+  const parsed = clusterOf({ restore }).spec.restore ?? assert.fail();
+  const status = { clusterID: 'c1', restoring: { replaces: 'c1', source: parsed } };
+  const cluster = clusterOf({ restore }, { status });
+  const refusedWrites = [{ what: 'creating the volume of main-0', why: quota, atMs: 0 }];
+  const old = {
+    memberName: 'main-0',
+    name: 'data-main-0-0',
+    id: 'd',
+    clusterId: 'c1',
+    removal: '',
+  };
+  const told = (replacedVolumes: readonly (typeof old)[]) => {
+    const { status } = run(cluster, {}, { refusedWrites, replacedVolumes });
+    assert.match(
+      conditionIn(status, 'Stalled')?.message ?? '',
+      /^no member serves.*exceeded quota/,
+    );
+    return status.remedies?.map(({ command }) => command);
+  };
+  const edit = 'kubectl edit etcdcluster -n db main';
+  assert.deepEqual([told([old]), told([])], [[edit, withdrawal], [edit]]);
+});
