@@ -1,6 +1,7 @@
 /** Lasting faults during a takeover, and the commands with which a person answers `Stalled`. */
 
-import { conditionIn } from '../../../src/operator/api/conditions.ts';
+import { readEtcdBackup } from '../../../src/operator/api/backup/etcd-backup.ts';
+import { conditionIn, isoSeconds } from '../../../src/operator/api/conditions.ts';
 import type { Command } from './commands.ts';
 import { type Listed, quorum } from './objects.ts';
 import type { OldWorld } from './old-world.ts';
@@ -72,32 +73,71 @@ export class TakeoverPerson {
 
   #rescue(): readonly Command[] {
     const world = this.#world;
-    const step = (name: string, pattern: RegExp, run: () => unknown): Command => ({
+    const step = (name: string, pattern: RegExp, run: Command['run']): Command => ({
       name,
       pattern,
-      run: () => this.#helplessPasses >= 12 && run(),
+      run: (...given) => this.#helplessPasses >= 12 && run(...given),
     });
+    const restore = () => {
+      if (side(world, 'main-').some(({ id }) => world.isCaughtUp(id)))
+        world.accuse('offers no recovery from a new member that has all data');
+      const replaces = world.cluster.status?.clusterID;
+      const restore = { replaces, name: 'good', destination };
+      world.set('restore', restore);
+      world.old.patch('EtcdCluster', 'main', { spec: { restore } });
+    };
     return [
-      step('save a survivor', /^kubectl etcd backup -n db main --name main-rescue/, () => {
-        if (!world.members.some(({ id }) => world.runs(id)))
-          world.accuse('advises a backup, and no member runs');
-      }),
-      step('restore', /^kubectl etcd restore -n db main --backup \S+ --wait=false$/, () => {
-        if (side(world, 'main-').some(({ id }) => world.isCaughtUp(id)))
-          world.accuse('offers no recovery from a new member that has all data');
-        const replaces = world.cluster.status?.clusterID;
-        const restore = { replaces, name: 'good', destination: { pvc: { claimName: 'backups' } } };
-        world.set('restore', restore);
-        world.old.patch('EtcdCluster', 'main', { spec: { restore } });
-      }),
-      step('close the way back', /^kubectl delete -n db statefulset old --ignore-not-found/, () =>
-        world.old.delete('StatefulSet', 'old'),
+      step('save a survivor', /^kubectl etcd backup -n db main --name (\S+)/, (_, [name = '']) =>
+        saveSurvivor(world, name),
       ),
+      step(
+        'copy a survivor',
+        /^kubectl exec -n db (old-\d) .* cat \S+\/snap\/db > /,
+        (_, [pod]) => {
+          if (!world.members.some(({ id, name }) => name === pod && world.runs(id)))
+            world.accuse(`advises a copy from ${pod}, which does not run`);
+        },
+      ),
+      step(
+        'restore',
+        /^kubectl etcd restore -n db main --backup (\S+) --wait=false$/,
+        (_, [name]) => {
+          if (!world.backups.some(({ metadata }) => metadata.name === name))
+            world.accuse(`advises a restore of ${name}, which does not exist`);
+          restore();
+        },
+      ),
+      step(
+        'restore',
+        /^kubectl edit etcdcluster -n db main$/,
+        (_, __, { cause }) => cause === 'NeedsRestore' && restore(),
+      ),
+      step('close the way back', /^kubectl delete -n db statefulset old --ignore-not-found/, () => {
+        if (world.cluster.spec.restore === undefined)
+          world.accuse('advises to delete the old members before there is a backup to restore');
+        world.old.delete('StatefulSet', 'old');
+      }),
       step('finish', /^kubectl patch .*"finish":true/, () =>
         world.set('bootstrap.adopt.finish', true),
       ),
     ];
   }
+}
+
+const destination = { pvc: { claimName: 'backups' } };
+
+function saveSurvivor(world: OldWorld, name: string): void {
+  const running = world.members.filter(({ id }) => world.runs(id));
+  if (running.length === 0) world.accuse('advises a backup, and no member runs');
+  if (world.backups.some(({ metadata }) => metadata.name === name)) return;
+  const status = {
+    phase: 'Completed',
+    clusterID: world.clusterId.toString(16),
+    revision: Math.max(...running.map(({ id }) => world.volumeOf(id)?.index ?? 0)),
+    savedTime: isoSeconds(world.clock.wallMs()),
+  };
+  const stored = { metadata: { name }, spec: { clusterRef: 'main', destination }, status };
+  world.backups.push(readEtcdBackup(stored));
 }
 
 function oldCommands(world: OldWorld): readonly Command[] {

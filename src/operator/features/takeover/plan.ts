@@ -25,12 +25,14 @@ export function planOf(input: PlanInput): Plan {
   const isByCertificate = hasUsers && source.copies[ownNames(cluster).root] === undefined;
   const hasSimpleTokens =
     hasUsers && !source.options.some((one) => one.startsWith('--auth-token=jwt'));
+  const isOpen = users !== undefined && 'areOn' in users && !users.areOn;
+  const needsPassword = !isOpen && source.copies[ownNames(cluster).root] !== undefined;
   const { name: own } = cluster.metadata;
   const isConfirmed = obstacles.length === 0 && confirm === clusterID;
   return {
     clusterID,
     obstacles,
-    steps: stepsOf(input, source),
+    steps: stepsOf(input, source, needsPassword),
     carriedSpec: carriedSpecOf(cluster, source),
     found: lines(
       ...said.found,
@@ -131,6 +133,7 @@ function memberObstacles({ observed, state }: PlanInput, source: Source): readon
 function stepsOf(
   { cluster, state }: PlanInput,
   { name, services, hookJob, headless }: Source,
+  needsPassword: boolean,
 ): readonly string[] {
   const all = services.map((one) => one.name);
   const ofClients = all.filter((one) => one !== headless).join(', ');
@@ -142,6 +145,8 @@ function stepsOf(
     cluster.spec.bootstrap?.adopt?.backup
       ? `EtcdBackup ${ownNames(cluster).backup} is made and verified`
       : 'NO backup is made: set spec.bootstrap.adopt.backup for one',
+    needsPassword &&
+      "if the quorum is lost while members move, no backup can be made then, because a login with a password needs a quorum: you would have to copy an old member's database file by hand",
     `${Math.max(cluster.spec.size, 2)} members join on new volumes, each as a learner first, and hold the cluster's version`,
     state.members.length === 3 &&
       'four members vote for a while, twice: a node that has two of them must not fail then, and status.warnings names it',

@@ -1,17 +1,23 @@
 /** The way out of a takeover that has lost its quorum, where no new member can be recovered from. */
 
+import { inShell } from '../../../base/in-shell.ts';
+import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import type { Source } from '../../api/cluster/takeover.ts';
 import { advised, conditionIn, remediesFor, withMessage } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import { needsRestore } from '../../core/lost-data.ts';
 import { newestList, reportsIn } from '../../core/observed.ts';
-import { quorumOf, recordedVoters } from '../../core/state.ts';
+import { restoreSuggestions } from '../../core/restore-advice.ts';
+import { firstBy, type MemberState, quorumOf, recordedVoters } from '../../core/state.ts';
 import type { PlanInput, Report } from '../../core/step.ts';
+import { hasOldPassword } from './carried-spec.ts';
+import { oldName } from './names.ts';
 import { finishing } from './what-next.ts';
 
 /** Names the way at once if the quorum cannot return, and otherwise once the outage lasts. */
 export function rescueReport(input: PlanInput, source: Source, soFar: EtcdClusterStatus): Report {
-  const reason = 'NeedsRestore';
+  const reason = needsRestore;
   // The status may have missed the last promotion, which the survivors' own list has.
   const list = newestList(reportsIn(input.observed));
   const voters = list
@@ -22,10 +28,9 @@ export function rescueReport(input: PlanInput, source: Source, soFar: EtcdCluste
   const lost = voters.filter(({ state }) => state === 'Lost').map(({ name }) => name);
   // A new member that still has its data may yet be offered for a recovery, which loses less.
   const hasOwnSurvivor = voters.some(({ workload, state }) => workload && state !== 'Lost');
-  const steps = rescueSteps(input, source, soFar);
   if (lost.length > 0 && voters.length - lost.length < quorumOf(voters.length) && !hasOwnSurvivor) {
     const message = `the quorum is permanently lost: the data of ${lost.join(', ')} is gone, and the operator cannot restart an old member alone`;
-    const cause = advised({ reason, message }, ...steps);
+    const cause = advised({ reason, message }, ...rescueSteps(input, source, true));
     return {
       conditions: [
         ...withMessage(soFar, 'QuorumLost', cause.message),
@@ -36,37 +41,132 @@ export function rescueReport(input: PlanInput, source: Source, soFar: EtcdCluste
   const sinceMs = Date.parse(conditionIn(soFar, 'Available')?.lastTransitionTime ?? '');
   if (input.nowMs - sinceMs < patienceMs) return {};
   const message = 'the takeover has no quorum, and no recovery is offered';
-  return { remedies: remediesFor({ reason, message }, ...steps) };
+  return { remedies: remediesFor({ reason, message }, ...rescueSteps(input, source, false)) };
 }
 
 /** Enough for pods to restart, and for survivors to show their logs. */
 const patienceMs = 60_000;
 
+/**
+ * The next step only: save the survivors' data, ask for the restore, let it begin. So no command
+ * names a backup that does not exist, and the old pods stay until there is one to restore.
+ */
 function rescueSteps(
-  { cluster, state }: PlanInput,
+  input: PlanInput,
   source: Source,
-  { backup }: EtcdClusterStatus,
+  isPermanent: boolean,
 ): readonly Suggestion[] {
+  const { cluster, observed, state } = input;
+  if (isRestoreAsked(input)) {
+    const action = 'To let the restore begin, which closes the way back and keeps the old volumes';
+    const command = finishing(cluster, source).join(' && ');
+    return [{ object: `statefulset/${source.name}`, action, command }];
+  }
+  const when = isPermanent ? '' : 'Only if the quorum cannot return. ';
+  const survivors = state.members.filter(({ report, loss }) => report && !loss);
+  const best = firstBy(survivors, ({ report }) => report?.raftIndex ?? 0);
+  const saved = (observed.backups?.backups ?? [])
+    .filter(({ status }) => status?.phase === 'Completed')
+    .filter(({ status }) => status?.clusterID === cluster.status?.clusterID)
+    .toSorted((a, b) => (a.status?.revision ?? 0) - (b.status?.revision ?? 0))
+    .at(-1);
+  const revision = best?.report?.revision ?? 0;
+  if (saved && revision > 0 && (saved.status?.revision ?? 0) >= revision)
+    return [
+      restoringFrom(
+        input,
+        saved,
+        `${when}EtcdBackup ${saved.metadata.name} has the data of ${best?.name}. Ask for the restore`,
+      ),
+    ];
+  // The restore begins only with the last step, so the plugin must not wait for it.
+  const older = restoreSuggestions(input).map(({ action, command }) => ({
+    action: when + action,
+    command: `${command} --wait=false`,
+  }));
+  if (best === undefined) {
+    const silent = state.members.filter(({ loss }) => !loss).map(({ name }) => name);
+    const keep =
+      silent.length > 0 ? `${silent.join(', ')} may still have the data: keep their volumes. ` : '';
+    const [step = naming(input, `${when}There is no EtcdBackup. If you have another backup,`)] =
+      older;
+    return [{ ...step, action: keep + step.action }];
+  }
+  // Without a leader, etcd lets no client log in. The operator may still have an earlier token.
+  const canSave = !hasOldPassword(cluster) && survivors.some(({ report }) => !report?.lacksLogin);
+  const steps = canSave ? [saving(input, saved !== undefined)] : copying(input, source, survivors);
+  return [...steps, ...older];
+}
+
+/** The pass does not see `spec.restore` before the takeover is finished. */
+function isRestoreAsked({ cluster, observed }: PlanInput): boolean {
+  const replaces = observed.takeover?.stored?.spec?.restore?.replaces;
+  return replaces !== undefined && replaces === cluster.status?.clusterID;
+}
+
+function saving({ cluster, observed, settings }: PlanInput, hasBackup: boolean): Suggestion {
   const { namespace, name } = cluster.metadata;
-  const target = `-n ${namespace} ${name}`;
-  // Without a leader, etcd lets no client log in.
-  const canSave = state.members.some(({ report, loss }) => report && !loss && !report.lacksLogin);
-  const saved = canSave ? `${name}-rescue` : (backup?.lastSuccessful.name ?? 'BACKUP');
-  const save = {
-    object: `etcdbackup/${saved}`,
-    action: 'First save the data of the best survivor',
-    command: `kubectl etcd backup ${target} --name ${saved}${backup ? '' : ' --to pvc://CLAIM'}`,
+  const { backups = [], schedules = [] } = observed.backups ?? {};
+  const find = (wanted: string) => backups.find(({ metadata }) => metadata.name === wanted);
+  const isOver = (wanted: string) =>
+    ['Completed', 'Failed'].includes(find(wanted)?.status?.phase ?? '');
+  let saved = `${name}-rescue`;
+  for (let at = 2; isOver(saved); at += 1) saved = `${name}-rescue-${at}`;
+  const object = `etcdbackup/${saved}`;
+  if (find(saved) !== undefined) {
+    const action = `Wait for EtcdBackup ${saved}, which saves the data of the best survivor`;
+    return { object, action, command: settings.advice.describe(cluster, object) };
+  }
+  const place = hasBackup || schedules.length > 0 ? '' : ' --to pvc://CLAIM';
+  return {
+    object,
+    action: 'First save the data of the best survivor. The status then gives the next step',
+    command: `kubectl etcd backup -n ${namespace} ${name} --name ${saved}${place}`,
   };
+}
+
+/** A member without a leader applies nothing, so a copy of its database file is consistent. */
+function copying(
+  input: PlanInput,
+  source: Source,
+  survivors: readonly MemberState[],
+): readonly Suggestion[] {
+  const { namespace, name } = input.cluster.metadata;
+  const old = survivors.filter((one) => one.old);
+  const best = firstBy(old, ({ report }) => report?.raftIndex ?? 0);
+  const names = survivors.map((one) => one.name).join(', ');
+  const why =
+    `The data is still on ${names}, but without a quorum no backup can log in. ` +
+    `Keep StatefulSet ${source.name} and all volumes`;
+  if (best === undefined) return [naming(input, `${why}. If you have a backup,`)];
+  const pod = best.instance?.name ?? best.name;
+  const file = `${source.dataDir.replaceAll(oldName(source, 0), best.name)}/member/snap/db`;
+  const words = [pod, '-c', source.container, '--', 'cat', file].map(inShell).join(' ');
   return [
-    ...(canSave ? [save] : []),
     {
-      action: 'If the quorum cannot return, ask for a restore',
-      command: `kubectl etcd restore ${target} --backup ${saved} --wait=false`,
+      object: `pod/${pod}`,
+      action: `${why}, and copy the database of ${best.name}`,
+      command: `kubectl exec -n ${namespace} ${words} > ${name}-rescue.db`,
     },
-    {
-      object: `statefulset/${source.name}`,
-      action: 'Then let it begin, which closes the way back and keeps the old volumes',
-      command: finishing(cluster, source).join(' && '),
-    },
+    naming(input, `Then make a backup of that file (${guide}), and`),
   ];
+}
+
+const guide = 'docs/guides/takeover.md#saving-a-survivor-without-a-login';
+
+function naming({ cluster, settings }: PlanInput, lead: string): Suggestion {
+  return {
+    action: `${lead} name it in spec.restore, with replaces: "${cluster.status?.clusterID}"`,
+    command: settings.advice.edit(cluster),
+  };
+}
+
+function restoringFrom(
+  input: PlanInput,
+  { metadata, status }: EtcdBackup,
+  action: string,
+): Suggestion {
+  const key = status?.encrypted ? ['--identity-secret', 'SECRET'] : [];
+  const flags = ['--backup', metadata.name, ...key];
+  return { action, command: `${input.settings.advice.restore(input.cluster, flags)} --wait=false` };
 }

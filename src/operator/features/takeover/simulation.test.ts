@@ -9,6 +9,7 @@ import { runTakeover, Story } from '../../../../test/sim/operator/takeover-run.t
 import { rounds } from '../../../../test/support/rounds.ts';
 import { seededRandom } from '../../../base/random.ts';
 import { conditionIn } from '../../api/conditions.ts';
+import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { operatorParts } from '../../reconcile.ts';
 import { moveMembers } from './feature.ts';
 import { votersKey } from './progress.ts';
@@ -69,15 +70,48 @@ test('a takeover whose only survivors are old members names the way out at once'
   const [point, event] = ['Joining Joining mixed', 'the quorum is lost, new members first'];
   const { statuses, happened } = await runTakeoverPair({ story: 'takeover', point, event });
   const lost = statuses.filter(({ phase }) => phase === 'QuorumLost').slice(0, 3);
-  const told = lost.find((status) => conditionIn(status, 'Stalled')?.reason === 'NeedsRestore');
-  assert.deepEqual(
-    told?.remedies?.map(({ object }) => object),
-    ['etcdbackup/main-rescue', 'etcdcluster/main', 'statefulset/old'],
-  );
-  assert.match(conditionIn(told, 'Available')?.message ?? '', /kubectl etcd restore/);
+  const told = lost.find(needsRestore);
+  assert.match(conditionIn(told, 'Available')?.message ?? '', /kubectl etcd backup/);
+  assert.deepEqual(stepsIn(statuses), [
+    'etcdbackup/main-rescue',
+    'etcdcluster/main',
+    'statefulset/old',
+  ]);
   assert.doesNotMatch(JSON.stringify(lost), /old-2: (has )?neither/);
+  assert.doesNotMatch(JSON.stringify(statuses), /cannot return|login with a password/);
   assert.equal(happened.at(-1), 'restored');
 });
+
+test('with passwords the plan warns, and the old pods stay until their data is copied', async () => {
+  const [point, event] = ['Joining Joining mixed', 'the quorum is lost, new members first'];
+  const story = 'takeover with scripts';
+  const { statuses, happened } = await runTakeoverPair({ story, point, event });
+  assert.match(
+    statuses[0]?.takeover?.steps.join('\n') ?? '',
+    /quorum is lost.*no backup can be made/,
+  );
+  assert.deepEqual(stepsIn(statuses), ['pod/old-1 etcdcluster/main', 'statefulset/old']);
+  const told = statuses.find(needsRestore);
+  assert.match(
+    told?.remedies?.[0]?.command ?? '',
+    /-- cat \S+\/member\/snap\/db > main-rescue.db$/,
+  );
+  assert.doesNotMatch(JSON.stringify(told), /--backup|kubectl delete/);
+  assert.equal(happened.at(-1), 'restored');
+});
+
+function needsRestore(status: EtcdClusterStatus): boolean {
+  return conditionIn(status, 'Stalled')?.reason === 'NeedsRestore';
+}
+
+/** The objects of the remedies, each time that they change. */
+function stepsIn(statuses: readonly EtcdClusterStatus[]): readonly string[] {
+  const steps = statuses
+    .filter(needsRestore)
+    .map(({ remedies = [] }) => remedies.filter(({ cause }) => cause === 'NeedsRestore'))
+    .map((remedies) => remedies.map(({ object }) => object).join(' '));
+  return [...new Set(steps)];
+}
 
 test('a takeover without faults is never Degraded, and its status names who comes and goes', async () => {
   const { statuses } = await runTakeoverPair({ story: 'takeover' });

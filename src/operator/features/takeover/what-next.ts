@@ -33,10 +33,7 @@ export function whatNext(
   const finish = finishing(cluster, source);
   if (isQuorumLost && !isOver(phase))
     return [
-      '# Only if the quorum cannot return and no recovery is offered. This closes the way back, and keeps the old volumes.',
-      '# A new EtcdBackup saves the data of a survivor, unless it needs a password.',
-      `# First set spec.restore to a backup, with replaces: "${cluster.status?.clusterID}". Then:`,
-      ...finish,
+      '# The quorum is lost. If it does not return within a minute, status.remedies has the next step.',
     ];
   switch (phase) {
     case 'Joining':
