@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { V1ContainerState, V1Job, V1Pod } from '@kubernetes/client-node';
+import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
+import { formed, run } from '../../../../test/support/operator/reconcile-rows.ts';
 import { type BackupReport, backupReportText } from '../../../base/backup-report.ts';
-import { readEtcdBackup } from '../../api/backup/etcd-backup.ts';
-import { backupStatus } from './backup-status.ts';
+import { type EtcdBackup, readEtcdBackup } from '../../api/backup/etcd-backup.ts';
+import { backupStatus, loginObstacleOf } from './backup-status.ts';
 
 const now = '2026-12-21T08:15:00Z';
 const destination = { s3: { bucket: 'bb' }, prefix: 'main' };
@@ -202,4 +204,27 @@ test('an encrypted backup keeps its figures when its pod is deleted before the J
 test('an older image that refuses a flag is quoted without its usage', () => {
   const log = 'Error: unknown flag: --encrypt-to\nUsage:\n  save\n\nFlags:\n  --keep\n  --once\n';
   assert.match(told(backupOf({}), jobThat('Failed'), [ended(1, log)]).text, /: --encrypt-to$/);
+});
+
+test('a refused pod without resources names the field that sets them', () => {
+  const messageOf = (backup: EtcdBackup) =>
+    backupStatus(backup, jobThat(), [], now, 'failed quota').conditions[0]?.message ?? '';
+  assert.match(messageOf(backupOf({})), /^failed quota.*spec.resources in a new EtcdBackup$/);
+  assert.match(messageOf({ ...backupOf({}), schedule: 'nightly' }), /spec.template.resources/);
+  assert.equal(messageOf(backupOf({ resources: { limits: { memory: '1Gi' } } })), 'failed quota');
+});
+
+test('a backup of members without a quorum says why they do not answer, on one line', () => {
+  const members = {
+    'main-0': { instance: { isReady: false } },
+    'main-1': { instance: false },
+  } as const;
+  const { status } = run(clusterOf({}, formed), members, { leader: 0n, isConfirmed: false });
+  const noLogin = loginObstacleOf({ ...clusterOf({}), status });
+  const pod = ended(1, { failure: { at: 'cluster', message: 'no member answers: a\nb' } });
+  assert.equal(
+    backupStatus(backupOf({}), jobThat('Failed'), [pod], now, undefined, noLogin).conditions[0]
+      ?.message,
+    'main-0 runs, but allows no login with a password without a quorum (no member answers: a; b)',
+  );
 });

@@ -15,6 +15,7 @@ import type {
   EtcdBackup,
   EtcdBackupStatus,
 } from '../../api/backup/etcd-backup.ts';
+import type { EtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import {
   type Cause,
   conditionIn,
@@ -23,7 +24,9 @@ import {
   standingVerdicts,
   type Verdict,
 } from '../../api/conditions.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { placeUrl } from '../../resources/backup-place.ts';
+import { contentHash } from '../../resources/content-hash.ts';
 import { containerOf, heldExitCode, shortageOf } from './backup-pod.ts';
 
 /** A backup's phase, with the reason and message for its condition. */
@@ -48,17 +51,35 @@ export function joblessStatus(backup: EtcdBackup, cause: Cause, nowMs: number): 
     : statusOf(backup, { phase: 'Pending', ...cause }, now);
 }
 
-/** Derives the status from the Job and its pods, oldest first. `refusal` is why it gets no pod. */
+/** Why a backup cannot log in to members that run; undefined if nothing is known against it. */
+export function loginObstacleOf({ status }: EtcdCluster): string | undefined {
+  if (status?.phase !== 'QuorumLost') return undefined;
+  const names = status.members.filter(({ state }) => state === 'Unready').map(({ name }) => name);
+  if (names.length === 0) return undefined;
+  const verbs = names.length === 1 ? 'runs, but allows' : 'run, but allow';
+  return `${names.join(', ')} ${verbs} no login with a password without a quorum`;
+}
+
+/** Whether a backup has the settings that its schedule has now. An update adds `verify`. */
+export function hasSettingsOf(backup: EtcdBackup, { run }: EtcdBackupSchedule): boolean {
+  return contentHash({ ...backup.run, verify: true }) === contentHash({ ...run, verify: true });
+}
+
+/**
+ * Derives the status from the Job and its pods, oldest first. `refusal` is why it gets no pod, and
+ * `noLogin` why the cluster would not answer it.
+ */
 export function backupStatus(
   backup: EtcdBackup,
   job: V1Job,
   pods: readonly V1Pod[],
   now: string,
   refusal?: string,
+  noLogin?: string,
 ): EtcdBackupStatus {
   const reports = pods.flatMap((pod) => reportOf(pod) ?? []);
   const saved = reports.findLast(({ backup }) => backup !== undefined)?.backup;
-  const failure = reports.at(-1)?.failure;
+  const failure = explained(reports.at(-1)?.failure, noLogin);
   const end = endOf(job, pods);
   const isProved = saved !== undefined && (!backup.run.verify || saved.verifiedAt !== undefined);
   const verdict =
@@ -102,6 +123,28 @@ function statusOf(
 
 type Failure = NonNullable<BackupReport['failure']> | { readonly at: 'container'; message: string };
 
+/** A condition has one line, whereas an error has one for each endpoint. */
+function explained(failure: Failure | undefined, noLogin: string | undefined): Failure | undefined {
+  if (failure === undefined) return undefined;
+  const said = failure.message
+    .trim()
+    .replace(/\s*\n\s*/g, '; ')
+    .replaceAll(':; ', ': ');
+  return {
+    ...failure,
+    message: failure.at === 'cluster' && noLogin ? `${noLogin} (${said})` : said,
+  };
+}
+
+/** An EtcdBackup cannot change, so only the next one gets corrected settings. */
+function resourcesAdvice({ run, schedule }: EtcdBackup): string {
+  if (run.pod?.resources !== undefined) return '';
+  const where = schedule
+    ? `spec.template.resources in EtcdBackupSchedule ${schedule}`
+    : 'spec.resources in a new EtcdBackup';
+  return `. If a quota asks for requests or limits, set ${where}`;
+}
+
 function completed(saved: ReportedBackup): BackupVerdict {
   const { revision, keys, bytes, verifiedAt } = saved;
   const message = `revision ${revision}, ${keys} keys, ${humanBytes(bytes)}`;
@@ -124,8 +167,11 @@ function unfinished(
   failure: Failure | undefined,
   refusal: string | undefined,
 ): BackupVerdict {
-  if (refusal !== undefined) return { phase: 'Pending', reason: 'PodRefused', message: refusal };
   const last = pods.at(-1);
+  if (refusal !== undefined) {
+    const message = refusal + (last === undefined ? resourcesAdvice(backup) : '');
+    return { phase: 'Pending', reason: 'PodRefused', message };
+  }
   const state = containerOf(last)?.state;
   if (state?.running !== undefined) {
     const message = failure === undefined ? 'the backup is being made' : again(pods, failure);

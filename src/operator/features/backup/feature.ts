@@ -6,6 +6,7 @@ import type { ObservedBackups } from '../../core/observed/backup.ts';
 import { predecessorCopies } from '../../core/restore-advice.ts';
 import { standingWarning } from '../../core/standing-warning.ts';
 import type { Feature, StepInput } from '../../core/step.ts';
+import { backupReasons } from './schedule-status.ts';
 
 export const backup: Feature = {
   report: (input) => {
@@ -103,6 +104,8 @@ export function backupReady(
 }
 
 function isFault({ type, status, reason }: ScheduleCondition): boolean {
+  // The backups are judged directly, so that any later good one counts.
+  if (backupReasons.includes(reason)) return false;
   return (type === 'Ready' || type === 'Streaming') && status === 'False' && reason !== 'Suspended';
 }
 

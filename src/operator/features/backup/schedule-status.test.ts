@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { V1Pod } from '@kubernetes/client-node';
 import { clusterOf, startMs } from '../../../../test/support/operator/operator-fixtures.ts';
+import { readEtcdBackup } from '../../api/backup/etcd-backup.ts';
 import {
   type EtcdBackupScheduleStatus,
   readEtcdBackupSchedule,
@@ -80,4 +81,46 @@ test('a failed stream makes its schedule unready, and a power loss quotes no log
   });
   assert.deepEqual([ready?.type, ready?.status, ready?.reason], ['Ready', 'False', 'StreamFailed']);
   assert.match(ready?.message ?? '', /255 \(Unknown\): it was killed, or its node went down$/);
+});
+
+test('a schedule is not Ready while its newest backup shows that the settings do not work', () => {
+  const template = { destination: { pvc: { claimName: 'backups' } } };
+  const standingAfter = (settings: object, ...outcomes: readonly string[]) => {
+    const spec = { clusterRef: 'main', schedule: '0 3 * * *', template: settings };
+    const schedule = readEtcdBackupSchedule({ metadata: { name: 'nightly' }, ...{ spec } });
+    const backups = outcomes.map((outcome, at) => {
+      const [phase, reason] = outcome.split(' ');
+      const isStalled = phase === 'Failed' || reason === 'PodRefused';
+      const conditions = [
+        { type: 'Complete', reason },
+        { type: 'Stalled', status: isStalled ? 'True' : 'False' },
+      ];
+      const metadata = { name: `b${at}`, creationTimestamp: isoSeconds(at * 1_000) as never };
+      const fields = { spec: { clusterRef: 'main', ...template }, status: { phase, conditions } };
+      return readEtcdBackup({ metadata, ...fields });
+    });
+    const verdict = { status: 'True', reason: 'Scheduled', message: '' } as const;
+    const facts = {
+      verdict,
+      stream: undefined,
+      now: '',
+      lastScheduleTime: undefined,
+      isBegun: true,
+    };
+    const { conditions } = scheduleStatus(schedule, backups, facts);
+    return conditions.flatMap(({ type, status }) => (status === 'True' ? type : [])).join();
+  };
+  const [good, broken] = ['Completed Saved', 'Failed DestinationFailed'];
+  for (const [expected, ...outcomes] of [
+    ['Ready'],
+    ['Stalled', 'Pending PodRefused'],
+    ['Stalled', good, broken, 'Running Saving'],
+    ['Ready', broken, good],
+    ['Ready', good, 'Failed ClusterFailed'],
+    ['Reconciling', 'Pending Unschedulable'],
+    ['Ready', good, 'Pending Unschedulable'],
+  ])
+    assert.equal(standingAfter(template, ...outcomes), expected, outcomes.join());
+  const corrected = { ...template, resources: { limits: { memory: '1Gi' } } };
+  assert.equal(standingAfter(corrected, 'Pending PodRefused'), 'Ready');
 });

@@ -8,7 +8,7 @@ import type {
 import { conditionIn, stamped, standingVerdicts, type Verdict } from '../../api/conditions.ts';
 import { streamStatusPort } from './backup-job.ts';
 import { containerOf } from './backup-pod.ts';
-import { lastLines, obstacleOf } from './backup-status.ts';
+import { hasSettingsOf, lastLines, obstacleOf } from './backup-status.ts';
 
 export type ReadyVerdict = Omit<Verdict, 'type'>;
 
@@ -34,12 +34,14 @@ type Facts = {
 export function scheduleStatus(
   schedule: EtcdBackupSchedule,
   backups: readonly EtcdBackup[],
-  { verdict, lastScheduleTime, isBegun, stream, now }: Facts,
+  { verdict: ofCronJob, lastScheduleTime, isBegun, stream, now }: Facts,
 ): EtcdBackupScheduleStatus {
   const { metadata, status } = schedule;
   const streaming = stream && lasting(schedule, stream.verdict, now);
-  const ready =
-    verdict.status === 'True' && streaming && hasFailed(streaming) ? streaming : verdict;
+  const isStreamBroken = streaming !== undefined && hasFailed(streaming);
+  const isScheduled = ofCronJob.reason === 'Scheduled' && !isStreamBroken;
+  const verdict = (isScheduled ? backupObstacle(schedule, backups) : undefined) ?? ofCronJob;
+  const ready = verdict.status === 'True' && isStreamBroken ? streaming : verdict;
   const continuous = stream && (stream.coverage ?? status?.continuous);
   const last = backups.findLast((one) => one.status?.phase === 'Completed' && one.status.savedTime);
   const time = last?.status?.savedTime;
@@ -60,6 +62,36 @@ export function scheduleStatus(
   };
 }
 
+/** The reasons of Ready that repeat the trouble of one EtcdBackup. */
+export const backupReasons: readonly string[] = ['BackupFailed', 'BackupPending'];
+/** Failures that say nothing against a schedule's settings. */
+const accidents = ['ClusterFailed', 'JobDeleted', 'ResultLost'];
+/** A claim or a Secret is missing, or perhaps only a node that an autoscaler will add. */
+const missingParts = ['Unschedulable', 'CreateContainerConfigError'];
+
+/** Says so if the newest backup with the present settings shows that they do not work. */
+function backupObstacle(
+  schedule: EtcdBackupSchedule,
+  backups: readonly EtcdBackup[],
+): ReadyVerdict | undefined {
+  const current = backups.filter((one) => hasSettingsOf(one, schedule));
+  const isProven = current.some(({ status }) => status?.phase === 'Completed');
+  const telling = current.flatMap(({ metadata, status }) => {
+    const { reason = '', message } = conditionIn(status, 'Complete') ?? {};
+    const isStalled = conditionIn(status, 'Stalled')?.status === 'True';
+    const isBroken = isStalled && !accidents.includes(reason);
+    const isPending = !isProven && missingParts.includes(reason);
+    if (!isBroken && !isPending && status?.phase !== 'Completed') return [];
+    const verdict = {
+      status: 'False',
+      reason: isBroken ? 'BackupFailed' : 'BackupPending',
+      message: `EtcdBackup ${metadata.name}: ${message}`,
+    } as const;
+    return { createdAt: metadata.createdAt, verdict: isBroken || isPending ? verdict : undefined };
+  });
+  return telling.toSorted((a, b) => a.createdAt.localeCompare(b.createdAt)).at(-1)?.verdict;
+}
+
 function hasFailed({ status, reason }: ReadyVerdict): boolean {
   return status === 'False' && !waitingReasons.includes(reason);
 }
@@ -73,8 +105,8 @@ function progressOf(ready: ReadyVerdict, streaming: ReadyVerdict | undefined) {
   return standingVerdicts(standing, behind ?? ready).filter(({ type }) => type !== 'Ready');
 }
 
-/** The reasons for which a stream stands still although nothing has failed. */
-const waitingReasons = ['Suspended', 'ClusterMissing', 'ClusterNotFormed'];
+/** The reasons for which a schedule or its stream stands still although nothing has failed. */
+const waitingReasons = ['Suspended', 'ClusterMissing', 'ClusterNotFormed', 'BackupPending'];
 
 /**
  * A start is no good news: a stream that has failed stays failed until it keeps up, and so does one

@@ -14,7 +14,7 @@ import { hasOldPassword } from '../../takeover/carried-spec.ts';
 import { rootSecret } from '../../users/wanted-access.ts';
 import { type BackupSource, backupJob } from '../backup-job.ts';
 import { heldExitCode } from '../backup-pod.ts';
-import { backupStatus, endOf, joblessStatus } from '../backup-status.ts';
+import { backupStatus, endOf, joblessStatus, loginObstacleOf } from '../backup-status.ts';
 import { type BackupObjects, refusalOf } from './backup-objects.ts';
 
 export type BackupEdge = {
@@ -101,11 +101,15 @@ async function jobOf(edge: BackupEdge, backup: EtcdBackup): Promise<V1Job | Caus
     .catch((error: unknown) => ({ reason: 'JobRefused', message: refusalOf(error) }));
 }
 
-async function follow({ objects, clock }: BackupEdge, backup: EtcdBackup, job: V1Job) {
+async function follow(edge: BackupEdge, backup: EtcdBackup, job: V1Job) {
+  const { objects, clock } = edge;
   const pods = await objects.podsOf(job);
   await objects.endFailedAttempts(pods);
   const refusal = await podRefusalOf(objects.client, job, pods.at(-1));
-  return backupStatus(backup, job, pods, isoSeconds(clock.wallMs()), refusal);
+  const source = sourceOf(edge, backup);
+  const noLogin =
+    'password' in source && source.password ? loginObstacleOf(source.cluster) : undefined;
+  return backupStatus(backup, job, pods, isoSeconds(clock.wallMs()), refusal, noLogin);
 }
 
 /** Returns what a Job needs to know about the cluster, or why it cannot start. */
