@@ -130,7 +130,9 @@ function memberFindings(call: Call, cluster: Cluster, member: Member): readonly 
   const findings: Finding[] = [];
   const hasRemedy = status.remedies?.some((remedy) => remedy.member === name);
   const isSurvivor = status.phase === 'QuorumLost' && state === 'Unready' && cause === undefined;
-  if (reason && !hasRemedy && !isSurvivor && !isJoining(cluster, name)) {
+  // The table of members shows a lost volume, and no look at the pod brings it back.
+  const isGone = state === 'Lost' && cause === 'Volume';
+  if (reason && !hasRemedy && !isSurvivor && !isGone && !isJoining(cluster, name)) {
     const trouble = `${name}: ${reason}`;
     findings.push({
       // A warning may add what becomes of the member.

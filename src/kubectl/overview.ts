@@ -6,11 +6,21 @@ import { readEtcdBackupSchedule } from '../operator/api/backup/etcd-backup-sched
 import { conditionIn, isoSeconds } from '../operator/api/conditions.ts';
 import { replaceAnnotation } from '../operator/core/operations/remedy.ts';
 import { isUnderWay } from '../operator/core/template/last-good.ts';
+import { hasSettingsOf } from '../operator/features/backup/backup-status.ts';
 import { readCertificates } from '../operator/features/tls/certificate-text.ts';
 import { mountedSecrets, securedSurfaces } from '../operator/features/tls/secret-names.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
 import { tlsFiles } from '../operator/resources/tls-names.ts';
-import { type Cluster, declaredFor, isReady, placeFlags, podsOf, readSecret } from './cluster.ts';
+import {
+  type Cluster,
+  declaredFor,
+  isReady,
+  placeFlags,
+  podsOf,
+  readSecret,
+  type Stored,
+  typed,
+} from './cluster.ts';
 import type { Call } from './command.ts';
 import { accessFindings, findingsOf } from './findings.ts';
 import { logIn, reachMembers } from './members.ts';
@@ -50,12 +60,7 @@ export async function overviewOf(call: Call, cluster: Cluster, isRepeated = fals
     ...members
       .filter(({ id }) => id === metadata.annotations[replaceAnnotation])
       .map((one) => `${one.name} is being replaced`),
-    ...backups.map(readEtcdBackup).flatMap((one) => {
-      const phase = one.status?.phase ?? 'Pending';
-      return phase === 'Pending' || phase === 'Running'
-        ? [`EtcdBackup ${one.metadata.name} is ${phase}`]
-        : [];
-    }),
+    ...((await backupsUnderWay(call, cluster, backups).catch(skip)) ?? []),
   ];
   // What a planned step waits for needs no attention, unless the cluster suffers from it.
   const isPlanned = ({ what }: Finding): boolean =>
@@ -160,7 +165,10 @@ async function membersOf(
       : pods?.get(name)?.metadata?.name;
     const isStale =
       recorded.phase === 'Ready' && pods !== undefined && !isOld && !isReady(pods.get(name));
-    const phase = cluster.status.phase === 'Hibernated' ? 'Stopped' : recorded.phase;
+    // Without a quorum no member is replaced.
+    const isLost = cluster.status.phase === 'QuorumLost' && recorded.state === 'Lost';
+    const phase =
+      cluster.status.phase === 'Hibernated' ? 'Stopped' : isLost ? 'Lost' : recorded.phase;
     const isVoting = recorded.role === 'leader' || recorded.role === 'follower';
     return {
       ...{ name, id, pod, node, zone, isLive: live !== undefined },
@@ -188,6 +196,31 @@ async function certificatesOf(call: Call, cluster: Cluster) {
     };
   });
   return await Promise.all(reads);
+}
+
+/** An EtcdBackup cannot change, so a corrected schedule does not help one that is pending. */
+async function backupsUnderWay(call: Call, cluster: Cluster, all: readonly Stored[]) {
+  const open = all
+    .map(readEtcdBackup)
+    .filter(({ status }) => status?.phase !== 'Completed' && status?.phase !== 'Failed');
+  const kind = resources.etcdBackupSchedule;
+  const schedules = open.some(({ schedule }) => schedule)
+    ? await declaredFor(call, cluster, kind)
+    : [];
+  return open.map((backup) => {
+    const {
+      metadata: { name },
+      status: { phase = 'Pending' } = {},
+    } = backup;
+    const schedule = schedules.find(({ metadata }) => metadata?.name === backup.schedule);
+    if (phase !== 'Pending' || !schedule || hasSettingsOf(backup, readEtcdBackupSchedule(schedule)))
+      return `EtcdBackup ${name} is ${phase}`;
+    const [remove, again] = [
+      typed(call, 'delete etcdbackup', name),
+      typed(call, 'etcd backup', cluster.name),
+    ];
+    return `EtcdBackup ${name} keeps the old settings of its schedule. To use the new ones: ${remove} && ${again}`;
+  });
 }
 
 async function schedulesOf(call: Call, cluster: Cluster) {

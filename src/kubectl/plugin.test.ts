@@ -103,7 +103,7 @@ test('reset-root stores the password first, tries each member, and can be repeat
     );
   for (const call of [0, 1, 2]) exec.mock.mockImplementationOnce(refuse(403), call);
   assert.match(await plugin('reset-root'), /^1 Created.*main-0-0: .*main-1-0: .*0\.5\.0 or later/s);
-  assert.match(await plugin('reset-root'), /^0 root has the password in Secret main-root/);
+  assert.match(await plugin('reset-root'), /^0 root's password is now the one in Secret main-root/);
   const secret = await api.get<V1Secret>(resources.secret, { ...main, name: 'main-root' });
   const password = atob(secret?.data?.['password'] ?? '');
   assert.deepEqual(
@@ -634,4 +634,30 @@ test('wake tells of a rollback', async () => {
     await world({}, stalled('RolledBack')).plugin('wake'),
     /is awake.*RolledBack.*it is broken/,
   );
+});
+
+test('a pending backup whose schedule was corrected says that it keeps the old settings', async () => {
+  const { put, plugin } = world();
+  const labels = { 'etcd-ts.dev/backup-schedule': 'nightly' };
+  put('etcdBackup', 'nightly-first', { spec: { clusterRef: 'main', destination } }, { labels });
+  const statusWith = (template: object) => {
+    put('etcdBackupSchedule', 'nightly', {
+      spec: { clusterRef: 'main', schedule: '0 3 * * *', template },
+    });
+    return plugin('status');
+  };
+  assert.match(await statusWith({ destination }), /nightly-first is Pending/);
+  assert.match(
+    await statusWith({ destination, resources: { limits: { memory: '1Gi' } } }),
+    /nightly-first keeps the old settings.*kubectl delete etcdbackup nightly-first/,
+  );
+});
+
+test("ctl names root's missing Secret, unless the command has a login of its own", async () => {
+  const { put, plugin } = world({ auth: { enabled: true } });
+  const warning = /Secret main-root is missing.*kubectl etcd reset-root main/;
+  assert.match(await plugin('ctl user list'), warning);
+  assert.doesNotMatch(await plugin('ctl user list --user=ann:secret'), warning);
+  put('secret', 'main-root', { data: { password: btoa('secret') } });
+  assert.doesNotMatch(await plugin('ctl user list'), warning);
 });

@@ -97,11 +97,11 @@ test('two dead nodes are one problem each, with the command first, also once ove
   }
 });
 
-test('a drained node with a local volume is named, with both ways out', async () => {
+test('a drained node with a local volume is named at once, with both ways out', async () => {
   const { world, nodeOf, wait } = await formed();
   const node = nodeOf('main-1');
   node.cordon = { isDrain: true, untilMs: Infinity };
-  await wait(13);
+  await wait(2);
   const text = await attention(world);
   assert.match(
     text,
@@ -117,6 +117,16 @@ test('a drained node with a local volume is named, with both ways out', async ()
   new Person(world).follow(true);
   await wait(5);
   assert.deepEqual([world.cluster.status?.phase, nodeOf('main-1')], ['Healthy', node]);
+});
+
+test('the loss of every volume is one problem, and its members are Lost', async () => {
+  const { world, wait } = await formed();
+  for (const name of ['main-0', 'main-1', 'main-2']) world.loseVolume(name);
+  await wait(1);
+  const text = await attention(world);
+  assert.match(text, /^.*spec.restore.*\n +Why: no member has usable data/);
+  assert.doesNotMatch(text, /describe pod|spec.image/);
+  assert.equal((await plugin(world, 'status')).match(/^ +main-\d\S* +\S+ +Lost /gm)?.length, 3);
 });
 
 test('a full store is one problem', async () => {

@@ -2,6 +2,7 @@ import { printable } from '../../base/printable.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
 import { runCtlIn } from '../../ctl/ctl.ts';
 import { runTopIn } from '../../ctl/top/top.ts';
+import { rootSecret } from '../../operator/features/users/wanted-access.ts';
 import { findAwakeCluster, findMember, typed } from '../cluster.ts';
 import type { Call, Command } from '../command.ts';
 import { reachMembers } from '../members.ts';
@@ -44,6 +45,14 @@ async function runClient(call: Call, client: typeof runCtlIn, hint = ''): Promis
     ? findMember(cluster, call.flags.text('member'))
     : undefined;
   const members = await reachMembers(call, cluster);
+  const hasOwnLogin = args.some((word) => /^--(user|auth-jwt-token)(=|$)/.test(word));
+  if (cluster.spec.auth?.enabled && members.login === undefined && !hasOwnLogin) {
+    const reset = typed(call, 'etcd reset-root', cluster.name);
+    const what = `Secret ${rootSecret(cluster).name} is missing or has no password`;
+    output.complaint(
+      printable(`warning: ${what}, so root cannot log in. To set a new one: ${reset}`),
+    );
+  }
   const running = members.running.filter(({ name }) => only === undefined || name === only.name);
   if (running.length === 0) {
     throw new Error(

@@ -48,7 +48,8 @@ async function recoverQuorum(call: Call, cluster: Cluster): Promise<void> {
     call,
     name,
     `${name} will recover from ${source}. ` +
-      `A later write that only ${lostMembers.join(', ')} had will be lost.`,
+      `Any later write that only ${lostMembers.join(' or ')} had will be lost; ` +
+      'there may have been none.',
   );
   // The code stands for what was just shown. The operator ignores it if the survivor has changed.
   await request(call, cluster, { annotations: { [recoverAnnotation]: confirmation } });

@@ -27,7 +27,7 @@ export const resetRoot: Command = {
     const cluster = await findAwakeCluster(call);
     const pods = await servingPods(call, cluster);
     await resetThrough(call, pods, await ensurePassword(call, cluster));
-    say(call, `root has the password in Secret ${rootSecret(cluster).name}`);
+    say(call, `root's password is now the one in Secret ${rootSecret(cluster).name}`);
     if (cluster.status.phase === 'Paused') return;
     await followCluster(call, cluster, ({ status }) => {
       const auth = conditionIn(status, 'AuthReady');
