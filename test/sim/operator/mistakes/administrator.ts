@@ -33,7 +33,8 @@ export async function kubectl(installation: Installation, line: string): Promise
   const { api, world } = installation;
   world.trace.push(`person: ${line}`);
   if (line.startsWith('kubectl etcd restore ')) return await runPlugin(installation, line);
-  const [, verb, type = '', ...words] = line.replace(/ -n db| --[\w=]+/g, '').split(' ');
+  const plain = line.replace(/ -n db| --[\w=]+/g, '').replace('persistentvolumeclaim/', 'pvc ');
+  const [, verb, type = '', ...words] = plain.split(' ');
   const pairs = words.flatMap((word) => (word.includes('=') ? word.split(/,(?=[^,]*=)/) : []));
   const values = Object.fromEntries(pairs.map((pair) => pair.split('=')));
   const objects = type
@@ -49,6 +50,8 @@ export async function kubectl(installation: Installation, line: string): Promise
   for (const object of objects) {
     const at = { namespace, name: object.metadata?.name ?? '' };
     const patch = (change: object) => api.mergePatch(resourceOf(object.kind), at, change);
+    if (verb === 'delete')
+      api.data.judgeDeletion(at.name, (object as V1PersistentVolumeClaim).spec?.volumeName);
     if (verb === 'delete') api.terminate(object);
     if (verb === 'label') await patch({ metadata: { labels: values } });
     if (verb === 'annotate') await patch({ metadata: { annotations: values } });

@@ -183,10 +183,10 @@ export async function runMistake(production: Production, mistake: Mistake): Prom
 
 /**
  * A member may be replaced by one of another name. A backup that was deleted is not made again, nor
- * are the objects of an installation that was taken over.
+ * are a takeover's record and the objects of the installation that it took over.
  */
 function isAlwaysThere({ kind, metadata }: Stored): boolean {
-  const isOld = metadata?.name?.includes('old');
+  const isOld = /old|takeover/.test(metadata?.name ?? '');
   return !metadata?.labels?.[labelKeys.member] && kind !== 'EtcdBackup' && kind !== 'Job' && !isOld;
 }
 
