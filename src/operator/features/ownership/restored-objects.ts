@@ -46,7 +46,10 @@ export function childAdoption(
   kind: string,
   object: KubernetesObject,
 ): readonly Adoption[] {
-  if (!isLeft(cluster, object)) return [];
+  // A copy from before the cluster was recreated may also have been written over our own object.
+  const { ownerReferences: owners = [], ...metadata } = object.metadata ?? {};
+  const ownerReferences = owners.filter(({ uid }) => uid !== cluster.metadata.uid);
+  if (!isLeft(cluster, { metadata: { ...metadata, ownerReferences } })) return [];
   return [adoption(cluster, kind, object, { ownerReferences: [ownerReference(cluster)] })];
 }
 
