@@ -114,5 +114,10 @@ test("only a cluster that began empty warns of an earlier cluster's backups", ()
   assert.match(warnings(earlier, own), /began empty.* cluster c0.* --latest --history 0001abcd$/);
   assert.equal(warnings(earlier, { ...own, began: 'restored' }), '');
   assert.equal(warnings(own, drill), '');
+  const afterDrill = warnings(earlier, drill, historyOf(4, 'c1', 5));
+  assert.match(
+    afterDrill,
+    /cluster c0: .*0001abcd.*cluster d1, which was itself restored: .*0003abcd/,
+  );
   assert.equal(warnings({ ...earlier, revision: 1 }, own), '');
 });

@@ -60,12 +60,18 @@ export function currentHistories(all: Report, clusterID: string): Report {
   return current.length > 0 ? current : own.slice(0, 1);
 }
 
-/** If this history began empty: the other clusters' data that it may have been meant to continue. */
+/**
+ * If this history began empty: the other clusters' data that it may have been meant to continue. The
+ * newest comes first, but a cluster that was restored while an older one went on is a mere copy.
+ */
 export function predecessorsOf(all: Report, history: HistorySummary): Report {
   if (history.began !== 'founded') return [];
-  return all
+  const earlier = all
     .slice(all.indexOf(history) + 1)
     .filter((one) => one.clusterID !== history.clusterID && !one.isGivenUp && one.revision > 1);
+  const isCopy = (one: HistorySummary) =>
+    Number(one.began === 'restored' && one !== earlier.at(-1));
+  return earlier.toSorted((a, b) => isCopy(a) - isCopy(b));
 }
 
 /** The flag of `kubectl etcd restore` that selects this history. */

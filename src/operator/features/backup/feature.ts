@@ -1,6 +1,6 @@
 import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { ScheduleCondition } from '../../api/backup/etcd-backup-schedule.ts';
-import { conditionIn, type Verdict } from '../../api/conditions.ts';
+import { conditionIn, sentences, type Verdict } from '../../api/conditions.ts';
 import type { ClusterBackups, EtcdCluster, SavedBackup } from '../../api/etcd-cluster.ts';
 import type { ObservedBackups } from '../../core/observed/backup.ts';
 import { predecessorCopies } from '../../core/restore-advice.ts';
@@ -22,13 +22,17 @@ export const backup: Feature = {
 /** A cluster that was deleted with its volumes and applied again is Healthy, and has no data. */
 function emptyStartWarning({ cluster, observed, settings }: StepInput): string | undefined {
   if (observed.backups === undefined) return undefined;
-  const [earlier] = predecessorCopies(observed.backups, cluster.status?.clusterID ?? '');
-  if (earlier === undefined) return undefined;
-  return (
-    `this cluster began empty, but its backup destination also has the data of cluster ${earlier.history.clusterID}. ` +
-    'If that data is not needed here, back up to another prefix. To go back to it: ' +
-    settings.advice.restore(cluster, earlier.flags)
-  );
+  const earlier = predecessorCopies(observed.backups, cluster.status?.clusterID ?? '');
+  if (earlier.length === 0) return undefined;
+  // Revisions are left to the command, which prints them: another cluster may still be writing.
+  const ways = earlier.map(({ history: { clusterID, began }, flags }) => {
+    const which = `cluster ${clusterID}${began === 'restored' ? ', which was itself restored' : ''}`;
+    return `To go back to ${which}: ${settings.advice.restore(cluster, flags)}`;
+  });
+  const warning =
+    "this cluster began empty, but its backup destination has an earlier cluster's data. If that " +
+    'is not needed here, back up to another prefix';
+  return sentences(warning, ...ways);
 }
 
 /**

@@ -24,7 +24,8 @@ const kinds: Readonly<Record<string, string>> = {
  */
 export async function followStatus(installation: Installation): Promise<void> {
   const { remedies, warnings = [], phase } = installation.status ?? {};
-  const offered = phase === 'Healthy' ? /kubectl etcd restore .*/.exec(warnings.join('\n')) : null;
+  const offered =
+    phase === 'Healthy' ? /kubectl etcd restore [^.\n]*/.exec(warnings.join('\n')) : null;
   const lines = (remedies?.[0]?.command ?? offered?.[0])?.split(' && ') ?? [];
   for (const line of lines) await kubectl(installation, line);
 }
@@ -33,7 +34,10 @@ export async function kubectl(installation: Installation, line: string): Promise
   const { api, world } = installation;
   world.trace.push(`person: ${line}`);
   if (line.startsWith('kubectl etcd restore ')) return await runPlugin(installation, line);
-  const plain = line.replace(/ -n db| --[\w=]+/g, '').replace('persistentvolumeclaim/', 'pvc ');
+  const plain = line
+    .replace(/ -n db| --[\w=]+/g, '')
+    .replace('persistentvolumeclaim/', 'pvc ')
+    .replace('service/', 'service ');
   const [, verb, type = '', ...words] = plain.split(' ');
   const pairs = words.flatMap((word) => (word.includes('=') ? word.split(/,(?=[^,]*=)/) : []));
   const values = Object.fromEntries(pairs.map((pair) => pair.split('=')));

@@ -27,6 +27,8 @@ const cases: Readonly<Record<string, readonly (readonly [string, boolean])[]>> =
     ['delete the namespace / running', true],
     ['delete the claims and pods, and bind the volumes / running', false],
   ],
+  'a recreation by GitOps': [['revert every Secret (earlier) / running', false]],
+  'a drill with the same prefix': [['delete the namespace, and lose its volumes / running', true]],
   'a takeover': [['delete the namespace / running', true]],
 };
 
