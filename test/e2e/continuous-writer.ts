@@ -49,6 +49,7 @@ export class ContinuousWriter {
   }
 
   async start(): Promise<void> {
+    this.#isStopping = false;
     await this.#find();
     this.#lastMs = performance.now();
     this.#loops.push(this.#findLoop(), this.#writeLoop());

@@ -17,6 +17,7 @@ import {
   command,
   installOperator,
   kubectl,
+  makeClaim,
   makeNamespace,
   until,
   whileOperatorIsDown,
@@ -101,9 +102,22 @@ step(
   },
 );
 
-step('a deleted namespace: no empty cluster starts, and the old one comes back', async () => {
+step('a restore in place and a replaced member leave volumes of two clusters', async () => {
+  await makeClaim(namespace, 'backups');
+  // The backup must hold every write that has been acknowledged.
+  await writer.stop();
+  await shell('kubectl etcd backup main --name before --to pvc://backups');
+  await shell('kubectl etcd restore main --backup before --yes');
+  await writer.start();
+  for (const { name } of (await cluster.settled(3)).members)
+    await shell(`kubectl etcd replace main ${name} --yes`);
+  await writesGoOn();
+});
+
+step('a deleted namespace: nothing starts unasked, and the last data comes back', async () => {
   const { clusterID } = await cluster.settled(3);
-  const volumes = await shell("kubectl get pvc -o jsonpath='{.items[*].spec.volumeName}'");
+  const claims = `kubectl get pvc -l etcd-ts.dev/cluster=main -o jsonpath='{.items[*].spec.volumeName}'`;
+  const volumes = await shell(claims);
   const reclaim = (policy: string) =>
     shell(
       `kubectl patch pv ${volumes} -p '{"spec":{"persistentVolumeReclaimPolicy":"${policy}"}}'`,
@@ -111,11 +125,17 @@ step('a deleted namespace: no empty cluster starts, and the old one comes back',
   await reclaim('Retain');
   await kubectl('delete', 'namespace', namespace);
   await applyExample();
-  const [ask = '', ...rest] = runbook('A deleted namespace');
-  const advice = (await shell(ask)).split('\n').at(-1) ?? '';
+  const [ask = '', choose = '', ...rest] = runbook('A deleted namespace');
+  const commandOf = async (block: string) => (await shell(block)).split('\n').at(-1) ?? '';
+  const freeing = await commandOf(ask);
   assert.equal(await shell('kubectl get statefulsets,pvc -o name'), '');
-  for (const block of [advice, ...rest]) await shell(block);
+  await shell(freeing);
+  await cluster.says(new RegExp(`hold 2 histories\\. To start cluster ${clusterID} `));
+  assert.equal(await shell('kubectl get statefulsets -o name'), '');
+  for (const block of [await commandOf(choose), ...rest]) await shell(block);
   assert.equal((await cluster.settled(3)).clusterID, clusterID);
+  const sorted = (names: string) => names.split(' ').sort();
+  assert.deepEqual(sorted(await shell(claims)), sorted(volumes));
   await reclaim('Delete');
   await writesGoOn();
 });
