@@ -116,7 +116,8 @@ step('a restore in place and a replaced member leave volumes of two clusters', a
 
 step('a deleted namespace: nothing starts unasked, and the last data comes back', async () => {
   const { clusterID } = await cluster.settled(3);
-  const claims = `kubectl get pvc -l etcd-ts.dev/cluster=main -o jsonpath='{.items[*].spec.volumeName}'`;
+  const claims =
+    "kubectl get pvc -l etcd-ts.dev/cluster=main -o jsonpath='{.items[*].spec.volumeName}'";
   const volumes = await shell(claims);
   const reclaim = (policy: string) =>
     shell(

@@ -126,7 +126,9 @@ function scopeOf(work: Work, histories: readonly History[], wanted: Wanted): Sco
       .slice(-shownMax)
       .map((one) => candidate({ work, all: histories }, one, pointFlag(point)));
     const why = 'there are backups of several clusters';
-    const message = `${why}: say --cluster-id, one of ${ids.join(', ')}; or take one of these, with your other flags:`;
+    const message =
+      `${why}: say --cluster-id, one of ${ids.join(', ')}; ` +
+      'or take one of these, with your other flags:';
     throw new Ambiguous(exitCodes.badArguments, message, why, candidates);
   }
   if (name === undefined) return { work, all: histories, allowed };

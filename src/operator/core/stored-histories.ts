@@ -61,8 +61,8 @@ export function currentHistories(all: Report, clusterID: string): Report {
 }
 
 /**
- * If this history began empty: the other clusters' data that it may have been meant to continue. The
- * newest comes first, but a cluster that was restored while an older one went on is a mere copy.
+ * If this history began empty: the other clusters' data that it may have been meant to continue.
+ * The newest comes first, but a cluster that was restored while an older one went on is a copy.
  */
 export function predecessorsOf(all: Report, history: HistorySummary): Report {
   if (history.began !== 'founded') return [];

@@ -293,7 +293,7 @@ for (const kind of ['etcd-ts', 'etcd'] satisfies ServerKind[]) {
     assert.equal(refused.code, 1);
     assert.ok(refused.stderr.includes(`--history=${before?.history} --latest`), refused.stderr);
     const inPod = await world.try('etcd-ts', ...restore, `--result-file=${world.path('result')}`);
-    const newestFirst = `in the manifest: history: "${after?.history}".*; history: "${before?.history}"`;
+    const newestFirst = `manifest: history: "${after?.history}".*; history: "${before?.history}"`;
     assert.match(inPod.stderr, new RegExp(newestFirst));
     const { choices = [] } = maybeParseRefusal(readFileSync(world.path('result'), 'utf8')) ?? {};
     assert.deepEqual(

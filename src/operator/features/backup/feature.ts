@@ -26,8 +26,8 @@ function emptyStartWarning({ cluster, observed, settings }: StepInput): string |
   if (earlier.length === 0) return undefined;
   // Revisions are left to the command, which prints them: another cluster may still be writing.
   const ways = earlier.map(({ history: { clusterID, began }, flags }) => {
-    const which = `cluster ${clusterID}${began === 'restored' ? ', which was itself restored' : ''}`;
-    return `To go back to ${which}: ${settings.advice.restore(cluster, flags)}`;
+    const note = began === 'restored' ? ', which was itself restored' : '';
+    return `To go back to cluster ${clusterID}${note}: ${settings.advice.restore(cluster, flags)}`;
   });
   const warning =
     "this cluster began empty, but its backup destination has an earlier cluster's data. If that " +

@@ -75,7 +75,7 @@ const rows: readonly (readonly [string, Partial<StrayVolumes>, RegExp])[] = [
         volume('earlier', 'main-1', { released: 3 }),
       ],
     },
-    /^kubectl patch pv a earlier -p '[^']*null}}}' && kubectl patch pv replaced -p .*"name":"data-main-0-0-2"/,
+    /pv a earlier -p '[^']*null}}}' && kubectl patch pv replaced -p .*"data-main-0-0-2"/,
   ],
   [
     'a claim that cannot bind yet gets its volume freed first',

@@ -157,7 +157,7 @@ function starting(cluster: EtcdCluster, candidate: Candidate): Suggestion {
     `last written ${lastWriteOf(candidate).replace(/\.\d+Z$/, 'Z')}`,
     `${present} of ${voters.length} voters`,
   ];
-  const action = `To start cluster ${clusterID} (${facts.join(', ')}), and keep the other volumes unused`;
+  const action = `To start cluster ${clusterID} (${facts.join(', ')}), and keep the other volumes`;
   return { action, command: choosing(cluster, names) };
 }
 
@@ -202,7 +202,7 @@ function chosenAmong(cluster: EtcdCluster, claims: readonly Claim[]): readonly C
 
 /**
  * One write at a time. The unused claims come first, so that a restarted operator finds the same
- * candidate among the rest. They get the labels of a restore's unused claims, and are kept like them.
+ * candidate among the rest. They are labelled and kept like the unused claims of a restore.
  */
 function adopt(cluster: EtcdCluster, all: readonly Claim[], chosen: readonly Claim[]) {
   const label = (claim: Claim, labels: object): StrayPlan => {
@@ -269,7 +269,8 @@ function askToFree(
   const { size } = cluster.spec;
   const surplus =
     volumes.length > size
-      ? `. ${volumes.length} volumes for ${size} ${size === 1 ? 'member' : 'members'}: some are from before a restore or a replacement`
+      ? `. ${volumes.length} volumes for ${size} ${size === 1 ? 'member' : 'members'}: ` +
+        'some are from before a restore or a replacement'
       : '';
   const command = freeingCommand(volumes, claims);
   return askToUse(cluster, describeReleased(volumes) + surplus, { action: handingOver, command });

@@ -33,7 +33,7 @@ const reading = z.union([
   z.strictObject({}).transform(() => ({ kind: 'empty' }) as const),
 ]);
 
-/** Parses the result file of `etcd-ts db identify`, or `{"why": …}` for a volume that it failed on. */
+/** Parses the result file of `etcd-ts db identify`, or `{"why": …}` if that has failed. */
 export function parseContents(text: string | undefined): Contents | undefined {
   try {
     return reading.parse(JSON.parse(text ?? ''));

@@ -9,7 +9,7 @@ export function undecidedRestore({ cluster, observed, settings }: PlanInput): Ca
   if (choices === undefined || choices.length === 0) return undefined;
   const isInPlace = openRestore(cluster) !== undefined;
   const field = isInPlace ? 'spec.restore' : 'spec.bootstrap.restore';
-  const message = `nothing is restored, because ${field} fits several histories: choose ${field}.history`;
+  const message = `several histories fit, so nothing is restored: choose ${field}.history`;
   const suggestions = choices.map(({ history, toRevision }) => {
     const restore = { history: history.id, ...(toRevision && { toRevision, toTime: null }) };
     return {

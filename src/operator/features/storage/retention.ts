@@ -37,7 +37,8 @@ export function retainAtStandstill(input: PlanInput): StepOutcome {
 
 /** Keeps the volume of a member that has left, until a user deletes it. */
 export function retention(volume: ObservedVolume, why?: string): readonly Action[] {
-  const message = `retained the volume of ${volume.memberName}${why ? `: ${why}` : ''}; its name is not used again`;
+  const what = `retained the volume of ${volume.memberName}${why ? `: ${why}` : ''}`;
+  const message = `${what}; its name is not used again`;
   const notice = event('Normal', 'VolumeRetained', message);
   return [{ kind: 'retain-volume', ...volumeNamed(volume) }, notice];
 }

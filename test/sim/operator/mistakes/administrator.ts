@@ -19,8 +19,8 @@ const kinds: Readonly<Record<string, string>> = {
 };
 
 /**
- * Types the first remedy, or else the restore that a warning offers. One that needs a decision, such
- * as `kubectl edit`, changes nothing.
+ * Types the first remedy, or else the restore that a warning offers. One that needs a decision,
+ * such as `kubectl edit`, changes nothing.
  */
 export async function followStatus(installation: Installation): Promise<void> {
   const { remedies, warnings = [], phase } = installation.status ?? {};

@@ -1,6 +1,6 @@
 /**
- * `npm run sim:mistakes -- [--all] [PATTERN]` runs the cases whose names match; see TRACE too. The name of a
- * case begins with its past: `after a restore in place: delete the namespace / running`.
+ * `npm run sim:mistakes -- [--all] [PATTERN]` runs the cases whose names match; see TRACE too. The
+ * name of a case begins with its past: `after a restore in place: delete the namespace / running`.
  */
 import { mistakesOf, runMistake } from './mistakes.ts';
 import { pasts } from './pasts.ts';

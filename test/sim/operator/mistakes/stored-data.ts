@@ -1,9 +1,9 @@
 /**
- * Every copy of the cluster's data: on disks and at the backup destination. It answers the pods that
- * read those, and judges whether the best copy that still exists is the one that serves.
+ * Every copy of the cluster's data: on disks and at the backup destination. It answers the pods
+ * that read those, and judges whether the best copy that still exists is the one that serves.
  */
 import type { V1Container } from '@kubernetes/client-node';
-import type { HistorySummary } from '../../../../src/base/history-summary.ts';
+import { type HistorySummary, readHistories } from '../../../../src/base/history-summary.ts';
 import type { MemberData } from '../../../../src/base/member-data.ts';
 import type { StreamReport } from '../../../../src/base/stream-report.ts';
 import { AuthModel } from '../auth-model.ts';
@@ -166,7 +166,7 @@ export class StoredData {
   }
 
   #summaries(): readonly HistorySummary[] {
-    return this.#histories.map(({ snapshots: _, recoveries: __, ...summary }) => summary);
+    return readHistories(this.#histories) ?? [];
   }
 
   /** The report of `backup save`; undefined without a quorum. */

@@ -12,9 +12,9 @@ import {
 import { isoSeconds } from '../../../api/conditions.ts';
 import { apiVersion } from '../../../api/etcd-cluster.ts';
 import type { SaveBackup } from '../../../core/action.ts';
+import { ownFields } from '../../../kubernetes-client/own-fields.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { isOwnedBy } from '../../../resources/labels.ts';
-import { ownFields } from '../../ownership/io/adopt-restored.ts';
 import { backupCronJob, isAsWanted, templateAnnotation } from '../backup-job.ts';
 import { isOrphan } from '../backup-pod.ts';
 import { newGaps, type ReadyVerdict, scheduleStatus } from '../schedule-status.ts';

@@ -1,17 +1,11 @@
-import type { KubernetesObject } from '@kubernetes/client-node';
 import { messageOf } from '../../../../base/error-text.ts';
 import { conditionIn } from '../../../api/conditions.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { EtcdUser } from '../../../api/users/etcd-user.ts';
 import type { Obstacle } from '../../../core/status.ts';
 import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
-import {
-  type ObjectName,
-  type Resource,
-  resourceOf,
-  resources,
-} from '../../../kubernetes-client/resources.ts';
-import { fieldManager } from '../../../resources/names.ts';
+import { ownFields } from '../../../kubernetes-client/own-fields.ts';
+import { type Resource, resourceOf, resources } from '../../../kubernetes-client/resources.ts';
 import { SECRET_READ_MS } from '../../tls/io/read-secrets.ts';
 import { mountedSecrets, secretNames, securedSurfaces } from '../../tls/secret-names.ts';
 import { userCertificatesOf } from '../../users/user-certificates.ts';
@@ -78,25 +72,4 @@ async function tlsAdoptions(
     ...[...secretNames(cluster, true), ...ofUsers].map((name) => read(resources.secret, name)),
   ]);
   return adoptions.flat();
-}
-
-/**
- * Makes the fields that the restoring tool has written count as applied by the operator. Otherwise
- * a later apply could change them, but never remove one.
- */
-export async function ownFields(client: ApiVerbs<'get'>, resource: Resource, at: ObjectName) {
-  const live = await client.get<KubernetesObject>(resource, at);
-  const entries = live?.metadata?.managedFields ?? [];
-  if (entries.some(({ manager, operation }) => manager === fieldManager && operation === 'Apply'))
-    return {};
-  const creator = entries.find(
-    ({ subresource, fieldsV1 }) =>
-      !subresource && ('f:spec' in (fieldsV1 ?? {}) || 'f:data' in (fieldsV1 ?? {})),
-  );
-  const ours = { manager: fieldManager, operation: 'Apply' };
-  return (
-    creator && {
-      managedFields: entries.map((one) => (one === creator ? Object.assign({}, one, ours) : one)),
-    }
-  );
 }

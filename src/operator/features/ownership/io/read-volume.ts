@@ -53,7 +53,8 @@ export async function readVolume(
       annotations: { [annotationKeys.contents]: result },
     };
     await client.mergePatch(resources.volumeClaim, nameOf(claim), { metadata });
-    return void (await endReading(reader, claim));
+    await endReading(reader, claim);
+    return undefined;
   }
   if (nowMs - new Date(job.metadata?.creationTimestamp ?? nowMs).getTime() < PATIENCE_MS) return;
   const why = (await podRefusalOf(client, job, pod)) ?? (pod && obstacleOf(pod)?.message);
