@@ -8,6 +8,7 @@ import {
   decodeDefragmentResponse,
   decodeHashResponse,
   encodeCompactionRequest,
+  encodeTxnRequest,
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
 import { Ledger } from '../faults/crash/ledger.ts';
 import { Load } from '../faults/crash/load.ts';
@@ -76,6 +77,33 @@ test('etcdctl defrag makes the files smaller, of one member and of all', { skip 
     await cluster.assertSameState();
     const value = await cluster.etcdctl('get', 'after', '--print-value-only');
     assert.equal(value.trim(), 'it');
+  });
+});
+
+test('deleting two of three objects in every page frees two thirds of the quota', async (t) => {
+  await withCluster(t, { size: 1, flags: ['--quota-backend-bytes=8000000'] }, async (cluster) => {
+    const member = cluster.member(0);
+    const client = cluster.client(member);
+    const fill = async (count: number, key: (at: number) => string): Promise<void> => {
+      for (let at = 0; at < count; at += 100) {
+        const success = Array.from({ length: 100 }, (_, i) => ({
+          requestPut: { key: utf8Bytes(key(at + i)), value: new Uint8Array(1_100) },
+        }));
+        await client.call('/etcdserverpb.KV/Txn', encodeTxnRequest({ success }), () => true);
+      }
+    };
+    await fill(4_500, (at) => `kind${at % 3}/${at}`);
+    const full = await client.status();
+    await cluster.ctl('del', 'kind1/', 'kind3/');
+    const { header } = await client.put('other', '');
+    await cluster.ctl('compaction', '--physical', String(header?.revision));
+    // The operator, like other tools, decides by this figure whether to defragment.
+    const { dbSizeInUse } = await client.status();
+    assert.ok(dbSizeInUse < full.dbSize / 2, `${dbSizeInUse} of ${full.dbSize} are in use`);
+    await defragment(member);
+    const { dbSize } = await client.status();
+    assert.ok(dbSize < full.dbSize / 2, `the file has ${dbSize} of ${full.dbSize}`);
+    await fill(2_000, (at) => `new/${at}`);
   });
 });
 

@@ -108,6 +108,8 @@ function drawLimits(world: World, snapshotHoldMs: number, isLoadShort: boolean):
   });
   return {
     ...limits,
+    // The simulated volumes are tiny.
+    defragmentSpareBytes: 0,
     ...small('raftMessageBytesMax', 300),
     ...small('raftInflightMessagesMax', 3),
     ...small('raftApplyEntriesMax', 2),

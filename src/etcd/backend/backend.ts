@@ -202,8 +202,13 @@ export interface Backend {
   checkpoint(): Promise<void>;
   /** Bytes of the file. */
   sizeBytes(): number;
-  /** Bytes of the file that are not free pages. Costs a walk over the free list. */
+  /** Bytes of the file that are neither free pages nor slack. Costs a walk over the free list. */
   sizeInUseBytes(): number;
+  /**
+   * Estimates the slack, the room in half-empty pages that a defragmentation would give back. Call
+   * it after many deletions. It never rejects. A backend without it counts such pages in full.
+   */
+  measureSlack?(): Promise<void>;
   /**
    * Bytes that the file grew by since the last checkpoint; pages are reused only across
    * checkpoints.

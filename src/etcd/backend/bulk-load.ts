@@ -1,67 +1,39 @@
-import { assert } from '../../base/assert.ts';
-import { type Disk, type DiskFile, readWholeFile } from '../io/disk.ts';
+import type { Disk } from '../io/disk.ts';
 import { type Bucket, buckets, type PointTxn } from './backend.ts';
-import { writeCheckpoint } from './checkpoint-file.ts';
 import { HeldIndex } from './held-index.ts';
-import {
-  keyCountOf,
-  type Meta,
-  newestMeta,
-  nodeAt,
-  readRoot,
-  type TreeRoot,
-  tableNameAt,
-  valueStartAt,
-  writeLastPage,
-  writeRoot,
-} from './lmdb-page.ts';
+import type { TreeRoot } from './lmdb-page.ts';
+import { NewStore } from './new-store.ts';
 import { ChunkPool, hashKey, PendingWrites } from './pending-writes.ts';
-import { checkpointName, dataName, metaBytes, pageBytes } from './prepare-file.ts';
 import { type AddEntry, SortedRuns } from './sorted-runs.ts';
-import { NewPages, TreeBuilder } from './tree-builder.ts';
+import type { TreeBuilder } from './tree-builder.ts';
 
-const writeBytesMin = 4 * 1024 * 1024;
 /** The event loop gets a turn after this many entries. Most have under 100 bytes, and none 5 KiB. */
 const stepEntries = 4_096;
 const heldBuckets = buckets.filter((bucket) => bucket !== 'history');
-/** History records never change. The others grow, and would split every leaf that is full. */
-const leafFill = { history: 1, others: 7 / 8 };
 
 /**
- * Fills a new, closed store by writing its pages directly: each page once, in file order, while the
- * next ones are being laid out. `history` goes straight to the file. `index` and the other buckets
- * stay in memory, so the caller must watch `heldBytes` and `spill` them. A crash leaves a useless
- * store.
+ * Fills a new, closed store for a restore or a leader's snapshot. `history` goes straight to
+ * the file. `index` and the other buckets stay in memory, so the caller must watch `heldBytes` and
+ * `spill` them. A crash leaves a useless store.
  */
 export class BulkLoad implements PointTxn {
   readonly history: TreeBuilder;
   readonly index: HeldIndex;
-  readonly #disk: Disk;
   readonly #dir: string;
-  readonly #file: DiskFile;
-  /** The empty store as lmdb made it. Only its tables' roots and its size change. */
-  readonly #head: Buffer;
-  readonly #meta: Meta;
-  readonly #pages: NewPages;
+  readonly #store: NewStore;
   #held = new PendingWrites(new ChunkPool(0));
   #runs: SortedRuns | undefined;
-  #writing = Promise.resolve();
 
   static async open(disk: Disk, dir: string, indexBytesMax: number): Promise<BulkLoad> {
     const index = new HeldIndex(indexBytesMax);
-    const head = Buffer.from(await readWholeFile(disk, `${dir}/${dataName}`));
-    return new BulkLoad(disk, dir, await disk.open(`${dir}/${dataName}`, 'write'), head, index);
+    return new BulkLoad(dir, await NewStore.open(disk, dir), index);
   }
 
-  private constructor(disk: Disk, dir: string, file: DiskFile, head: Buffer, index: HeldIndex) {
+  private constructor(dir: string, store: NewStore, index: HeldIndex) {
     this.index = index;
-    this.#disk = disk;
     this.#dir = dir;
-    this.#file = file;
-    this.#meta = newestMeta(head);
-    this.#head = head.subarray(0, (this.#meta.lastPage + 1) * pageBytes);
-    this.#pages = new NewPages(this.#meta.lastPage + 1, this.#meta.transaction);
-    this.history = new TreeBuilder(this.#pages, leafFill.history);
+    this.#store = store;
+    this.history = store.newTree('history');
   }
 
   get heldBytes(): number {
@@ -88,12 +60,8 @@ export class BulkLoad implements PointTxn {
   }
 
   /** Waits for the previous write and starts the next one, if enough pages are ready. */
-  async flush(bytesMin = writeBytesMin): Promise<void> {
-    if (this.#pages.filledBytes < bytesMin) return;
-    await this.#writing;
-    const { bytes, position } = this.#pages.take();
-    this.#writing = this.#file.writeDurably(bytes, position);
-    this.#writing.catch(() => {}); // The next flush or `finish` reports it.
+  flush(): Promise<void> {
+    return this.#store.flush();
   }
 
   /** Moves the entries in memory to a temporary file beside the store. */
@@ -110,22 +78,16 @@ export class BulkLoad implements PointTxn {
   /** Leaves a durable store with a checkpoint. `pause` is called between steps, and may throw. */
   async finish(pause: () => Promise<void>): Promise<void> {
     if (this.#runs !== undefined) await this.spill();
-    this.#setRoot('history', this.history.finish());
-    for (const bucket of heldBuckets) this.#setRoot(bucket, await this.#build(bucket, pause));
-    await this.flush(1);
-    await this.#writing;
-    writeLastPage(this.#head, this.#meta.slot, this.#pages.nextPage - 1);
-    await this.#file.write(this.#head, 0);
-    await this.#file.sync();
-    const metaPages = this.#head.subarray(0, metaBytes);
-    await writeCheckpoint(this.#disk, this.#dir, checkpointName, { isWhole: true, metaPages });
+    const store = this.#store;
+    store.setRoot('history', this.history.finish());
+    for (const bucket of heldBuckets) store.setRoot(bucket, await this.#build(bucket, pause));
+    await store.finish();
   }
 
   async close(): Promise<void> {
     this.#held.release();
-    await Promise.allSettled([this.#writing]);
     await this.#runs?.close();
-    await this.#file.close();
+    await this.#store.close();
   }
 
   #idsOf(bucket: Bucket): readonly number[] {
@@ -144,7 +106,7 @@ export class BulkLoad implements PointTxn {
   }
 
   async #build(bucket: Bucket, pause: () => Promise<void>): Promise<TreeRoot> {
-    const tree = new TreeBuilder(this.#pages, leafFill.others);
+    const tree = this.#store.newTree(bucket);
     const add: AddEntry = (key, keyStart, keyBytes, value, valueStart, valueEnd) => {
       if (value !== undefined) tree.add(key, keyStart, keyBytes, value, valueStart, valueEnd);
     };
@@ -156,18 +118,5 @@ export class BulkLoad implements PointTxn {
       await pause();
     }
     return tree.finish();
-  }
-
-  #setRoot(bucket: Bucket, { page, ...counts }: TreeRoot): void {
-    if (page === undefined) return;
-    const { tables } = this.#meta;
-    assert(tables.page !== undefined && tables.depth === 1, 'one page lists all tables');
-    const list = this.#head.subarray(tables.page * pageBytes);
-    const nodes = Array.from({ length: keyCountOf(list) }, (_, i) => nodeAt(list, i));
-    const node = nodes.find((at) => tableNameAt(list, at) === bucket);
-    assert(node !== undefined, `the store has a table ${bucket}`);
-    const rootAt = valueStartAt(list, node);
-    assert(readRoot(list, rootAt).entries === 0, 'a bulk load fills empty tables');
-    writeRoot(list, rootAt, { page, ...counts });
   }
 }

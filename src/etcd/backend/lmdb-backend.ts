@@ -1,5 +1,4 @@
 import fs, { closeSync, fstatSync, openSync, readSync, statfsSync } from 'node:fs';
-import { chmod } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
 import type { open, RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
@@ -9,6 +8,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
+import { unsyncedDisk } from '../io/unsynced-disk.ts';
 import {
   type Bucket,
   buckets,
@@ -29,7 +29,8 @@ import { type Mapping, mappingOf } from './file-mapping.ts';
 import { CommitInstructions, type WritingThread } from './lmdb-commit.ts';
 import { type Meta, newestMeta } from './lmdb-page.ts';
 import { type Db, type Dbs, LmdbTxn, type Pin } from './lmdb-txn.ts';
-import { cachedStoreBytesMax } from './page-cache.ts';
+import { NewStore } from './new-store.ts';
+import { copyPacked } from './packed-copy.ts';
 import { bucketNumber } from './pending-writes.ts';
 import {
   checkpointName,
@@ -90,8 +91,6 @@ type Internals = {
     stat(): { treeBranchPageCount: number; treeLeafPageCount: number; overflowPages: number };
   };
   ensureReadTxn(): void;
-  /** Copies the latest commit, without free pages when `compact`. */
-  backup(path: string, compact: boolean): Promise<void>;
 };
 
 /**
@@ -380,45 +379,28 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     return Math.max(0, this.sizeBytes() - this.#sizeAtCheckpoint);
   }
 
-  /** The binding copies in a thread of its own; `close` must wait for it. */
+  /** `close` must wait for it. */
   async copyTo(dir: string): Promise<void> {
-    const { disk, isSynced = true } = this.#options;
-    const neededBytes = this.sizeInUseBytes() + limits.defragmentSpareBytes;
-    const { bavail, bsize } = statfsSync(this.#options.dir);
-    if (bavail * bsize < neededBytes) {
-      throw new Error(
-        `a copy of the store needs ${neededBytes} bytes of disk, ${bavail * bsize} are free`,
-      );
-    }
-    await disk.makeDir(dir);
-    await this.#copyFile(`${dir}/${dataName}`);
-    await chmod(`${dir}/${dataName}`, fileMode);
-    const copy = await disk.open(`${dir}/${dataName}`, 'write');
-    const metaPages = new Uint8Array(metaBytes);
+    const { disk, log, isSynced = true } = this.#options;
+    const empty = await LmdbBackend.open({ dir, disk: unsyncedDisk(disk), log, isSynced: false });
     try {
-      if (isSynced) await copy.sync();
-      await copy.read(metaPages, 0);
+      // The copy brings its own, and only an empty table can get a new tree.
+      empty.write((txn) => txn.delete('local', formatKey));
     } finally {
-      await copy.close();
+      await empty.close();
     }
-    await writeCheckpoint(disk, dir, checkpointName, { isWhole: isSynced, metaPages });
-  }
-
-  /** lmdb reads through its mapping, which in a large store means one page at a time. */
-  async #copyFile(path: string): Promise<void> {
-    const copying = (this.#root as unknown as Internals).backup(path, true);
-    if (this.sizeBytes() <= cachedStoreBytesMax()) return await copying;
-    // The copy may begin some commits later, and so not keep the pages that the prefetch follows.
-    const pin = this.#pinLatest();
-    const ended = new AbortController();
-    const lead = async (): Promise<void> =>
-      await this.#prefetcher().leadCopy(this.#lastMeta(), path, ended.signal);
-    // The copy does without its prefetch if that fails.
-    lead().catch(() => {});
-    await copying.finally(() => {
-      ended.abort();
-      pin.done();
-    });
+    const target = await NewStore.open(disk, dir);
+    let pin: PinnedRead | undefined;
+    try {
+      pin = this.pin();
+      const commit = await pin.laterCommit?.();
+      if (commit === undefined) throw this.#failure ?? new Error('the store cannot be read');
+      await copyPacked(commit, (bucket) => this.#prefetcher().table(commit.meta, bucket), target);
+      await target.finish(isSynced);
+    } finally {
+      pin?.close();
+      await target.close();
+    }
   }
 
   /** The file is released even if the checkpoint fails, so that removing it frees its space. */

@@ -220,7 +220,7 @@ function nodesProblem(page: Buffer, isLeafPage: boolean, upper: number): string 
   return `its elements take ${bytes} bytes of ${bodyBytes - upper}`;
 }
 
-function nodeBytes(page: Buffer, node: number, isLeafPage: boolean): number {
+export function nodeBytes(page: Buffer, node: number, isLeafPage: boolean): number {
   const head = nodeHeadBytes + u16(page, node + 6);
   if (!isLeafPage) return head;
   const flags = u16(page, node + 4);

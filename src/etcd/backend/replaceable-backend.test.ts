@@ -43,6 +43,7 @@ type Opening = {
   readonly disk?: Disk;
   readonly yieldToLoop?: () => Promise<void>;
   readonly journalBytesMax?: number;
+  readonly freeBytes?: () => Promise<number>;
   readonly wrap?: (backend: LmdbBackend) => FileBackend;
 };
 
@@ -57,6 +58,7 @@ function openAt(root: string, opening: Opening = {}): Promise<ReplaceableBackend
     log: silentLog,
     open,
     yieldToLoop: opening.yieldToLoop ?? yieldToLoop,
+    ...(opening.freeBytes && { freeBytes: opening.freeBytes }),
     limits: {
       ...limits,
       defragmentJournalBytesMax: opening.journalBytesMax ?? limits.defragmentJournalBytesMax,
@@ -239,7 +241,22 @@ test('a compaction that begins during the swap misses no record', async () => {
   await backend.close();
 });
 
-test('without room for the copy nothing changes', async () => {
+test('on a full volume it is refused before anything is written', async () => {
+  const steps: string[] = [];
+  const disk = steppingDisk(
+    (step) => steps.push(step),
+    () => {},
+  );
+  const freeBytes = async (): Promise<number> => 0;
+  const backend = await openAt(newRoot(), { disk, freeBytes, wrap: writtenBehind });
+  new Scribbler(backend, seededRandom(3)).scribble(30);
+  steps.length = 0;
+  await assert.rejects(backend.defragment(), /needs \d+ bytes of disk, 0 are free/);
+  assert.deepEqual(steps, ['removeDir']);
+  await backend.close();
+});
+
+test('a copy that runs out of room changes nothing', async () => {
   const root = newRoot();
   let isFull = true;
   const backend = await openAt(root, {

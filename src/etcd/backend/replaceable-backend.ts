@@ -14,14 +14,14 @@ import {
 } from './backend.ts';
 import { partialKey } from './commit-parts.ts';
 import { CountedPin } from './counted-pin.ts';
+import { slackBytesOf } from './leaf-slack.ts';
 import { WriteJournal } from './write-journal.ts';
 
 /** A backend that has its own folder and can make a compact copy of itself. */
 export interface FileBackend extends Backend {
   /**
-   * Copies the latest committed state, without free pages, to a folder that `open` can then use.
-   * Reads and writes continue meanwhile. Rejects if the disk lacks space, leaving an unusable
-   * folder.
+   * Copies the latest committed state, in full pages, to a folder that `open` can then use. Reads
+   * and writes continue meanwhile. A failure leaves an unusable folder.
    */
   copyTo(dir: string): Promise<void>;
 }
@@ -31,11 +31,15 @@ export type ReplaceableOptions = {
   readonly log: Log;
   readonly open: (dir: string) => Promise<FileBackend>;
   readonly yieldToLoop: () => Promise<void>;
+  /** The room left on the volume of this folder. */
+  readonly freeBytes?: (dir: string) => Promise<number>;
   readonly limits?: Limits;
 };
 
 /** A backend and its folder. A replaced backend stays open while it has pins. */
-type Opened = { readonly backend: FileBackend; readonly dir: string; pins: number };
+type Opened = { readonly backend: FileBackend; readonly dir: string; pins: number; slack?: Slack };
+/** The last estimate, and the share of the pages in use that it was then. */
+type Slack = { readonly bytes: number; readonly share: number };
 
 const stopping = 'the store was closed while it was defragmented';
 
@@ -54,6 +58,7 @@ export class ReplaceableBackend implements Backend {
   /** Holds back checkpoints during the swap, so that the copy is never older than one of them. */
   #swapping: Promise<void> | undefined;
   readonly #checkpoints = new Set<Promise<void>>();
+  #measuring = Promise.resolve();
   #isClosing = false;
   #failure: Error | undefined;
 
@@ -151,7 +156,34 @@ export class ReplaceableBackend implements Backend {
   }
 
   sizeInUseBytes(): number {
-    return this.#live.backend.sizeInUseBytes();
+    const { backend, slack } = this.#live;
+    const bytes = backend.sizeInUseBytes();
+    // Pages added since the estimate are full, and those that went took their slack along.
+    return slack ? bytes - Math.min(slack.bytes, Math.floor(slack.share * bytes)) : bytes;
+  }
+
+  measureSlack(): Promise<void> {
+    this.#measuring = this.#measuring
+      .then(() => this.#measureSlack())
+      .catch((error: unknown) => {
+        this.#options.log.warn('failed to measure the half-empty pages of the store', { error });
+      });
+    return this.#measuring;
+  }
+
+  async #measureSlack(): Promise<void> {
+    if (this.#isClosing) return;
+    const opened = this.#live;
+    const pin = this.pin();
+    try {
+      const commit = await pin.laterCommit?.();
+      if (commit === undefined) return;
+      const pagesBytes = opened.backend.sizeInUseBytes();
+      const bytes = await slackBytesOf(commit);
+      opened.slack = { bytes, share: bytes / pagesBytes };
+    } finally {
+      pin.close();
+    }
   }
 
   growthSinceCheckpointBytes(): number {
@@ -162,6 +194,7 @@ export class ReplaceableBackend implements Backend {
   async close(): Promise<void> {
     this.#isClosing = true;
     await this.#defragmenting?.catch(() => {});
+    await this.#measuring;
     await Promise.all(this.#closingReplaced);
     const unclosed = [...this.#replaced];
     this.#replaced.clear();
@@ -189,6 +222,8 @@ export class ReplaceableBackend implements Backend {
     const journal = new WriteJournal(limits.defragmentJournalBytesMax);
     this.#journal = journal;
     try {
+      // This comes first, because a checkpoint on a full volume would stop the store.
+      await this.#checkRoomForCopy();
       // Flush the writes that predate the journal into the file.
       await this.checkpoint();
       await disk.removeDir(filling);
@@ -211,6 +246,19 @@ export class ReplaceableBackend implements Backend {
     }
     this.#replaced.add(old);
     this.#closeUnread(old);
+  }
+
+  async #checkRoomForCopy(): Promise<void> {
+    const { freeBytes, limits = usualLimits } = this.#options;
+    const { dir, slack } = this.#live;
+    // The slack is an estimate, which may be too high.
+    const errorBytes = Math.ceil((slack?.bytes ?? 0) / 8);
+    const neededBytes = this.sizeInUseBytes() + errorBytes + limits.defragmentSpareBytes;
+    const roomBytes = (await freeBytes?.(dir)) ?? Number.POSITIVE_INFINITY;
+    if (roomBytes >= neededBytes) return;
+    throw new Error(
+      `a copy of the store needs ${neededBytes} bytes of disk, ${roomBytes} are free`,
+    );
   }
 
   /** Switches to the copy. Only checkpoints are blocked meanwhile. */

@@ -1,8 +1,6 @@
-import { readSync, statSync } from 'node:fs';
+import { readSync } from 'node:fs';
 import { systemClock } from '../../base/clock.ts';
-import { memoryShare } from '../../base/memory-share.ts';
-import { limits } from '../config/limits.ts';
-import { type Bucket, buckets } from './backend.ts';
+import type { Bucket } from './backend.ts';
 import { FileTables } from './file-cursor.ts';
 import type { Meta } from './lmdb-page.ts';
 import { cachedStoreBytesMax, KernelPageCache } from './page-cache.ts';
@@ -57,25 +55,6 @@ export class StorePrefetch implements PrefetchedFile {
   read(target: Buffer, page: number): void {
     this.#checkOpen();
     readSync(this.#fd, target, 0, pageBytes, page * pageBytes);
-  }
-
-  /**
-   * Stays ahead of lmdb while it copies the commit of `meta` to `path`. lmdb writes the tables by
-   * name and each in key order, so the copy's size tells how far it has read.
-   */
-  async leadCopy(meta: Meta, path: string, hasEnded: AbortSignal): Promise<void> {
-    const { aheadBytesMax, stepBytes, checkMs } = limits.copyPrefetch;
-    const aheadBytes = memoryShare(aheadBytesMax, 1 / 32);
-    const copiedBytes = (): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-    const tables = buckets.toSorted().map((bucket) => this.table(meta, bucket));
-    let loadedBytes = 0;
-    for (const table of tables) {
-      for await (const bytes of table.all(stepBytes)) {
-        loadedBytes += bytes;
-        hasEnded.throwIfAborted();
-        while (loadedBytes > copiedBytes() + aheadBytes) await systemClock.after(checkMs, hasEnded);
-      }
-    }
   }
 
   /** Resolves when the file is no longer used. */

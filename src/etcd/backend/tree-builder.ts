@@ -1,6 +1,7 @@
 /** Lays out lmdb's trees from sorted entries, in the format that lmdb-page.ts describes. */
 import { emptyBytes, writeU64 } from '../../base/bytes.ts';
 import { copyBytes } from '../../base/cursor.ts';
+import type { Bucket } from './backend.ts';
 import {
   bodyBytes,
   headerBytes,
@@ -15,6 +16,11 @@ import {
   type TreeRoot,
 } from './lmdb-page.ts';
 import { pageBytes } from './prepare-file.ts';
+
+/** History records never change. The others grow, and would split every leaf that is full. */
+export function leafFillOf(bucket: Bucket): number {
+  return bucket === 'history' ? 1 : 7 / 8;
+}
 
 /** New pages at the end of a file, in two buffers: one fills while the other is being written. */
 export class NewPages {
@@ -56,9 +62,16 @@ export class NewPages {
 }
 
 /** The room that a node takes in its page, with its offset. */
-function roomFor(contentBytes: number): number {
-  return 2 + nodeHeadBytes + contentBytes + (contentBytes & 1);
+export function roomOfNode(nodeBytes: number): number {
+  return 2 + nodeBytes + (nodeBytes & 1);
 }
+
+function roomFor(contentBytes: number): number {
+  return roomOfNode(nodeHeadBytes + contentBytes);
+}
+
+/** Up to this length, a loop over words is faster than a call into the runtime. */
+const loopBytesMax = 400;
 
 /** A branch or leaf that is being filled: offsets from the front, nodes from the back. */
 class OpenPage {
@@ -81,6 +94,23 @@ class OpenPage {
     this.#fields.setUint16(node + 4, flags, true);
     this.#fields.setUint16(node + 6, keyBytes, true);
     return node + nodeHeadBytes;
+  }
+
+  /** Takes over a node of another page. Its length must be even. */
+  copyNode(page: DataView, node: number, length: number): void {
+    const fields = this.#fields;
+    this.#upper -= length;
+    const at = headerBytes + this.#upper;
+    fields.setUint16(headerBytes + this.#lower, this.#upper, true);
+    this.#lower += 2;
+    if (length > loopBytesMax) {
+      this.bytes.set(new Uint8Array(page.buffer, page.byteOffset + node, length), at);
+      return;
+    }
+    for (let i = 0; i + 4 <= length; i += 4) {
+      fields.setInt32(at + i, page.getInt32(node + i, true), true);
+    }
+    fields.setUint16(at + length - 2, page.getUint16(node + length - 2, true), true);
   }
 
   /** Moves the nodes into a new page and returns its number. */
@@ -136,6 +166,14 @@ export class TreeBuilder {
     const at = isBig ? headerBytes : start + keyBytes;
     copyBytes(head, 0, headBytes, target, at);
     copyBytes(value, valueStart, valueEnd, target, at + headBytes);
+    this.#counts.entries += 1;
+  }
+
+  /** Like `add` and faster, for a node of another leaf that holds its value itself. */
+  copyNode(page: DataView, node: number, end: number): void {
+    const room = roomOfNode(end - node);
+    if (this.#leaf.usedBytes + room > this.#leafBytesMax) this.#endLeaf();
+    this.#leaf.copyNode(page, node, room - 2);
     this.#counts.entries += 1;
   }
 

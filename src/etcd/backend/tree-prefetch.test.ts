@@ -97,16 +97,6 @@ test(`a prefetch of a range loads its entries, and little else (SEED=${seed})`, 
   }
 });
 
-test('the steps over a whole table add up to its size', async () => {
-  const { prefetch, loaded } = newPrefetch();
-  const steps: number[] = [];
-  for await (const bytes of prefetch.all(100_000)) steps.push(bytes);
-  const pages = root.branchPages + root.leafPages + root.overflowPages;
-  assert.equal(loaded.size, pages);
-  assert.equal(Math.round(steps.reduce((sum, bytes) => sum + bytes) / pageBytes), pages);
-  assert.ok(Math.max(...steps) < 150_000);
-});
-
 test('a prefetch ends with an error where its pages have been reused', async () => {
   const { prefetch } = newPrefetch(Buffer.alloc(file.length, 1));
   await assert.rejects(prefetch.keys(keys), /reused/);

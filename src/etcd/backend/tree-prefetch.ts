@@ -1,4 +1,4 @@
-import { emptyBytes, isBefore } from '../../base/bytes.ts';
+import { isBefore } from '../../base/bytes.ts';
 import type { LoadedRange, RangeToLoad } from './backend.ts';
 import {
   childAt,
@@ -102,17 +102,6 @@ export class TreePrefetch {
     }
     const isDone = loaded.next === undefined || !isBefore(loaded.next, to);
     return { ...loaded, next: isDone ? undefined : loaded.next };
-  }
-
-  /** Loads the whole table in key order. After each step it yields the bytes that the step covers. */
-  async *all(stepBytes: number): AsyncIterable<number> {
-    const step = { to: undefined, entriesMax: Number.POSITIVE_INFINITY, bytesMax: stepBytes };
-    const { branchPages, entries } = this.#root;
-    for (let from: Uint8Array | undefined = emptyBytes; from !== undefined && entries > 0; ) {
-      const loaded: LoadedRange = await this.range({ ...step, from });
-      from = loaded.next;
-      yield loaded.bytes + (loaded.entries / entries) * branchPages * pageBytes;
-    }
   }
 
   #levelBelow(level: ReadonlyMap<number, readonly Uint8Array[]>): Map<number, Uint8Array[]> {

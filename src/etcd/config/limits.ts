@@ -209,12 +209,8 @@ export const limits = Object.freeze({
   /** Entries and bytes prefetched for one slice of a count, and for one step over the history. */
   slowCountStep: Object.freeze({ entriesMax: 16_384, bytesMax: 4 * 1024 * 1024 }),
   slowHistoryStep: Object.freeze({ entriesMax: 512, bytesMax: 2 * 1024 * 1024 }),
-  /** How far a prefetch stays ahead of a defragmentation's copy, and how often it looks. */
-  copyPrefetch: Object.freeze({
-    aheadBytesMax: 32 * 1024 * 1024,
-    stepBytes: 4 * 1024 * 1024,
-    checkMs: 5,
-  }),
+  /** What a defragmentation copies in one turn of the event loop, and prefetches for the next. */
+  copyStep: Object.freeze({ entriesMax: 4_096, bytesMax: 1024 * 1024 }),
   /** Keys that a read begins with while pages have to be read from disk. */
   slowReadKeysMax: 16,
   /** A long list takes more at a time while the disk delivers them quickly. */

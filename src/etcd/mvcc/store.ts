@@ -516,11 +516,13 @@ export class MvccStore {
     this.#finishedRevision = job.to;
     if (this.#mayHoldOrphans) observer?.swept(orphans);
     this.#mayHoldOrphans = false;
-    if (hash === undefined) return;
-    const kept = { hash, compactRevision: job.from, hashRevision: job.to };
-    this.#compactionHashes.push(kept);
-    observer?.hashKept(kept);
-    if (this.#compactionHashes.length > compactionHashesMax) this.#compactionHashes.shift();
+    if (hash !== undefined) {
+      const kept = { hash, compactRevision: job.from, hashRevision: job.to };
+      this.#compactionHashes.push(kept);
+      observer?.hashKept(kept);
+      if (this.#compactionHashes.length > compactionHashesMax) this.#compactionHashes.shift();
+    }
+    await this.#backend.measureSlack?.();
   }
 
   #compactionPace(): Pace | undefined {

@@ -258,6 +258,7 @@ export class LiveState {
   async defragmentAbove(thresholdBytes: number): Promise<void> {
     const { backend } = this.#current;
     if (this.#loaded !== undefined) return;
+    await backend.measureSlack();
     const freeBytes = backend.sizeBytes() - backend.sizeInUseBytes();
     if (freeBytes >= thresholdBytes) return await this.defragment();
     this.#settings.log.info('Skipping defragmentation', {

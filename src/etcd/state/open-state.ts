@@ -58,7 +58,12 @@ export async function openState(
   const { yieldToLoop } = settings.turns;
   const open = async (dir: string): Promise<WriteBehindBackend> =>
     new WriteBehindBackend(await stores.open(storeOptions(settings, dir)), clock, { limits });
-  const backend = await ReplaceableBackend.open(path, { disk, log, open, yieldToLoop, limits });
+  const freeBytes = (dir: string): Promise<number> => stores.freeBytes(dir);
+  const options = { disk, log, open, yieldToLoop, freeBytes, limits };
+  const backend = await ReplaceableBackend.open(path, options);
+  const measured = backend.measureSlack();
+  // Without the estimate, the first write to a store that has room could raise NOSPACE.
+  if (backend.sizeBytes() > (settings.quotaBytes ?? Infinity) / 2) await measured;
   const { listCache } = limits;
   const state = loadState(backend, {
     ...settings,

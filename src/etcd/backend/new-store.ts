@@ -1,0 +1,92 @@
+import { assert } from '../../base/assert.ts';
+import { type Disk, type DiskFile, readWholeFile } from '../io/disk.ts';
+import type { Bucket } from './backend.ts';
+import { writeCheckpoint } from './checkpoint-file.ts';
+import {
+  keyCountOf,
+  type Meta,
+  newestMeta,
+  nodeAt,
+  readRoot,
+  type TreeRoot,
+  tableNameAt,
+  valueStartAt,
+  writeLastPage,
+  writeRoot,
+} from './lmdb-page.ts';
+import { checkpointName, dataName, metaBytes, pageBytes } from './prepare-file.ts';
+import { leafFillOf, NewPages, TreeBuilder } from './tree-builder.ts';
+
+const writeBytesMin = 4 * 1024 * 1024;
+
+/**
+ * Gives an empty, closed store its trees by writing their pages directly: each page once, in file
+ * order, while the next ones are being laid out. A crash before `finish` leaves a useless store.
+ */
+export class NewStore {
+  readonly #disk: Disk;
+  readonly #dir: string;
+  readonly #file: DiskFile;
+  /** The empty store as lmdb made it. Only its tables' roots and its size change. */
+  readonly #head: Buffer;
+  readonly #meta: Meta;
+  readonly #pages: NewPages;
+  #writing = Promise.resolve();
+
+  static async open(disk: Disk, dir: string): Promise<NewStore> {
+    const head = Buffer.from(await readWholeFile(disk, `${dir}/${dataName}`));
+    return new NewStore(disk, dir, await disk.open(`${dir}/${dataName}`, 'write'), head);
+  }
+
+  private constructor(disk: Disk, dir: string, file: DiskFile, head: Buffer) {
+    this.#disk = disk;
+    this.#dir = dir;
+    this.#file = file;
+    this.#meta = newestMeta(head);
+    this.#head = head.subarray(0, (this.#meta.lastPage + 1) * pageBytes);
+    this.#pages = new NewPages(this.#meta.lastPage + 1, this.#meta.transaction);
+  }
+
+  /** The tree becomes the bucket's through `setRoot`. */
+  newTree(bucket: Bucket): TreeBuilder {
+    return new TreeBuilder(this.#pages, leafFillOf(bucket));
+  }
+
+  setRoot(bucket: Bucket, { page, ...counts }: TreeRoot): void {
+    if (page === undefined) return;
+    const { tables } = this.#meta;
+    assert(tables.page !== undefined && tables.depth === 1, 'one page lists all tables');
+    const list = this.#head.subarray(tables.page * pageBytes);
+    const nodes = Array.from({ length: keyCountOf(list) }, (_, i) => nodeAt(list, i));
+    const node = nodes.find((at) => tableNameAt(list, at) === bucket);
+    assert(node !== undefined, `the store has a table ${bucket}`);
+    const rootAt = valueStartAt(list, node);
+    assert(readRoot(list, rootAt).entries === 0, 'only an empty table gets a new tree');
+    writeRoot(list, rootAt, { page, ...counts });
+  }
+
+  /** Waits for the previous write and starts the next one, if enough pages are ready. */
+  async flush(bytesMin = writeBytesMin): Promise<void> {
+    if (this.#pages.filledBytes < bytesMin) return;
+    await this.#writing;
+    const { bytes, position } = this.#pages.take();
+    this.#writing = this.#file.writeDurably(bytes, position);
+    this.#writing.catch(() => {}); // The next flush or `finish` reports it.
+  }
+
+  /** Leaves a store with a checkpoint. Pass `isSynced` as false if the disk ignores syncs. */
+  async finish(isSynced = true): Promise<void> {
+    await this.flush(1);
+    await this.#writing;
+    writeLastPage(this.#head, this.#meta.slot, this.#pages.nextPage - 1);
+    await this.#file.write(this.#head, 0);
+    await this.#file.sync();
+    const metaPages = this.#head.subarray(0, metaBytes);
+    await writeCheckpoint(this.#disk, this.#dir, checkpointName, { isWhole: isSynced, metaPages });
+  }
+
+  async close(): Promise<void> {
+    await Promise.allSettled([this.#writing]);
+    await this.#file.close();
+  }
+}
