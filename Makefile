@@ -1,6 +1,6 @@
 # Every target works as the first command on a machine with Node.js 20 or newer, npm and make.
 .DEFAULT_GOAL := help
-.PHONY: help up test check unit seeds rounds integration differential crash faults mixed power-loss round-trip failover stable-leader fleet backup bench bench-quick large-store h2load h2spec etcdctl clients interop package fuzz fuzz-transport e2e e2e-apiserver image build gen format peers clean release-check release-status
+.PHONY: help up test check unit seeds rounds integration differential crash faults mixed power-loss soak round-trip failover stable-leader fleet backup bench bench-quick large-store h2load h2spec etcdctl clients interop package fuzz fuzz-transport e2e e2e-apiserver image build gen format peers clean release-check release-status
 
 installed := node_modules/.package-lock.json
 
@@ -98,6 +98,9 @@ integration: $(installed); $(run) main-path integration compatibility faults && 
 etcdctl: $(installed); $(run) etcdctl && $(run) --long ctl
 backup: $(installed); $(run) --long backup
 clients: $(installed); $(run) --long clients
+soak: $(installed) ## a production cluster under churn, watchers, kills and a backup: all levels off; needs root (MINUTES=60)
+	npm run soak
+
 fuzz: $(installed); $(run) --long fuzz
 h2spec: $(installed); $(run) --long h2spec
 interop: $(installed); $(run) --long interop

@@ -20,7 +20,7 @@ jobs:
       fail-fast: false
       matrix:
         machine: [ubuntu-24.04, ubuntu-24.04-arm]
-        target: [rounds, crash, faults, power-loss, differential, failover]
+        target: [rounds, crash, faults, power-loss, differential, failover, soak]
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/tools

@@ -91,6 +91,8 @@ export const longDescriptions: Descriptions = {
     slow disk, and Go etcd on the failing disks.`,
   crash: 'The short suite with more kills.',
   'power-loss': 'The random scenarios of the short suite with more rounds.',
+  soak: `A few minutes of "make soak": no write or event is missing, and the backup restores. Only
+    the whole hour judges what levels off. See docs/internals/testing.md#the-soak`,
   fuzz: `Random and damaged input crashes or hangs no decoder of messages, files or settings.
     Mutated HTTP/2 connections leak nothing, and get a GOAWAY before they close. The default is
     RUNS=300.`,

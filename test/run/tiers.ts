@@ -234,6 +234,14 @@ export const longSuites: readonly Suite[] = [
     tools: ['bundle'],
     atOnce: halfAsMany,
   },
+  {
+    name: 'soak',
+    commands: ['npm run --silent soak'],
+    files: ['test/faults/soak/*.test.ts'],
+    env: { MINUTES: '3' },
+    tools: ['bundle'],
+    missing: missingRoot,
+  },
   { name: 'fuzz', files: ['test/faults/fuzz/*.test.ts'], atOnce: halfAsMany },
   {
     name: 'dockerfile',
