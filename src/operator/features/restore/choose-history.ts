@@ -12,8 +12,9 @@ export function undecidedRestore({ cluster, observed, settings }: PlanInput): Ca
   const message = `several histories fit, so nothing is restored: choose ${field}.history`;
   const suggestions = choices.map(({ history, toRevision }) => {
     const restore = { history: history.id, ...(toRevision && { toRevision, toTime: null }) };
+    const point = toRevision ? `revision ${toRevision} of ` : '';
     return {
-      action: `To restore ${toRevision ? `revision ${toRevision} of ` : ''}${describeHistory(history)}`,
+      action: `To restore ${point}${describeHistory(history)}`,
       command: settings.advice.patch(cluster, isInPlace ? { restore } : { bootstrap: { restore } }),
     };
   });
