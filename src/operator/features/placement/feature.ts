@@ -72,7 +72,7 @@ function faultTolerant(input: PlanInput): Verdict | undefined {
     one.workload !== undefined &&
     Boolean(one.instance?.nodeName) &&
     !one.instance?.isNodeGone &&
-    // Without a login the list is the status's, and a member that is down may have been removed.
+    // Without a login the list may be a guess, and a member that is down may have been removed.
     (!state.isLoginRefused || isServing(one)) &&
     !one.nodeTrouble;
   if (all.some(({ old }) => old))
