@@ -37,10 +37,24 @@ export async function readVolume(
   reader: Reader,
   claim: V1PersistentVolumeClaim,
 ): Promise<string | undefined> {
+  try {
+    return await takeStep(reader, claim);
+  } catch (error) {
+    // An earlier Job of this name is still being deleted.
+    if (hasStatus(error, 409)) return undefined;
+    if (!hasStatus(error, 403) && !hasStatus(error, 422)) throw error;
+    return `its Job is refused: ${shortened(messageOf(error), 300)}`;
+  }
+}
+
+async function takeStep(reader: Reader, claim: V1PersistentVolumeClaim) {
   const { client, nowMs } = reader;
   const at = jobNameOf(reader, claim);
   const job = await client.get<V1Job>(resources.job, at);
-  if (job === undefined) return await create(reader, claim);
+  if (job === undefined) {
+    await client.create(resources.job, readingJob(reader, claim));
+    return undefined;
+  }
   if (!isOwnedBy(job, reader.cluster.metadata.uid)) return `an unrelated Job is named ${at.name}`;
   if (job.metadata?.deletionTimestamp) return undefined;
   const selector = matching({ 'batch.kubernetes.io/job-name': at.name });
@@ -64,7 +78,11 @@ export async function readVolume(
 export async function endReading(reader: Reader, claim: V1PersistentVolumeClaim): Promise<void> {
   const { client, cluster } = reader;
   const at = jobNameOf(reader, claim);
-  const job = await client.get(resources.job, at);
+  // The roles of 0.1.0 allow no Jobs, so there is none to end.
+  const job = await client.get(resources.job, at).catch((error: unknown) => {
+    if (!hasStatus(error, 403)) throw error;
+    return undefined;
+  });
   if (isOwnedBy(job, cluster.metadata.uid))
     await client.delete(resources.job, at, { uid: job?.metadata?.uid ?? '' });
 }
@@ -80,16 +98,6 @@ function resultOf(job: V1Job, pod: V1Pod | undefined): string | undefined {
   const why =
     lastLines(message) || pod?.status?.message || `its pod ended without a result (${reason})`;
   return JSON.stringify({ why: shortened(why, 300) });
-}
-
-async function create(reader: Reader, claim: V1PersistentVolumeClaim): Promise<string | undefined> {
-  try {
-    return void (await reader.client.create(resources.job, readingJob(reader, claim)));
-  } catch (error) {
-    if (hasStatus(error, 409)) return undefined;
-    if (!hasStatus(error, 403) && !hasStatus(error, 422)) throw error;
-    return `its Job is refused: ${shortened(messageOf(error), 300)}`;
-  }
 }
 
 /** The UID tells this Job from one that an earlier EtcdCluster has left. */
