@@ -25,6 +25,9 @@ import { reconcile } from './reconcile.ts';
 /** Each row has a claim, an observation and the expected actions, without events. */
 
 const three = clusterOf({ size: 3 }, formed);
+const removal = { kind: 'Scale', cause: 'Size', member: 'main-3', memberID: '4' } as const;
+const operation = { ...removal, phase: 'Leaving', startTime: '', message: '' } as const;
+const scalingDown = clusterOf({ size: 3 }, { status: { ...formed.status, operation } });
 const healthy3 = { 'main-0': {}, 'main-1': {}, 'main-2': {} };
 const newer = clusterOf({ size: 3, version: 'v0.2.0' }, formed);
 const updated: MemberOptions = {
@@ -226,7 +229,7 @@ const rows: readonly Row[] = [
   ],
   [
     'the claim of a removed member is deleted at once, since Kubernetes waits for its pod',
-    three,
+    scalingDown,
     { ...healthy3, 'main-3': { ...leftBehind, workload: false } },
     'delete-volume main-3',
   ],
@@ -238,9 +241,15 @@ const rows: readonly Row[] = [
   ],
   [
     'the volume of a stopped, removed member is deleted',
-    three,
+    scalingDown,
     { ...healthy3, 'main-3': { ...leftBehind, workload: false, instance: false } },
     'delete-volume main-3',
+  ],
+  [
+    'the claim of a member that the operator has not removed may hold newer data, and is kept',
+    scalingDown,
+    { ...healthy3, 'main-4': { ...leftBehind, workload: false, instance: false } },
+    'retain-volume main-4',
   ],
   [
     'the volume of a removed member is kept if the policy says so',

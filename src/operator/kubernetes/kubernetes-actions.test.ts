@@ -165,6 +165,7 @@ test('a retained volume loses its owner and gets its mark, if it is still that v
         metadata: {
           uid: 'disk',
           labels: { 'etcd-ts.dev/retained': 'true' },
+          annotations: { 'etcd-ts.dev/kept-until': null },
           ownerReferences: null,
         },
       },
@@ -220,7 +221,10 @@ test('a volume that an earlier cluster left becomes ours, with a note of where i
   const [written] = bench.calls.map(({ body }) => (body as KubernetesObject).metadata);
   assert.equal(written?.uid, 'disk');
   assert.equal(written.labels?.['etcd-ts.dev/cluster-uid'], 'uid-main');
-  assert.deepEqual(written.annotations, { 'etcd-ts.dev/origin': 'uid-old' });
+  assert.deepEqual(written.annotations, {
+    'etcd-ts.dev/origin': 'uid-old',
+    'etcd-ts.dev/contents': null,
+  });
 });
 
 test('a name conflict is remembered until the name is free', async () => {

@@ -11,7 +11,7 @@ import { act, chore, type Feature, type PlanInput, proceed } from '../../core/st
 export const revisionDrop: Feature = {
   report: (input, _, soFar) => {
     const isSameCluster = soFar.clusterID === formedId(input.cluster);
-    const highestRevision = Math.max(highestOf(input), settledRevision(input) ?? 0);
+    const highestRevision = Math.max(highestOf(input), input.state.leader?.report?.revision ?? 0);
     return {
       status: isSameCluster && highestRevision > 0 ? { highestRevision } : {},
       ...standingWarning(
