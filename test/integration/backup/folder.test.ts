@@ -206,6 +206,10 @@ test('prune removes old backups of one cluster and nothing else', async (t) => {
 
   assert.match((await prune()).stderr, /say what stays/);
   assert.match((await prune('--keep=1')).stderr, /backups of several clusters: say --cluster-id/);
+  // Nor does a member's restore choose among them, even without a restore point.
+  const inPod = [`--data-dir=${world.path('new')}`, `--result-file=${world.path('result')}`];
+  const refused = await world.try('etcd-ts', 'backup', 'restore', place, ...inPod);
+  assert.match(refused.stderr, /several clusters. Set one of these in the manifest/);
   const own = `--cluster-id=${backup.clusterId}`;
   const trial = await prune('--keep=2', own, '--dry-run');
   assert.match(trial.stdout, /^would remove .*2020\.snapshot\n2 backups of \w+ stay\n$/);

@@ -53,6 +53,9 @@ test('several attempts produce one backup, and each reports it', async (t) => {
   assert.equal(saved?.location, `${place}${first.backup?.name}.snapshot`);
   assert.equal(first.backup?.revision, saved.revision);
   assert.equal(first.backup.verifiedAt, undefined);
+  const { history: id, clusterId: clusterID, revision } = saved;
+  const time = new Date(first.backup.savedAt).toISOString();
+  assert.deepEqual(first.backup.histories, [{ id, clusterID, began: 'founded', revision, time }]);
 
   const again = await save('--once=job-1', '--verify');
   assert.equal(again.backup?.name, first.backup.name);
