@@ -5,16 +5,15 @@ import { tmpdir } from 'node:os';
 import { type TestContext, test } from 'node:test';
 import { rounds } from '../../../test/support/rounds.ts';
 import { testSeed } from '../../../test/support/seed.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
+import { assertSoundPages } from '../../../test/support/storage/sound-pages.ts';
+import { emptyBytes, utf8Bytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
-import { Findings } from '../db/findings.ts';
-import { LmdbFile } from '../db/lmdb-file.ts';
-import { checkStructure } from '../db/lmdb-structure.ts';
 import { nodeDisk } from '../io/node-disk.ts';
+import type { PinnedRead } from './backend.ts';
 import { decodeCheckpoint } from './checkpoint-file.ts';
 import { LmdbBackend } from './lmdb-backend.ts';
-import { checkpointName, dataName } from './prepare-file.ts';
+import { checkpointName } from './prepare-file.ts';
 
 /** Two of these values fill a page. */
 const [keys, valueBytes] = [8_000, 1_500];
@@ -29,20 +28,21 @@ function put(backend: LmdbBackend, count: number, pick: (at: number) => number, 
   });
 }
 
-/** Checks the state of the last checkpoint, which later commits must leave alone. */
+/** Checks the last commit, and the last checkpoint, which later commits must leave alone. */
 function assertSound(dir: string): void {
-  const { metaPages } = decodeCheckpoint(readFileSync(`${dir}/${checkpointName}`));
-  const file = new LmdbFile(`${dir}/${dataName}`, metaPages);
-  const findings = new Findings();
-  checkStructure(file, file.metas[0] ?? assert.fail('no meta page'), findings);
-  file.close();
-  assert.deepEqual(findings.described, []);
+  assertSoundPages(dir);
+  assertSoundPages(dir, decodeCheckpoint(readFileSync(`${dir}/${checkpointName}`)).metaPages);
+}
+
+function folder(t: TestContext): string {
+  const dir = mkdtempSync(`${tmpdir()}/etcdts-free-list-`);
+  t.after(() => rmSync(dir, { recursive: true, force: true }));
+  return dir;
 }
 
 /** Mixes small and scattered writes with checkpoints, restarts and defragmentations. */
 async function churn(t: TestContext, seed: number, steps: number): Promise<void> {
-  const base = mkdtempSync(`${tmpdir()}/etcdts-free-list-`);
-  t.after(() => rmSync(base, { recursive: true, force: true }));
+  const base = folder(t);
   const random = seededRandom(seed);
   const anyKey = () => random.below(keys);
   let dir = `${base}/first`;
@@ -70,8 +70,60 @@ async function churn(t: TestContext, seed: number, steps: number): Promise<void>
   await backend.close();
 }
 
-// With the binding's default of `maxFreeSpaceToRetain`, this seed aborts in `mdb_freelist_save`.
+// This seed aborted in `mdb_freelist_save` when the binding kept its list between commits.
 test('a commit survives a search that reaches the oldest free page', (t) => churn(t, 6, 60));
+
+function remove(backend: LmdbBackend, count: number, pick: (at: number) => number) {
+  for (let first = 0; first < count; first += 200) {
+    backend.write((txn) => {
+      for (let at = first; at < Math.min(count, first + 200); at += 1)
+        txn.delete('index', utf8Bytes(String(1e6 + pick(at))));
+    });
+  }
+}
+
+/** Frees every second of 4,000 pages, and later the others: no record has two neighbours. */
+async function freeInTurns(backend: LmdbBackend, between: () => void): Promise<void> {
+  put(backend, 4_000, (at) => at, 3_000);
+  remove(backend, 2_000, (at) => 2 * at);
+  between();
+  remove(backend, 2_000, (at) => 2 * at + 1);
+  put(backend, 1, () => keys, 1);
+  await backend.checkpoint();
+}
+
+test('neighbours that were freed at different times take large values', async (t) => {
+  const dir = folder(t);
+  const backend = await openAt(dir);
+  await freeInTurns(backend, () => {});
+  const sizeBytes = backend.sizeBytes();
+  for (let i = 0; i < 100; i++) put(backend, 1, () => i, 100_000);
+  assert.ok(backend.sizeBytes() - sizeBytes < 2e6, 'at least 8 of the 10 MB found free pages');
+  assertSound(dir);
+  await backend.close();
+});
+
+test('the pages of a pin stay out of a sorted list until it is closed', async (t) => {
+  const dir = folder(t);
+  const backend = await openAt(dir);
+  const pins: PinnedRead[] = [];
+  await freeInTurns(backend, () => pins.push(backend.pin()));
+  const pin = pins[0] ?? assert.fail();
+  const large = Buffer.alloc(100_000, 'x');
+  const putLarge = (first: number): void => {
+    for (let i = first; i < first + 50; i++)
+      backend.write((txn) => txn.put('meta', Buffer.of(i), large));
+    assertSound(dir);
+  };
+  putLarge(0);
+  const values = Array.from(pin.range('index', emptyBytes, undefined), ([, value]) => value);
+  assert.equal(values.filter((value) => Buffer.alloc(3_000).equals(value)).length, 2_000);
+  pin.close();
+  const sizeBytes = backend.sizeBytes();
+  putLarge(50);
+  assert.ok(backend.sizeBytes() - sizeBytes < 2.5e6, 'half of the 5 MB found free pages');
+  await backend.close();
+});
 
 const seed = testSeed();
 test(`every page stays either used or free (seed ${seed})`, (t) => churn(t, seed, rounds(40)));

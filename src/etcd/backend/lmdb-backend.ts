@@ -1,4 +1,4 @@
-import fs, { closeSync, fstatSync, openSync, readSync, statfsSync } from 'node:fs';
+import fs, { closeSync, fstatSync, openSync, statfsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
 import type { open, RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
@@ -26,7 +26,15 @@ import { pageCountOf, writeCheckpoint } from './checkpoint-file.ts';
 import { fileCursors } from './file-cursor.ts';
 import { FileGaps } from './file-gaps.ts';
 import { type Mapping, mappingOf } from './file-mapping.ts';
+import { FreeListSorter, loadedSlotsMax } from './free-list.ts';
 import { CommitInstructions, type WritingThread } from './lmdb-commit.ts';
+import {
+  checkAddressSpace,
+  checkBindingVersion,
+  mapMarginBytes,
+  type OpenNeeds,
+  prepareOpen,
+} from './lmdb-open.ts';
 import { type Meta, newestMeta } from './lmdb-page.ts';
 import { type Db, type Dbs, LmdbTxn, type Pin } from './lmdb-txn.ts';
 import { NewStore } from './new-store.ts';
@@ -40,20 +48,25 @@ import {
   metaBytes,
   pageBytes,
   prepareFile,
+  readMetaPages,
 } from './prepare-file.ts';
 import type { FileBackend } from './replaceable-backend.ts';
 import { ScanAhead, scanStepBytes } from './scan-ahead.ts';
 import { StorePrefetch } from './store-prefetch.ts';
 
-/** Address space only: the file is mapped sparsely, and the binding grows the map when needed. */
-const mapSizeBytes = 2 ** 37;
 const formatVersion = '1';
 const formatKey = Buffer.from('format');
 const metaPageCount = metaBytes / pageBytes;
 
+const requireHere = createRequire(import.meta.url);
 /** The package's CommonJS build is one file, and loads in half the time of its modules. */
-const { open: openLmdb, nativeAddon } = createRequire(import.meta.url)('lmdb') as {
+const {
+  open: openLmdb,
+  ABORT,
+  nativeAddon,
+} = requireHere('lmdb') as {
   open: typeof open;
+  ABORT: object;
   nativeAddon: { getAddress(memory: ArrayBufferLike): number; lmdbError(status: number): void };
 };
 const syncFile = (fd: number): Promise<void> => promisify(fs.fdatasync)(fd);
@@ -66,6 +79,8 @@ export type LmdbOptions = {
   readonly log: Log;
   /** When false, checkpoints are not synced and do not survive a power loss. */
   readonly isSynced?: boolean;
+  /** Sizes the map. The store may be larger, or grow larger. */
+  readonly quotaBytes?: number;
   /** For metrics. */
   readonly commitMeter?: CommitMeter | undefined;
 };
@@ -82,7 +97,7 @@ type Moment = { readonly pin: Pin; readonly metaPages: Uint8Array; readonly size
 /** Parts of the binding that its type declarations leave out. */
 type Internals = {
   env: {
-    info(): { lastPageNumber: number };
+    info(): { lastPageNumber: number; mapSize: number };
     startWriting(address: number, ended: (status: number) => void): void;
   };
   resetReadTxn(): void;
@@ -107,6 +122,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   readonly #latest: LmdbTxn;
   readonly #commits: CommitInstructions;
   readonly #gaps: FileGaps;
+  readonly #freeList: FreeListSorter;
   /** The number of synchronous transactions so far. */
   #writeCount = 0;
   #commitCount = 0;
@@ -132,8 +148,11 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   #prefetch: StorePrefetch | undefined;
   #isClosing = false;
   #mapping: Mapping | undefined;
+  /** As of the last time that `#knownSizeBytes` was read from lmdb. */
+  #mapBytes = 0;
 
   static async open(options: LmdbOptions): Promise<LmdbBackend> {
+    checkBindingVersion(requireHere.resolve('lmdb'));
     const checkpoint = await prepareFile(options);
     const wholePages =
       checkpoint?.metaPages !== undefined && checkpoint.isWhole
@@ -154,10 +173,11 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   private constructor(options: LmdbOptions, wholePages: number) {
     const path = `${options.dir}/${dataName}`;
     this.#options = options;
-    this.#root = openRoot(path);
+    this.#root = openRoot(path, { quotaBytes: options.quotaBytes });
     // Open before the first write: a sync reports every write failure since the open.
     this.#fd = openSync(path, 'r+');
     this.#gaps = new FileGaps(this.#fd, wholePages);
+    this.#freeList = new FreeListSorter(this.#fd, () => oldestReader(this.#root));
     keepToOwner(this.#fd, path, options.log);
     // Pin before the first write transaction, while the state matches the checkpoint on disk.
     this.#checkpointPin = this.#pinLatest();
@@ -256,12 +276,27 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     if (this.#failure !== undefined) throw this.#failure;
     this.#writeCount += 1;
     try {
+      this.#prepareTransaction();
       return this.#measured(fn);
     } catch (error) {
       throw this.#writeFailure(error);
     } finally {
       this.#forgetLastCommit();
     }
+  }
+
+  /**
+   * Every transaction begins without a free list in the binding's memory, and so saves all that it
+   * loads. Of a list that it has kept, the binding saves only a part, and can then abort
+   * over a missing record. It keeps an exhausted list whatever the options say, but not past a
+   * transaction that was rolled back (docs/adr/0013-write-behind.md).
+   */
+  #prepareTransaction(): void {
+    this.#root.transactionSync(() => ABORT);
+    const reachedBytes = this.sizeBytes() + mapMarginBytes;
+    // The binding adds a map of twice the size when the file outgrows the last one.
+    if (reachedBytes > this.#mapBytes) checkAddressSpace(2 * reachedBytes);
+    else if (this.#freeList.sortAfterGrowth(this.sizeBytes())) this.#forgetLastCommit();
   }
 
   #writeFailure(cause: unknown): unknown {
@@ -312,6 +347,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     this.#isWhole = false;
     for (const part of parts) {
       const startMs = meter?.clock.monotonicMs() ?? 0;
+      this.#prepareTransaction();
       const status = await this.#commits.run(part);
       if (status !== 0) nativeAddon.lmdbError(status);
       // The binding's cached read transaction may predate this commit.
@@ -353,8 +389,9 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
 
   sizeBytes(): number {
     if (this.#knownSizeBytes === undefined) {
-      const { env } = this.#root as unknown as Internals;
-      this.#knownSizeBytes = (env.info().lastPageNumber + 1) * pageBytes;
+      const { lastPageNumber, mapSize } = (this.#root as unknown as Internals).env.info();
+      this.#knownSizeBytes = (lastPageNumber + 1) * pageBytes;
+      this.#mapBytes = mapSize;
     }
     return this.#knownSizeBytes;
   }
@@ -533,25 +570,20 @@ function closing(pinned: LmdbTxn, then: () => void): PinnedRead {
   });
 }
 
-function openRoot(
-  path: string,
-  more: { readonly readOnly?: true } = {},
-): RootDatabase<Uint8Array, Uint8Array> {
+function openRoot(path: string, needs: OpenNeeds): RootDatabase<Uint8Array, Uint8Array> {
   return openLmdb<Uint8Array, Uint8Array>({
-    ...more,
+    readOnly: needs.readOnly === true,
     path,
     noSubdir: true,
     noSync: true,
     overlappingSync: false,
     noMemInit: true,
-    // A free list that the binding keeps between commits is saved only in part. It can assume
-    // records that were never written, and then aborts the process (free-list.test.ts).
-    maxFreeSpaceToRetain: 0,
+    maxFreeSpaceToLoad: loadedSlotsMax,
     eventTurnBatching: false,
     maxDbs: buckets.length + 2,
     maxReaders: limits.storeReadersMax,
     pageSize: pageBytes,
-    mapSize: mapSizeBytes,
+    mapSize: prepareOpen(path, needs),
     permissionsMode: fileMode,
     keyEncoding: 'binary',
     encoding: 'binary',
@@ -564,6 +596,13 @@ function maybeWriteFailure(dir: string, cause: unknown): Error | undefined {
   const { bavail, bsize } = statfsSync(dir);
   const room = `the disk has ${bavail * bsize} bytes free`;
   return new Error(`cannot write to ${dir}/${dataName}, ${room}`, { cause });
+}
+
+/** The transaction of the oldest pin or cursor, from lmdb's table: `process thread transaction`. */
+function oldestReader(root: RootDatabase<Uint8Array, Uint8Array>): number {
+  const rows = [...root.readerList().matchAll(/^ *\d+ [0-9a-f]+ (\d+)$/gm)];
+  assert(rows.length > 0, "lmdb lists the checkpoint's reader");
+  return Math.min(...rows.map(([, transaction]) => Number(transaction)));
 }
 
 function openBuckets(root: RootDatabase<Uint8Array, Uint8Array>): Dbs {
@@ -596,11 +635,4 @@ function writingThread(root: RootDatabase<Uint8Array, Uint8Array>, dbs: Dbs): Wr
     start: (address, ended) => (root as unknown as Internals).env.startWriting(address, ended),
     databaseOf: (bucket) => numbers[bucketNumber(bucket)] as number,
   };
-}
-
-function readMetaPages(fd: number): Buffer {
-  const pages = Buffer.alloc(metaBytes);
-  const count = readSync(fd, pages, 0, metaBytes, 0);
-  assert(count === metaBytes, `lmdb file has only ${count} bytes of meta pages`);
-  return pages;
 }

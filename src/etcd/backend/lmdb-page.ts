@@ -337,3 +337,7 @@ export function newestMeta(pages: Buffer): Meta {
 export function writeLastPage(pages: Buffer, slot: 0 | 1, lastPage: number): void {
   writeU64(pages, slot * pageBytes + headerBytes + 120, lastPage);
 }
+
+export function writeFreeList(pages: Buffer, slot: 0 | 1, root: TreeRoot & { page: number }): void {
+  writeRoot(pages, slot * pageBytes + headerBytes + 24, root);
+}

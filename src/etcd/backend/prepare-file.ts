@@ -1,4 +1,5 @@
-import { fchmodSync, fstatSync } from 'node:fs';
+import { fchmodSync, fstatSync, readSync } from 'node:fs';
+import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import type { Log } from '../../base/log.ts';
 import type { Disk, DiskFile } from '../io/disk.ts';
@@ -111,6 +112,13 @@ async function writeEndAgain(file: DiskFile, sizeBytes: number): Promise<void> {
   const end = new Uint8Array(sizeBytes - from);
   const count = await file.read(end, from);
   await file.write(end.subarray(0, count), from);
+}
+
+export function readMetaPages(fd: number): Buffer {
+  const pages = Buffer.alloc(metaBytes);
+  const count = readSync(fd, pages, 0, metaBytes, 0);
+  assert(count === metaBytes, `lmdb file has only ${count} bytes of meta pages`);
+  return pages;
 }
 
 /** The mode of all of a member's files. The binding's default is world-readable. */

@@ -88,7 +88,8 @@ export function withApplier(
 
 export function storeOptions(settings: StateSettings, dir: string): LmdbOptions {
   const { disk, log, meter, isSynced = true } = settings;
-  return { dir, disk, log, isSynced, commitMeter: meter?.commits };
+  const quotaBytes = settings.quotaBytes ?? Number.POSITIVE_INFINITY;
+  return { dir, disk, log, isSynced, quotaBytes, commitMeter: meter?.commits };
 }
 
 export function positionOf({ applier, membership }: OpenState): AppliedPosition {

@@ -1,0 +1,273 @@
+/*
+ * lmdb's free list is a tree of records, and a transaction loads it from the newest record that no
+ * reader needs towards the oldest:
+ *
+ *   transaction u64 → count u64 | { page i64, or −length i64 and the first page of a run }…
+ *
+ * The binding's time for a commit grows with the square of what it has loaded, so it may load only
+ * `loadedSlotsMax`. Runs that are too short for the values being written can fill that window for
+ * good, and neighbours in different records never join. The file would then grow beside free pages.
+ * `sortFreeList` mends both. It writes an ordinary free list of the same pages.
+ */
+import { readSync, writeSync } from 'node:fs';
+import { assert } from '../../base/assert.ts';
+import { writeU64 } from '../../base/bytes.ts';
+import { FileTables } from './file-cursor.ts';
+import {
+  childAt,
+  headerBytes,
+  keyCountOf,
+  type Meta,
+  newestMeta,
+  nodeAt,
+  nodeFlag,
+  nodeFlagsAt,
+  nodeHeadBytes,
+  overflowAt,
+  overflowStartAt,
+  u64,
+  valueLengthAt,
+  valueStartAt,
+  writeFreeList,
+  writeLastPage,
+} from './lmdb-page.ts';
+import { pageBytes, readMetaPages } from './prepare-file.ts';
+import { NewPages, TreeBuilder } from './tree-builder.ts';
+
+/** The binding's `maxFreeSpaceToLoad`. A run takes up to three slots in its memory. */
+export const loadedSlotsMax = 1_000;
+const slotBytes = 8;
+/** A record of so many slots and their count fits one page. */
+const recordSlots = (pageBytes - headerBytes) / slotBytes - 1;
+/** How many of the longest runs a transaction finds first. They leave room for others. */
+const longRuns = loadedSlotsMax / 8;
+/** From this many pages on, runs count as equally long. */
+const longPagesMax = 1_024;
+/** After a sort that did not stop the growth, the next waits for so many times as much of it. */
+const uselessSortFactor = 32;
+
+/** Two words for each slot, the low one first. The high one is only a sign, up to 8 TiB. */
+type Slots = Int32Array;
+type FreeRecord = { readonly transaction: number; readonly bytes: number; read(): Slots };
+
+/** Sorts a file's free list when the file has grown, since lmdb may have seen too little of it. */
+export class FreeListSorter {
+  readonly #fd: number;
+  readonly #oldestReader: () => number;
+  #sizeBytes = Number.POSITIVE_INFINITY;
+  /** The file's size after the last attempt to sort. */
+  #sortedBytes = 0;
+  /** True if that attempt has sorted, and every transaction since has made the file grow. */
+  #isInVain = false;
+
+  constructor(fd: number, oldestReader: () => number) {
+    this.#fd = fd;
+    this.#oldestReader = oldestReader;
+  }
+
+  /** Call it before each transaction, with the last commit's size. True if it has sorted. */
+  sortAfterGrowth(sizeBytes: number): boolean {
+    const hasGrown = sizeBytes > this.#sizeBytes;
+    this.#sizeBytes = sizeBytes;
+    if (!hasGrown) {
+      this.#isInVain = false;
+      return false;
+    }
+    const metaPages = readMetaPages(this.#fd);
+    const { freeList, lastPage } = newestMeta(metaPages);
+    const listBytes = (freeList.leafPages + freeList.overflowPages) * pageBytes;
+    if (listBytes <= loadedSlotsMax * slotBytes) return false;
+    // A sort reads the list and a byte for each page. Its cost stays in proportion to the growth.
+    const workBytes = (listBytes + lastPage) * (this.#isInVain ? uselessSortFactor : 1);
+    if (sizeBytes - this.#sortedBytes < workBytes) return false;
+    const isSorted = sortFreeList(this.#fd, metaPages, this.#oldestReader());
+    this.#isInVain = isSorted;
+    this.#sizeBytes = (newestMeta(metaPages).lastPage + 1) * pageBytes;
+    this.#sortedBytes = this.#sizeBytes;
+    return isSorted;
+  }
+}
+
+/**
+ * Joins the pages that no reader needs into runs, and puts the longest where lmdb looks first. It
+ * returns false, and changes nothing, if lmdb sees all those pages anyway.
+ *
+ * No transaction may run, and the binding must have no free list in memory. Like a commit, this
+ * writes only pages that no reader needs and then the meta page, so a crash leaves the checkpoint
+ * intact. `metaPages` is changed.
+ */
+function sortFreeList(fd: number, metaPages: Buffer, oldestReader: number): boolean {
+  const meta = newestMeta(metaPages);
+  assert(oldestReader <= meta.transaction, 'the last commit keeps the pages that it has freed');
+  const { records, ownSlots } = readFreeList(fd, meta);
+  const reusable = records.filter(({ transaction }) => transaction < oldestReader);
+  const reusableBytes = reusable.reduce((sum, { bytes }) => sum + bytes, 0);
+  if (reusableBytes <= loadedSlotsMax * slotBytes) return false;
+  const waiting = new Map(records.slice(reusable.length).map((it) => [it.transaction, it.read()]));
+  // The checkpoint may have the old tree's pages, so they count as freed by the last commit.
+  const lastFreed = waiting.get(meta.transaction) ?? [];
+  waiting.set(meta.transaction, Int32Array.from([...lastFreed, ...ownSlots]));
+  const sorted = longestFirst(pagesIn(reusable, meta.lastPage));
+  const build = (firstPage: number) => {
+    const pages = new NewPages(firstPage, meta.transaction);
+    const tree = new TreeBuilder(pages, 1);
+    const newestFirst = inRecords(sorted, oldestReader - 1);
+    for (const [i, slots] of newestFirst.reverse().entries()) addRecord(tree, i + 1, slots);
+    for (const [transaction, slots] of waiting) addRecord(tree, transaction, slots);
+    return { root: tree.finish(), ...pages.take() };
+  };
+  const treePages = build(0).bytes.length / pageBytes;
+  const firstPage = takePages(sorted, treePages) ?? meta.lastPage + 1;
+  const { root, bytes, position } = build(firstPage);
+  assert(bytes.length === treePages * pageBytes && root.page !== undefined, 'the tree is as large');
+  writeAll(fd, bytes, position);
+  writeFreeList(metaPages, meta.slot, { ...root, page: root.page });
+  writeLastPage(metaPages, meta.slot, Math.max(meta.lastPage, firstPage + treePages - 1));
+  const metaAt = meta.slot * pageBytes;
+  writeAll(fd, metaPages.subarray(metaAt, metaAt + pageBytes), metaAt);
+  return true;
+}
+
+/** The records, oldest first, and the pages that the tree itself takes. */
+function readFreeList(fd: number, meta: Meta): { records: FreeRecord[]; ownSlots: number[] } {
+  const file = new FileTables(meta, (...where) => readSync(fd, ...where));
+  const records: FreeRecord[] = [];
+  const ownSlots: number[] = [];
+  const readSlots = (position: number, bytes: number): Slots => {
+    const words = new Int32Array(bytes / Int32Array.BYTES_PER_ELEMENT);
+    file.readAll(new Uint8Array(words.buffer), 0, bytes, position);
+    // A record may be longer than its count says.
+    const end = 2 + 2 * (words[0] as number);
+    assert(end >= 2 && end <= words.length, 'a record of the free list has the slots it counts');
+    return words.subarray(2, end);
+  };
+  const visit = (number: number, height: number): void => {
+    const page = Buffer.allocUnsafe(pageBytes);
+    file.readAll(page, 0, pageBytes, number * pageBytes);
+    file.check(page, number, height);
+    ownSlots.push(number, 0);
+    for (let i = 0; i < keyCountOf(page); i++) {
+      const node = nodeAt(page, i);
+      if (height > 0) {
+        visit(childAt(page, node), height - 1);
+        continue;
+      }
+      let position = number * pageBytes + valueStartAt(page, node);
+      if (nodeFlagsAt(page, node) === nodeFlag.bigData) {
+        const { page: first, pages } = overflowAt(page, node);
+        for (let at = 0; at < pages; at++) ownSlots.push(first + at, 0);
+        position = overflowStartAt(page, node);
+      }
+      const [transaction, bytes] = [u64(page, node + nodeHeadBytes), valueLengthAt(page, node)];
+      records.push({ transaction, bytes, read: () => readSlots(position, bytes) });
+    }
+  };
+  const { page, depth } = meta.freeList;
+  if (page !== undefined) visit(page, depth - 1);
+  return { records, ownSlots };
+}
+
+/** One byte for each page of the file: 1 if the records name it. */
+function pagesIn(records: readonly FreeRecord[], lastPage: number): Uint8Array {
+  const isFree = new Uint8Array(lastPage + 1);
+  for (const record of records) {
+    const slots = record.read();
+    for (let at = 0, length = 1; at < slots.length; at += 2) {
+      const slot = slots[at] as number;
+      if (slot < 0) length = -slot;
+      if (slot <= 0) continue;
+      assert(slot >= 2 && slot + length <= isFree.length, 'free pages lie within the file');
+      for (let page = slot; page < slot + length; page++) isFree[page] = 1;
+      length = 1;
+    }
+  }
+  return isFree;
+}
+
+/** From the file's end backwards, which is the order that the binding merges fastest. */
+function eachRun(isFree: Uint8Array, visit: (page: number, length: number) => void): void {
+  for (let page = isFree.length - 1, length = 0; page > 0; page--) {
+    if (isFree[page] === 1) length += 1;
+    else if (length > 0) {
+      visit(page + 1, length);
+      length = 0;
+    }
+  }
+}
+
+/** All runs: the longest, and then the others, which are a fair sample wherever lmdb stops. */
+function longestFirst(isFree: Uint8Array): Slots {
+  const counts = new Uint32Array(longPagesMax + 1);
+  let slotCount = 0;
+  eachRun(isFree, (_, length) => {
+    (counts[Math.min(length, longPagesMax)] as number) += 1;
+    slotCount += length === 1 ? 1 : 2;
+  });
+  // From here on, `counts` says how many runs of each length come first.
+  let [firstRuns, firstSlots] = [0, 0];
+  for (let length = longPagesMax; length > 0; length--) {
+    const count = length === 1 ? 0 : Math.min(counts[length] as number, longRuns - firstRuns);
+    counts[length] = count;
+    firstRuns += count;
+    firstSlots += 2 * count;
+  }
+  const slots = new Int32Array(2 * slotCount);
+  const put = (at: number, page: number, length: number): number => {
+    if (length > 1) {
+      slots[at++] = -length;
+      slots[at++] = -1;
+    }
+    slots[at] = page;
+    return at + 2;
+  };
+  let [firstAt, otherAt] = [0, 2 * firstSlots];
+  eachRun(isFree, (page, length) => {
+    const kind = Math.min(length, longPagesMax);
+    if (counts[kind] === 0) otherAt = put(otherAt, page, length);
+    else {
+      (counts[kind] as number) -= 1;
+      firstAt = put(firstAt, page, length);
+    }
+  });
+  return slots;
+}
+
+/** Each record takes a key below the oldest reader, so a young store has fewer and longer ones. */
+function inRecords(slots: Slots, countMax: number): Slots[] {
+  const wordsMax = 2 * Math.max(recordSlots, Math.ceil(slots.length / 2 / countMax) + 1);
+  const records: Slots[] = [];
+  for (let at = 0; at < slots.length; ) {
+    let end = Math.min(at + wordsMax, slots.length);
+    // A length stays with its page.
+    if ((slots[end - 2] as number) < 0) end -= 2;
+    records.push(slots.subarray(at, end));
+    at = end;
+  }
+  return records;
+}
+
+/** Shortens the run that fits best. Two pages stay, so that it takes as many slots as before. */
+function takePages(slots: Slots, count: number): number | undefined {
+  let [bestAt, bestLength] = [-1, Number.POSITIVE_INFINITY];
+  for (let at = 0; at < slots.length; at += 2) {
+    const length = -(slots[at] as number);
+    if (length >= count + 2 && length < bestLength) [bestAt, bestLength] = [at, length];
+  }
+  if (bestAt < 0) return undefined;
+  slots[bestAt] = count - bestLength;
+  return (slots[bestAt + 2] as number) + bestLength - count;
+}
+
+function addRecord(tree: TreeBuilder, transaction: number, slots: Slots): void {
+  const [key, count] = [Buffer.allocUnsafe(slotBytes), Buffer.allocUnsafe(slotBytes)];
+  writeU64(key, 0, transaction);
+  writeU64(count, 0, slots.length / 2);
+  const bytes = Buffer.from(slots.buffer, slots.byteOffset, slots.byteLength);
+  tree.add(key, 0, slotBytes, bytes, 0, bytes.length, count, slotBytes);
+}
+
+function writeAll(fd: number, bytes: Buffer, position: number): void {
+  for (let done = 0; done < bytes.length; ) {
+    done += writeSync(fd, bytes, done, bytes.length - done, position + done);
+  }
+}

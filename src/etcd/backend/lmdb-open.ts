@@ -1,0 +1,145 @@
+/**
+ * The binding frees memory twice when lmdb cannot open a file, and follows a null pointer when
+ * it cannot enlarge its map. Either ends the process with a signal. So whatever lmdb will need is
+ * tried here first, where a failure is an error with a message.
+ */
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  ftruncateSync,
+  openSync,
+  readFileSync,
+  readSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { withCLibrary } from '../../base/c-library.ts';
+import { humanBytes } from '../../base/human-bytes.ts';
+import { readIfThere } from '../../base/read-if-there.ts';
+import { limits } from '../config/limits.ts';
+import { newestMeta } from './lmdb-page.ts';
+import { fileMode, metaBytes, pageBytes } from './prepare-file.ts';
+
+/** docs/adr/0013-write-behind.md lists what to check before changing it. */
+export const bindingVersion = '3.5.6';
+
+/** More than one transaction adds to the file, and than the process needs beside a new map. */
+export const mapMarginBytes = 256 * 1024 * 1024;
+/** A larger quota is meant as none. */
+const mappedQuotaBytesMax = 64 * 1024 ** 3;
+/** lmdb's table of readers: a slot of 64 bytes for each, after a header. */
+const lockBytes = 64 * limits.storeReadersMax + pageBytes;
+const readOrCreate = constants.O_RDWR | constants.O_CREAT;
+
+/** `entry` is the path of the binding's `dist/index.cjs`. */
+export function checkBindingVersion(entry: string): void {
+  const manifest = join(dirname(entry), '..', 'package.json');
+  const { version } = JSON.parse(readFileSync(manifest, 'utf8')) as { version: unknown };
+  if (version === bindingVersion) return;
+  throw new Error(
+    `etcd-ts works only with lmdb ${bindingVersion}, but ${manifest} has version ` +
+      `${String(version)}: remove any override of lmdb, and install etcd-ts again`,
+  );
+}
+
+export type OpenNeeds = {
+  readonly readOnly?: true;
+  /** The size that the store is expected to reach. It may outgrow it. */
+  readonly quotaBytes?: number | undefined;
+};
+
+/** Returns the size of the map to open the file with. Throws if lmdb could not open it. */
+export function prepareOpen(path: string, { readOnly, quotaBytes = 0 }: OpenNeeds): number {
+  // They stay open together, because lmdb needs three descriptors.
+  const descriptors: number[] = [];
+  const open = (name: string, flags: number): number => {
+    descriptors.push(openSync(name, flags, fileMode));
+    return descriptors.at(-1) as number;
+  };
+  try {
+    const fileBytes = checkData(open(path, readOnly ? constants.O_RDONLY : readOrCreate), readOnly);
+    open(path, constants.O_RDONLY);
+    const expectedBytes = Math.min(quotaBytes, mappedQuotaBytesMax);
+    const mapBytes = wholeWindows(2 * Math.max(expectedBytes, fileBytes + mapMarginBytes));
+    checkAddressSpace(mapBytes);
+    try {
+      prepareLock(open(`${path}-lock`, readOrCreate));
+    } catch (error) {
+      // lmdb reads a file on a read-only file system without a lock.
+      if (!readOnly || (error as { code?: unknown }).code !== 'EROFS') throw error;
+    }
+    return mapBytes;
+  } catch (cause) {
+    throw new Error(`cannot open ${path}`, { cause });
+  } finally {
+    for (const fd of descriptors) closeSync(fd);
+  }
+}
+
+/** Throws if the process's limit has no room for another map of this size. */
+export function checkAddressSpace(mapBytes: number): void {
+  const limit = /^Max address space\s+(\d+)/m.exec(readIfThere('/proc/self/limits') ?? '')?.[1];
+  if (limit === undefined) return;
+  const usedKib = /^VmSize:\s+(\d+)/m.exec(readIfThere('/proc/self/status') ?? '')?.[1];
+  const leftBytes = Number(limit) - 1024 * Number(usedKib ?? 0);
+  if (leftBytes >= mapBytes + mapMarginBytes) return;
+  throw new Error(
+    `the store needs ${humanBytes(mapBytes + mapMarginBytes)} of address space, and the limit of ` +
+      `this process leaves ${humanBytes(Math.max(0, leftBytes))}: raise it (ulimit -v, or ` +
+      'LimitAS= in a systemd unit). A store maps twice its quota, and at least 4 GiB',
+  );
+}
+
+/** Returns the size of the file's last commit. */
+function checkData(fd: number, readOnly: true | undefined): number {
+  const metaPages = Buffer.alloc(metaBytes);
+  if (readSync(fd, metaPages, 0, metaBytes, 0) > 0 || readOnly) {
+    return (newestMeta(metaPages).lastPage + 1) * pageBytes;
+  }
+  // lmdb begins an empty file with its meta pages, which need room.
+  try {
+    writeFileSync(fd, metaPages);
+  } finally {
+    ftruncateSync(fd);
+  }
+  return 0;
+}
+
+/** lmdb writes this file through a map, where a hole on a full volume would be a SIGBUS. */
+function prepareLock(fd: number): void {
+  if (fstatSync(fd).blocks * 512 < lockBytes) {
+    const bytes = Buffer.alloc(lockBytes);
+    readSync(fd, bytes, 0, lockBytes, 0);
+    writeFileSync(fd, bytes);
+  }
+  if (canMap(fd) === false) {
+    throw new Error(
+      'its file system cannot map files into memory: use a local disk or block device',
+    );
+  }
+}
+
+/** Undefined before Node.js 26. */
+function canMap(fd: number): boolean | undefined {
+  return withCLibrary(({ dlopen }) => {
+    const { mmap, munmap } = dlopen(null, {
+      mmap: { arguments: ['int64', 'uint64', 'int32', 'int32', 'int32', 'int64'], return: 'int64' },
+      munmap: { arguments: ['int64', 'uint64'], return: 'int32' },
+    }).functions;
+    const [readAndWrite, shared, failed] = [3, 1, -1n];
+    const address = mmap(0n, BigInt(lockBytes), readAndWrite, shared, fd, 0n);
+    if (address !== failed) munmap(address, BigInt(lockBytes));
+    return address !== failed;
+  });
+}
+
+/**
+ * The binding hands out large values through windows of 4 GiB that overlap, and remembers each by
+ * its address even after a close. A window that the map's end had cut would be too short for the
+ * next store at that address.
+ */
+function wholeWindows(bytes: number): number {
+  const [step, overlap] = [0xf000_0000, 0x1000_0000];
+  return Math.ceil((bytes - overlap) / step) * step + overlap;
+}
