@@ -12,12 +12,14 @@ import { decodeCheckpoint } from '../../src/etcd/backend/checkpoint-file.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';
+import { assertSoundPages } from '../support/storage/sound-pages.ts';
 import { until } from '../support/until.ts';
 import { Churn, slowCompaction } from './churn.ts';
 import { Ledger } from './crash/ledger.ts';
 import { Load } from './crash/load.ts';
 import { faultRandom, faultRounds } from './rounds.ts';
 
+const skip = process.platform !== 'linux' && "needs Linux's /proc";
 const pageBytes = 4096;
 const metaPageCount = 2;
 
@@ -30,10 +32,24 @@ function stateFolder(member: MemberProcess): string {
   return join(folder, name);
 }
 
+/**
+ * A stop signal is only a request: a thread of the member can still finish the rename of a new
+ * checkpoint. Pages from before that checkpoint's sync would then be mixed into it, which no power
+ * cut does. So this waits until every thread has stopped.
+ */
+async function pause(member: MemberProcess): Promise<void> {
+  await member.kill('SIGSTOP');
+  const threads = `/proc/${member.pid}/task`;
+  const isStopped = (id: string) => /\) T /.test(readFileSync(`${threads}/${id}/stat`, 'utf8'));
+  await until('the member has stopped', () => readdirSync(threads).every(isStopped), {
+    pauseMs: 1,
+  });
+}
+
 /** Copies the store's files while the member is paused. */
 async function look(member: MemberProcess): Promise<Files> {
   const folder = stateFolder(member);
-  await member.kill('SIGSTOP');
+  await pause(member);
   try {
     const data = readFileSync(join(folder, 'state.lmdb'));
     return { data, checkpoint: readFileSync(join(folder, 'checkpoint')) };
@@ -50,7 +66,7 @@ async function lookAndKill(
   return await until('two looks behind one checkpoint', async () => {
     const before = await look(member);
     await sleep(random.below(400));
-    await member.kill('SIGSTOP');
+    await pause(member);
     const folder = stateFolder(member);
     const checkpoint = readFileSync(join(folder, 'checkpoint'));
     if (!checkpoint.equals(before.checkpoint)) {
@@ -90,13 +106,17 @@ function cutThePower(member: MemberProcess, looks: readonly [Files, Files], rand
   const { metaPages } = decodeCheckpoint(after.checkpoint);
   assert.ok(metaPages !== undefined, 'the store was checkpointed before');
   const folder = stateFolder(member);
+  assert.ok(
+    readFileSync(join(folder, 'checkpoint')).equals(after.checkpoint),
+    'no later checkpoint',
+  );
   writeFileSync(join(folder, 'state.lmdb'), mixed);
-  // A stop signal lets a rename that has begun finish, and that checkpoint would lose synced pages.
-  writeFileSync(join(folder, 'checkpoint'), after.checkpoint);
+  // The cut has taken nothing that the checkpoint needs.
+  assertSoundPages(folder, metaPages);
   return { lost, isAhead: !mixed.subarray(0, metaPages.length).equals(metaPages) };
 }
 
-test('pages lost since the last checkpoint cost no acknowledged write', async (t) => {
+test('pages lost since the last checkpoint cost no acknowledged write', { skip }, async (t) => {
   const random = faultRandom(t);
   const flags = ['--snapshot-count=200', ...slowCompaction];
   await withCluster(t, { size: 1, flags }, async (cluster) => {
