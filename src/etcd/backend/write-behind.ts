@@ -230,7 +230,13 @@ export class WriteBehindBackend implements FileBackend {
   async checkpoint(): Promise<void> {
     while (this.#longWrite !== undefined) await this.#longWrite;
     this.#lastCheckpoint = this.#whenWhole(() => this.#below.checkpoint());
-    await this.#lastCheckpoint;
+    try {
+      await this.#lastCheckpoint;
+    } catch (error) {
+      // The store below takes no more commits, so a write must not seem to succeed.
+      this.#failure ??= error instanceof Error ? error : new Error(String(error));
+      throw error;
+    }
   }
 
   /** Includes pending writes, so that they count against the quota. */

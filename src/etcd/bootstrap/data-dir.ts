@@ -43,6 +43,11 @@ export class DataDir {
     return join(this.snap, `${stateFolderName(index)}.snap.db`);
   }
 
+  /** True from the first byte of a leader's snapshot until it has been loaded. */
+  async hasReceivedDatabase(disk: Disk): Promise<boolean> {
+    return (await disk.list(this.snap)).some((name) => receivedName.test(name));
+  }
+
   statePath(index: number): string {
     return join(this.state, stateFolderName(index));
   }

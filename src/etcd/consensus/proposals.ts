@@ -97,6 +97,10 @@ export class Proposals {
     return this.#waiting.size;
   }
 
+  get pendingBytes(): number {
+    return this.#waitingBytes;
+  }
+
   nextRequestId(): bigint {
     return this.#ids.next();
   }

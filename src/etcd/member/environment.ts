@@ -1,3 +1,4 @@
+import { statfs } from 'node:fs/promises';
 import { ownLimits } from '../../base/container-limits.ts';
 import type { Log } from '../../base/log.ts';
 import { plainRandom, type Random, systemRandom } from '../../base/random.ts';
@@ -17,6 +18,7 @@ import { type Machine, systemMachine } from '../state/machine.ts';
 import { PageWaits, processPageFacts } from '../state/page-waits.ts';
 import { fileDescriptors } from '../state/state-meter.ts';
 import { readStorageFacts, type StorageFacts } from '../storage/storage-facts.ts';
+import type { VolumeSpace } from '../storage/volume-guard.ts';
 import { clientConnectionsMax } from '../transport/connection-limit.ts';
 import { openAuth, type Passwords } from './auth.ts';
 import type { ClientPorts } from './client-ports.ts';
@@ -38,6 +40,8 @@ export type Environment = Machine & {
   readonly cpus: number;
   /** Without them, all reads run on the event loop. */
   readonly threads?: ThreadSource;
+  /** Measures the volume of a folder. Without it, only the quota refuses writes. */
+  readonly volumeSpace?: (dir: string) => Promise<VolumeSpace>;
   claim(config: Config, log: Log): Promise<Claim>;
   /** Returns a function that tells whether reads of a store of this size wait for the disk. */
   diskWaits(storeBytes: () => number): () => boolean;
@@ -66,6 +70,10 @@ export const systemEnvironment: Environment = {
     return ownLimits().cpus ?? Number.POSITIVE_INFINITY;
   },
   threads: workerThreads(() => systemEnvironment.cpus),
+  volumeSpace: async (dir) => {
+    const { bavail, blocks, bsize } = await statfs(dir);
+    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+  },
   claim,
   diskWaits: (storeBytes) => {
     const waits = new PageWaits(systemMachine.clock, processPageFacts(storeBytes));

@@ -17,6 +17,7 @@ import { decodeRangeRequest, encodeRangeRequest } from '../proto/generated/etcds
 import { formatId } from '../proto/ids.ts';
 import type { LiveState } from '../state/live-state.ts';
 import { fileDescriptors } from '../state/state-meter.ts';
+import type { VolumeGuard } from '../storage/volume-guard.ts';
 import type { RequestTiming } from '../timing/timing.ts';
 import { ConnectionLimit, clientConnectionsMax } from '../transport/connection-limit.ts';
 import { Http2GrpcServer } from '../transport/grpc/http2-grpc-server.ts';
@@ -31,6 +32,7 @@ export type MemberPortsParts = {
   readonly services: MemberServices;
   readonly metrics: EtcdMetrics;
   readonly timing: RequestTiming;
+  readonly volume: VolumeGuard | undefined;
   readonly security: TlsSettings;
   readonly version: VersionSource;
   readonly isStopping: () => boolean;
@@ -220,6 +222,12 @@ function healthSource(parts: MemberPortsParts): HealthSource {
       if (state.loading === undefined) await read(() => undefined);
     },
     linearizableRead: (signal) => read(() => consensus.readBarrier(signal)),
+    checkWritable: async () => {
+      // A store whose disk has failed throws its error at every write, even an empty one.
+      state.current.backend.write(() => {});
+      const advice = await parts.volume?.fullVolume();
+      if (advice !== undefined) throw new Error(advice);
+    },
     isLearner: () => consensus.status().isLearner,
     isLeaving: () =>
       config.shutdownDelayMs > 0 && (parts.isStopping() || parts.services.failover.drain.isUnready),

@@ -11,11 +11,13 @@ import { readStorageVersion } from '../membership/storage-version.ts';
 import type { PeerTransport } from '../peer/transport.ts';
 import { formatId } from '../proto/ids.ts';
 import type { LiveState } from '../state/live-state.ts';
+import { type VolumeGuard, withSpaceAdvice } from '../storage/volume-guard.ts';
 import type { RequestTiming } from '../timing/timing.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 import { checkAtStart, MemberDuties } from './duties.ts';
-import { type OpenPorts, systemEnvironment } from './environment.ts';
+import { type Environment, type OpenPorts, systemEnvironment } from './environment.ts';
 import { EntryGate, hearPeers } from './first-contact.ts';
+import { createVolumeGuard } from './guarded-member.ts';
 import { advanceElection, handOver, type Participant, publish } from './joining.ts';
 import { requestTiming, sampleBeforeScrapes } from './metrics.ts';
 import { type OpenedMember, openMember } from './open-member.ts';
@@ -52,6 +54,7 @@ export class RunningMember implements Participant {
   readonly #timing: RequestTiming;
   readonly #hub: WatchHub;
   readonly #duties: MemberDuties;
+  readonly #volume: VolumeGuard | undefined;
   #ports: OpenPorts | undefined;
   #stopping: Promise<void> | undefined;
   #isServing = false;
@@ -68,11 +71,15 @@ export class RunningMember implements Participant {
     environment = systemEnvironment,
     rootPassword?: RootPassword,
   ): Promise<RunningMember> {
-    const opened = await openMember(config, log, environment);
-    await checkAtStart(opened);
-    const member = new RunningMember(opened, rootPassword);
-    await member.#run();
-    return member;
+    try {
+      const opened = await openMember(config, log, environment);
+      await checkAtStart(opened);
+      const member = new RunningMember(opened, rootPassword);
+      await member.#run();
+      return member;
+    } catch (error) {
+      throw await explained(error, config, environment);
+    }
   }
 
   private constructor(opened: OpenedMember, rootPassword: RootPassword | undefined) {
@@ -107,6 +114,7 @@ export class RunningMember implements Participant {
     this.#timing = timing;
     this.#hub = hub;
     this.#duties = new MemberDuties(opened, replicatedLog);
+    this.#volume = createVolumeGuard(opened, replicatedLog, peers);
     this.services = createServices({
       config,
       consensus: replicatedLog.loop,
@@ -121,6 +129,7 @@ export class RunningMember implements Participant {
       origin: opened.origin,
       contention: opened.contention,
       storageWarnings: () => opened.storage.warnings,
+      volume: this.#volume,
       clock,
       turns: environment.turns,
       secretRandom: environment.secretRandom,
@@ -145,6 +154,7 @@ export class RunningMember implements Participant {
   async #run(): Promise<void> {
     const { config, log, clock, version, services, replicatedLog } = this;
     const { state, metrics, security, environment } = this.#opened;
+    if (this.#volume !== undefined) await this.#volume.start();
     await replicatedLog.start();
     if (!this.gate.isClosed) replicatedLog.loop.start();
     this.#duties.start();
@@ -156,6 +166,7 @@ export class RunningMember implements Participant {
       services,
       metrics,
       timing: this.#timing,
+      volume: this.#volume,
       security: security.clients,
       version,
       isStopping: () => this.isStopping,
@@ -230,6 +241,7 @@ export class RunningMember implements Participant {
     if (how === 'hand-over') await this.#leave();
     else this.replicatedLog.loop.refuseRequests();
     this.#duties.stop();
+    if (this.#volume !== undefined) await this.#volume.stop();
     await storage.stop();
     await this.#ports?.stop();
     this.#hub.close(new EtcdError('Stopped'));
@@ -268,8 +280,15 @@ export class RunningMember implements Participant {
 
   #fail(cause: unknown): void {
     const error = cause instanceof Error ? cause : new Error(String(cause));
-    this.#ended.resolve({ kind: 'failed', error });
+    const ended = explained(error, this.config, this.#opened.environment);
+    this.#ended.resolve(ended.then((told) => ({ kind: 'failed', error: told as Error })));
   }
+}
+
+/** Says what to do if a full volume has caused the error. */
+async function explained(error: unknown, config: Config, { volumeSpace }: Environment) {
+  const dirs = [config.dataDir, config.walDir].filter((dir) => dir !== '');
+  return volumeSpace === undefined ? error : await withSpaceAdvice(error, dirs, volumeSpace);
 }
 
 function versionSource(state: LiveState): VersionSource {

@@ -42,6 +42,7 @@ import { WatchService } from '../service/watch.ts';
 import type { LiveState } from '../state/live-state.ts';
 import type { Machine } from '../state/machine.ts';
 import type { StorageWarning } from '../storage/storage-warnings.ts';
+import type { VolumeGuard } from '../storage/volume-guard.ts';
 import { SampledLog } from '../timing/sampled-log.ts';
 import { pageTiming, type RequestTiming } from '../timing/timing.ts';
 import type { Contention } from '../top/contention.ts';
@@ -69,6 +70,7 @@ type ServiceParts = {
   readonly version: VersionSource;
   readonly compactionDone: (revision: number) => Promise<void>;
   readonly storageWarnings: () => readonly StorageWarning[];
+  readonly volume?: Pick<VolumeGuard, 'refusal'> | undefined;
   readonly origin: Origin;
   readonly clock: Clock;
   readonly turns: Turns;
@@ -108,6 +110,7 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
     sizeBytes: () => usedBytes(state, quotaBytes),
     quotaBytes,
     hasAlarm: () => hasOwnAlarm(state, consensus.memberId),
+    volumeRefusal: () => parts.volume?.refusal(),
   });
   const kv: KvServiceOptions = {
     consensus,

@@ -3,19 +3,19 @@ import { test } from 'node:test';
 import { limits } from '../config/limits.ts';
 import type { Consensus } from '../consensus/consensus.ts';
 import { EtcdError } from '../errors.ts';
-import { SpaceGuard } from './space-guard.ts';
+import { SpaceGuard, type SpaceGuardOptions } from './space-guard.ts';
 
 const noSpace = { name: 'NoSpace' };
 const tooMany = { name: 'RequestTooManyRequests' };
 
 /** A full store whose alarm is raised when the test says so. */
-function fullStore() {
+function fullStore(more: Partial<SpaceGuardOptions> = {}) {
   const attempts: { readonly end: () => void; readonly fail: (error: Error) => void }[] = [];
   const propose = (): Promise<unknown> =>
     new Promise((end, fail) => attempts.push({ end: () => end(undefined), fail }));
   const consensus = { memberId: 1n, propose } as unknown as Consensus;
   const options = { consensus, sizeBytes: () => 100, quotaBytes: 50, hasAlarm: () => false };
-  return { guard: new SpaceGuard(options), attempts };
+  return { guard: new SpaceGuard({ ...options, ...more }), attempts };
 }
 
 test('requests that wait for the alarm are bounded like pending proposals', async () => {
@@ -57,4 +57,15 @@ test('one attempt at a time raises the alarm, and a failed one is repeated', asy
     await assert.rejects(second, noSpace);
   }
   assert.equal(attempts.length, 2);
+});
+
+test('a volume without room refuses writes even without a quota, but no deletion', async () => {
+  const { guard, attempts } = fullStore({ quotaBytes: undefined, volumeRefusal: () => 'NoSpace' });
+  assert.equal(guard.ensureSpace(0), undefined);
+  const refused = guard.ensureSpace(1) as Promise<never>;
+  attempts[0]?.end();
+  await assert.rejects(refused, noSpace);
+  const crowded = fullStore({ quotaBytes: 200, volumeRefusal: () => 'RequestTooManyRequests' });
+  assert.throws(() => crowded.guard.ensureSpace(1), tooMany);
+  assert.equal(crowded.attempts.length, 0);
 });

@@ -18,11 +18,14 @@ export type SpaceGuardOptions = {
   readonly quotaBytes: number | undefined;
   /** This member's NOSPACE alarm is set already. */
   readonly hasAlarm: () => boolean;
+  /** Defined while the volume has no room for a write, whatever the quota says. */
+  readonly volumeRefusal?: () => 'NoSpace' | 'RequestTooManyRequests' | undefined;
 };
 
 /**
- * Refuses a request that would exceed the quota before it reaches the log, and raises the alarm
- * that stops writes on all members. The applier checks again, because requests race.
+ * Refuses a request that would exceed the quota or the volume before it reaches the log, and raises
+ * the alarm that stops writes on all members. The applier checks the quota again, because requests
+ * race.
  */
 export class SpaceGuard {
   readonly #options: SpaceGuardOptions;
@@ -42,8 +45,11 @@ export class SpaceGuard {
    * the alarm set. Throws RequestTooManyRequests if too many requests are waiting for that.
    */
   ensureSpace(cost: number): Promise<never> | undefined {
-    const { quotaBytes, sizeBytes, hasAlarm } = this.#options;
-    if (quotaBytes === undefined || hasSpace(sizeBytes(), cost, quotaBytes)) return undefined;
+    const { quotaBytes, sizeBytes, hasAlarm, volumeRefusal } = this.#options;
+    const refusal = cost === 0 ? undefined : volumeRefusal?.();
+    if (refusal === 'RequestTooManyRequests') throw new EtcdError(refusal);
+    const fitsQuota = quotaBytes === undefined || hasSpace(sizeBytes(), cost, quotaBytes);
+    if (fitsQuota && refusal === undefined) return undefined;
     if (hasAlarm()) throw new EtcdError('NoSpace');
     this.#enter(cost);
     this.#raising ??= this.#raiseAlarm();

@@ -96,7 +96,11 @@ export class SegmentPipeline {
     this.prepare(seq, this.#segmentBytes);
     const next = this.#next as Promise<PreparedSegment>;
     this.#next = undefined;
-    return await next;
+    return await next.catch((error: unknown) => {
+      // The attempt may have been long ago, and the volume may have room by now.
+      if ((error as NodeJS.ErrnoException).code === 'ENOSPC') return this.#make(seq);
+      throw error;
+    });
   }
 
   /** Ends the work under way and removes its file; what cannot be removed is removed by the next open. */

@@ -243,6 +243,41 @@ test('old segments go only when released and only beyond the number to keep', as
   assert.deepEqual(indexes(await reopen(disk, { index: 12, term: 1 })), [13, 14, 15, 16]);
 });
 
+test('on a full volume only the segments that a start needs are kept', async () => {
+  const { disk, wal } = await newWal();
+  for (const one of entries(1, 18, 1, 400)) await wal.append([one], state(1, one.index), true);
+  const names = async () => (await disk.list(DIR)).filter((name) => name.endsWith('.wal'));
+  const all = await names();
+  await wal.releaseUnneeded();
+  await wal.releaseBefore(7);
+  assert.deepEqual(await names(), all);
+  await wal.releaseUnneeded();
+  assert.deepEqual(await names(), all.slice(1));
+  await wal.close();
+  const from = { index: 12, term: 1 };
+  const opened = await reopen(disk, from);
+  await opened.wal.releaseUnneeded();
+  await opened.wal.close();
+  assert.deepEqual(await names(), all.slice(2));
+  assert.deepEqual(indexes(await reopen(disk, from)), [13, 14, 15, 16, 17, 18]);
+});
+
+test('a volume that was full when the next segment was due does not end the log later', async () => {
+  const { disk: memory, wal: first } = await newWal();
+  await first.close();
+  let refusals = 0;
+  const disk = loggingDisk(memory, []);
+  const open: Disk['open'] = async (path, mode) => {
+    if (!path.endsWith('/1.tmp') || refusals++ > 0) return await disk.open(path, mode);
+    throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
+  };
+  const { wal } = await reopen({ ...disk, open });
+  for (const one of entries(1, 8, 1, 400)) await wal.append([one], state(1, one.index), true);
+  await wal.close();
+  assert.equal(refusals, 2);
+  assert.equal((await reopen(memory)).entries.length, 8);
+});
+
 test('a second process is refused while the log is open', async () => {
   const { disk, wal } = await newWal();
   await assert.rejects(reopen(disk), /is locked/);

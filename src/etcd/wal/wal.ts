@@ -92,6 +92,8 @@ export class Wal {
   #marksSyncs: boolean;
   /** True until the first rotation: a segment from before may be longer than ours are. */
   #isTailFound = true;
+  /** A start needs no entry up to this index. */
+  #releasedIndex = 0;
   #waiting: Append[] = [];
   #flushing: Promise<void> | undefined;
   #releasing: Promise<void> = Promise.resolve();
@@ -174,6 +176,7 @@ export class Wal {
       const encoder = new RecordEncoder(replayed.crc);
       const state = { segments, tail, isFilled, offset, lastIndex, hardState, encoder };
       const wal = new Wal(dir, disk, lock, metadata, state, options);
+      wal.#releasedIndex = from.index;
       return { wal, metadata, hardState, entries, snapshots };
     } catch (error) {
       await lock.release();
@@ -270,7 +273,17 @@ export class Wal {
    * first, so that a crash leaves no gap.
    */
   releaseBefore(index: number): Promise<void> {
-    const released = this.#releasing.then(() => this.#release(index));
+    this.#releasedIndex = index;
+    return this.#queueRelease(index, this.#segmentsKept);
+  }
+
+  /** Makes room on a full volume: removes the segments that only `segmentsKept` has kept. */
+  releaseUnneeded(): Promise<void> {
+    return this.#queueRelease(this.#releasedIndex, 1);
+  }
+
+  #queueRelease(index: number, segmentsKept: number): Promise<void> {
+    const released = this.#releasing.then(() => this.#release(index, segmentsKept));
     this.#releasing = released.catch(() => {});
     return released;
   }
@@ -432,10 +445,10 @@ export class Wal {
     return failure;
   }
 
-  async #release(index: number): Promise<void> {
+  async #release(index: number, segmentsKept: number): Promise<void> {
     if (this.#segmentsKept === 0) return;
     let removed = false;
-    while (this.#segments.length > this.#segmentsKept) {
+    while (this.#segments.length > segmentsKept) {
       const [oldest, next] = this.#segments;
       if (oldest === undefined || next === undefined || next.firstIndex > index) break;
       await this.#disk.remove(`${this.#dir}/${oldest.name}`);

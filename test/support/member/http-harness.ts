@@ -22,6 +22,7 @@ const healthy: HealthSource = {
   memberId: 1n,
   serializableRead: async () => {},
   linearizableRead: async () => {},
+  checkWritable: async () => {},
   isLearner: () => false,
   hasLeader: () => true,
   isLeaving: () => false,

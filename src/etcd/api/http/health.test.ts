@@ -47,6 +47,20 @@ test('only GET is answered', async () => {
   });
 });
 
+test('a member that a write would end is unhealthy, but alive and ready for deletions', async () => {
+  const health = { checkWritable: () => Promise.reject(new Error('the volume is full')) };
+  await withServer({ health }, async ({ url }) => {
+    for (const query of ['', '?serializable=true', '?exclude=NOSPACE']) {
+      assert.deepEqual(await ask(`${url}/health${query}`), {
+        status: 503,
+        ...plain('{"health":"false","reason":"STORAGE ERROR:the volume is full"}\n'),
+      });
+    }
+    assert.equal((await ask(`${url}/livez`)).status, 200);
+    assert.equal((await ask(`${url}/readyz`)).status, 200);
+  });
+});
+
 test('without a quorum a member is alive but not ready', async () => {
   const health = {
     hasLeader: () => false,

@@ -12,6 +12,8 @@ export interface HealthSource {
   serializableRead(signal: AbortSignal): Promise<void>;
   /** Does the same after a read barrier, which needs the leader. */
   linearizableRead(signal: AbortSignal): Promise<void>;
+  /** Rejects if the next write may end the member: its store has failed, or its volume is full. */
+  checkWritable(): Promise<void>;
   isLearner(): boolean;
   hasLeader(): boolean;
   /** True during `--shutdown-delay`, and during a drain. */
@@ -190,7 +192,7 @@ export async function healthProblem(
   return (
     alarmReason(options.source, query.getAll('exclude')) ??
     (!serializable && !options.source.hasLeader() ? 'RAFT NO LEADER' : undefined) ??
-    (await readReason(options, serializable))
+    (await storeReason(options, serializable))
   );
 }
 
@@ -218,7 +220,7 @@ function alarmName(alarm: number): string {
   return alarm === AlarmType.CORRUPT ? 'CORRUPT' : 'UNKNOWN';
 }
 
-async function readReason(
+async function storeReason(
   { source, clock, timeoutMs }: HealthOptions,
   serializable: boolean,
 ): Promise<string | undefined> {
@@ -235,9 +237,13 @@ async function readReason(
   const read = serializable
     ? source.serializableRead(deadline.signal)
     : source.linearizableRead(deadline.signal);
+  const writeReason = () =>
+    source.checkWritable().then(
+      () => undefined,
+      (error: unknown) => `STORAGE ERROR:${messageOf(error)}`,
+    );
   try {
-    await Promise.race([read, timer]);
-    return undefined;
+    return await Promise.race([read.then(writeReason), timer.then(() => undefined)]);
   } catch (error) {
     return `RANGE ERROR:${messageOf(error)}`;
   } finally {
