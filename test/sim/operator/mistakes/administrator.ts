@@ -87,8 +87,8 @@ async function runPlugin({ api, world }: Installation, line: string): Promise<vo
     forward: unused,
     exec: unused,
   });
-  const words = line.replace('SECRET', 'backup-identity').split(' ').slice(2);
-  await runPluginIn(terminal, open, [...words, '--yes', '--wait=false']);
+  const answers = ['--identity-secret=backup-identity', '--yes', '--wait=false'];
+  await runPluginIn(terminal, open, [...line.split(' ').slice(2), ...answers]);
 }
 
 function resetRoot({ api, world }: Installation): void {

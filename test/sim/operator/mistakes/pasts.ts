@@ -1,6 +1,7 @@
 /** What may have happened to a cluster before the mistake. Each leaves it Ready, with leftovers. */
 import assert from 'node:assert/strict';
 import type { Source } from '../../../../src/operator/api/cluster/takeover.ts';
+import { replaceAnnotation } from '../../../../src/operator/core/operations/remedy.ts';
 import { annotationKeys, labelKeys } from '../../../../src/operator/resources/labels.ts';
 import { kubectl, overwrite, restore } from './administrator.ts';
 import type { Installation } from './installation.ts';
@@ -10,13 +11,17 @@ import { objectsOf, settle } from './production.ts';
 export type Past = (installation: Installation) => Promise<void>;
 
 export const pasts: Readonly<Record<string, Past>> = {
-  // The new member's claim has no suffix, so its name looks older than the others'.
+  // Later a member is replaced, so the last volume of that name is one from before the restore.
   async 'a restore in place'(installation) {
-    installation.api.data.isDeliberate = true;
-    const command = 'kubectl etcd restore -n db main --backup main-first --identity-secret SECRET';
-    await kubectl(installation, command);
+    const { api, world } = installation;
+    api.data.isDeliberate = true;
+    await kubectl(installation, 'kubectl etcd restore -n db main --backup main-first');
     await until(installation, () => installation.status?.restored !== undefined);
-    await damage(installation, 1);
+    const id = world.members.find(({ name }) => name === 'main-1')?.id;
+    const request = `${replaceAnnotation}=${id?.toString(16)}`;
+    await kubectl(installation, `kubectl annotate etcdcluster main ${request}`);
+    await until(installation, () => !world.members.some((member) => member.id === id));
+    for (let minute = 0; minute < 20; minute += 2) await installation.step(120_000);
   },
 
   'a replaced member': (installation) => damage(installation, 1),
