@@ -4,6 +4,7 @@ import { type MemberOptions, startMs } from '../../../test/support/operator/oper
 import { Passes } from '../../../test/support/operator/reconcile-rows.ts';
 import { readEtcdBackup } from '../api/backup/etcd-backup.ts';
 import { conditionIn } from '../api/conditions.ts';
+import type { LeftVolume } from './observed/placement.ts';
 import type { ReconcileResult } from './pass.ts';
 
 const destination = { pvc: { claimName: 'backups' } };
@@ -93,4 +94,19 @@ test('a requested restore ends the stall', () => {
   const { passes } = struck(lost);
   passes.spec = { size: 1, restore: { destination, name: 'b', replaces: 'c1' } };
   assert.equal(stallOf(passes.after(1)), undefined);
+});
+
+test('retained volumes come before any backup, and a recreated claim is waited for', () => {
+  const { passes } = struck(lost);
+  const claimName = 'data-main-0-0';
+  const after = (left: LeftVolume) => {
+    passes.more = { ...passes.more, leftVolumes: [left] };
+    return passes.after(1);
+  };
+  const retained = after({ kind: 'retained', claimName, volumeName: 'pv-1' });
+  assert.match(
+    commandsOf(retained)?.join('\n') ?? '',
+    /^kubectl patch pv pv-1 .*\nkubectl etcd restore/,
+  );
+  assert.equal(stallOf(after({ kind: 'recreated', claimName })), undefined);
 });

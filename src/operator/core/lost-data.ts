@@ -27,10 +27,26 @@ export function lossOfAllData(input: PlanInput): Cause | undefined {
   );
   if (hasOtherVolumes || hasForeignMember) return undefined;
   if (!state.members.every((member) => isWithoutData(member, nowMs))) return undefined;
-  const message = 'no member has usable data, and only a restore brings the cluster back';
+  const { leftVolumes = [] } = observed;
+  const isTried = state.members.every((member) => findsNoData(member, nowMs));
+  if (leftVolumes.some(({ kind }) => kind === 'recreated') && !isTried) return undefined;
   const restores = restoreSuggestions(input);
   const steps = restores.length > 0 ? restores : [withoutBackupObject(input)];
-  return advised({ reason: needsRestore, message }, ...steps);
+  const retained = leftVolumes.filter((one) => one.kind === 'retained');
+  if (retained.length === 0) {
+    const message = 'no member has usable data, and only a restore brings the cluster back';
+    return advised({ reason: needsRestore, message }, ...steps);
+  }
+  const pairs = retained.map(({ claimName, volumeName }) => `${claimName} on ${volumeName}`);
+  const names = retained.map(({ volumeName }) => volumeName).join(' ');
+  const message = `the members' claims are deleted, but their data is retained: ${pairs.join(', ')}`;
+  const rebind = {
+    object: `pv/${retained[0]?.volumeName}`,
+    action:
+      'To go on with that data, create each PVC again with its name and volumeName, and free the volumes',
+    command: `kubectl patch pv ${names} -p '{"spec":{"claimRef":{"uid":null}}}'`,
+  };
+  return advised({ reason: needsRestore, message }, rebind, ...restores);
 }
 
 /** A pod keeps its deleted claim, and the data on it, for as long as it runs. */

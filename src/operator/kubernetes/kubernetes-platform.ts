@@ -19,6 +19,7 @@ import type { MonitoringWriter } from '../features/monitoring/io/monitoring-writ
 import { adoptRestored } from '../features/ownership/io/adopt-restored.ts';
 import { claimStrayVolumes } from '../features/ownership/io/claim-stray-volumes.ts';
 import { VolumeAffinities } from '../features/placement/io/volume-affinities.ts';
+import { LeftVolumes } from '../features/recovery/io/left-volumes.ts';
 import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
 import { type NamespacedClient } from '../kubernetes-client/namespaced-client.ts';
 import { resources } from '../kubernetes-client/resources.ts';
@@ -58,6 +59,7 @@ export class KubernetesPlatform implements Platform {
   readonly #parts: KubernetesParts;
   readonly #actions: KubernetesActions;
   readonly #affinities: VolumeAffinities;
+  readonly #leftVolumes: LeftVolumes;
   readonly #refusals: RefusedWrites;
   readonly #monitoring: MonitoringWriter | undefined;
   #statusWrittenMs = -Infinity;
@@ -69,6 +71,7 @@ export class KubernetesPlatform implements Platform {
     this.#monitoring = monitoring;
     this.#actions = new KubernetesActions(parts.client, parts.caches);
     this.#affinities = new VolumeAffinities(parts.client, parts.clock);
+    this.#leftVolumes = new LeftVolumes(parts.client, parts.clock);
     this.#refusals = new RefusedWrites(parts.clock);
     this.objects = cachingWrites(parts);
   }
@@ -117,6 +120,7 @@ export class KubernetesPlatform implements Platform {
     }
     // Taken first: a later one could lack objects that have not been looked up.
     const snapshot = this.snapshot(cluster, []);
+    const leftVolumes = await this.#leftVolumes.read(cluster, caches.objectsOf(cluster));
     const explained = await withRefusals(client, cluster.metadata.namespace, snapshot);
     const refusedWrites = this.#refusals.of(cluster);
     const governedResources = dependsOnPolicies({ cluster, observed: explained })
@@ -131,6 +135,7 @@ export class KubernetesPlatform implements Platform {
       ...snapshot,
       ...explained,
       volumeAffinities,
+      leftVolumes,
       refusedWrites,
       governedResources,
       isCopyHeldBack: this.#parts.copies?.holdsBack(this.#key),

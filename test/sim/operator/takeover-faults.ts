@@ -92,7 +92,7 @@ export class TakeoverPerson {
       ),
       step(
         'copy a survivor',
-        /^kubectl exec -n db (old-\d) .* cat \S+\/snap\/db > /,
+        /^kubectl exec -n db (old-\d)(?:-return)? .* cat \S+\/snap\/db > /,
         (_, [pod]) => {
           if (!world.members.some(({ id, name }) => name === pod && world.runs(id)))
             world.accuse(`advises a copy from ${pod}, which does not run`);

@@ -1,0 +1,83 @@
+import type {
+  V1PersistentVolume,
+  V1PersistentVolumeClaim,
+  V1StatefulSet,
+} from '@kubernetes/client-node';
+import type { Clock } from '../../../../base/clock.ts';
+import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
+import type { LeftVolume } from '../../../core/observed/placement.ts';
+import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import { resources } from '../../../kubernetes-client/resources.ts';
+import { annotationKeys, belongsTo } from '../../../resources/labels.ts';
+import { dataVolumeName } from '../../../resources/names.ts';
+
+/** The list has all PersistentVolumes, and a cluster without a quorum has a pass every second. */
+const RELIST_MS = 30_000;
+
+type Found = {
+  readonly statefulSets: readonly V1StatefulSet[];
+  readonly volumeClaims: readonly V1PersistentVolumeClaim[];
+};
+
+/** Looks for the data of deleted claims, so that no restore is advised while a newer copy exists. */
+export class LeftVolumes {
+  readonly #client: ApiVerbs<'get' | 'list'>;
+  readonly #clock: Clock;
+  #listed: { readonly atMs: number; readonly items: readonly V1PersistentVolume[] } | undefined;
+
+  constructor(client: ApiVerbs<'get' | 'list'>, clock: Clock) {
+    this.#client = client;
+    this.#clock = clock;
+  }
+
+  async read(cluster: EtcdCluster, found: Found): Promise<readonly LeftVolume[] | undefined> {
+    const claims = found.statefulSets.filter((one) => belongsTo(cluster, one)).flatMap(claimOf);
+    const isKept = found.volumeClaims.some(
+      ({ metadata }) =>
+        !metadata?.deletionTimestamp && claims.some(({ uid }) => uid === metadata?.uid),
+    );
+    if (claims.length === 0 || isKept) {
+      this.#listed = undefined;
+      return undefined;
+    }
+    const { namespace } = cluster.metadata;
+    const volumes = await this.#volumes();
+    const left = claims.map(async ({ name: claimName, uid }): Promise<readonly LeftVolume[]> => {
+      const claim = await this.#client.get(resources.volumeClaim, { namespace, name: claimName });
+      if (claim && !claim.metadata?.deletionTimestamp) return [{ kind: 'recreated', claimName }];
+      // A volume that a person has freed names its claim without a UID.
+      return volumes
+        .filter(
+          ({ metadata, spec }) =>
+            spec?.persistentVolumeReclaimPolicy === 'Retain' && !metadata?.deletionTimestamp,
+        )
+        .filter(
+          ({ spec }) => spec?.claimRef?.name === claimName && (spec.claimRef.uid ?? uid) === uid,
+        )
+        .map(({ metadata }) => ({ kind: 'retained', claimName, volumeName: metadata?.name ?? '' }));
+    });
+    return (await Promise.all(left)).flat();
+  }
+
+  async #volumes(): Promise<readonly V1PersistentVolume[]> {
+    const atMs = this.#clock.monotonicMs();
+    if (this.#listed && atMs - this.#listed.atMs < RELIST_MS) return this.#listed.items;
+    const { items } = await this.#client
+      .list<V1PersistentVolume>(resources.volume, '', '')
+      .catch((error: unknown) => {
+        // The roles of 0.4.0, and a chart without `rbac.readNodes`, do not allow this list.
+        if (!hasStatus(error, 403)) throw error;
+        return { items: [] };
+      });
+    this.#listed = { atMs, items };
+    return items;
+  }
+}
+
+/** The claim that a member mounts, and the UID that it had. A member in memory has none. */
+function claimOf({ metadata, spec }: V1StatefulSet) {
+  const data = spec?.template.spec?.volumes?.find(({ name }) => name === dataVolumeName);
+  const name = data?.persistentVolumeClaim?.claimName;
+  const uid = metadata?.annotations?.[annotationKeys.volumeId];
+  return name && uid ? [{ name, uid }] : [];
+}
