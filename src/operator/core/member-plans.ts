@@ -55,14 +55,12 @@ function quotaOf({ cluster, state: { members } }: PlanInput, name: string) {
   return volumeQuota(cluster, { volume, workload, dataBytes });
 }
 
-/** Plans a new volume, avoiding the names of volumes that a restore has replaced. */
+/** Plans a new volume. It avoids the names of replaced and foreign claims, which may hold data. */
 export function volumePlan({ cluster, observed }: StepInput, member: string): VolumePlan {
   const { replacedVolumes = [] } = observed;
-  const plan = memberVolumePlan(
-    cluster,
-    member,
-    replacedVolumes.map(({ name }) => name),
-  );
+  const foreign = observed.foreignObjects.filter(({ kind }) => kind === 'PersistentVolumeClaim');
+  const taken = [...replacedVolumes, ...foreign].map(({ name }) => name);
+  const plan = memberVolumePlan(cluster, member, taken);
   // The data, and so the backup, may have outgrown the manifest's size.
   const sizes = replacedVolumes
     .filter(({ clusterId }) => clusterId === plan.replaces)
