@@ -52,12 +52,16 @@ function dataOf(cluster: EtcdCluster, member: JudgedMember, entry?: ListedMember
       : 'no';
   if ((volume ?? old) === undefined) return runs && workload ? 'unknown' : 'no';
   // A learner has no name until it has started.
-  return entry?.isLearner && entry.name === '' && !hasVoted(cluster, entry.id) ? 'no' : 'unknown';
+  return entry?.isLearner && entry.name === '' && !hasStarted(cluster, entry.id) ? 'no' : 'unknown';
 }
 
-/** A survivor's list may be older than the promotion that the status has recorded. */
-function hasVoted({ status }: EtcdCluster, id: bigint): boolean {
-  return status?.members.some((one) => one.id === id.toString(16) && !one.isLearner) === true;
+/**
+ * A survivor's list may be older than a start or a promotion. The status may lack the promotion
+ * too, but it has the learner's version before the operator promotes it.
+ */
+function hasStarted({ status }: EtcdCluster, id: bigint): boolean {
+  const recorded = status?.members.find((one) => one.id === id.toString(16));
+  return recorded !== undefined && (!recorded.isLearner || Boolean(recorded.version));
 }
 
 function voteOf(

@@ -94,7 +94,7 @@ function memberStatus(input: PlanInput, member: MemberState, now: string): Membe
     id: (listed?.id || report?.memberId)?.toString(16) ?? known?.id ?? '',
     phase,
     role: roleOf(member),
-    version: report?.version ?? '',
+    version: report?.version ?? known?.version ?? '',
     isHealthy: health.isHealthy,
     isLearner: known?.isLearner ?? isLearner,
     isLeader,

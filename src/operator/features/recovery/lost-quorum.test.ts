@@ -133,6 +133,28 @@ for (const [learner, name] of [
   });
 }
 
+test('a learner that has run may have been promoted unseen, so no recovery goes on without it', () => {
+  const recorded = [1, 2, 3].map(
+    (id) =>
+      ({
+        name: `main-${id - 1}`,
+        id: `${id}`,
+        isLearner: id === 3,
+        version: '3.7.0',
+      }) as MemberStatus,
+  );
+  const input = seen(
+    [{}, lost, { ...silent, listed: { isLearner: true, name: '' } }],
+    false,
+    recorded,
+  );
+  assert.equal(lostQuorumOf(...input), undefined);
+  assert.deepEqual(
+    silentMembers(...input).map(({ name }) => name),
+    ['main-2'],
+  );
+});
+
 test('lost voters are named in their order, and one without a name yet still counts', () => {
   const cluster = clusterOf({ size: 3 }, { status: { clusterID: 'c1' } });
   const listing = (change: (members: readonly ListedMember[]) => readonly ListedMember[]) => {
