@@ -28,7 +28,7 @@ export function readHistories(value: unknown): readonly HistorySummary[] | undef
 }
 
 /** `cluster c1 (history 0001ab3f, began empty), to revision 7 of 2026-12-23T13:00:00Z` */
-export function describeHistory(history: HistorySummary): string {
+export function describeHistory(history: HistorySummary, end = 'to'): string {
   const { id, clusterID, began, revision, time, isGivenUp } = history;
   const facts = [
     id !== '' && `history ${id}`,
@@ -36,7 +36,8 @@ export function describeHistory(history: HistorySummary): string {
     isGivenUp && 'given up for a later one',
   ].filter(Boolean);
   const about = facts.length === 0 ? '' : ` (${facts.join(', ')})`;
-  return `cluster ${clusterID}${about}, to revision ${revision} of ${time.replace(/\.\d+Z$/, 'Z')}`;
+  const seconds = time.replace(/\.\d+Z$/, 'Z');
+  return `cluster ${clusterID}${about}, ${end} revision ${revision} of ${seconds}`;
 }
 
 export const beginnings: ReadonlyMap<string, string> = new Map([

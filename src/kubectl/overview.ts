@@ -240,6 +240,7 @@ async function schedulesOf(call: Call, cluster: Cluster) {
       isContinuous: continuous !== undefined,
       isEncrypted: run.encryption !== undefined,
       restorable,
+      isOtherCluster: own < 0,
       otherRanges: Math.max(0, ranges.length - 1),
     };
   });

@@ -336,7 +336,7 @@ test('restore --latest does not choose an empty successor over the earlier clust
   put('etcdBackupSchedule', 'nightly', { spec, status });
   assert.match(
     await plugin('restore --latest -y'),
-    /^1 .*--history 0002abcd for cluster c1 .*began empty.*; --history 0001abcd for cluster c0 .*revision 90/,
+    /^1 .*running cluster c1 began empty.*--history 0002abcd .*; --history 0001abcd for cluster c0 .*90/,
   );
   assert.deepEqual(await specOf(), {});
   for (const [flag, field] of [
@@ -352,6 +352,19 @@ test('restore --latest does not choose an empty successor over the earlier clust
     await plugin('restore --latest --cluster-id c1 -y --wait=false'),
     /^0 .*cluster c1 .*revision 1 of .*also have cluster c0 .*--latest --history 0001abcd/,
   );
+});
+
+test('status says whose range is restorable, and that there are others', async () => {
+  const { plugin, put } = world();
+  const earlier = historyOf(1, 'c0', 90);
+  for (const [histories, told] of [
+    [[earlier], /Restorable +only cluster c0, at any time/],
+    [[earlier, historyOf(2, 'c1', 5)], /Restorable +any time .*T02:00:00Z, and 1 other range/],
+  ] as const) {
+    const { spec, status } = scheduleWith(histories);
+    put('etcdBackupSchedule', 'nightly', { spec, status });
+    assert.match(await plugin('status'), told);
+  }
 });
 
 test('restore says what it takes, and what goes further, before it asks', async () => {

@@ -114,19 +114,26 @@ function backupRows({ backup, schedules = [] }: Overview, nowMs: number): readon
   return [
     ['Newest', last ? `${told(last)}, ${isVerified ? '' : 'not '}verified` : 'none'],
     ...(verified && !isVerified ? [['Verified', told(verified)]] : []),
-    ...schedules.flatMap(({ name, schedule, timeZone, isSuspended, restorable, otherRanges }) => [
+    ...schedules.flatMap(({ name, schedule, timeZone, isSuspended, restorable, ...rest }) => [
       [
         'Schedule',
         [name, schedule, timeZone, isSuspended && 'suspended'].filter(Boolean).join(', '),
       ],
-      ...(restorable ? [['Restorable', rangesText(restorable, otherRanges)]] : []),
+      ...(restorable ? [['Restorable', rangesText(restorable, rest)]] : []),
     ]),
   ];
 }
 
-function rangesText({ fromTime, toTime }: HistoryRange, others: number): string {
+function rangesText(
+  { clusterID, fromTime, toTime }: HistoryRange,
+  {
+    isOtherCluster,
+    otherRanges: others,
+  }: { readonly isOtherCluster: boolean; readonly otherRanges: number },
+): string {
   const more = others === 0 ? '' : `, and ${others} other ${others === 1 ? 'range' : 'ranges'}`;
-  return `any time from ${fromTime} to ${toTime}${more}`;
+  const whose = isOtherCluster ? `only cluster ${clusterID}, at ` : '';
+  return `${whose}any time from ${fromTime} to ${toTime}${more}`;
 }
 
 function distance(time: string, nowMs: number): string {

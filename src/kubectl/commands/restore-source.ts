@@ -119,7 +119,9 @@ function fromSchedule(
     ...(toRevision !== undefined && { time: range?.fromTime ?? history.time }),
   };
   const whose = asked.history ? `history ${asked.history}` : `cluster ${clusterID}`;
-  const name = history ? describeHistory(history) : `${whose}, of which no backup is reported yet`;
+  const name = history
+    ? describeHistory(history, 'whose backups end at')
+    : `${whose}, of which no backup is reported yet`;
   const text = point.latest
     ? `the last stored change of ${name}`
     : `${toTime ?? `revision ${toRevision}`}${range ? boundsOf(range, point) : ''} of ${name}`;
@@ -146,7 +148,11 @@ function requireChoice(
   const lines = candidates.map(
     (one) => `${historyFlag(one).join(' ')} for ${describeHistory(one)}`,
   );
-  throw new Error(`the destination has several histories, so add one of: ${lines.join('; ')}`);
+  const why =
+    rivals.length > 0
+      ? `the running cluster ${own?.clusterID} began empty, and an earlier one has more data`
+      : 'the cluster has several histories';
+  throw new Error(`${why}, so add one of: ${lines.join('; ')}`);
 }
 
 function covers(range: HistoryRange, { toTime = '', toRevision = 0 }: Point): boolean {

@@ -55,8 +55,9 @@ function restoreWarnings({ cluster, observed }: PlanInput): readonly string[] {
   const removals = Map.groupBy(observed.replacedVolumes ?? [], ({ removal }) => removal);
   const kept = [...removals].map(([removal, volumes]) => {
     const names = volumes.map(({ name }) => name).sort();
-    const isUnused = volumes.some(({ clusterId }) => clusterId.endsWith('-unused'));
-    const what = isUnused ? 'data that this cluster does not use' : 'data from before a restore';
+    const what = volumes.some(({ clusterId }) => clusterId.endsWith('-unused'))
+      ? 'unused data (to start on it instead, see docs/guides/recovery.md#a-deleted-namespace)'
+      : 'data from before a restore';
     return `${names.join(', ')}: ${what}, kept until you remove it: ${removal}`;
   });
   const { restore } = cluster.spec;
