@@ -256,4 +256,7 @@ test('a commit may free the pages that it took, after one that used up the free 
 });
 
 const seed = testSeed();
-test(`every page stays either used or free (seed ${seed})`, (t) => churn(t, seed, rounds(80)));
+// More rounds are more stores, because an audit takes longer as its store grows.
+for (let round = seed; round < seed + rounds(1); round++) {
+  test(`every page stays either used or free (seed ${round})`, (t) => churn(t, round, 80));
+}
