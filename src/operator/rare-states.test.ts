@@ -279,3 +279,13 @@ test('an old member that has joined again between two passes has not lost its cl
   const { loss, noted } = withNewClaim(9n);
   assert.deepEqual([loss, noted], [undefined, undefined]);
 });
+
+test('a cut-off learner does not make the ready only voter of a growing cluster a lost quorum', () => {
+  const learner = {
+    listed: { isLearner: true },
+    report: { isLearner: true, leader: 0n, memberList: undefined },
+    instance: { isReady: false },
+  };
+  const { status } = run(clusterOf({ size: 5 }, formed), byName({ report: false }, learner));
+  assert.equal(status.phase, 'Degraded');
+});

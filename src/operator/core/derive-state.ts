@@ -85,7 +85,7 @@ export function stateOf(seen: StepInput): ClusterState {
     ...wanted,
     ...clusterIds(cluster, reports, restored?.clusterID ?? ''),
     isElecting: electing,
-    isUnseen: hasFormed && !isLed && !electing && isUnseen(cluster, membership, members),
+    isUnseen: hasFormed && !isLed && !electing && isUnseen(membership, members),
     isLoginRefused: isLoginRefused(observed),
     leader: members.find(({ isLeader }) => isLeader),
   };
@@ -239,11 +239,7 @@ function isElecting({ observed, nowMs }: StepInput, { members }: Membership): bo
  * A pod is ready only with a quorum. After a node's death that verdict is stale for a minute, so
  * against a member that denies the quorum it takes a quorum of pods.
  */
-function isUnseen(
-  { spec }: EtcdCluster,
-  membership: Membership,
-  members: readonly MemberState[],
-): boolean {
+function isUnseen(membership: Membership, members: readonly MemberState[]): boolean {
   const denying = members.filter(
     ({ report }) => report && !(report.memberList?.isConfirmed ?? report.leader !== 0n),
   );
@@ -253,6 +249,8 @@ function isUnseen(
       ['Unseen', 'Unready'].includes(one.liveness.state) &&
       !denying.includes(one),
   );
-  const { length } = membership.members.filter(({ isLearner }) => !isLearner);
-  return ready.length >= (denying.length === 0 ? 1 : quorumOf(length || spec.size));
+  // A learner gives no list. The size in the spec would be too large while the cluster grows.
+  const known = membership.kind === 'unknown' ? members : membership.members;
+  const { length } = known.filter(({ isLearner }) => !isLearner);
+  return ready.length >= (denying.length === 0 ? 1 : quorumOf(length));
 }
