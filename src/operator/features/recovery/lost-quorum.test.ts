@@ -155,6 +155,25 @@ test('a learner that has run may have been promoted unseen, so no recovery goes 
   );
 });
 
+test('a removed member that the survivor still lists does not keep a lost quorum from a verdict', () => {
+  const container = { state: 'waiting', reason: 'CrashLoopBackOff' } as const;
+  const ended = { container, isReady: false, restartCount: 5, lastEnd: 'Completed (exit code 0)' };
+  const awaited = (phase: MemberStatus['phase']) => {
+    const recorded = [1, 2, 3].map(
+      (id) =>
+        ({
+          name: `main-${id - 1}`,
+          id: `${id}`,
+          phase: id === 3 ? phase : 'Ready',
+        }) as MemberStatus,
+    );
+    const input = seen([{}, lost, { report: false, instance: ended }], false, recorded);
+    return silentMembers(...input).map(({ name }) => name);
+  };
+  assert.deepEqual(awaited('Removing'), ['main-2']);
+  assert.deepEqual(awaited('Unhealthy'), [], 'a liveness probe may have ended a voter');
+});
+
 test('lost voters are named in their order, and one without a name yet still counts', () => {
   const cluster = clusterOf({ size: 3 }, { status: { clusterID: 'c1' } });
   const listing = (change: (members: readonly ListedMember[]) => readonly ListedMember[]) => {

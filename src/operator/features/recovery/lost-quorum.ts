@@ -35,7 +35,7 @@ export function silentMembers(state: ClusterState, cluster: EtcdCluster): readon
 /** Undefined unless the answering members show that the quorum is permanently lost. */
 function assess(state: ClusterState, cluster: EtcdCluster) {
   if (state.membership.kind !== 'local' || !state.hasFormed) return undefined;
-  const voters = listedVoters(state, cluster);
+  const voters = listedVoters(state, cluster).filter((voter) => !isKnownRemoved(voter, cluster));
   if (voters.length === 0 || voters.filter(isAlive).length >= quorumOf(voters.length))
     return undefined;
   const withData = state.members.filter(({ hasData }) => hasData !== 'no');
@@ -100,6 +100,15 @@ function mayCompleteQuorum(
   if (promoted.length > 0 && isQuorumAfter(promoted.length, Number(hasLeft))) return true;
   if (!isGuessed && !hasLeft) return false;
   return (isVoterAway && isQuorumAfter(0, 1)) || (joined.length > 0 && isQuorumAfter(1, 0));
+}
+
+/**
+ * A survivor may have missed a removal that the removed member knows of. That one exits at every
+ * start, so a quorum that counts on it would be awaited for ever.
+ */
+function isKnownRemoved({ entry, member }: Voter, { status }: EtcdCluster): boolean {
+  const recorded = status?.members.find(({ name }) => name === entry.name);
+  return recorded?.phase === 'Removing' && member !== undefined && exitsAsRemoved(member);
 }
 
 /** A liveness probe ends a server in the same way, so its data still counts as unknown. */
