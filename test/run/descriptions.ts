@@ -105,6 +105,8 @@ export const longDescriptions: Descriptions = {
     It gets no error and misses no event, no member ends, and no leader or lease is lost: at
     256 MiB, at 1 GiB with TLS and users, and on three members without a limit. Latencies are not
     judged. It needs root. LOADS=slow-lists,leaked and CONFIGS=256mib pick a part.`,
+  age: `A short "make age": through changes, a thinning and stalled snapshots, every HashKV is Go
+    etcd's. After a kill it is the same, and "db check" finds nothing. Figures are not judged.`,
   failover: 'The measurement of failovers in its shortest form. Its figures are not judged.',
   bench: 'The benchmarks in their shortest form. Their figures are not judged.',
   schema: `Every path of every resource gets wrong values, and a real kube-apiserver and our parser

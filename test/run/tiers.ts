@@ -262,6 +262,12 @@ export const longSuites: readonly Suite[] = [
     tools: ['bundle'],
     missing: missingRoot,
   },
+  {
+    name: 'age',
+    commands: ['npm run --silent age'],
+    env: { OBJECTS: '2000', CHANGES: '45' },
+    tools: ['peers'],
+  },
   // These two show that the measurements work; their figures are not judged.
   {
     name: 'failover',

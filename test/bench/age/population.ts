@@ -29,9 +29,8 @@ export class Population {
   readonly #prefix: string;
   /** Values are parts of this, so they do not compress. */
   readonly #noise = Buffer.alloc(2 ** 21);
+  readonly #keys: Buffer[] = [];
   #events = 0;
-  /** Drawn, but left for the next transaction. */
-  #waiting: Change | undefined;
 
   constructor(seed: number, objects: number, prefix: string) {
     this.#random = seededRandom(seed);
@@ -53,23 +52,14 @@ export class Population {
     return inTransactions(all.filter(() => this.#random.below(3) > 0));
   }
 
-  /**
-   * The next transaction: 80 % updates, 15 % events and 5 % deletions. It ends before a change that
-   * does not fit, after about a dozen, unless such changes are dropped.
-   */
-  transaction(changesMax: number, misfits: 'kept' | 'dropped' = 'kept'): Change[] {
-    const changes: Change[] = [];
-    while (changes.length < changesMax) {
-      const change = this.#waiting ?? this.#draw();
-      this.#waiting = undefined;
-      if (fits(change, changes)) {
-        changes.push(change);
-      } else if (misfits === 'kept') {
-        this.#waiting = change;
-        break;
-      }
+  /** The next transaction: 80 % updates, 15 % events and 5 % deletions. */
+  transaction(length: number): Change[] {
+    const transaction = new Transaction();
+    // One that is nearly full of bytes would take ever more draws.
+    for (let draws = 0; transaction.changes.length < length && draws < 2 * length; draws++) {
+      transaction.add(this.#draw());
     }
-    return changes;
+    return transaction.changes;
   }
 
   #draw(): Change {
@@ -92,7 +82,9 @@ export class Population {
 
   #keyOf(object: number): Buffer {
     const folder = `kind${object % kinds}/namespace${object % namespaces}`;
-    return Buffer.from(`${this.#prefix}${folder}/object-${scattered(object)}`);
+    return (this.#keys[object] ??= Buffer.from(
+      `${this.#prefix}${folder}/object-${scattered(object)}`,
+    ));
   }
 
   /** Every doubling of the size is as likely as any other. */
@@ -111,19 +103,31 @@ function scattered(number: number): string {
   return (Math.imul(number, 0x9e37_79b1) >>> 0).toString(16).padStart(8, '0');
 }
 
-/** etcd refuses a transaction that has a key twice, or more than 1.5 MB. */
-function fits(change: Change, others: readonly Change[]): boolean {
-  const bytes = others.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
-  if (bytes + (change.value?.length ?? 0) > transactionBytesMax) return false;
-  return !others.some(({ key }) => key.equals(change.key));
+class Transaction {
+  readonly changes: Change[] = [];
+  /** An object's key is always the same buffer. */
+  readonly #keys = new Set<Buffer>();
+  #bytes = 0;
+
+  /** Refuses what etcd would: a key that it has already, or too many bytes. */
+  add(change: Change): boolean {
+    const bytes = this.#bytes + (change.value?.length ?? 0);
+    if (bytes > transactionBytesMax || this.#keys.has(change.key)) return false;
+    this.#bytes = bytes;
+    this.#keys.add(change.key);
+    this.changes.push(change);
+    return true;
+  }
 }
 
 function inTransactions(changes: readonly Change[]): Change[][] {
-  const transactions: Change[][] = [];
+  let last = new Transaction();
+  const transactions = [last.changes];
   for (const change of changes) {
-    const last = transactions.at(-1);
-    if (last !== undefined && last.length < 32 && fits(change, last)) last.push(change);
-    else transactions.push([change]);
+    if (last.changes.length < 32 && last.add(change)) continue;
+    last = new Transaction();
+    last.add(change);
+    transactions.push(last.changes);
   }
   return transactions;
 }

@@ -96,7 +96,7 @@ export class Life {
       const cycle = (beganMs - this.#startMs) / cycleMs;
       this.#population.season = Math.floor(cycle * seasons.length);
       const due = Math.round(((beganMs - this.#startMs) / 1_000) * changesPerSecond) - written;
-      const changes = this.#population.transaction(Math.min(due, transactionChangesMax), 'dropped');
+      const changes = this.#population.transaction(Math.min(due, transactionChangesMax));
       written += changes.length;
       await this.writer.write(changes);
       this.sampler.wrote(changes.length, performance.now() - beganMs);
