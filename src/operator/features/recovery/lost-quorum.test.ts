@@ -168,10 +168,11 @@ test('a removed member that the survivor still lists does not keep a lost quorum
         }) as MemberStatus,
     );
     const input = seen([{}, lost, { report: false, instance: ended }], false, recorded);
+    assert.equal(lostQuorumOf(...input), undefined, 'a liveness probe may have ended a voter');
     return silentMembers(...input).map(({ name }) => name);
   };
   assert.deepEqual(awaited('Removing'), ['main-2']);
-  assert.deepEqual(awaited('Unhealthy'), [], 'a liveness probe may have ended a voter');
+  assert.deepEqual(awaited('Pending'), ['main-2'], 'the status has missed the removal too');
 });
 
 test('lost voters are named in their order, and one without a name yet still counts', () => {

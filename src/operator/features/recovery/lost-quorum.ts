@@ -35,7 +35,9 @@ export function silentMembers(state: ClusterState, cluster: EtcdCluster): readon
 /** Undefined unless the answering members show that the quorum is permanently lost. */
 function assess(state: ClusterState, cluster: EtcdCluster) {
   if (state.membership.kind !== 'local' || !state.hasFormed) return undefined;
-  const voters = listedVoters(state, cluster).filter((voter) => !isKnownRemoved(voter, cluster));
+  const voters = listedVoters(state, cluster).filter(
+    ({ member }) => member === undefined || !exitsAsRemoved(member),
+  );
   if (voters.length === 0 || voters.filter(isAlive).length >= quorumOf(voters.length))
     return undefined;
   const withData = state.members.filter(({ hasData }) => hasData !== 'no');
@@ -103,15 +105,10 @@ function mayCompleteQuorum(
 }
 
 /**
- * A survivor may have missed a removal that the removed member knows of. That one exits at every
- * start, so a quorum that counts on it would be awaited for ever.
+ * The survivors and the status may both have missed a removal that the removed member knows of. It
+ * exits at every start, so a quorum that counts on it would be awaited forever. A liveness probe
+ * ends a server in the same way, so its data still counts, and only a person can give it up.
  */
-function isKnownRemoved({ entry, member }: Voter, { status }: EtcdCluster): boolean {
-  const recorded = status?.members.find(({ name }) => name === entry.name);
-  return recorded?.phase === 'Removing' && member !== undefined && exitsAsRemoved(member);
-}
-
-/** A liveness probe ends a server in the same way, so its data still counts as unknown. */
 function exitsAsRemoved({ instance, liveness }: MemberState): boolean {
   return liveness.cause === 'Crash' && instance !== undefined && endsAsAsked(instance);
 }
