@@ -196,15 +196,10 @@ export class KubernetesActions {
         });
       }
       case 'retain-volume':
-        if (action.until === undefined)
-          return await patch({
-            labels: retained,
-            annotations: { [annotationKeys.keptUntil]: null },
-            ownerReferences: null,
-          });
         return await patch({
           labels: retained,
-          annotations: { [annotationKeys.keptUntil]: action.until },
+          annotations: { [annotationKeys.keptUntil]: action.until ?? null },
+          ...(action.until === undefined && { ownerReferences: null }),
         });
       case 'set-volume-aside':
         return await patch({
