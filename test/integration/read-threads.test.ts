@@ -188,7 +188,9 @@ class World {
   }
 
   /** A thread that read wrong pages would most likely fail, and the event loop would hide that. */
-  assertAtRest(failures = 0): void {
+  async assertAtRest(failures = 0): Promise<void> {
+    // A store that was just opened holds a pin until it has measured its half-empty pages.
+    await this.state.current.backend.measureSlack();
     assert.equal(this.threads.totals.failures, failures);
     assert.equal(this.state.current.backend.pinCount, 0);
     assert.equal(this.sharing.memory.heldBytes, this.threads.count * limits.threads.bytes);
@@ -224,7 +226,7 @@ test(`lists from threads equal the model amid writes and maintenance (SEED=${see
     threads.totals.slices > rounds(50),
     `threads have read ${threads.totals.slices} slices`,
   );
-  world.assertAtRest();
+  await world.assertAtRest();
 });
 
 test(`a list on a thread (SEED=${seed})`, async (t) => {
@@ -246,7 +248,7 @@ test(`a list on a thread (SEED=${seed})`, async (t) => {
     await world.checkList();
     send();
     await list;
-    world.assertAtRest();
+    await world.assertAtRest();
   });
 
   await t.test('stays on the event loop if a compaction has passed it first', async () => {
@@ -270,7 +272,7 @@ test(`an interrupted list on a thread (SEED=${seed})`, async (t) => {
     send();
     await assert.rejects(list, new EtcdError('Canceled'));
     assert.equal(world.threads.totals.slices, slices + 1);
-    world.assertAtRest();
+    await world.assertAtRest();
   });
 
   await t.test('keeps a replaced store open for its slice, and then fails', async () => {
@@ -285,7 +287,7 @@ test(`an interrupted list on a thread (SEED=${seed})`, async (t) => {
     send();
     await Promise.all([list, received]);
     await world.checkList();
-    world.assertAtRest();
+    await world.assertAtRest();
   });
 
   await t.test('is finished by the event loop if the thread dies', async () => {
@@ -294,7 +296,7 @@ test(`an interrupted list on a thread (SEED=${seed})`, async (t) => {
     await (await world.holdSlice()).port.stop();
     await list;
     await world.checkList();
-    world.assertAtRest(1);
+    await world.assertAtRest(1);
   });
 
   await t.test("holds up the store's stop until its thread has exited", async () => {
@@ -307,7 +309,7 @@ test(`an interrupted list on a thread (SEED=${seed})`, async (t) => {
     world.threads.stop();
     await Promise.all([list, world.state.current.store.stop().then(() => events.push('stopped'))]);
     assert.deepEqual(events, ['exited', 'stopped']);
-    world.assertAtRest(1);
+    await world.assertAtRest(1);
   });
 });
 
@@ -331,9 +333,9 @@ test('a snapshot has the right checksum, also if its thread dies amid writes', a
     assert.equal(checksum, hash('sha256', Buffer.concat(blobs)));
   };
   await check();
-  world.assertAtRest();
+  await world.assertAtRest();
   const [slice, checked] = [world.holdSlice(), check()];
   await (await slice).port.stop();
   await Promise.all([checked, world.churn()]);
-  world.assertAtRest(1);
+  await world.assertAtRest(1);
 });
