@@ -1,4 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
+import { findNativeCalls } from '../base/c-library.ts';
 import { systemClock } from '../base/clock.ts';
 import { applyContainerFit, fitToContainer, ownLimits } from '../base/container-limits.ts';
 import { decodeText } from '../base/decode-text.ts';
@@ -87,6 +88,7 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
   });
   endOnBrokenInvariant(log);
   inlineGlobals();
+  void logPlatform(log);
   const memory = new NodeMemory();
   releaseWhenIdle(memory, systemClock);
   collectUnderPressure(memory, systemClock, ownLimits().memoryBytes);
@@ -133,6 +135,17 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
       log.error('the member has ended after a failure', { error: ended.error });
       return 1;
   }
+}
+
+/** Under a seccomp filter this takes a moment, which the start does not wait for. */
+async function logPlatform(log: Log): Promise<void> {
+  const { used, unused } = await findNativeCalls();
+  log.info('detected the memory limit and native calls', {
+    'node-version': process.version,
+    'memory-limit-bytes': ownLimits().memoryBytes ?? 0,
+    'native-calls': used,
+    'unused-native-calls': unused,
+  });
 }
 
 /** Node defines these globals as getters, which V8 calls at every use. It inlines plain values. */

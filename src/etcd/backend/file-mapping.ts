@@ -5,7 +5,7 @@
  */
 import { readFileSync, readlinkSync } from 'node:fs';
 import { assert } from '../../base/assert.ts';
-import { withCLibrary } from '../../base/c-library.ts';
+import { cFunction } from '../../base/c-library.ts';
 
 export type Mapping = { readonly address: bigint; readonly bytes: number };
 
@@ -27,15 +27,9 @@ export function mappingOf(fd: number): Mapping | undefined {
   }
 }
 
-let copyMemory: ((target: Uint8Array, source: bigint, bytes: bigint) => unknown) | undefined;
-
-/** Undefined before Node.js 26. A read after the store has closed would crash the process. */
+/** Undefined without the C library. A read after the store has closed would crash the process. */
 export function mappedRead({ address, bytes }: Mapping): Read | undefined {
-  const copy = (copyMemory ??= withCLibrary(
-    ({ dlopen }) =>
-      dlopen(null, { memcpy: { arguments: ['buffer', 'uint64', 'uint64'], return: 'void' } })
-        .functions.memcpy,
-  ));
+  const copy = cFunction('memcpy');
   if (copy === undefined) return undefined;
   return (target, at, length, position) => {
     const count = Math.min(length, bytes - position);

@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { withCLibrary } from '../../base/c-library.ts';
+import { cFunction } from '../../base/c-library.ts';
 import { humanBytes } from '../../base/human-bytes.ts';
 import { readIfThere } from '../../base/read-if-there.ts';
 import { limits } from '../config/limits.ts';
@@ -120,18 +120,14 @@ function prepareLock(fd: number): void {
   }
 }
 
-/** Undefined before Node.js 26. */
+/** Undefined without the C library. */
 function canMap(fd: number): boolean | undefined {
-  return withCLibrary(({ dlopen }) => {
-    const { mmap, munmap } = dlopen(null, {
-      mmap: { arguments: ['int64', 'uint64', 'int32', 'int32', 'int32', 'int64'], return: 'int64' },
-      munmap: { arguments: ['int64', 'uint64'], return: 'int32' },
-    }).functions;
-    const [readAndWrite, shared, failed] = [3, 1, -1n];
-    const address = mmap(0n, BigInt(lockBytes), readAndWrite, shared, fd, 0n);
-    if (address !== failed) munmap(address, BigInt(lockBytes));
-    return address !== failed;
-  });
+  const [mmap, munmap] = [cFunction('mmap'), cFunction('munmap')];
+  if (mmap === undefined || munmap === undefined) return undefined;
+  const [readAndWrite, shared, failed] = [3, 1, -1n];
+  const address = mmap(0n, BigInt(lockBytes), readAndWrite, shared, fd, 0n);
+  if (address !== failed) munmap(address, BigInt(lockBytes));
+  return address !== failed;
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Asks the kernel which pages of lmdb's file it holds, and has it read others. */
 import { read } from 'node:fs';
 import { totalmem } from 'node:os';
-import { withCLibrary } from '../../base/c-library.ts';
+import { cFunction } from '../../base/c-library.ts';
 import { memoryLimit } from '../../base/memory-share.ts';
 import { type Mapping, mappingOf } from './file-mapping.ts';
 import { type PageCache, type PageRun, runPagesMax } from './page-loader.ts';
@@ -18,33 +18,21 @@ export function cachedStoreBytesMax(): number {
 
 let storeBytesMax: number | undefined;
 
-function bindCalls() {
-  return withCLibrary(({ dlopen }) => {
-    const { functions } = dlopen(null, {
-      getpagesize: { arguments: [], return: 'int32' },
-      madvise: { arguments: ['uint64', 'uint64', 'int32'], return: 'int32' },
-      mincore: { arguments: ['uint64', 'uint64', 'buffer'], return: 'int32' },
-      posix_fadvise: { arguments: ['int32', 'int64', 'int64', 'int32'], return: 'int32' },
-    });
-    return { ...functions, systemPageBytes: functions.getpagesize() };
-  });
-}
-
-let calls: ReturnType<typeof bindCalls>;
 const scratchResidence = new Uint8Array(runPagesMax + 1);
 /** Reads land here, and nothing looks at them. */
 let droppedBytes: Buffer | undefined;
 
 /**
- * Outside Linux and before Node.js 26, every page counts as missing and no read starts early, so
- * pages are read one run after another. Close the loader before the file.
+ * Without mincore every page counts as missing, and without posix_fadvise pages are read one run
+ * after another. Close the loader before the file.
  */
 export class KernelPageCache implements PageCache {
   readonly #fd: number;
   readonly #mapping: Mapping | undefined;
+  /** The system's pages may be larger than lmdb's. */
+  readonly #systemPageBytes = cFunction('getpagesize')?.();
 
   constructor(fd: number) {
-    calls ??= bindCalls();
     this.#fd = fd;
     this.#mapping = mappingOf(fd);
   }
@@ -52,18 +40,19 @@ export class KernelPageCache implements PageCache {
   /** A page fault then reads only its own page, not the disk's `read_ahead_kb` around it. */
   adviseRandomAccess(): void {
     const mapping = this.#mapping;
-    if (mapping !== undefined) calls?.madvise(mapping.address, BigInt(mapping.bytes), MADV_RANDOM);
+    if (mapping === undefined) return;
+    cFunction('madvise')?.(mapping.address, BigInt(mapping.bytes), MADV_RANDOM);
   }
 
   missing(run: PageRun): PageRun | undefined {
-    if (calls === undefined || this.#mapping === undefined) return run;
-    // The system's pages may be larger than lmdb's.
-    const perSystemPage = calls.systemPageBytes / pageBytes;
+    const mincore = cFunction('mincore');
+    if (mincore === undefined || this.#systemPageBytes === undefined || this.#mapping === undefined)
+      return run;
+    const perSystemPage = this.#systemPageBytes / pageBytes;
     const base = run.page - (run.page % perSystemPage);
     let [first, end] = [run.page, run.page + run.count];
     const address = this.#mapping.address + BigInt(base * pageBytes);
-    if (calls.mincore(address, BigInt((end - base) * pageBytes), scratchResidence) !== 0)
-      return run;
+    if (mincore(address, BigInt((end - base) * pageBytes), scratchResidence) !== 0) return run;
     const isHeld = (page: number): boolean =>
       ((scratchResidence[Math.floor((page - base) / perSystemPage)] as number) & 1) === 1;
     while (first < end && isHeld(first)) first += 1;
@@ -73,7 +62,7 @@ export class KernelPageCache implements PageCache {
 
   start({ page, count }: PageRun): void {
     const [offset, bytes] = [BigInt(page * pageBytes), BigInt(count * pageBytes)];
-    calls?.posix_fadvise(this.#fd, offset, bytes, POSIX_FADV_WILLNEED);
+    cFunction('posix_fadvise')?.(this.#fd, offset, bytes, POSIX_FADV_WILLNEED);
   }
 
   /** An error is dropped too: the read that needs the page reports it. */

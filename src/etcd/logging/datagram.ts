@@ -2,9 +2,8 @@
  * Sends datagrams to a Unix socket through the C library, because Node has no API for it. Every
  * failure returns `false` instead of throwing: the caller has a fallback.
  */
-import type * as Ffi from 'node:ffi';
 import { endianness } from 'node:os';
-import { withCLibrary } from '../../base/c-library.ts';
+import { cFunction } from '../../base/c-library.ts';
 
 // Linux's numbers.
 const AF_UNIX = 1;
@@ -16,34 +15,21 @@ const ADDRESS_BYTES_MAX = 108;
 
 /**
  * Sends `text` from this process to a path or an abstract address (`@name`). Returns false if
- * Node.js cannot call the C library (before 26) or the system call fails.
+ * Node.js cannot call the C library or the system call fails.
  */
 export function sendDatagram(to: string, text: string): boolean {
   const address = socketAddress(to);
   if (address === undefined) return false;
-  return withCLibrary((ffi) => send(ffi, address, Buffer.from(text))) ?? false;
-}
-
-function send(ffi: typeof Ffi, address: Buffer, message: Buffer): boolean {
-  const { functions, lib } = ffi.dlopen(null, {
-    socket: { arguments: ['int32', 'int32', 'int32'], return: 'int32' },
-    sendto: {
-      arguments: ['int32', 'buffer', 'uint64', 'int32', 'buffer', 'uint32'],
-      return: 'int64',
-    },
-    close: { arguments: ['int32'], return: 'int32' },
-  });
-  try {
-    const socket = functions.socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (socket < 0) return false;
-    const { length } = message;
-    const flags = MSG_DONTWAIT_NOSIGNAL;
-    const sent = functions.sendto(socket, message, BigInt(length), flags, address, address.length);
-    functions.close(socket);
-    return Number(sent) === length;
-  } finally {
-    lib.close();
-  }
+  const [open, sendto, close] = [cFunction('socket'), cFunction('sendto'), cFunction('close')];
+  if (open === undefined || sendto === undefined || close === undefined) return false;
+  const socket = open(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (socket < 0) return false;
+  const message = Buffer.from(text);
+  const { length } = message;
+  const flags = MSG_DONTWAIT_NOSIGNAL;
+  const sent = sendto(socket, message, BigInt(length), flags, address, address.length);
+  close(socket);
+  return Number(sent) === length;
 }
 
 /** `struct sockaddr_un`: a path ends in a zero, an abstract address begins with one. */

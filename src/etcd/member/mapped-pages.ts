@@ -4,7 +4,7 @@
  * the kernel's cache, first in line to be reclaimed, and the next access maps it again.
  */
 import { statSync } from 'node:fs';
-import { withCLibrary } from '../../base/c-library.ts';
+import { cFunction } from '../../base/c-library.ts';
 import { readIfThere } from '../../base/read-if-there.ts';
 import { dataName } from '../backend/prepare-file.ts';
 import type { Intervals } from './process-memory.ts';
@@ -51,10 +51,8 @@ export function boundMappedStore(files: MappedFiles, clock: Intervals): void {
   });
 }
 
-/** The real process. It finds and unmaps nothing outside Linux and before Node.js 26. */
+/** The real process. It unmaps nothing without the C library. */
 export class ProcessMappings implements MappedFiles {
-  #advise: ((region: Region, advice: number) => unknown) | undefined;
-
   residentBytes(): number {
     const kib = /^RssFile:\s+(\d+)/m.exec(readIfThere('/proc/self/status') ?? '')?.[1];
     return Number(kib ?? 0) * 1024;
@@ -76,17 +74,10 @@ export class ProcessMappings implements MappedFiles {
     return undefined;
   }
 
-  unmap(region: Region): void {
-    this.#advise ??=
-      withCLibrary(({ dlopen }) => {
-        const library = dlopen(null, {
-          madvise: { arguments: ['uint64', 'uint64', 'int32'], return: 'int32' },
-        });
-        return ({ address, bytes }: Region, advice: number) =>
-          library.functions.madvise(address, BigInt(bytes), advice);
-      }) ?? (() => -1);
+  unmap({ address, bytes }: Region): void {
+    const advise = (advice: number) => cFunction('madvise')?.(address, BigInt(bytes), advice);
     // Unmapping alone counts as a use, which would move the pages into a container's working set.
-    if (this.#advise(region, MADV_COLD) === 0) this.#advise(region, MADV_DONTNEED);
+    if (advise(MADV_COLD) === 0) advise(MADV_DONTNEED);
   }
 }
 

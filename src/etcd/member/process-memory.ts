@@ -5,7 +5,7 @@
  */
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { measureMemory, runInNewContext } from 'node:vm';
-import { withCLibrary, withoutWarnings } from '../../base/c-library.ts';
+import { cFunction, withoutWarnings } from '../../base/c-library.ts';
 import type { Clock } from '../../base/clock.ts';
 import { readIfThere } from '../../base/read-if-there.ts';
 
@@ -254,7 +254,6 @@ export function tuneCollector(): void {
  */
 export class NodeMemory implements ProcessMemory {
   #gc: NodeJS.GCFunction | undefined;
-  #trim: ((keptBytes: bigint) => unknown) | undefined;
 
   anonymousBytes(): number {
     const kib = /^RssAnon:\s+(\d+)/m.exec(readIfThere('/proc/self/status') ?? '')?.[1];
@@ -303,13 +302,7 @@ export class NodeMemory implements ProcessMemory {
     withoutWarnings(() => measureMemory({ execution: 'eager' })).then(done, done);
   }
 
-  /** Does nothing without glibc or before Node.js 26. */
   trim(): void {
-    this.#trim ??=
-      withCLibrary(({ dlopen }) => {
-        const library = dlopen(null, { malloc_trim: { arguments: ['uint64'], return: 'int32' } });
-        return (keptBytes: bigint) => library.functions.malloc_trim(keptBytes);
-      }) ?? (() => {});
-    this.#trim(0n);
+    cFunction('malloc_trim')?.(0n);
   }
 }

@@ -1,8 +1,9 @@
+import { cFunction } from '../../base/c-library.ts';
 import type { Clock } from '../../base/clock.ts';
 import { readIfThere } from '../../base/read-if-there.ts';
 import { cachedStoreBytesMax } from '../backend/page-cache.ts';
 import { loaderReadCount } from '../backend/page-loader.ts';
-import { rewrittenBytes } from '../backend/prepare-file.ts';
+import { pageBytes, rewrittenBytes } from '../backend/prepare-file.ts';
 import { limits } from '../config/limits.ts';
 
 type PageFacts = {
@@ -17,10 +18,20 @@ type PageFacts = {
 export function processPageFacts(storeBytes: () => number): PageFacts {
   return {
     storeBytes,
-    faultCount: () => process.resourceUsage().majorPageFault + loaderReadCount(),
+    faultCount,
     blockedMs,
     freeMemoryBytes: () => Math.min(process.availableMemory(), cachedStoreBytesMax()),
   };
+}
+
+/**
+ * Without mincore a prefetch also reads pages that are in memory. Counting those reads would keep
+ * it going for as long as a load lasts, so the pages that came from the disk are counted instead.
+ */
+function faultCount(): number {
+  const { majorPageFault, fsRead: sectors } = process.resourceUsage();
+  const isExact = cFunction('mincore') !== undefined;
+  return majorPageFault + (isExact ? loaderReadCount() : (sectors * 512) / pageBytes);
 }
 
 /** Without Linux's count of the time spent running and waiting for a core, all work is a wait. */
