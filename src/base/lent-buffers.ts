@@ -39,6 +39,15 @@ export function lendUntil(chunk: Uint8Array, buffer: Buffer): void {
   lastChunks.set(chunk, buffer);
 }
 
+/** Cuts a chunk of a response in two. If it ended a loan, its second part does now. */
+export function cutChunk(chunk: Uint8Array, at: number): [Uint8Array, Uint8Array] {
+  const rest = chunk.subarray(at);
+  const buffer = lastChunks.get(chunk);
+  if (buffer !== undefined) lastChunks.set(rest, buffer);
+  lastChunks.delete(chunk);
+  return [chunk.subarray(0, at), rest];
+}
+
 export function endsLoan(chunk: Uint8Array): boolean {
   return lastChunks.has(chunk);
 }

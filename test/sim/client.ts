@@ -201,6 +201,10 @@ class Pipe implements RpcStream {
     return this.write(concatBytes([head.subarray(0, headBytes), rest]));
   }
 
+  writeInChunks(chunks: readonly Uint8Array[]): boolean {
+    return this.write(concatBytes(chunks));
+  }
+
   async drained(): Promise<void> {
     if (this.#waiting.length === 0 || this.#hasEnded) return;
     await new Promise<void>((resolve) => void this.#drained.push(resolve));

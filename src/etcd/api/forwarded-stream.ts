@@ -55,6 +55,10 @@ export class ForwardedStream implements RpcStream {
     return this.#stream.writeParts(head, headBytes, rest);
   }
 
+  writeInChunks(chunks: readonly Uint8Array[]): boolean {
+    return this.#stream.writeInChunks(chunks);
+  }
+
   drained(): Promise<void> {
     return this.#stream.drained();
   }

@@ -80,6 +80,7 @@ const sink: RpcStream = {
   onHalfClose: () => {},
   write: () => true,
   writeParts: () => true,
+  writeInChunks: () => true,
   drained: async () => {},
   pause: () => {},
   resume: () => {},

@@ -222,6 +222,11 @@ class MeteredStream extends ForwardedStream {
     return super.writeParts(head, headBytes, rest);
   }
 
+  override writeInChunks(chunks: readonly Uint8Array[]): boolean {
+    if (!this.#isOver) this.#meter.messageOut(sizeOf(chunks));
+    return super.writeInChunks(chunks);
+  }
+
   override end(): void {
     this.#finish(0);
     super.end();

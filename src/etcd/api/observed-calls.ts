@@ -188,7 +188,7 @@ export class ObservedStream {
   }
 
   /** A request on the stream was accepted, or failed with `error`. */
-  asked(request: unknown, error?: unknown): void {
+  asked(request: unknown, error?: unknown, bytesOut = 0, tookMs = 0): void {
     if (!this.#calls.isOn) return;
     const plan = planOf(this.#method, request);
     this.#calls.ended({
@@ -198,8 +198,8 @@ export class ObservedStream {
       request: plan === undefined ? request : undefined,
       operations: operationsOf(plan, undefined),
       bytesIn: 0,
-      bytesOut: 0,
-      tookMs: 0,
+      bytesOut,
+      tookMs,
       error,
       response: emptyBytes,
       revision: 0,

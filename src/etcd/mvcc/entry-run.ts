@@ -1,5 +1,6 @@
 import { emptyBytes } from '../../base/bytes.ts';
 import { copyBytes } from '../../base/cursor.ts';
+import { cutChunk } from '../../base/lent-buffers.ts';
 import { bytesFieldSize, numberFieldSize, VarintReader, writeFieldHead } from '../proto/fields.ts';
 import { writeKeyValue } from './key-value.ts';
 
@@ -140,6 +141,22 @@ export function keyValuesIn(chunks: readonly Uint8Array[]): Uint8Array[] {
     }
   }
   return found;
+}
+
+/** Removes the first `count` entries from `chunks`, which must have as many, and returns them. */
+export function takeEntries(chunks: Uint8Array[], count: number): Uint8Array[] {
+  let whole = 0;
+  for (let left = count; left > 0; whole++) {
+    const chunk = chunks[whole] as Uint8Array;
+    let at = 0;
+    for (; at < chunk.length && left > 0; left--) {
+      scratchReader.start(chunk, at + 1);
+      const length = scratchReader.next();
+      at = scratchReader.at + length;
+    }
+    if (at < chunk.length) chunks.splice(whole, 1, ...cutChunk(chunk, at));
+  }
+  return chunks.splice(0, whole);
 }
 
 /** Encodes entries, in key order, where a subclass has room for them. */

@@ -7,7 +7,7 @@ import { type Lender, LentEntries } from './lent-entries.ts';
 import { type EntryForm, ListBlock, ownKey, span } from './list-block.ts';
 import { refresh, runOf } from './list-refresh.ts';
 import { addLiveEntry, newestRevision } from './live-version.ts';
-import type { KeyRange, ReadPoint } from './read-point.ts';
+import type { Enough, KeyRange, ReadPoint } from './read-point.ts';
 
 /** The run size for uncached reads, where it matters little. */
 const runBytesDefault = 32 * 1024;
@@ -25,6 +25,7 @@ export type ScanQuery = {
   readonly entriesMax: number;
   /** The scan fails once it has collected more than this. */
   readonly bytesMax: number;
+  readonly enough?: Enough | undefined;
 };
 
 /** One slice of a gap, read by another scan. */
@@ -65,9 +66,11 @@ export class RangeScan {
     return this.#at;
   }
 
-  /** True at the end of the range, or with `entriesMax` entries. */
+  /** True at the end of the range, with `entriesMax` entries, or with `enough`. */
   get isComplete(): boolean {
-    return this.#at === undefined || this.length === this.#query.entriesMax;
+    const { entriesMax, enough } = this.#query;
+    if (this.#at === undefined || this.length === entriesMax) return true;
+    return enough !== undefined && this.length >= enough.entries && this.sizeBytes >= enough.bytes;
   }
 
   /** What comes next, if that needs nothing of the cache. Any thread can `readPart` of it. */

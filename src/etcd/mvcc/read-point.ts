@@ -20,7 +20,15 @@ export type RangeQuery = {
   readonly maxModRevision: number;
   readonly minCreateRevision: number;
   readonly maxCreateRevision: number;
+  /**
+   * Lets a list in key order end before its limit. The result then has `more`, although the rest
+   * may prove empty, and its `count` leaves the rest out.
+   */
+  readonly enough?: Enough | undefined;
 };
+
+/** A list that has both this many entries and this many bytes may end. */
+export type Enough = { readonly entries: number; readonly bytes: number };
 
 /** One reader's handle on the list cache. */
 export type ListUse = {

@@ -53,9 +53,14 @@ export function* readRange(
   // With filters or sorting, the response size is known only at the end.
   const isAnswer = limitsFirst(query) && isKeyOrder(query);
   const scanBytesMax = isAnswer ? bytesMax : UNBOUNDED;
-  const scan = new RangeScan(point, { range, revision, form, entriesMax, bytesMax: scanBytesMax });
+  const { enough } = query;
+  const asked = { range, revision, form, entriesMax, bytesMax: scanBytesMax, enough };
+  const scan = new RangeScan(point, asked);
   onScan?.(scan);
   while (!scan.read()) yield;
+  if (scan.next !== undefined && scan.length < entriesMax) {
+    return { ...answer(point, scan.chunks, scan.length, scan.length), more: true };
+  }
   const beyond = scan.next ? yield* countAt(point, { from: scan.next, to: range.to }, revision) : 0;
   point.lists?.cache.makeRoom();
   return yield* listResult(point, query, scan, scan.length + beyond);

@@ -19,6 +19,7 @@ const Tag = {
   headerRevision: 0x18,
   rangeMore: 0x18,
   rangeCount: 0x20,
+  streamedRange: 0x0a,
   putPrevious: 0x12,
   deleted: 0x10,
   deletedPrevious: 0x1a,
@@ -186,6 +187,11 @@ export function rangeBody(range: RangeBody): readonly Uint8Array[] {
   const tail = new Uint8Array(rangeTailBytes(range));
   writeRangeTail(tail, 0, range);
   return [...range.chunks, tail];
+}
+
+/** Wraps the chunks of a RangeResponse in a RangeStreamResponse. */
+export function rangeStreamResponse(chunks: readonly Uint8Array[]): readonly Uint8Array[] {
+  return [encodeVarints([Tag.streamedRange, sizeOf(chunks)]), ...chunks];
 }
 
 export function rangeBodyBytes(range: RangeBody): number {

@@ -30,6 +30,7 @@ export type { RangeResult };
 /** Long reads yield to the event loop between slices; short ones return synchronously. */
 export interface ReadableStore extends StoreState {
   readonly isLoading: boolean;
+  readonly counts: { ranges: number };
   mayQueue(request: RangeRequest): boolean;
   rangeInSlices(request: RangeRequest, job?: Job): RangeResult | Promise<RangeResult>;
   readInSlices<T>(steps: () => ReadSteps<T>, job?: Job): T | Promise<T>;
@@ -80,6 +81,15 @@ export class KvService {
         new ReadAfterBarrier(timed, () => this.#readRange(request, call, timed)),
       );
     });
+  }
+
+  /** Counts reads that etcd makes for a RangeStream, and that were part of a longer one here. */
+  countReads(request: RangeRequest, result: RangeResult, reads: number): void {
+    this.#options.store().counts.ranges += reads;
+    const nowMs = this.#timing.exactMs();
+    for (let n = 0; n < reads; n += 1) {
+      this.#timing.rangeEnded(request, nowMs, nowMs, result, undefined);
+    }
   }
 
   put(request: PutRequest, call: ServiceCall, caller: Caller<Answer>): void {

@@ -1,71 +1,108 @@
-import { concatBytes } from '../../base/bytes.ts';
+import { afterKey, sizeOf } from '../../base/bytes.ts';
 import { Code, StatusError } from '../errors.ts';
+import { keyValuesIn, takeEntries } from '../mvcc/entry-run.ts';
+import { keyOf } from '../mvcc/key-value.ts';
+import type { RangeQuery, RangeResult } from '../mvcc/store.ts';
 import {
-  encodeRangeResponse,
   type RangeRequest,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
-  type RangeResponse,
-  type RangeResponseInit,
 } from '../proto/generated/etcdserverpb.ts';
 import { checkRange } from './txn-check.ts';
 
 /** etcd's first page size. Later pages adapt to between half and twice the request size limit. */
 const FIRST_PAGE_KEYS = 10;
-const keyEnd = Uint8Array.of(0);
+/**
+ * One read covers several pages, up to about this size. It is then long enough to prefetch in large
+ * steps and to use a read thread, and it is all that a client that stops reading leaves in memory.
+ */
+const READ_BYTES = 8 * 1024 * 1024;
 
-type AskRange = (request: RangeRequest) => Promise<RangeResponse>;
+export type PageSource = {
+  range(request: RangeRequest & RangeQuery): Promise<RangeResult>;
+  /** Is told how many more reads etcd makes for what `result` covers, so that the metrics agree. */
+  spared(result: RangeResult, reads: number): void;
+};
+
+/** The pages that one read has completed. */
+export type Pages = {
+  /** Each page is a list of chunks of encoded `kvs` fields. */
+  readonly pages: readonly (readonly Uint8Array[])[];
+  /** The stream's last page, which alone has the header, `count` and `more`. */
+  readonly last?: RangeResult;
+};
 
 /**
- * Yields a Range response in pages of bounded size, all at one revision. Merged as protobuf
- * messages, they equal the response of Range. Only the last page has the header, `count` and
- * `more`.
+ * Yields a Range response in etcd's pages, all at one revision. Merged as protobuf messages, they
+ * equal the response of Range. Entries stay encoded: a page is cut out of the chunks of a read.
  */
 export async function* rangeInPages(
   request: RangeRequest,
-  range: AskRange,
+  source: PageSource,
   pageBytesTarget: number,
-): AsyncGenerator<RangeResponseInit, void, undefined> {
+  readBytes = READ_BYTES,
+): AsyncGenerator<Pages, void, undefined> {
   checkRange(request);
   checkStreamed(request);
   const isOnePage = request.countOnly || request.rangeEnd.length === 0 || request.limit < 0;
-  if (isOnePage) return yield await range(request);
-  let pageKeys = FIRST_PAGE_KEYS;
-  let remaining = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
-  const first = await range({ ...request, limit: Math.min(pageKeys, remaining) });
-  const { header } = first;
-  const revision = request.revision > 0 ? request.revision : (header?.revision ?? 0);
-  // The first page passed the read barrier; the other pages read at its revision.
-  const { KEY: sortTarget } = RangeRequest_SortTarget;
-  const rest = { ...request, sortTarget, revision, serializable: true };
-  const isSorted = request.sortTarget !== sortTarget;
-  // A sort target without an order sorts a single page, as in etcd. With several pages etcd sorts
-  // each and resumes after its last element; here they stay in key order, so no key is lost.
-  if (isSorted && (!first.more || first.kvs.length >= remaining)) {
-    const count = first.more ? await countOf(rest, range) : first.kvs.length;
-    return yield { ...first, count };
-  }
-  // Sorting may have dropped a key other than the last, so reread the first page in key order.
-  let page = isSorted ? await range({ ...rest, limit: pageKeys }) : first;
-  for (let sent = 0; ; ) {
-    const { kvs, more } = page;
-    sent += kvs.length;
-    remaining -= kvs.length;
-    const last = kvs.at(-1);
-    if (last === undefined) return yield { header, kvs, more, count: sent };
-    const key = concatBytes([last.key, keyEnd]);
-    if (!more || remaining <= 0) {
-      const count = sent + (more ? await countOf({ ...rest, key }, range) : 0);
-      return yield { header, kvs, more, count };
+  if (isOnePage) return yield { pages: [], last: await source.range(request) };
+  const { KEY } = RangeRequest_SortTarget;
+  if (request.sortTarget !== KEY) {
+    // A sort target without an order sorts a single page, as in etcd. With several pages etcd sorts
+    // each and resumes after its last element; here they stay in key order, so no key is lost.
+    const limit = Math.min(FIRST_PAGE_KEYS, request.limit || FIRST_PAGE_KEYS);
+    const last = await source.range({ ...request, limit });
+    if (!last.more || limit === request.limit) {
+      source.spared(last, last.more ? 1 : 0);
+      return yield { pages: [], last };
     }
-    yield { kvs };
-    pageKeys = nextPageKeys(pageKeys, encodeRangeResponse({ kvs }).length, pageBytesTarget);
-    page = await range({ ...rest, key, limit: Math.min(pageKeys, remaining) });
   }
+  yield* inKeyOrder({ ...request, sortTarget: KEY }, source, pageBytesTarget, readBytes);
 }
 
-async function countOf(request: RangeRequest, range: AskRange): Promise<number> {
-  return (await range({ ...request, limit: 0, countOnly: true })).count;
+async function* inKeyOrder(
+  request: RangeRequest,
+  source: PageSource,
+  pageBytesTarget: number,
+  readBytes: number,
+): AsyncGenerator<Pages, void, undefined> {
+  /** The entries that are read and in no page yet. */
+  let chunks: Uint8Array[] = [];
+  let length = 0;
+  let pageKeys = FIRST_PAGE_KEYS;
+  let headerRevision: number | undefined;
+  for (let [rest, readKeys] = [request, 0]; ; ) {
+    // A page is sent only with a key behind it, because the last page must not be empty.
+    const enough = { entries: pageKeys - length + 1, bytes: readBytes };
+    const read = await source.range({ ...rest, enough });
+    headerRevision ??= read.revision;
+    chunks = chunks.concat(read.chunks);
+    length += read.length;
+    const pages: Uint8Array[][] = [];
+    while (length > pageKeys) {
+      const page = takeEntries(chunks, pageKeys);
+      pages.push(page);
+      length -= pageKeys;
+      pageKeys = nextPageKeys(pageKeys, sizeOf(page), pageBytesTarget);
+    }
+    const { more } = read;
+    if (!more || read.length === rest.limit) {
+      source.spared(read, pages.length + (more ? 1 : 0));
+      const count = readKeys + read.count;
+      return yield { pages, last: { chunks, length, count, more, revision: headerRevision } };
+    }
+    source.spared(read, pages.length - 1);
+    readKeys += read.length;
+    // The first read passed the read barrier; the others read at its revision.
+    rest = {
+      ...request,
+      key: afterKey(keyOf(keyValuesIn(chunks.slice(-1)).at(-1) as Uint8Array)),
+      limit: request.limit === 0 ? 0 : request.limit - readKeys,
+      revision: request.revision > 0 ? request.revision : headerRevision,
+      serializable: true,
+    };
+    yield { pages };
+  }
 }
 
 function nextPageKeys(keys: number, bytes: number, bytesTarget: number): number {

@@ -226,6 +226,11 @@ class TracedStream extends ForwardedStream {
     return super.writeParts(head, headBytes, rest);
   }
 
+  override writeInChunks(chunks: readonly Uint8Array[]): boolean {
+    this.#wrote();
+    return super.writeInChunks(chunks);
+  }
+
   override end(): void {
     this.#end(undefined);
     super.end();

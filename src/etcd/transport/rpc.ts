@@ -136,6 +136,8 @@ export interface RpcStream {
    * messages.
    */
   writeParts(head: Uint8Array, headBytes: number, rest: Uint8Array): boolean;
+  /** Like `write`, for one long message in chunks, under the rules of `Reply.answerInChunks`. */
+  writeInChunks(chunks: readonly Uint8Array[]): boolean;
   /** Resolves when there is room again, or when the stream is over. */
   drained(): Promise<void>;
   /** Stops the delivery of messages until `resume`; the caller is slowed down. */

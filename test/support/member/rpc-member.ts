@@ -409,6 +409,10 @@ export class TestStream implements RpcStream {
     return this.write(concatBytes([head.subarray(0, headBytes), rest]));
   }
 
+  writeInChunks(chunks: readonly Uint8Array[]): boolean {
+    return this.write(concatBytes(chunks));
+  }
+
   drained(): Promise<void> {
     if (this.hasRoom || this.ending !== undefined) return Promise.resolve();
     return new Promise((resolve) => this.#waiting.push(resolve));

@@ -318,6 +318,10 @@ class OpenStream implements RpcStream {
     return this.write(Buffer.concat([head.subarray(0, headBytes), rest]));
   }
 
+  writeInChunks(chunks: readonly Uint8Array[]): boolean {
+    return this.write(Buffer.concat(chunks));
+  }
+
   drained(): Promise<void> {
     if (this.#isOver || !this.#grpc.writableNeedDrain) return Promise.resolve();
     return new Promise((resolve) => this.#waiting.push(resolve));

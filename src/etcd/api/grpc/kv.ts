@@ -1,44 +1,84 @@
-import { emptyBytes } from '../../../base/bytes.ts';
+import { emptyBytes, sizeOf } from '../../../base/bytes.ts';
 import { limits } from '../../config/limits.ts';
 import type { Caller } from '../../consensus/consensus.ts';
 import { answerTooLarge } from '../../errors.ts';
+import type { RangeRequest } from '../../proto/generated/etcdserverpb.ts';
 import {
-  decodeRangeResponse,
-  encodeRangeRequest,
-  encodeRangeStreamResponse,
-  type RangeRequest,
-} from '../../proto/generated/etcdserverpb.ts';
-import { rangeBody, rangeBodyBytes, writeRangeBody } from '../../proto/kv-response.ts';
-import type { RangeResult } from '../../service/kv.ts';
-import { rangeInPages } from '../../service/range-stream.ts';
+  rangeBody,
+  rangeBodyBytes,
+  rangeStreamResponse,
+  writeRangeBody,
+} from '../../proto/kv-response.ts';
+import type { KvService, RangeResult } from '../../service/kv.ts';
+import { type PageSource, rangeInPages } from '../../service/range-stream.ts';
 import {
   type Call,
   type Cancelable,
-  callUnary,
   REPLY_ROOM_BYTES,
   type Reply,
   type RpcStream,
-  type UnaryRpc,
 } from '../../transport/rpc.ts';
+import { type ObservedCalls, ObservedStream } from '../observed-calls.ts';
 import { innerCall } from './local-client.ts';
 import { type ResponseHeader, SHORT_ANSWER_BYTES } from './response-header.ts';
 
-/** Serves RangeStream as a series of Range calls, so checks, rights and errors are the same. */
+export type RangeStreamParts = {
+  readonly kv: KvService;
+  readonly header: ResponseHeader;
+  readonly observed: ObservedCalls;
+  readonly pageBytesTarget: number;
+};
+
+/** Serves RangeStream as a series of Range reads, so checks, rights and errors are the same. */
 export async function serveRangeStream(
   request: RangeRequest,
   call: Call,
   stream: RpcStream,
-  range: UnaryRpc,
-  pageBytesTarget: number,
+  parts: RangeStreamParts,
 ): Promise<void> {
-  const inner = innerCall(call);
-  const readPage = async (page: RangeRequest) =>
-    decodeRangeResponse(await callUnary(range, encodeRangeRequest(page), inner));
-  for await (const rangeResponse of rangeInPages(request, readPage, pageBytesTarget)) {
-    if (!stream.write(encodeRangeStreamResponse({ rangeResponse }))) await stream.drained();
+  const source = pageSource(request, innerCall(call), parts);
+  const send = (page: readonly Uint8Array[]): void => {
+    const bytes = sizeOf(page);
+    if (bytes > limits.answerBytesMax) throw answerTooLarge(bytes, limits.answerBytesMax);
+    stream.writeInChunks(rangeStreamResponse(page));
+  };
+  for await (const { pages, last } of rangeInPages(request, source, parts.pageBytesTarget)) {
+    // All pages of a read go to the stream at once, because there the memory account sees them.
+    for (const page of pages) send(page);
+    if (last === undefined) await stream.drained();
+    else send([parts.header.prepend({ ...last, body: emptyBytes }), ...rangeBody(last)]);
     if (call.signal.aborted) return;
   }
   stream.end();
+}
+
+/** `top` and the audit log see each read as a Range. */
+function pageSource(
+  request: RangeRequest,
+  call: Call,
+  { kv, observed }: RangeStreamParts,
+): PageSource {
+  const reads = new ObservedStream(observed, 'Range', call);
+  const waitsFor = (work: Cancelable): void => {
+    call.underWay = work;
+  };
+  return {
+    range: async (part) => {
+      const startedMs = observed.clock.monotonicMs();
+      try {
+        const result = await new Promise<RangeResult>((answered, failed) => {
+          kv.range(part, call, { answered, failed, waitsFor });
+        });
+        const tookMs = observed.clock.monotonicMs() - startedMs;
+        reads.asked(part, undefined, sizeOf(result.chunks), tookMs);
+        return result;
+      } catch (error) {
+        reads.asked(part, error);
+        throw error;
+      }
+    },
+    spared: (result, count) => kv.countReads(request, result, count),
+  };
 }
 
 /** Sends the reply to a Range. A short one is written after the header without allocating. */

@@ -125,6 +125,10 @@ class GatheredResponses implements RpcStream {
     return this.write(concatBytes([head.subarray(0, headBytes), rest]));
   }
 
+  writeInChunks(chunks: readonly Uint8Array[]): boolean {
+    return this.write(concatBytes(chunks));
+  }
+
   drained(): Promise<void> {
     if (this.#waiting.length === 0) return Promise.resolve();
     return new Promise((resolve) => {

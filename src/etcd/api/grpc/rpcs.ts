@@ -77,7 +77,7 @@ export function rpcTable(services: RpcServices, options: RpcOptions): RpcTable {
   const interceptors = new Interceptors(options, access, header, observed);
   const table = new Map<string, Rpc>();
   const rows: Rows = {
-    KV: kvRows(services, header, interceptors, options.requestBytesMax),
+    KV: kvRows(services, header, observed, options.requestBytesMax),
     Watch: watchRows(services, header, observed),
     Lease: leaseRows(services, header, observed),
     Cluster: clusterRows(services),
@@ -106,23 +106,21 @@ export function rpcTable(services: RpcServices, options: RpcOptions): RpcTable {
 function kvRows(
   { kv, kvPages }: RpcServices,
   header: ResponseHeader,
-  interceptors: Interceptors,
+  observed: ObservedCalls,
   pageBytesTarget: number,
 ): Rows['KV'] {
-  const rangeRow = (service: KvService): Rows['KV']['Range'] => ({
-    rights: 'per-key',
-    onLearner: (request) => request.serializable,
-    serve: (request, call, reply): undefined => {
-      service.range(request, call, new RangeCaller(header, call, reply));
-    },
-  });
-  const readPage = interceptors.unary(methods.KV.Range, rangeRow(kvPages));
+  const streamParts = { kv: kvPages, header, observed, pageBytesTarget };
   return {
-    Range: rangeRow(kv),
+    Range: {
+      rights: 'per-key',
+      onLearner: (request) => request.serializable,
+      serve: (request, call, reply): undefined => {
+        kv.range(request, call, new RangeCaller(header, call, reply));
+      },
+    },
     RangeStream: {
       rights: 'per-key',
-      serve: (request, call, stream) =>
-        serveRangeStream(request, call, stream, readPage, pageBytesTarget),
+      serve: (request, call, stream) => serveRangeStream(request, call, stream, streamParts),
     },
     Put: {
       rights: 'per-key',

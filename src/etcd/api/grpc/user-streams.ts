@@ -76,6 +76,10 @@ class UserStream extends ForwardedStream {
     return this.#isCutOff() || super.writeParts(head, headBytes, rest);
   }
 
+  override writeInChunks(chunks: readonly Uint8Array[]): boolean {
+    return this.#isCutOff() || super.writeInChunks(chunks);
+  }
+
   /** A stream whose messages were dropped must not end as a success. */
   override end(): void {
     this.#onOver();

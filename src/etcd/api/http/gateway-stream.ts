@@ -1,4 +1,4 @@
-import { concatBytes, emptyBytes } from '../../../base/bytes.ts';
+import { concatBytes, sizeOf } from '../../../base/bytes.ts';
 import { limits } from '../../config/limits.ts';
 import type { MethodDescriptor } from '../../proto/descriptor.ts';
 import type { RpcStream } from '../../transport/rpc.ts';
@@ -52,21 +52,23 @@ export class GatewayStream implements RpcStream {
   }
 
   write(message: Uint8Array): boolean {
-    return this.writeParts(emptyBytes, 0, message);
+    return this.writeInChunks([message]);
   }
 
   writeParts(head: Uint8Array, headBytes: number, rest: Uint8Array): boolean {
+    return this.writeInChunks([new Uint8Array(head.subarray(0, headBytes)), rest]);
+  }
+
+  writeInChunks(chunks: readonly Uint8Array[]): boolean {
     if (this.#isOver) return true;
     const { response: type, decodeResponse } = this.#method;
-    const start = head.subarray(0, headBytes);
-    const bytes = headBytes + rest.length;
+    const bytes = sizeOf(chunks);
     this.#begin(200);
     if (bytes > limits.jsonUnqueuedBytes) {
-      const parts = [new Uint8Array(start), rest];
-      const line = () => jsonChunks(type, parts, '{"result":', '}\n');
-      this.#writer.writeChunks(bytes, this.#isChunked ? longHttpChunk(line) : line(), [rest]);
+      const line = () => jsonChunks(type, chunks, '{"result":', '}\n');
+      this.#writer.writeChunks(bytes, this.#isChunked ? longHttpChunk(line) : line(), chunks);
     } else {
-      const message = concatBytes([start, rest]);
+      const message = concatBytes(chunks);
       this.#writer.write(bytes, () =>
         this.#framed(`{"result":${messageToJson(type, decodeResponse(message))}}\n`),
       );

@@ -1,3 +1,4 @@
+import { sizeOf } from '../../../base/bytes.ts';
 import { limits } from '../../config/limits.ts';
 import { Code, EtcdError, StatusError } from '../../errors.ts';
 import type { Http2Stream, StreamReader } from '../http2/stream.ts';
@@ -10,6 +11,7 @@ import {
   manyRequests,
   messageStart,
   noRequest,
+  writeMessagePrefix,
 } from './message-reader.ts';
 import { type CallHead, type CallOwner, OpenCall, type WaitingCall } from './open-call.ts';
 
@@ -128,6 +130,15 @@ export class StreamExchange implements StreamReader, RpcStream, WaitingCall {
     if (!this.#stream.hasAnswered) this.#stream.sendHeaders(answerHead, false);
     const start = messageStart(head, headBytes, rest.length);
     this.#stream.sendData(start, MESSAGE_PREFIX_BYTES + headBytes, rest);
+    return this.#hasRoom();
+  }
+
+  writeInChunks(chunks: readonly Uint8Array[]): boolean {
+    if (this.#isOver) return true;
+    if (!this.#stream.hasAnswered) this.#stream.sendHeaders(answerHead, false);
+    const prefix = new Uint8Array(MESSAGE_PREFIX_BYTES);
+    writeMessagePrefix(prefix, sizeOf(chunks));
+    this.#stream.sendDataInChunks([prefix, ...chunks]);
     return this.#hasRoom();
   }
 
