@@ -2,7 +2,9 @@ import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Pace } from '../../base/pace.ts';
-import type { Backend, Entry, ReadTxn, WriteTxn } from '../backend/backend.ts';
+import type { Backend, ReadTxn, WriteTxn } from '../backend/backend.ts';
+import { KeyFilter } from '../backend/key-filter.ts';
+import { ValuePlace } from '../backend/value-place.ts';
 import { limits } from '../config/limits.ts';
 import { type DoomedRecord, DoomedRecords } from './doomed-records.ts';
 import { HashFeed } from './hash-feed.ts';
@@ -41,6 +43,8 @@ const creditMax = 8 * limits.compactionStepRecords;
 /** Pages that one commit may change: a checkpoint writes them, and the log waits behind it. */
 const pagesPerCommit = 400;
 const recordsPerPage = 8;
+/** 1 MB. More replaced records than this only cost lookups. */
+const filteredRecordsMax = 500_000;
 
 export type CompactionJob = {
   readonly to: number;
@@ -61,7 +65,7 @@ type CompactionContext = {
   readonly stepRecords: number;
   /** Those of the compaction that ended at this one's `from`, or none. */
   readonly spans: readonly Span[];
-  readonly ahead: Pick<ReadAhead, 'history' | 'indexOf' | 'doomed'>;
+  readonly ahead: Pick<ReadAhead, 'history' | 'records' | 'doomed'>;
   /** Resolves when the next step may run. False means stop; a restart resumes the job. */
   readonly nextStep: (rests: boolean) => Promise<boolean>;
   /** The store's current revision. */
@@ -95,7 +99,8 @@ export type CompactionEnd = {
  * A record up to `from` is compared with the index, so whatever an earlier compaction left goes
  * now. A later one dooms its predecessor, which is cheaper; `from` must be late enough that no
  * record after it has been deleted. A sweep has `from` equal to `to`. A span that the previous
- * compaction has compared is skipped, unless a later record replaces one of its own.
+ * compaction has compared is skipped, unless a later record replaces one of its own. It is then
+ * read for its hash, and only the replaced records are looked up.
  *
  * It alternates between finding such records and deleting them in revision order, so a tombstone
  * goes after the versions that it hides and every state in between is sound. The hash matches
@@ -117,6 +122,7 @@ export async function runCompaction(
 
 const scratchHead = new IndexHead();
 const scratchKey = historyKey(0, 0);
+const scratchPlace = new ValuePlace({ isOfScan: true });
 
 class Compaction {
   /** Versions, counted as etcd does. */
@@ -128,6 +134,8 @@ class Compaction {
   readonly #feed = new HashFeed();
   readonly #kept = new HashedSpans(this.#feed);
   readonly #doomed = new DoomedRecords();
+  /** Before the revision `end`, only the records in this filter can have been replaced. */
+  #replaced: { readonly end: number; readonly filter: KeyFilter } | undefined;
   #seenRevision: number;
   #credit = 0;
   /** The share of the current step that short reads have left. */
@@ -153,7 +161,7 @@ class Compaction {
     await backend.drain();
     const isDone =
       (await this.#scanOld()) &&
-      (await this.#scan(this.#from + 1, this.#to + 1, (batch) => this.#visit(batch))) &&
+      (await this.#scan(this.#from + 1, this.#to + 1, this.#visitNew.bind(this))) &&
       (await this.#deleteDoomed());
     if (!isDone) return undefined;
     backend.write((txn) => {
@@ -181,7 +189,7 @@ class Compaction {
     if (changed === undefined) return false;
     let [start, records] = [0, 0];
     const scanUpTo = async (end: number): Promise<boolean> => {
-      const isDone = await this.#scan(start, end, (batch) => this.#visit(batch));
+      const isDone = await this.#scan(start, end, this.#visitOld.bind(this));
       this.#kept.close(end);
       return isDone;
     };
@@ -205,56 +213,49 @@ class Compaction {
     const changed = new Uint8Array(spans.length + 1);
     const records = spans.reduce((sum, span) => sum + span.records, 0);
     if (this.#to - this.#from >= records) return changed.fill(1);
-    const isDone = await this.#scan(this.#from + 1, this.#to + 1, (batch) => {
-      for (const [key, record] of batch) {
-        const { previous } = readHistoryHeader(record, mainOf(key));
-        if (previous !== undefined) changed[findSpan(spans, previous.main)] = 1;
-      }
+    const filter = new KeyFilter(Math.min(records, filteredRecordsMax));
+    const isDone = await this.#scan(this.#from + 1, this.#to + 1, (main, _, record) => {
+      const { previous } = readHistoryHeader(record, main);
+      if (previous === undefined || previous.main > this.#from) return;
+      changed[findSpan(spans, previous.main)] = 1;
+      filter.add(hashRevision(previous.main, previous.sub));
     });
+    this.#replaced = { end: spans.at(-1)?.end ?? 0, filter };
     return isDone ? changed : undefined;
   }
 
   /** Reads the revisions from `start` until before `end`. */
-  async #scan(
-    start: number,
-    end: number,
-    visit: (batch: readonly Entry[]) => Promise<void> | void,
-  ): Promise<boolean> {
-    const { backend, ahead, stepRecords } = this.#context;
+  async #scan(start: number, end: number, visit: Visit): Promise<boolean> {
+    const { backend, index, ahead, stepRecords } = this.#context;
     const endKey = historyKey(end, 0);
     let next: Uint8Array | undefined = start < end ? historyKey(start, 0) : undefined;
     while (next !== undefined) {
       if (this.#stepLeft <= 0 && !(await this.#nextStep())) return false;
       const from: Uint8Array = next;
-      const stepMax = Math.min(await ahead.history(from, endKey), stepRecords);
-      const step: Step = backend.read((txn) => takeStep(txn, from, endKey, stepMax));
+      // Only old records are compared with the index.
+      const loaded =
+        start <= this.#from ? ahead.records(from, endKey) : ahead.history(from, endKey);
+      const stepMax = Math.min(await loaded, stepRecords);
+      const step: Step = backend.read((txn) =>
+        index.gathering(txn, () => takeStep(txn, from, endKey, stepMax, visit)),
+      );
       next = step.next;
-      this.#credit -= step.batch.length;
-      this.#stepLeft -= next === undefined ? (spanRecordsMin + step.batch.length) / stepRecords : 1;
+      this.#credit -= step.records;
+      this.#stepLeft -= next === undefined ? (spanRecordsMin + step.records) / stepRecords : 1;
       this.#stepLeft -= step.bytes / limits.compactionStepBytesMax;
-      await visit(step.batch);
       if (this.#doomed.isFull && !(await this.#deleteDoomed())) return false;
     }
     return true;
   }
 
-  async #visit(batch: readonly Entry[]): Promise<void> {
-    const { backend, index, ahead } = this.#context;
-    await ahead.indexOf(batch.filter(([key]) => mainOf(key) <= this.#from));
-    backend.read((txn) => {
-      index.gathering(txn, () => {
-        for (const [key, record] of batch) {
-          const main = mainOf(key);
-          if (main <= this.#from) this.#visitOld(txn, main, subOf(key), record);
-          else this.#visitNew(main, subOf(key), record);
-        }
-      });
-    });
-  }
-
-  #visitOld(txn: ReadTxn, main: number, sub: number, record: Uint8Array): void {
+  #visitOld(main: number, sub: number, record: Uint8Array, txn: ReadTxn): void {
     const tombstone = isTombstone(record);
     const keyValue = keyValueOf(record);
+    const replaced = this.#replaced;
+    if (replaced && main < replaced.end && !replaced.filter.mayHave(hashRevision(main, sub))) {
+      this.#kept.record(main, sub, keyValue);
+      return;
+    }
     const key = keyOf(keyValue);
     // A record with an empty key, which only a restore writes, is not indexed and stays.
     const newest = key.length === 0 ? { main, sub } : this.#newest(txn, key);
@@ -272,8 +273,8 @@ class Compaction {
   }
 
   #newest(txn: ReadTxn, key: Uint8Array): Revision | undefined {
-    const indexRecord = this.#context.index.get(txn, key);
-    return indexRecord && versionAt(txn, indexRecord, this.#to);
+    if (!this.#context.index.find(txn, key, scratchPlace)) return undefined;
+    return versionAt(txn, scratchPlace.view(), this.#to);
   }
 
   #visitNew(main: number, sub: number, record: Uint8Array): void {
@@ -361,19 +362,31 @@ class Compaction {
   }
 }
 
-/** `next`: where the following step starts; undefined after the last one. */
-type Step = { batch: readonly Entry[]; bytes: number; next: Uint8Array | undefined };
+function hashRevision(main: number, sub: number): number {
+  return Math.imul(main, 0x85eb_ca6b) + sub;
+}
 
-function takeStep(txn: ReadTxn, from: Uint8Array, to: Uint8Array, limit: number): Step {
-  const batch: Entry[] = [];
-  let bytes = 0;
-  for (const entry of txn.range('history', from, to, { limit: limit + 1 })) {
-    const isFull = batch.length === limit || bytes > limits.compactionStepBytesMax;
-    if (isFull) return { batch, bytes, next: entry[0] };
-    batch.push(entry);
-    bytes += entry[1].length;
+/** `record` is borrowed: a copy of every value would cost more than the rest of the visit. */
+type Visit = (main: number, sub: number, record: Uint8Array, txn: ReadTxn) => void;
+/** `next`: where the following step starts; undefined after the last one. */
+type Step = { records: number; bytes: number; next: Uint8Array | undefined };
+
+function takeStep(
+  txn: ReadTxn,
+  from: Uint8Array,
+  to: Uint8Array,
+  limit: number,
+  visit: Visit,
+): Step {
+  let [records, bytes] = [0, 0];
+  for (const [key, record] of txn.range('history', from, to, { isBorrowed: true })) {
+    const isFull = records === limit || bytes > limits.compactionStepBytesMax;
+    if (isFull) return { records, bytes, next: new Uint8Array(key) };
+    records += 1;
+    bytes += record.length;
+    visit(mainOf(key), subOf(key), record, txn);
   }
-  return { batch, bytes, next: undefined };
+  return { records, bytes, next: undefined };
 }
 
 /** Reads the latest revision and those of the last scheduled and finished compactions. */

@@ -109,13 +109,13 @@ export class ReadAhead {
   /** `history`, with the index records of the keys. */
   async records(from: Uint8Array, to: Uint8Array): Promise<number> {
     const count = await this.history(from, to);
-    const load = async (): Promise<void> => await this.indexOf(this.#read(from, count));
+    const load = async (): Promise<void> => await this.#indexOf(this.#read(from, count));
     if (Number.isFinite(count)) await hint(load());
     return count;
   }
 
   /** Prefetches the index records for the keys of these history records. */
-  async indexOf(records: readonly Entry[]): Promise<void> {
+  async #indexOf(records: readonly Entry[]): Promise<void> {
     if (records.length === 0 || !this.isWorth) return;
     await hint(this.#loadIndex(records.map(([, record]) => keyOf(keyValueOf(record)))));
   }
@@ -130,7 +130,7 @@ export class ReadAhead {
       const tombstones = this.#backend.read((txn) =>
         keys.map((key): Entry => [key, txn.get('history', key) ?? emptyBytes]),
       );
-      await this.indexOf(tombstones);
+      await this.#indexOf(tombstones);
     };
     await hint(load());
   }

@@ -1,5 +1,6 @@
 import { broken } from '../../base/assert.ts';
 import type { ReadTxn } from '../backend/backend.ts';
+import { ValuePlace } from '../backend/value-place.ts';
 import { readHistoryHeader } from './history-record.ts';
 import { decodeTrees, IndexHead } from './index-record.ts';
 import { historyKey, type Revision } from './revision.ts';
@@ -7,6 +8,8 @@ import { historyKey, type Revision } from './revision.ts';
 export type Version = Revision & { readonly tombstone: boolean };
 
 const scratchHead = new IndexHead();
+/** A walk needs only the headers of the records on its way, so it neither copies nor caches them. */
+const scratchPlace = new ValuePlace({ isOfScan: true });
 
 /**
  * The newest version of a key at or before `revision`, from its index record; undefined when it had
@@ -26,9 +29,9 @@ export function versionAt(
     at = tree;
   }
   for (;;) {
-    const record = txn.get('history', historyKey(at.main, at.sub));
-    if (record === undefined) throw broken(`revision ${at.main}.${at.sub} is not in the history`);
-    const { previous, previousIsTombstone, jump } = readHistoryHeader(record, at.main);
+    if (!txn.find('history', historyKey(at.main, at.sub), scratchPlace))
+      throw broken(`revision ${at.main}.${at.sub} is not in the history`);
+    const { previous, previousIsTombstone, jump } = readHistoryHeader(scratchPlace.view(), at.main);
     if (previous === undefined) return undefined;
     if (previous.main <= revision) return { ...previous, tombstone: previousIsTombstone };
     at = jump !== undefined && jump.main > revision ? jump : previous;
