@@ -38,7 +38,7 @@ export type Age = {
 export const periods = 6 * seasons.length;
 const thinnedPeriod = 2 * seasons.length + 2;
 /** One writer gives every server the same revisions, and needs large transactions to be quick. */
-const changesPerTransaction = 100;
+const changesPerTransaction = 32;
 const changesPerCompaction = 15_000;
 const changesPerLease = 1_000;
 const leasesKept = 30;
