@@ -118,6 +118,11 @@ export const limits = Object.freeze({
   raftMessageBytesMax: 1_048_576,
   /** etcd's MaxInflightMsgs. */
   raftInflightMessagesMax: 512,
+  /**
+   * Bytes of entries on their way to one follower. It is below `peerStreamUnsentBytesMax`, so that
+   * a slow link drops none, which would have to be sent again.
+   */
+  raftInflightBytesMax: 16 * 1024 * 1024,
   /** How long a new commit index waits for entries to piggyback on. */
   raftCommitNewsMs: 1,
   /** Committed entries applied in one transaction: about ten milliseconds of the event loop. */
@@ -136,13 +141,13 @@ export const limits = Object.freeze({
   /** etcd's `--snapshot-catchup-entries`. */
   snapshotCatchUpEntries: 5_000,
   /**
-   * Entries kept in memory during and shortly after a snapshot transfer: the receiver needs every
-   * entry that follows the snapshot.
+   * Entries kept in memory for a follower that is catching up: by entries, or by a snapshot, after
+   * which it needs every entry that follows.
    */
   snapshotHoldEntriesMax: 200_000,
   /** Applied entries kept in memory for slow followers; one further behind gets a snapshot. */
   logBytesMax: 64 * 1024 * 1024,
-  /** Replaces `logBytesMax` during a snapshot transfer. */
+  /** Replaces `logBytesMax` for such a follower. */
   snapshotHoldBytesMax: 256 * 1024 * 1024,
   /** etcd's hold of the log after a snapshot. Ours begins anew while the receiver catches up. */
   snapshotHoldMs: 30_000,
@@ -305,14 +310,11 @@ export const limits = Object.freeze({
    * (etcd's size).
    */
   peerStreamQueueMax: 4_096,
-  /** Messages waiting for POST /raft to one peer (etcd's pipeline queue). */
+  /** Messages waiting for POST /raft to one peer (etcd's size); as many again with entries. */
   peerPipelineQueueMax: 64,
-  /** POST /raft requests under way to one peer (etcd's pipeline workers). */
+  /** POST /raft requests under way to one peer (etcd's number); as many again with entries. */
   peerPipelineWorkers: 4,
-  /**
-   * Bytes a stream may hold unsent in the socket before the peer counts as stuck and messages are
-   * dropped.
-   */
+  /** Bytes of entries that may wait for one stream; further messages are dropped. */
   peerStreamUnsentBytesMax: 64 * 1024 * 1024,
   /** One raft message on a stream (etcd's limit). */
   peerMessageBytesMax: 512 * 1024 * 1024,

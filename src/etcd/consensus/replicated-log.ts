@@ -41,6 +41,8 @@ type Events = {
   /** This member leads and has applied the first entry of its term. */
   leadershipStarted: [];
   leadershipEnded: [];
+  /** The member list may have changed, by an entry that adds or removes one or by a snapshot. */
+  peersUpdated: [];
   /** This member has applied its own removal from the cluster. */
   removed: [];
   /** The disk or the state machine failed, so the member must stop. */
@@ -187,6 +189,7 @@ export class ReplicatedLog
   updatePeers(): void {
     const { membership } = this.#options.state.current;
     this.#options.peers.setPeers(this.members(), (id) => membership.isRemoved(id));
+    this.emit('peersUpdated');
   }
 
   compactionStarted(compaction: Compaction): void {
@@ -238,8 +241,9 @@ function createRaft({ config, boot, state, environment }: ReplicatedLogOptions):
     },
     environment.limits,
   );
+  const maxInflightBytes = memoryShare(settings.maxInflightBytes, 1 / 16);
   return new Raft(
-    { ...settings, tellsCommitAtOnce: false },
+    { ...settings, maxInflightBytes, tellsCommitAtOnce: false },
     { hardState, confState, snapshotIndex, snapshotTerm, entries, appliedIndex },
   );
 }

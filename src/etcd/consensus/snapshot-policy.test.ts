@@ -20,6 +20,7 @@ function setUp(options: { snapshotCount?: number; failAt?: string } = {}) {
     firstIndex: 1,
     role: 'leader' as 'leader' | 'follower',
     replicatedIndex: 0,
+    sentIndex: Infinity,
     receiver: { match: 0, recentActive: true },
     progressOf: () => raft.receiver as ProgressStatus,
     hardState: () => ({ term: 1, vote: 0n, commit: state.index }),
@@ -277,4 +278,15 @@ test('a stop leaves a marker behind many small entries, once the log’s start i
   assert.deepEqual(await stepsOfStop(1_000, 2), ['checkpoint 1000', 'marker 1000']);
   assert.deepEqual(await stepsOfStop(999, 2), []);
   assert.deepEqual(await stepsOfStop(1_000, 1), []);
+});
+
+test('entries that a slow follower is still to get are held, within the bounds of a hold', () => {
+  const { applied, raft } = setUp({ snapshotCount: 1e9 });
+  raft.sentIndex = 2_000;
+  for (const index of [2_000, 50_000, 50_001]) applied(index, index === 50_000 ? 200 : 0);
+  assert.equal(raft.firstIndex, 2_001);
+  for (const index of [60_000, 60_001]) applied(index, index === 60_000 ? 200 : 0);
+  assert.equal(raft.firstIndex, 50_001, 'too many bytes');
+  for (const index of [255_000, 255_001]) applied(index);
+  assert.equal(raft.firstIndex, 55_001, 'too many entries');
 });

@@ -14,7 +14,13 @@ type PolicyOptions = {
   readonly state: Pick<LiveState, 'position' | 'checkpoint' | 'growthSinceCheckpointBytes'>;
   readonly raft: Pick<
     Raft,
-    'role' | 'firstIndex' | 'replicatedIndex' | 'compactLog' | 'hardState' | 'progressOf'
+    | 'role'
+    | 'firstIndex'
+    | 'replicatedIndex'
+    | 'sentIndex'
+    | 'compactLog'
+    | 'hardState'
+    | 'progressOf'
   >;
   readonly wal: Pick<Wal, 'append' | 'commitIndex' | 'saveSnapshot' | 'releaseBefore'>;
   readonly config: Pick<Config, 'snapshotCount' | 'snapshotCatchUpEntries'>;
@@ -204,21 +210,29 @@ export class SnapshotPolicy {
     this.#options.log.info('saved snapshot to disk', { snapshot_index: position.index });
   }
 
+  /**
+   * Entries that a follower is still being sent are held as during a snapshot. On a slow link a
+   * snapshot would take longer than they do, and repeat what has arrived.
+   */
   #cutLog(appliedIndex: number): void {
-    const { limits } = this.#options;
-    const first = this.#options.raft.firstIndex;
-    const held = this.#isHeld;
-    const keep = held ? limits.snapshotHoldEntriesMax : this.#options.config.snapshotCatchUpEntries;
-    const cut = appliedIndex - keep;
-    if (cut - first >= limits.logCutEntries) this.#compactLog(cut);
-    const tooLarge = Math.min(this.#cutByBytes(held), appliedIndex);
+    const { limits, raft, config } = this.#options;
+    const neededFrom = this.#isHeld ? 0 : raft.sentIndex;
+    const cut = Math.max(
+      Math.min(appliedIndex - config.snapshotCatchUpEntries, neededFrom),
+      appliedIndex - Math.max(limits.snapshotHoldEntriesMax, config.snapshotCatchUpEntries),
+    );
+    if (cut - raft.firstIndex >= limits.logCutEntries) this.#compactLog(cut);
+    const byBytes = Math.max(
+      Math.min(this.#cutByBytes(), neededFrom),
+      this.#logBytes.cutFor(this.#heldBytesMax),
+    );
+    const tooLarge = Math.min(byBytes, appliedIndex);
     if (tooLarge >= this.#options.raft.firstIndex) this.#compactLog(tooLarge);
   }
 
-  /** The index up to which the log exceeds its byte limit; 0 if it fits. */
-  #cutByBytes(held: boolean): number {
+  /** The index up to which the log exceeds its usual byte limit; 0 if it fits. */
+  #cutByBytes(): number {
     const log = this.#logBytes;
-    if (held) return log.cutFor(this.#heldBytesMax);
     const { replicatedIndex, firstIndex, role } = this.#options.raft;
     const unneeded = log.cutFor(firstIndex === 1 ? REPLICATED_BYTES_MAX : 0, replicatedIndex);
     const bytesMax = Math.min(this.#logBytesMax, role === 'leader' ? Infinity : FOLLOWER_BYTES_MAX);

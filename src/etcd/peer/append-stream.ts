@@ -19,6 +19,8 @@ import { type StreamDecoder, type StreamEncoder, takeLength } from './message-st
  *   01  count: u64  count × { length: u64, raftpb.Entry }  commit: u64    entries follow the state
  *   02  length: u64  raftpb.Message                                       sets the state
  *
+ * A forwarded proposal travels as 02. etcd sends it on the other stream, but reads it from both.
+ *
  * The state starts at term 0, index 0 on each connection. After 01 the index grows by count; after
  * 02 it is that of the message's last entry, or the message's own index without entries.
  */

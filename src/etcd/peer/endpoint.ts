@@ -18,8 +18,8 @@ export type PeerEndpointContext = {
   isPeer(id: bigint): boolean;
   /** Takes the stream over for our messages to that peer. */
   attach(from: bigint, kind: StreamKind, response: ServerResponse): void;
-  /** A sender that is not a member (yet) may still be answered. */
-  addRemote(sender: PeerAddress): void;
+  /** Notes a request's sender. One that is not a member (yet) may still be answered. */
+  heardFrom(sender: PeerAddress): void;
 };
 
 export type Endpoint = (

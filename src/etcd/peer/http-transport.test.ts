@@ -294,7 +294,6 @@ test('a snapshot the receiver cannot store is reported as failed', async (t) => 
   a.transport.sendSnapshot(snapshotMessage(1n, 2n), database);
   await eventually(() => a.snapshots.length === 1);
   assert.deepEqual(a.snapshots, [{ id: 2n, ok: false }]);
-  assert.deepEqual(a.unreachable, [2n]);
   assert.equal(database.closed, 1);
 });
 

@@ -74,6 +74,8 @@ export class HttpPeerTransport implements PeerTransport {
   #removed: (id: bigint) => boolean = () => false;
   #started = false;
   #snapshots = 0;
+  /** The term of the last message sent. */
+  #term = 0;
 
   constructor(options: HttpPeerTransportOptions) {
     this.#options = options;
@@ -104,6 +106,7 @@ export class HttpPeerTransport implements PeerTransport {
       // The newest acknowledgement supersedes the older ones.
       if (message.type === MessageType.MsgAppResp && at !== lastAnswer) continue;
       if (message.type === MessageType.MsgSnap || message.to === 0n) continue;
+      if (message.term > this.#term) this.#noteTerm(message);
       const peer = this.#peers.get(message.to);
       if (peer !== undefined) peer.send(message);
       else this.#remotes.get(message.to)?.send(message);
@@ -115,7 +118,8 @@ export class HttpPeerTransport implements PeerTransport {
   sendSnapshot(message: Message, database: SnapshotDatabase): void {
     const peer = this.#peers.get(message.to);
     const full = this.#snapshots >= limits.peerSnapshotsMax;
-    if (peer === undefined || full || this.#stop.signal.aborted) {
+    // Raft also asks for a member that was added and has not started yet.
+    if (peer?.activeSinceMs === undefined || full || this.#stop.signal.aborted) {
       database.close();
       this.#options.handlers.reportSnapshot(message.to, false);
       return;
@@ -165,6 +169,13 @@ export class HttpPeerTransport implements PeerTransport {
     await Promise.all([...closed, ...this.#stopping]);
     this.#peers.clear();
     this.#remotes.clear();
+  }
+
+  #noteTerm({ type, term }: Message): void {
+    // These name a term that may never begin.
+    if (type === MessageType.MsgPreVote || type === MessageType.MsgPreVoteResp) return;
+    this.#term = term;
+    for (const peer of this.#peers.values()) peer.dropAppendsBefore(term);
   }
 
   #addPeer(member: PeerAddress): void {
@@ -257,7 +268,10 @@ export class HttpPeerTransport implements PeerTransport {
       isRemoved: (id) => this.#removed(id),
       isPeer: (id) => this.#peers.has(id),
       attach: (from, kind, response) => this.#peers.get(from)?.attach(kind, response),
-      addRemote: (sender) => this.#addRemote(sender),
+      heardFrom: (sender) => {
+        this.#peers.get(sender.id)?.heard();
+        this.#addRemote(sender);
+      },
     };
   }
 

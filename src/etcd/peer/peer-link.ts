@@ -3,20 +3,23 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
+import { RefusalLog } from '../transport/tls/refusal-log.ts';
 import { AppendStreamDecoder, AppendStreamEncoder, type EntryFrames } from './append-stream.ts';
 import { MessageStreamDecoder, MessageStreamEncoder } from './message-stream.ts';
+import { OwnEnd } from './own-end.ts';
 import type { PeerDialer } from './peer-dialer.ts';
 import { Pipeline, type PostOptions } from './pipeline.ts';
 import { sendSnapshotTo } from './snapshot-transfer.ts';
 import { StreamReader, type StreamReaderEvents } from './stream-reader.ts';
 import { StreamWriter, type StreamWriterEvents } from './stream-writer.ts';
-import type {
-  DisconnectEvidence,
-  PeerAddress,
-  PeerHandlers,
-  PeerIdentity,
-  PeerMetrics,
-  SnapshotDatabase,
+import {
+  carriesEntries,
+  type DisconnectEvidence,
+  type PeerAddress,
+  type PeerHandlers,
+  type PeerIdentity,
+  type PeerMetrics,
+  type SnapshotDatabase,
 } from './transport.ts';
 import { UrlPicker } from './url-picker.ts';
 
@@ -38,10 +41,11 @@ export type PeerLinkOptions = {
 
 /**
  * The link to one peer. Each side dials two streams and receives on them, so we send on the streams
- * that the peer dialed. Until those exist, POST /raft carries everything.
+ * that the peer dialed. Entries take the msgapp stream and all else the message stream. POST /raft
+ * stands in for a stream that is not open.
  *
  *   inactive → active          a stream is open in either direction, or a POST was answered
- *   active → inactive          a dial or POST failed, or a stream broke
+ *   active → inactive          a dial, POST or stream failed, and no other stream works
  *   connected → disconnected   the first break after a stream opened; reported as stream-broken
  *   disconnected → refused     a dial was refused: nothing listens there any more; reported once
  *   any → connected            a stream is open again
@@ -53,8 +57,12 @@ export class PeerLink {
   readonly #writers: Readonly<Record<StreamKind, StreamWriter>>;
   readonly #readers: readonly StreamReader[];
   readonly #pipeline: Pipeline;
+  readonly #post: PostOptions;
+  readonly #ends: RefusalLog;
   readonly #stop = new AbortController();
   #activeSinceMs: number | undefined;
+  /** When the peer last sent a request or answered one. */
+  #heardMs = Number.NEGATIVE_INFINITY;
   #told: 'connected' | DisconnectEvidence | 'never-connected' = 'never-connected';
 
   constructor(address: PeerAddress, options: PeerLinkOptions) {
@@ -90,18 +98,19 @@ export class PeerLink {
         this.#readerEvents('msgapp'),
       ),
     ];
-    const stop = this.#stop.signal;
-    const post: PostOptions = {
+    this.#ends = new RefusalLog(options.log, clock);
+    this.#post = {
       identity,
       picker: this.#picker,
       dialer,
       clock,
       timeoutMs: dialTimeoutMs + readTimeoutMs,
-      stop,
+      stop: this.#stop.signal,
     };
-    this.#pipeline = new Pipeline(post, {
+    this.#pipeline = new Pipeline(this.#post, {
       delivered: (bytes) => {
         options.metrics.sentBytes(this.id, bytes);
+        this.heard();
         this.#activate();
       },
       failed: (error) => this.#sendFailed('pipeline', error),
@@ -127,8 +136,23 @@ export class PeerLink {
 
   /** The peer opened a stream for us to send on. */
   attach(kind: StreamKind, response: ServerResponse): void {
+    if (this.#writers[kind].isAttached) {
+      this.#noteEnd(`${kind} stream to peer`, new OwnEnd('replaced', 'the peer opened a new one'));
+    }
     this.#writers[kind].attach(response);
+    this.heard();
     this.#connected(`${kind} stream`);
+    for (const message of this.#pipeline.takeWaiting()) this.send(message);
+    this.flush();
+  }
+
+  /** A request or an answer came from the peer. */
+  heard(): void {
+    this.#heardMs = this.#options.clock.monotonicMs();
+  }
+
+  dropAppendsBefore(term: number): void {
+    this.#writers.msgapp.dropAppendsBefore(term);
   }
 
   send(message: Message): void {
@@ -138,7 +162,8 @@ export class PeerLink {
       'message-type': message.type,
     });
     this.#options.metrics.sendFailed(this.id);
-    this.#options.handlers.reportUnreachable(this.id);
+    if (carriesEntries(message)) this.#options.handlers.reportUnreachable(this.id);
+    else this.#reportLoss();
   }
 
   /** Writes the messages that the transport's current `send` queued for this member. */
@@ -148,15 +173,14 @@ export class PeerLink {
   }
 
   async sendSnapshot(message: Message, database: SnapshotDatabase): Promise<void> {
-    const { identity, dialer, clock, handlers, metrics, log } = this.#options;
+    const { clock, handlers, metrics, log } = this.#options;
     const stop = this.#stop.signal;
     const startedMs = clock.monotonicMs();
     const fields = { 'remote-peer-id': formatId(this.id), bytes: database.sizeBytes };
     metrics.snapshotSend(this.id, { kind: 'started' });
     log.info('sending database snapshot', fields);
     try {
-      const options = { identity, picker: this.#picker, dialer, clock, stop };
-      const status = await sendSnapshotTo(options, message, database);
+      const status = await sendSnapshotTo(this.#post, message, database);
       if (status === 403) handlers.removedByPeers();
       if (status !== 204) throw new Error(`unexpected status ${status} for POST /raft/snapshot`);
     } catch (error) {
@@ -175,8 +199,9 @@ export class PeerLink {
   }
 
   tick(): void {
-    this.#writers.message.tick();
-    this.#writers.msgapp.tick();
+    const isHeard = this.#hasWorkingStream();
+    this.#writers.message.tick(isHeard);
+    this.#writers.msgapp.tick(isHeard);
     for (const reader of this.#readers) reader.tick();
   }
 
@@ -189,18 +214,33 @@ export class PeerLink {
   }
 
   #queue(message: Message): boolean {
-    const { message: general, msgapp } = this.#writers;
-    if (message.type === MessageType.MsgApp && msgapp.isAttached) return msgapp.send(message);
-    if (general.isAttached) return general.send(message);
-    return this.#pipeline.send(message);
+    const writer = carriesEntries(message) ? this.#writers.msgapp : this.#writers.message;
+    return writer.isAttached ? writer.send(message) : this.#pipeline.send(message);
+  }
+
+  /**
+   * A stream to the peer stays open long after its death, so it counts only while the peer is
+   * heard. That lasts long enough to outweigh a dial that began before the peer was up.
+   */
+  #hasWorkingStream(): boolean {
+    if (this.#readers.some(({ isOpen }) => isOpen)) return true;
+    if (!this.#writers.message.isAttached && !this.#writers.msgapp.isAttached) return false;
+    return this.#options.clock.monotonicMs() - this.#heardMs <= this.#post.timeoutMs;
+  }
+
+  /**
+   * Makes raft probe, since appends may be lost. It would repeat all that is on its way, so that is
+   * not done while their stream is open. A gap there is found at the next heartbeat.
+   */
+  #reportLoss(): void {
+    if (!this.#writers.msgapp.isAttached) this.#options.handlers.reportUnreachable(this.id);
   }
 
   #writerEvents(kind: StreamKind): StreamWriterEvents {
     return {
-      broken: (reason) => {
-        this.#broken(`${kind} stream to peer`, reason);
-        // The last messages may be lost, so raft must probe instead of waiting for their answers.
-        this.#options.handlers.reportUnreachable(this.id);
+      broken: (error) => {
+        this.#broken(`${kind} stream to peer`, error);
+        this.#reportLoss();
       },
       sentBytes: (bytes) => this.#options.metrics.sentBytes(this.id, bytes),
     };
@@ -210,7 +250,7 @@ export class PeerLink {
     const { handlers, metrics } = this.#options;
     return {
       established: () => this.#connected(`${kind} stream from peer`),
-      broken: (reason) => this.#broken(`${kind} stream from peer`, reason),
+      broken: (error) => this.#broken(`${kind} stream from peer`, error),
       dialFailed: (error) => this.#dialFailed(kind, error),
       removed: () => handlers.removedByPeers(),
       receivedBytes: (bytes) => metrics.receivedBytes(this.id, bytes),
@@ -237,34 +277,46 @@ export class PeerLink {
     });
   }
 
-  #broken(what: string, reason: string): void {
-    const fields = { 'remote-peer-id': formatId(this.id), stream: what, reason };
+  #broken(what: string, error: Error): void {
+    const fields = { 'remote-peer-id': formatId(this.id), stream: what, reason: error.message };
     this.#options.log.warn('lost TCP streaming connection with remote peer', fields);
-    this.#deactivate();
+    this.#noteEnd(what, error);
+    if (!this.#hasWorkingStream()) this.#deactivate();
     if (this.#told !== 'connected') return;
     this.#told = 'stream-broken';
     this.#options.handlers.peerDisconnected(this.id, 'stream-broken');
   }
 
   #dialFailed(kind: StreamKind, error: Error): void {
-    if (this.#activeSinceMs !== undefined) {
-      const fields = { 'remote-peer-id': formatId(this.id), stream: kind, error };
-      this.#options.log.warn('peer became inactive (message send to peer failed)', fields);
-    }
+    const isGone = this.#told === 'stream-broken' && isRefused(error);
+    this.#requestFailed(kind, error);
+    if (!isGone) return;
     this.#deactivate();
-    if (this.#told !== 'stream-broken' || !isRefused(error)) return;
     this.#told = 'refused';
     this.#options.handlers.peerDisconnected(this.id, 'refused');
   }
 
   #sendFailed(what: string, error: Error): void {
     this.#options.metrics.sendFailed(this.id);
-    if (this.#activeSinceMs !== undefined) {
-      const fields = { 'remote-peer-id': formatId(this.id), stream: what, error };
-      this.#options.log.warn('peer became inactive (message send to peer failed)', fields);
-    }
+    this.#requestFailed(what, error);
+    this.#reportLoss();
+  }
+
+  #requestFailed(what: string, error: Error): void {
+    this.#noteEnd(what, error);
+    if (this.#activeSinceMs === undefined || this.#hasWorkingStream()) return;
+    const fields = { 'remote-peer-id': formatId(this.id), stream: what, error };
+    this.#options.log.warn('peer became inactive (message send to peer failed)', fields);
     this.#deactivate();
-    this.#options.handlers.reportUnreachable(this.id);
+  }
+
+  /** Counts a connection that this member has ended. Repetitions are logged only now and then. */
+  #noteEnd(what: string, error: Error): void {
+    if (!(error instanceof OwnEnd)) return;
+    const { reason, message } = error;
+    this.#options.metrics.ended(this.id, reason);
+    const fields = { 'remote-peer-id': formatId(this.id), stream: what, reason };
+    this.#ends.tell('ended a connection to a peer', what, message, fields);
   }
 
   #activate(): void {

@@ -4,7 +4,8 @@ import { encodeMessage, type Message } from '../proto/generated/raftpb.ts';
 import { readBody } from './http-answers.ts';
 import type { PeerDialer } from './peer-dialer.ts';
 import { identityHeaders } from './peer-headers.ts';
-import type { PeerIdentity } from './transport.ts';
+import { carriesEntries, type PeerIdentity } from './transport.ts';
+import { Upload } from './upload.ts';
 import type { UrlPicker } from './url-picker.ts';
 
 export type PipelineEvents = {
@@ -19,16 +20,19 @@ export type PostOptions = {
   readonly picker: UrlPicker;
   readonly dialer: PeerDialer;
   readonly clock: Clock;
+  /** How long a request may make no progress. */
   readonly timeoutMs: number;
   readonly stop: AbortSignal;
 };
+
+type Queue = { readonly waiting: Message[]; busy: number };
 
 /** Sends one POST /raft per message. Used until the peer has opened its streams. */
 export class Pipeline {
   readonly #options: PostOptions;
   readonly #events: PipelineEvents;
-  readonly #waiting: Message[] = [];
-  #busy = 0;
+  readonly #entries: Queue = { waiting: [], busy: 0 };
+  readonly #others: Queue = { waiting: [], busy: 0 };
 
   constructor(options: PostOptions, events: PipelineEvents) {
     this.#options = options;
@@ -37,16 +41,22 @@ export class Pipeline {
 
   /** False when the queue is full: the message is dropped. */
   send(message: Message): boolean {
-    if (this.#waiting.length >= limits.peerPipelineQueueMax) return false;
-    this.#waiting.push(message);
-    if (this.#busy < limits.peerPipelineWorkers) void this.#work();
+    const queue = carriesEntries(message) ? this.#entries : this.#others;
+    if (queue.waiting.length >= limits.peerPipelineQueueMax) return false;
+    queue.waiting.push(message);
+    if (queue.busy < limits.peerPipelineWorkers) void this.#work(queue);
     return true;
   }
 
-  async #work(): Promise<void> {
-    this.#busy += 1;
+  /** Removes the messages that no request carries yet, for a stream that has opened. */
+  takeWaiting(): readonly Message[] {
+    return [...this.#others.waiting.splice(0), ...this.#entries.waiting.splice(0)];
+  }
+
+  async #work(queue: Queue): Promise<void> {
+    queue.busy += 1;
     for (;;) {
-      const message = this.#waiting.shift();
+      const message = queue.waiting.shift();
       if (message === undefined || this.#options.stop.aborted) break;
       const body = encodeMessage(message);
       try {
@@ -58,15 +68,15 @@ export class Pipeline {
         if (!this.#options.stop.aborted) this.#events.failed(error as Error);
       }
     }
-    this.#busy -= 1;
+    queue.busy -= 1;
   }
 }
 
-/** Returns the response status. Rejects on timeout. */
+/** Returns the response status. Rejects if the request fails or stalls. */
 async function postMessage(options: PostOptions, body: Uint8Array): Promise<number> {
   const { identity, picker, dialer, clock, timeoutMs, stop } = options;
   const url = picker.pick();
-  const settled = new AbortController();
+  let upload: Upload | undefined;
   try {
     return await new Promise<number>((resolve, reject) => {
       const post = dialer.pooled(url, '/raft', {
@@ -85,16 +95,13 @@ async function postMessage(options: PostOptions, body: Uint8Array): Promise<numb
           reject,
         );
       });
-      post.end(body);
-      clock
-        .after(timeoutMs, settled.signal)
-        .then(() => post.destroy(new Error(`no answer from ${url} in time`)))
-        .catch(() => {});
+      upload = new Upload(post, clock, 'no-answer');
+      upload.write(body, timeoutMs).then(() => post.end(), reject);
     });
   } catch (error) {
     picker.failed(url);
     throw error;
   } finally {
-    settled.abort();
+    upload?.done();
   }
 }

@@ -116,7 +116,7 @@ function refuseUnknown(
   context: PeerEndpointContext,
 ): void {
   const urls = header(request.headers, 'x-peerurls');
-  if (urls !== '') context.addRemote({ id: from, peerUrls: urls.split(',') });
+  if (urls !== '') context.heardFrom({ id: from, peerUrls: urls.split(',') });
   refuse(request, response, context, 'error sender not found');
 }
 
@@ -165,7 +165,7 @@ function admit(
     return false;
   }
   const sender = readSender(request.headers);
-  if (sender !== undefined) context.addRemote(sender);
+  if (sender !== undefined) context.heardFrom(sender);
   return true;
 }
 

@@ -1,7 +1,5 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
-import type { Clock } from '../../base/clock.ts';
 import { yieldToLoop } from '../../base/end-of-turn.ts';
-import { drained } from '../../base/node-http.ts';
 import { limits } from '../config/limits.ts';
 import {
   decodeMessage,
@@ -12,10 +10,10 @@ import {
 import { ByteQueue, FrameError, FrameWriter } from './frames.ts';
 import { readBody } from './http-answers.ts';
 import { takeLength } from './message-stream.ts';
-import type { PeerDialer } from './peer-dialer.ts';
 import { identityHeaders } from './peer-headers.ts';
-import type { PeerIdentity, SnapshotDatabase } from './transport.ts';
-import type { UrlPicker } from './url-picker.ts';
+import type { PostOptions } from './pipeline.ts';
+import type { SnapshotDatabase } from './transport.ts';
+import { Upload } from './upload.ts';
 
 /*
  * The body of POST /raft/snapshot, chunked.
@@ -25,25 +23,20 @@ import type { UrlPicker } from './url-picker.ts';
  * A body that breaks off has no last chunk, so a truncated file is never taken for a whole one.
  */
 
-export type SnapshotSendOptions = {
-  readonly identity: PeerIdentity;
-  readonly picker: UrlPicker;
-  readonly dialer: PeerDialer;
-  readonly clock: Clock;
-  readonly stop: AbortSignal;
-};
+/** No socket buffers hold this much, so the receiver must be reading. */
+const SURELY_READ_BYTES = 16 * 1024 * 1024;
 
 /**
  * Sends one snapshot, waits until the peer has stored it, and returns the response status. Rejects
  * if the connection fails or stalls. Always closes the database.
  */
 export async function sendSnapshotTo(
-  options: SnapshotSendOptions,
+  options: PostOptions,
   message: Message,
   database: SnapshotDatabase,
 ): Promise<number> {
   const url = options.picker.pick();
-  const deadline = new Deadline(options.clock);
+  let upload: Upload | undefined;
   try {
     const post = options.dialer.single(url, '/raft/snapshot', {
       method: 'POST',
@@ -52,14 +45,17 @@ export async function sendSnapshotTo(
         ...identityHeaders(options.identity),
         'Content-Type': 'application/octet-stream',
         'Transfer-Encoding': 'chunked',
+        Expect: '100-continue',
       },
     });
     post.setNoDelay(true);
-    deadline.watch(post);
+    // A receiver that lost power after the last byte would otherwise be waited for in vain.
+    post.setSocketKeepAlive(true, limits.peerDeadlineMs);
+    upload = new Upload(post, options.clock, 'snapshot-stalled');
     const answered = statusOf(post);
     // A receiver may refuse and close while we are still writing. Report its response, not the
     // broken pipe.
-    const written = writeBody(post, message, database, deadline);
+    const written = writeBody(post, message, database, upload, options.timeoutMs);
     const [status] = await Promise.all([answered, written.catch(() => {})]);
     if (status === 204) return status;
     options.picker.failed(url);
@@ -68,7 +64,7 @@ export async function sendSnapshotTo(
     options.picker.failed(url);
     throw error;
   } finally {
-    deadline.done();
+    upload?.done();
     database.close();
   }
 }
@@ -122,24 +118,37 @@ function plain(chunk: Buffer): Uint8Array {
   return new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length);
 }
 
+/**
+ * A receiver gets long timeouts for its disk only once it has shown that it reads, which
+ * "100 Continue" does. A proxy may accept a connection for a member that is not there.
+ */
 async function writeBody(
   post: ClientRequest,
   message: Message,
   database: SnapshotDatabase,
-  deadline: Deadline,
+  upload: Upload,
+  firstTimeoutMs: number,
 ): Promise<void> {
+  let hasContinued = false;
+  const timeoutMs = (): number => {
+    if (!hasContinued && upload.sentBytes < SURELY_READ_BYTES) return firstTimeoutMs;
+    return post.writableEnded ? limits.peerSnapshotAnswerMs : limits.peerSnapshotStallMs;
+  };
+  post.once('continue', () => {
+    hasContinued = true;
+    upload.expectProgress(timeoutMs());
+  });
   const head = new FrameWriter();
   const bytes = encodeMessage(message);
   head.uint64(bytes.length);
   head.bytes(bytes);
   let written = 0;
-  post.write(head.take());
   try {
+    await upload.write(head.take(), timeoutMs());
     for await (const chunk of database.chunks) {
       written += chunk.length;
       if (post.destroyed) return;
-      if (!post.write(chunk)) await drained(post);
-      deadline.extend(limits.peerSnapshotStallMs);
+      await upload.write(chunk, timeoutMs());
       // A synchronous iterable never yields, and heartbeats must go out between chunks.
       await yieldToLoop();
     }
@@ -150,8 +159,8 @@ async function writeBody(
     post.destroy(error as Error);
     throw error;
   }
-  deadline.extend(limits.peerSnapshotAnswerMs);
   post.end();
+  upload.expectProgress(timeoutMs());
 }
 
 function statusOf(post: ClientRequest): Promise<number> {
@@ -165,34 +174,4 @@ function statusOf(post: ClientRequest): Promise<number> {
       );
     });
   });
-}
-
-/** Ends a request that makes no progress. */
-class Deadline {
-  readonly #clock: Clock;
-  #post: ClientRequest | undefined;
-  #current = new AbortController();
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  watch(post: ClientRequest): void {
-    this.#post = post;
-    this.extend(limits.peerSnapshotStallMs);
-  }
-
-  extend(ms: number): void {
-    this.#current.abort();
-    const current = new AbortController();
-    this.#current = current;
-    this.#clock
-      .after(ms, current.signal)
-      .then(() => this.#post?.destroy(new Error('snapshot transfer stalled')))
-      .catch(() => {});
-  }
-
-  done(): void {
-    this.#current.abort();
-  }
 }

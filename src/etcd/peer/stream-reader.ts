@@ -5,6 +5,7 @@ import type { Message } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
 import { readBody } from './http-answers.ts';
 import type { StreamDecoder } from './message-stream.ts';
+import { OwnEnd } from './own-end.ts';
 import type { PeerDialer } from './peer-dialer.ts';
 import { identityHeaders, unchunkedHeader } from './peer-headers.ts';
 import type { PeerIdentity } from './transport.ts';
@@ -13,8 +14,8 @@ import type { UrlPicker } from './url-picker.ts';
 
 export type StreamReaderEvents = {
   established(): void;
-  /** An established stream ended. */
-  broken(reason: string): void;
+  /** An established stream ended. The error is an `OwnEnd` if this member ended it. */
+  broken(error: Error): void;
   dialFailed(error: Error): void;
   /** The peer says we were removed from the cluster. */
   removed(): void;
@@ -59,6 +60,11 @@ export class StreamReader {
     this.#events = events;
   }
 
+  /** An open stream shows that the peer is alive, because it ends when nothing arrives. */
+  get isOpen(): boolean {
+    return this.#body !== undefined;
+  }
+
   start(): void {
     this.#running ??= this.#run();
   }
@@ -72,8 +78,10 @@ export class StreamReader {
   /** Called at every link tick. */
   tick(): void {
     this.#quietTicks += 1;
-    if (this.#quietTicks > ticksOf(this.#options.readTimeoutMs))
-      this.#body?.destroy(new Error('nothing received, deadline passed'));
+    const { readTimeoutMs } = this.#options;
+    if (this.#quietTicks <= ticksOf(readTimeoutMs)) return;
+    const text = `nothing received for ${readTimeoutMs / 1_000}s`;
+    this.#body?.destroy(new OwnEnd('read-timeout', text));
   }
 
   async #run(): Promise<void> {
@@ -105,9 +113,9 @@ export class StreamReader {
     this.#body = body;
     this.#quietTicks = 0;
     this.#events.established();
-    const reason = await this.#read(body);
+    const error = await this.#read(body);
     this.#body = undefined;
-    if (!this.#stop.signal.aborted) this.#events.broken(reason);
+    if (!this.#stop.signal.aborted) this.#events.broken(error);
     return true;
   }
 
@@ -130,7 +138,7 @@ export class StreamReader {
       dialed.end();
       clock
         .after(dialTimeoutMs + readTimeoutMs, settled.signal)
-        .then(() => dialed.destroy(new Error(`no answer from ${url} in time`)))
+        .then(() => dialed.destroy(new OwnEnd('no-answer', `no answer from ${url} in time`)))
         .catch(() => {});
     }).finally(() => settled.abort());
   }
@@ -144,7 +152,7 @@ export class StreamReader {
   }
 
   /** Reads until the stream ends and returns why. Malformed bytes end it; handler errors do not. */
-  async #read(body: IncomingMessage): Promise<string> {
+  async #read(body: IncomingMessage): Promise<Error> {
     const decoder = this.#options.newDecoder();
     const waiting: Message[] = [];
     const collect = (message: Message): void => {
@@ -158,14 +166,14 @@ export class StreamReader {
           decoder.push(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length), collect);
         } catch (error) {
           waiting.length = 0;
-          body.destroy(error as Error);
+          body.destroy(new OwnEnd('malformed', (error as Error).message));
           return;
         }
         for (const message of waiting) this.#events.message(message);
         waiting.length = 0;
       });
-      body.on('error', (error) => resolve(error.message));
-      body.on('close', () => resolve('closed by the peer'));
+      body.on('error', resolve);
+      body.on('close', () => resolve(new Error('closed by the peer')));
     });
   }
 }

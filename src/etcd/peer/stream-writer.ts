@@ -2,40 +2,45 @@ import type { ServerResponse } from 'node:http';
 import type { Writable } from 'node:stream';
 import { memoryShare } from '../../base/memory-share.ts';
 import { limits } from '../config/limits.ts';
-import type { Message } from '../proto/generated/raftpb.ts';
+import { type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { FrameWriter } from './frames.ts';
 import type { StreamEncoder } from './message-stream.ts';
-import { ticksOf } from './transport.ts';
+import { OwnEnd } from './own-end.ts';
+import { linkTickMs, ticksOf } from './transport.ts';
+import { sliceBytes, unseenMs } from './upload.ts';
 
 export type StreamWriterEvents = {
-  /** The peer closed the connection or accepted no bytes for too long. */
-  broken(reason: string): void;
+  /** The connection has ended. The error is an `OwnEnd` if it took no bytes for too long. */
+  broken(error: Error): void;
   sentBytes(bytes: number): void;
 };
 
 /**
  * The sending half of one stream: the body of a GET that the peer opened. Everything between two
- * flushes leaves in one write.
+ * flushes leaves in one write. What a slow link cannot take yet waits here, and follows in slices.
  */
 export class StreamWriter {
   readonly #newEncoder: () => StreamEncoder;
   readonly #events: StreamWriterEvents;
-  readonly #stuckTicksMax: number;
-  readonly #unsentBytesMax = memoryShare(limits.peerStreamUnsentBytesMax, 1 / 8);
+  readonly #timeoutMs: number;
+  readonly #waitingBytesMax = memoryShare(limits.peerStreamUnsentBytesMax, 1 / 8);
   readonly #frames = new FrameWriter();
   #response: ServerResponse | undefined;
   #encoder: StreamEncoder;
   #waiting: Message[] = [];
-  /** Heartbeats due while the socket still held bytes of an earlier write. */
-  #stuckTicks = 0;
+  #waitingBytes = 0;
+  /** Encoded bytes that did not fit into the last slice. */
+  #rest: Uint8Array[] = [];
+  /** Ticks for which the socket has not taken the last slice; undefined once it has. */
+  #stuckTicks: number | undefined;
 
-  /** `timeoutMs` is how long the peer may go without accepting bytes. */
+  /** `timeoutMs` is how long a silent peer may go without accepting bytes. */
   constructor(
     newEncoder: () => StreamEncoder,
     events: StreamWriterEvents,
     timeoutMs: number = limits.peerDeadlineMs,
   ) {
-    this.#stuckTicksMax = ticksOf(timeoutMs);
+    this.#timeoutMs = timeoutMs;
     this.#newEncoder = newEncoder;
     this.#encoder = newEncoder();
     this.#events = events;
@@ -47,51 +52,55 @@ export class StreamWriter {
 
   /** Takes over the connection. An older one of the same kind is closed silently. */
   attach(response: ServerResponse): void {
-    this.close();
+    this.#close();
     this.#response = response;
     this.#encoder = this.#newEncoder();
-    this.#stuckTicks = 0;
-    response.on('close', () => this.#onClose(response, 'closed by the peer'));
-    response.on('error', (error) => this.#onClose(response, error.message));
+    response.on('close', () => this.#break(response, new Error('closed by the peer')));
+    response.on('error', (error) => this.#break(response, error));
   }
 
   /** Queues a message. Drops it and returns false if the peer cannot keep up. */
   send(message: Message): boolean {
-    const response = this.#response;
-    if (response === undefined) return false;
-    if (this.#waiting.length >= limits.peerStreamQueueMax) return false;
-    if (response.writableLength > this.#unsentBytesMax) return false;
-    this.#waiting.push(message);
+    if (this.#response === undefined) return false;
+    const waiting = this.#waiting;
+    // Raft sends a lagging follower an empty append at every heartbeat. The newest says it all.
+    if (isEmptyAppend(message) && isEmptyAppend(waiting.at(-1))) waiting.pop();
+    if (waiting.length >= limits.peerStreamQueueMax) return false;
+    if (this.#waitingBytes > this.#waitingBytesMax) return false;
+    waiting.push(message);
+    this.#waitingBytes += bytesOf(message);
     return true;
   }
 
-  /** Writes what was sent since the last flush, within this call. */
+  /** Drops the waiting appends of an ended leadership. They would delay those of the next. */
+  dropAppendsBefore(term: number): void {
+    this.#waiting = this.#waiting.filter((m) => m.type !== MessageType.MsgApp || m.term >= term);
+    this.#waitingBytes = this.#waiting.reduce((sum, message) => sum + bytesOf(message), 0);
+  }
+
+  /** Writes what was sent since the last flush, within this call unless the socket is full. */
   flush(): void {
     const response = this.#response;
-    if (response === undefined || this.#waiting.length === 0) return;
-    for (const message of this.#waiting) this.#encoder.encode(message, this.#frames);
-    this.#waiting = [];
-    this.#write(response);
+    if (response === undefined || this.#stuckTicks !== undefined) return;
+    if (this.#rest.length === 0) this.#encode(sliceBytes);
+    if (this.#rest.length > 0) this.#write(response, sliceBytes);
   }
 
-  /** Called at every link tick. Sends a link heartbeat and checks the write deadline. */
-  tick(): void {
+  /**
+   * Called at every link tick. Sends a link heartbeat and checks the write deadline. A full socket
+   * takes more only after megabytes have left it, so a peer that is heard gets the time for that.
+   */
+  tick(isPeerHeard: boolean): void {
     const response = this.#response;
     if (response === undefined) return;
-    this.#stuckTicks = outputOf(response).writableNeedDrain ? this.#stuckTicks + 1 : 0;
-    if (this.#stuckTicks > this.#stuckTicksMax) {
-      response.destroy();
-      return;
+    if (this.#stuckTicks === undefined) {
+      this.#encoder.linkHeartbeat(this.#frames);
+      return this.flush();
     }
-    this.#encoder.linkHeartbeat(this.#frames);
-    this.#write(response);
-  }
-
-  close(): void {
-    const response = this.#response;
-    this.#response = undefined;
-    this.#waiting = [];
-    response?.destroy();
+    this.#stuckTicks += 1;
+    if (this.#stuckTicks <= ticksOf(this.#timeoutMs + (isPeerHeard ? unseenMs() : 0))) return;
+    const seconds = Math.round(((this.#stuckTicks - 1) * linkTickMs) / 1_000);
+    this.#break(response, new OwnEnd('write-timeout', `no bytes could be sent for ${seconds}s`));
   }
 
   /**
@@ -101,28 +110,79 @@ export class StreamWriter {
   finish(): void {
     const response = this.#response;
     if (response === undefined) return;
-    this.flush();
+    this.#encode(Infinity);
+    this.#write(response, Infinity);
     this.#response = undefined;
     response.end();
     response.setTimeout(limits.peerDeadlineMs, () => response.destroy());
   }
 
-  #write(response: ServerResponse): void {
-    if (this.#frames.length === 0) return;
-    this.#events.sentBytes(this.#frames.length);
-    const output = outputOf(response);
-    // Uncork to send now, in parallel with our WAL write. Node would wait for the end of the turn.
-    const { socket } = response;
-    socket?.cork();
-    for (const chunk of this.#frames.takeChunks()) output.write(chunk);
-    socket?.uncork();
+  #encode(bytesMax: number): void {
+    const frames = this.#frames;
+    let count = 0;
+    for (const message of this.#waiting) {
+      if (frames.length >= bytesMax) break;
+      this.#encoder.encode(message, frames);
+      this.#waitingBytes -= bytesOf(message);
+      count += 1;
+    }
+    if (frames.length === 0) return;
+    this.#waiting = this.#waiting.slice(count);
+    this.#events.sentBytes(frames.length);
+    this.#rest.push(...frames.takeChunks());
   }
 
-  #onClose(response: ServerResponse, reason: string): void {
-    if (this.#response !== response) return;
-    this.close();
-    this.#events.broken(reason);
+  #write(response: ServerResponse, bytesMax: number): void {
+    const output = outputOf(response);
+    const rest = this.#rest;
+    // Uncork to send now, in parallel with our WAL write. Node would wait for the end of the turn.
+    const { socket } = response;
+    let hasRoom = true;
+    socket?.cork();
+    for (let left = bytesMax; left > 0 && rest.length > 0; ) {
+      const chunk = rest.shift() as Uint8Array;
+      if (chunk.length > left) rest.unshift(chunk.subarray(left));
+      hasRoom = output.write(chunk.length > left ? chunk.subarray(0, left) : chunk);
+      left -= chunk.length;
+    }
+    socket?.uncork();
+    if (hasRoom) {
+      if (rest.length > 0 || this.#waiting.length > 0) this.flush();
+      return;
+    }
+    this.#stuckTicks = 0;
+    output.once('drain', () => {
+      if (this.#response !== response) return;
+      this.#stuckTicks = undefined;
+      this.flush();
+    });
   }
+
+  #close(): void {
+    const response = this.#response;
+    this.#response = undefined;
+    this.#waiting = [];
+    this.#waitingBytes = 0;
+    this.#rest = [];
+    this.#stuckTicks = undefined;
+    response?.destroy();
+  }
+
+  #break(response: ServerResponse, error: Error): void {
+    if (this.#response !== response) return;
+    this.#close();
+    this.#events.broken(error);
+  }
+}
+
+function bytesOf({ entries }: Message): number {
+  let bytes = 0;
+  for (const { data } of entries) bytes += data.length;
+  return bytes;
+}
+
+function isEmptyAppend(message: Message | undefined): boolean {
+  return message?.type === MessageType.MsgApp && message.entries.length === 0;
 }
 
 /** A response has no socket while it waits behind another one on its connection. */

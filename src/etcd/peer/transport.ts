@@ -1,7 +1,8 @@
 import { limits } from '../config/limits.ts';
 import type { Member } from '../membership/member.ts';
 import type { LeaseTimeToLiveResponseInit } from '../proto/generated/etcdserverpb.ts';
-import type { Message } from '../proto/generated/raftpb.ts';
+import { type Message, MessageType } from '../proto/generated/raftpb.ts';
+import type { PeerEndReason } from './own-end.ts';
 
 /**
  * The transport between members. Delivery is best effort: raft tolerates lost, repeated and
@@ -91,6 +92,8 @@ export interface PeerMetrics {
   sendFailed(id: bigint): void;
   receiveFailed(id: bigint): void;
   active(id: bigint, isActive: boolean): void;
+  /** This member ended a connection by its own choice. */
+  ended(id: bigint, reason: PeerEndReason): void;
   roundTrip(id: bigint, seconds: number): void;
   snapshotSend(id: bigint, event: SnapshotEvent): void;
   snapshotReceive(id: bigint, event: SnapshotEvent): void;
@@ -106,6 +109,14 @@ export type SnapshotEvent =
  * own timeouts, because the peer may use the shortest ones allowed.
  */
 export const linkTickMs = limits.peerDeadlineMs / 3;
+
+/**
+ * True for the messages that can be large. They never share a connection or a queue with
+ * heartbeats, votes, reads and their answers.
+ */
+export function carriesEntries({ type }: Message): boolean {
+  return type === MessageType.MsgApp || type === MessageType.MsgProp;
+}
 
 /** Converts a timeout to link ticks. */
 export function ticksOf(timeoutMs: number): number {

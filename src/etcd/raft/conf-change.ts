@@ -67,7 +67,7 @@ function addMember(core: Core, id: bigint, isLearner: boolean): void {
   const { tracker, config, log } = core;
   const known = tracker.progress.get(id);
   if (known !== undefined) known.isLearner = isLearner;
-  else tracker.progress.set(id, newMember(log.lastIndex, isLearner, config.maxInflightMessages));
+  else tracker.progress.set(id, newMember(log.lastIndex, isLearner, config));
   resetMembers(tracker);
 }
 

@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import type { ConfState } from '../proto/generated/raftpb.ts';
+import type { InflightLimits } from './progress/inflights.ts';
 import { Progress } from './progress/progress.ts';
 import type { Tracker } from './progress/tracker.ts';
 
@@ -24,18 +25,18 @@ export function restoreConfState(
   tracker: Tracker,
   state: ConfState,
   lastIndex: number,
-  maxInflight: number,
+  limits: InflightLimits,
 ): void {
   assert(!isJoint(state), 'a joint configuration is not supported');
   tracker.voters = sortedIds(state.voters);
   tracker.learners = sortedIds(state.learners);
   tracker.progress = new Map();
   for (const id of tracker.voters) {
-    tracker.progress.set(id, newMember(lastIndex, false, maxInflight));
+    tracker.progress.set(id, newMember(lastIndex, false, limits));
   }
   for (const id of tracker.learners) {
     assert(!tracker.progress.has(id), 'a member is a voter or a learner, not both');
-    tracker.progress.set(id, newMember(lastIndex, true, maxInflight));
+    tracker.progress.set(id, newMember(lastIndex, true, limits));
   }
 }
 
@@ -43,13 +44,13 @@ export function restoreConfState(
  * A member that was just added is first probed at the end of the log. It counts as active, so that
  * the next quorum check does not depose the leader before the member could speak.
  */
-export function newMember(lastIndex: number, isLearner: boolean, maxInflight: number): Progress {
+export function newMember(lastIndex: number, isLearner: boolean, limits: InflightLimits): Progress {
   return new Progress({
     match: 0,
     next: Math.max(lastIndex, 1),
     isLearner,
     recentActive: true,
-    maxInflight,
+    limits,
   });
 }
 

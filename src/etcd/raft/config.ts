@@ -2,9 +2,10 @@ import { assert } from '../../base/assert.ts';
 import type { Random } from '../../base/random.ts';
 import { type Limits, limits as usualLimits } from '../config/limits.ts';
 import type { ConfState, Entry, HardState } from '../proto/generated/raftpb.ts';
+import type { InflightLimits } from './progress/inflights.ts';
 
 /** A member's fixed settings. Times are in ticks; the caller decides how long a tick is. */
-export type RaftConfig = {
+export type RaftConfig = InflightLimits & {
   readonly id: bigint;
   /** Followers campaign after a random [electionTicks, 2 * electionTicks) ticks without a leader. */
   readonly electionTicks: number;
@@ -15,8 +16,6 @@ export type RaftConfig = {
   readonly checkQuorum: boolean;
   /** Bytes of entries in one MsgApp; a single larger entry still travels alone. */
   readonly maxMessageBytes: number;
-  /** The maximum number of non-empty MsgApp in flight to one follower. */
-  readonly maxInflightMessages: number;
   /** Bytes and entries of one `Ready.apply`; a single larger entry still comes alone. */
   readonly maxApplyBytes: number;
   readonly maxApplyEntries: number;
@@ -57,6 +56,7 @@ export function etcdRaftConfig(
     checkQuorum: true,
     maxMessageBytes: limits.raftMessageBytesMax,
     maxInflightMessages: limits.raftInflightMessagesMax,
+    maxInflightBytes: limits.raftInflightBytesMax,
     maxApplyBytes: limits.raftApplyBytesMax,
     maxApplyEntries: limits.raftApplyEntriesMax,
     maxUncommittedBytes: Infinity,

@@ -178,7 +178,7 @@ export class Core {
       next: this.log.lastIndex + 1,
       isLearner,
       recentActive: false,
-      maxInflight: this.config.maxInflightMessages,
+      limits: this.config,
     });
   }
 }

@@ -24,7 +24,7 @@ import { buildMessage } from './message.ts';
 import { releaseBytes } from './proposals.ts';
 import type { AppendWork, Ready, StepResult } from './ready.ts';
 import { ReadyBuilder } from './ready-builder.ts';
-import { broadcastAppends, replicatedIndexOf } from './replication.ts';
+import { broadcastAppends, replicatedIndexOf, sentIndexOf } from './replication.ts';
 import { snapshotInstalled } from './restore.ts';
 import { becomeFollower } from './roles.ts';
 import { type ProgressStatus, progressStatus, type RaftStatus, raftStatus } from './status.ts';
@@ -57,7 +57,7 @@ export class Raft {
     });
     this.#core = new Core(config, log);
     const { tracker } = this.#core;
-    restoreConfState(tracker, restored.confState, log.lastIndex, config.maxInflightMessages);
+    restoreConfState(tracker, restored.confState, log.lastIndex, config);
     becomeFollower(this.#core, hardState.term, 0n);
     this.#core.vote = hardState.vote;
     this.#core.stableTerm = hardState.term;
@@ -271,6 +271,11 @@ export class Raft {
   get replicatedIndex(): number {
     const core = this.#core;
     return core.role === 'leader' ? replicatedIndexOf(core) : core.heardReplicatedIndex;
+  }
+
+  /** Up to here a leader has sent its log to every follower that is taking entries. */
+  get sentIndex(): number {
+    return this.#core.role === 'leader' ? sentIndexOf(this.#core) : this.lastIndex;
   }
 
   /** The leader's view of a member's progress. */

@@ -2,6 +2,7 @@ import { emptyBytes } from '../../base/bytes.ts';
 import { type Entry, MessageType, type Snapshot } from '../proto/generated/raftpb.ts';
 import { confStateOf } from './conf-state.ts';
 import { type Core, idText } from './core.ts';
+import { payloadSize } from './log/raft-log.ts';
 import type { Progress } from './progress/progress.ts';
 import { releasePostponedReads } from './read-index.ts';
 
@@ -81,6 +82,16 @@ export function replicatedIndexOf({ log, tracker }: Core): number {
   return index;
 }
 
+/** The lowest index after which a follower that answers and takes entries is still to get them. */
+export function sentIndexOf({ id: self, log, tracker }: Core): number {
+  let index = log.lastIndex;
+  for (const [id, { state, recentActive, wasActive, next }] of tracker.progress) {
+    const isServed = id !== self && state === 'replicate' && (recentActive || wasActive);
+    if (isServed) index = Math.min(index, next - 1);
+  }
+  return index;
+}
+
 /**
  * The commit index is capped by what the follower is known to have: it must not commit an entry of
  * its own that the leader has not compared yet. `index`, which etcd neither sets nor reads here,
@@ -121,7 +132,7 @@ function maybeSendAppend(
   }
   // With a full window, send only an occasional empty append. If the whole window was lost, its
   // rejection restarts replication.
-  const isFull = progress.state === 'replicate' && progress.inflights.isFull;
+  const isFull = progress.state === 'replicate' ? progress.inflights.isFull : progress.hasProbed;
   const entries =
     isFull || progress.next > log.lastIndex ? noEntries : entriesToSend(core, progress.next);
   const hasNews = entries.length > 0 || mayTellCommit(core, progress);
@@ -134,7 +145,9 @@ function maybeSendAppend(
     entries,
     commit: log.committed,
   });
-  progress.sentEntries(entries.length);
+  let bytes = 0;
+  for (const entry of entries) bytes += payloadSize(entry);
+  progress.sentEntries(entries.length, bytes);
   progress.sentCommit = log.committed;
   return entries.length > 0;
 }

@@ -33,7 +33,7 @@ export function restoreSnapshot(core: Core, snapshot: Snapshot): boolean {
 export function snapshotInstalled(core: Core, snapshot: Snapshot): void {
   const state = snapshot.metadata?.confState;
   assert(state !== undefined, 'a snapshot without a configuration is not restored');
-  restoreConfState(core.tracker, state, core.log.lastIndex, core.config.maxInflightMessages);
+  restoreConfState(core.tracker, state, core.log.lastIndex, core.config);
 }
 
 function isMemberOf(state: ConfState, id: bigint): boolean {

@@ -1,5 +1,5 @@
-import { systemClock } from '../../../src/base/clock.ts';
-import { silentLog } from '../../../src/base/log.ts';
+import { type Clock, systemClock } from '../../../src/base/clock.ts';
+import { type Log, silentLog } from '../../../src/base/log.ts';
 import { HttpPeerTransport, type PeerListener } from '../../../src/etcd/peer/http-transport.ts';
 import { type PeerDialer, plainPeers } from '../../../src/etcd/peer/peer-dialer.ts';
 import type {
@@ -14,7 +14,7 @@ import {
   type MessageInit,
 } from '../../../src/etcd/proto/generated/raftpb.ts';
 
-const noPeerMetrics: PeerMetrics = {
+const noPeerMetrics: Omit<PeerMetrics, 'ended'> = {
   sentBytes: () => {},
   receivedBytes: () => {},
   sendFailed: () => {},
@@ -38,6 +38,8 @@ export type PeerMember = {
   readonly unreachable: bigint[];
   readonly snapshots: { readonly id: bigint; readonly ok: boolean }[];
   readonly disconnects: { readonly id: bigint; readonly evidence: DisconnectEvidence }[];
+  /** The reasons for which it has ended connections, as its metric counts them. */
+  readonly ends: string[];
   removedByPeers: number;
 };
 
@@ -52,6 +54,7 @@ export async function startPeerMember(
   clusterId = 7n,
   /** TLS settings for listening and dialing. */
   security: Omit<PeerListener, 'address'> & { readonly dialer?: PeerDialer } = {},
+  { clock = systemClock, log = silentLog }: { readonly clock?: Clock; readonly log?: Log } = {},
 ): Promise<PeerMember> {
   const refuse = async (): Promise<never> => Promise.reject(new Error('not in this test'));
   const member: Omit<PeerMember, 'transport' | 'url'> = {
@@ -60,6 +63,7 @@ export async function startPeerMember(
     unreachable: [],
     snapshots: [],
     disconnects: [],
+    ends: [],
     removedByPeers: 0,
   };
   const transport = new HttpPeerTransport({
@@ -91,9 +95,9 @@ export async function startPeerMember(
       },
       ...handlers,
     },
-    metrics: noPeerMetrics,
-    clock: systemClock,
-    log: silentLog,
+    metrics: { ...noPeerMetrics, ended: (_, reason) => member.ends.push(reason) },
+    clock,
+    log,
     listen: [{ ...security, address: { kind: 'tcp', host: '127.0.0.1', port } }],
     dialer: security.dialer ?? plainPeers,
     dialTimeoutMs: 2_000,

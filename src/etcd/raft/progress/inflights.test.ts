@@ -11,13 +11,15 @@ test('the window behaves like a list that drops its head', () => {
   );
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 20 }), fc.array(command), (limit, commands) => {
-      const window = new Inflights(limit);
+      const window = new Inflights({ maxInflightMessages: limit, maxInflightBytes: 60 });
       let twin: number[] = [];
       let last = 0;
+      // A message has as many bytes as its last index says.
+      const isFull = (): boolean => twin.length >= limit || twin.reduce((a, b) => a + b, 0) >= 60;
       for (const { kind, step } of commands) {
-        if (kind === 'add' && twin.length < limit) {
+        if (kind === 'add' && !isFull()) {
           last += step;
-          window.add(last);
+          window.add(last, last);
           twin.push(last);
         } else if (kind === 'free') {
           const upTo = (twin[0] ?? 0) + step;
@@ -28,14 +30,14 @@ test('the window behaves like a list that drops its head', () => {
           twin = [];
         }
         assert.equal(window.count, twin.length);
-        assert.equal(window.isFull, twin.length >= limit);
+        assert.equal(window.isFull, isFull());
       }
     }),
   );
 });
 
 test('a full window takes no more', () => {
-  const window = new Inflights(1);
-  window.add(5);
-  assert.throws(() => window.add(6), /full/);
+  const window = new Inflights({ maxInflightMessages: 1, maxInflightBytes: Infinity });
+  window.add(5, 1);
+  assert.throws(() => window.add(6, 1), /full/);
 });

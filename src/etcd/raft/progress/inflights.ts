@@ -1,17 +1,27 @@
 import { assert } from '../../../base/assert.ts';
 
+export type InflightLimits = {
+  /** The maximum number of non-empty MsgApp in flight to one follower. */
+  readonly maxInflightMessages: number;
+  /** The bytes of entries from which no further MsgApp is sent before an answer. */
+  readonly maxInflightBytes: number;
+};
+
 /**
  * The last indexes of the MsgApp that are on their way to one follower, oldest first: a ring that
  * grows up to its limit, so that idle followers cost nothing.
  */
 export class Inflights {
-  readonly #limit: number;
+  readonly #limits: InflightLimits;
   #ring: number[] = [];
+  /** The bytes of each message, at the same places. */
+  #sizes: number[] = [];
+  #bytes = 0;
   #start = 0;
   #count = 0;
 
-  constructor(limit: number) {
-    this.#limit = limit;
+  constructor(limits: InflightLimits) {
+    this.#limits = limits;
   }
 
   get count(): number {
@@ -19,14 +29,18 @@ export class Inflights {
   }
 
   get isFull(): boolean {
-    return this.#count >= this.#limit;
+    const { maxInflightMessages, maxInflightBytes } = this.#limits;
+    return this.#count >= maxInflightMessages || this.#bytes >= maxInflightBytes;
   }
 
   /** `lastIndex` must not be smaller than the one added before it. */
-  add(lastIndex: number): void {
+  add(lastIndex: number, bytes: number): void {
     assert(!this.isFull, 'the inflight window is full');
     if (this.#count === this.#ring.length) this.#grow();
-    this.#ring[(this.#start + this.#count) % this.#ring.length] = lastIndex;
+    const at = (this.#start + this.#count) % this.#ring.length;
+    this.#ring[at] = lastIndex;
+    this.#sizes[at] = bytes;
+    this.#bytes += bytes;
     this.#count += 1;
   }
 
@@ -34,6 +48,7 @@ export class Inflights {
   freeUpTo(index: number): void {
     const size = this.#ring.length;
     while (this.#count > 0 && (this.#ring[this.#start] as number) <= index) {
+      this.#bytes -= this.#sizes[this.#start] as number;
       this.#start = this.#start + 1 === size ? 0 : this.#start + 1;
       this.#count -= 1;
     }
@@ -42,15 +57,15 @@ export class Inflights {
   clear(): void {
     this.#start = 0;
     this.#count = 0;
+    this.#bytes = 0;
   }
 
   #grow(): void {
-    const size = Math.min(this.#limit, Math.max(8, this.#ring.length * 2));
-    const grown = Array.from({ length: size }, () => 0);
-    for (let i = 0; i < this.#count; i += 1) {
-      grown[i] = this.#ring[(this.#start + i) % this.#ring.length] as number;
-    }
-    this.#ring = grown;
+    const length = Math.min(this.#limits.maxInflightMessages, Math.max(8, this.#ring.length * 2));
+    const grown = (ring: readonly number[]): number[] =>
+      Array.from({ length }, (_, i) => ring[(this.#start + i) % ring.length] ?? 0);
+    this.#ring = grown(this.#ring);
+    this.#sizes = grown(this.#sizes);
     this.#start = 0;
   }
 }

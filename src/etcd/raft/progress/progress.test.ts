@@ -4,12 +4,13 @@ import fc from 'fast-check';
 import { Progress } from './progress.ts';
 
 function progressAt(match: number, next: number): Progress {
-  return new Progress({ match, next, isLearner: false, recentActive: true, maxInflight: 3 });
+  const limits = { maxInflightMessages: 3, maxInflightBytes: 1_000 };
+  return new Progress({ match, next, isLearner: false, recentActive: true, limits });
 }
 
 test('a probe pauses after one message with entries', () => {
   const progress = progressAt(0, 5);
-  progress.sentEntries(2);
+  progress.sentEntries(2, 10);
   assert.equal(progress.isThrottled, true);
   assert.equal(progress.next, 5);
 });
@@ -17,7 +18,7 @@ test('a probe pauses after one message with entries', () => {
 test('replication pauses when the window is full and goes on when it is answered', () => {
   const progress = progressAt(4, 5);
   progress.becomeReplicate();
-  for (let i = 0; i < 3; i += 1) progress.sentEntries(2);
+  for (let i = 0; i < 3; i += 1) progress.sentEntries(2, 10);
   assert.equal(progress.isThrottled, true);
   assert.equal(progress.next, 11);
   progress.maybeUpdate(6);
@@ -35,7 +36,7 @@ test('an older acknowledgement changes nothing', () => {
 test('a rejection during replication falls back to just after the last match', () => {
   const progress = progressAt(4, 5);
   progress.becomeReplicate();
-  progress.sentEntries(3);
+  progress.sentEntries(3, 10);
   assert.equal(progress.maybeDecrease(4, 2), false, 'refused what was acknowledged: stale');
   assert.equal(progress.maybeDecrease(7, 6), true);
   assert.equal(progress.next, 5);
@@ -71,7 +72,7 @@ test('whatever happens, match stays below next and never falls', () => {
         else if (kind === 1) progress.becomeReplicate();
         else if (kind === 2) progress.becomeSnapshot(Math.max(a, progress.match));
         else if (kind === 3) progress.snapshotFailed();
-        else if (kind === 4 && !progress.isThrottled) progress.sentEntries(a % 4);
+        else if (kind === 4 && !progress.isThrottled) progress.sentEntries(a % 4, 10);
         else if (kind === 5) progress.maybeUpdate(a);
         else if (kind === 6) progress.maybeDecrease(a, b);
         else if (kind === 7) progress.isPaused = false;

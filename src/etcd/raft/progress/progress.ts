@@ -1,5 +1,5 @@
 import { assert, unreachable } from '../../../base/assert.ts';
-import { Inflights } from './inflights.ts';
+import { type InflightLimits, Inflights } from './inflights.ts';
 
 /**
  * How a leader sends to one member:
@@ -29,10 +29,17 @@ export class Progress {
   pendingSnapshot = 0;
   /** True if heard within this election timeout. Starts true, to give a new member time. */
   recentActive: boolean;
+  /** True if heard within the election timeout before this one. */
+  wasActive = false;
   /** True if heard since `Tracker.takeQuorumHeard` last found a quorum. */
   isHeard = false;
   /** Set after a probe and while the window is full; a heartbeat answer clears it. */
   isPaused = false;
+  /**
+   * True once a probe has carried the entries from `next`. Further probes there are empty: on a
+   * slow link the first is still on its way, and each heartbeat would queue another copy.
+   */
+  hasProbed = false;
   /** Highest commit index sent, as far as it can have had an effect. */
   sentCommit = 0;
   /** The highest index whose commit a client of this member is waiting for. */
@@ -45,13 +52,13 @@ export class Progress {
     next: number;
     isLearner: boolean;
     recentActive: boolean;
-    maxInflight: number;
+    limits: InflightLimits;
   }) {
     this.match = options.match;
     this.next = options.next;
     this.isLearner = options.isLearner;
     this.recentActive = options.recentActive;
-    this.inflights = new Inflights(options.maxInflight);
+    this.inflights = new Inflights(options.limits);
   }
 
   /** True when no MsgApp may be sent now. */
@@ -87,19 +94,20 @@ export class Progress {
     this.isPaused = true;
   }
 
-  sentEntries(count: number): void {
+  sentEntries(count: number, bytes: number): void {
     switch (this.state) {
       case 'replicate':
         if (count > 0) {
           this.next += count;
-          this.inflights.add(this.next - 1);
+          this.inflights.add(this.next - 1, bytes);
         }
         // With a full window only heartbeat answers let an empty message through, in case every
         // message in the window was lost.
         this.isPaused = this.inflights.isFull;
         return;
       case 'probe':
-        if (count > 0) this.isPaused = true;
+        this.hasProbed ||= count > 0;
+        this.isPaused = this.hasProbed;
         return;
       case 'snapshot':
         return assert(false, 'no entries are sent while a snapshot is pending');
@@ -130,6 +138,7 @@ export class Progress {
       if (this.next - 1 !== rejected) return false;
       this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1);
       this.isPaused = false;
+      this.hasProbed = false;
     }
     this.sentCommit = Math.min(this.sentCommit, this.next - 1);
     return true;
@@ -148,6 +157,7 @@ export class Progress {
   #enter(state: ProgressState): void {
     this.state = state;
     this.isPaused = false;
+    this.hasProbed = false;
     this.pendingSnapshot = 0;
     this.inflights.clear();
   }

@@ -7,7 +7,10 @@ import { Tracker } from './tracker.ts';
 
 function trackerOf(voters: readonly bigint[], learners: readonly bigint[]): Tracker {
   const tracker = new Tracker();
-  restoreConfState(tracker, { ...noConfState, voters, learners }, 0, 4);
+  restoreConfState(tracker, { ...noConfState, voters, learners }, 0, {
+    maxInflightMessages: 4,
+    maxInflightBytes: Infinity,
+  });
   return tracker;
 }
 

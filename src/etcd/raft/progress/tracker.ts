@@ -53,7 +53,10 @@ export class Tracker {
   }
 
   markInactive(except: bigint): void {
-    for (const [id, progress] of this.progress) if (id !== except) progress.recentActive = false;
+    for (const [id, progress] of this.progress) {
+      progress.wasActive = progress.recentActive;
+      if (id !== except) progress.recentActive = false;
+    }
   }
 
   resetVotes(): void {

@@ -1,0 +1,64 @@
+import type { ClientRequest } from 'node:http';
+import type { Clock } from '../../base/clock.ts';
+import { drained } from '../../base/node-http.ts';
+import { OwnEnd, type PeerEndReason } from './own-end.ts';
+
+/** Bytes are handed to a socket in slices, because Node reports only a finished write. */
+export const sliceBytes = 1024 * 1024;
+/** Linux's largest send buffer by default. The progress of these bytes cannot be seen. */
+const BUFFERED_BYTES_MAX = 4 * 1024 * 1024;
+/** 1 Mbit/s. */
+const SLOWEST_BYTES_PER_MS = 125;
+
+/** The time that the slowest link needs for what the kernel may still hold of `sentBytes`. */
+export function unseenMs(sentBytes = BUFFERED_BYTES_MAX): number {
+  return Math.ceil(Math.min(sentBytes, BUFFERED_BYTES_MAX) / SLOWEST_BYTES_PER_MS);
+}
+
+/** Writes the body of a request, and ends the request if it makes no progress. */
+export class Upload {
+  readonly #post: ClientRequest;
+  readonly #clock: Clock;
+  readonly #reason: PeerEndReason;
+  #sentBytes = 0;
+  #timer: AbortController | undefined;
+  #isDone = false;
+
+  constructor(post: ClientRequest, clock: Clock, reason: PeerEndReason) {
+    this.#post = post;
+    this.#clock = clock;
+    this.#reason = reason;
+  }
+
+  get sentBytes(): number {
+    return this.#sentBytes;
+  }
+
+  /** Resolves when the socket has taken the bytes or is closed. Each slice gets `timeoutMs`. */
+  async write(bytes: Uint8Array, timeoutMs: number): Promise<void> {
+    for (let at = 0; at < bytes.length && !this.#post.destroyed; at += sliceBytes) {
+      const slice = bytes.subarray(at, at + sliceBytes);
+      this.#sentBytes += slice.length;
+      this.expectProgress(timeoutMs);
+      if (!this.#post.write(slice)) await drained(this.#post);
+    }
+  }
+
+  /** Replaces the deadline. The timeout begins when the buffered bytes must have left. */
+  expectProgress(timeoutMs: number): void {
+    if (this.#isDone) return;
+    const waitMs = timeoutMs + unseenMs(this.#sentBytes);
+    const expire = (): void => {
+      const text = `no progress for ${Math.round(waitMs / 1_000)}s after ${this.#sentBytes} bytes`;
+      this.#post.destroy(new OwnEnd(this.#reason, text));
+    };
+    this.#timer?.abort();
+    this.#timer = new AbortController();
+    this.#clock.after(waitMs, this.#timer.signal).then(expire, () => {});
+  }
+
+  done(): void {
+    this.#isDone = true;
+    this.#timer?.abort();
+  }
+}
