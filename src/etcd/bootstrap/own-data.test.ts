@@ -24,7 +24,8 @@ const member = (id: bigint, ...peerUrls: readonly string[]): Member => ({
 function start(name: string, advertised: string, at = url1): Promise<void> {
   const config = { name, dataDir: '/data', initialAdvertisePeerUrls: [advertised] };
   const members = [member(1n, at), member(2n, url2)];
-  return requireOwnData(config, { memberId: 1n, clusterId }, members, plainPeers, {
+  const boot = { memberId: 1n, clusterId, isRestart: true, isUntried: false };
+  return requireOwnData(config, boot, members, plainPeers, {
     timeout: () => AbortSignal.timeout(patienceMs),
   });
 }
@@ -50,4 +51,16 @@ test('a copy of a member that runs is refused, whatever its flags say', async (t
   const other = await startPeerMember(5n, {}, 0, clusterId);
   t.after(() => other.transport.stop());
   await start('m1', url1, other.url);
+});
+
+test('only a member that joins waits less than a second for its own URL', async () => {
+  const config = { name: 'm1', dataDir: '/data', initialAdvertisePeerUrls: [url1] };
+  const members = [member(1n, url1), member(2n, url2)];
+  const waits: number[] = [];
+  const timeout = (ms: number): AbortSignal => AbortSignal.abort(waits.push(ms));
+  for (const kind of [{ isRestart: true }, { isUntried: true }, {}]) {
+    const boot = { memberId: 1n, clusterId, isRestart: false, isUntried: false, ...kind };
+    await requireOwnData(config, boot, members, plainPeers, { timeout });
+  }
+  assert.deepEqual(waits, [1_000, 1_000, 250]);
 });

@@ -17,8 +17,11 @@ type StartedMember = {
   readonly members: readonly Member[];
 };
 
-/** A closed port refuses at once. This timeout keeps a silent network from delaying a restart. */
-const ASK_TIMEOUT_MS = 1_000;
+/**
+ * A closed port refuses at once, but a proxy in front of it may stay silent. A joining member waits
+ * less: it has no data that could be a copy, and its peers have just said that it never served.
+ */
+const ASK_TIMEOUT_MS = { joining: 250, otherwise: 1_000 } as const;
 
 /**
  * Throws if the data directory is a copy of another member's. Two processes voting as one member
@@ -26,14 +29,17 @@ const ASK_TIMEOUT_MS = 1_000;
  */
 export async function requireOwnData(
   config: Pick<Config, 'name' | 'dataDir' | 'initialAdvertisePeerUrls'>,
-  { memberId, clusterId }: Pick<Boot, 'memberId' | 'clusterId'>,
+  boot: Pick<Boot, 'memberId' | 'clusterId' | 'isRestart' | 'isUntried'>,
   members: readonly Member[],
   dialer: PeerDialer,
   clock: Pick<Clock, 'timeout'>,
 ): Promise<void> {
   const { name, dataDir, initialAdvertisePeerUrls: advertisePeerUrls } = config;
+  const { memberId, clusterId, isRestart, isUntried } = boot;
+  const timeoutMs = isRestart || isUntried ? ASK_TIMEOUT_MS.otherwise : ASK_TIMEOUT_MS.joining;
   const started = { name, dataDir, advertisePeerUrls, memberId, clusterId, members };
-  const problem = ownerOfCopy(started) ?? (await runningTwin(started, dialer, clock));
+  const problem =
+    ownerOfCopy(started) ?? (await runningTwin(started, dialer, () => clock.timeout(timeoutMs)));
   if (problem !== undefined) throw new Error(problem);
 }
 
@@ -58,11 +64,11 @@ function ownerOfCopy(started: StartedMember): string | undefined {
 async function runningTwin(
   { dataDir, memberId, clusterId, members }: StartedMember,
   dialer: PeerDialer,
-  clock: Pick<Clock, 'timeout'>,
+  timeout: () => AbortSignal,
 ): Promise<string | undefined> {
   const self = members.find(({ id }) => id === memberId);
   if (self === undefined || members.length < 2) return undefined;
-  const signal = clock.timeout(ASK_TIMEOUT_MS);
+  const signal = timeout();
   const answers = await Promise.allSettled(
     self.peerUrls.map((url) => fetchMembers(url, signal, dialer)),
   );

@@ -70,21 +70,33 @@ export async function publish(member: Participant): Promise<void> {
   const { config, replicatedLog, clock, log } = member;
   const { loop } = replicatedLog;
   const attributes = { name: config.name, clientUrls: config.advertiseClientUrls };
-  const self = replicatedLog.members().find(({ id }) => id === loop.memberId);
-  const isKnown =
-    self?.name === attributes.name && self.clientUrls.join() === attributes.clientUrls.join();
-  if (isKnown) return;
+  const known = new AbortController();
+  const check = (): void => {
+    const self = replicatedLog.members().find(({ id }) => id === loop.memberId);
+    const isKnown =
+      self?.name === attributes.name && self.clientUrls.join() === attributes.clientUrls.join();
+    if (isKnown) known.abort();
+  };
+  check();
+  if (known.signal.aborted) return;
   const request = { memberID: loop.memberId, memberAttributes: attributes };
-  while (!member.isStopping) {
-    try {
-      await loop.propose({ clusterMemberAttrSet: request });
-      log.info('published local member to cluster through raft', attributes);
-      return;
-    } catch (error) {
-      log.warn('failed to publish local member to cluster through raft', { error });
-      await clock.after(config.heartbeatIntervalMs);
+  // An entry that arrives inside a snapshot is not applied here, so its proposal gets no answer.
+  replicatedLog.on('peersUpdated', check);
+  try {
+    while (!member.isStopping && !known.signal.aborted) {
+      try {
+        await loop.propose({ clusterMemberAttrSet: request }, known.signal);
+        break;
+      } catch (error) {
+        if (known.signal.aborted) break;
+        log.warn('failed to publish local member to cluster through raft', { error });
+        await clock.after(config.heartbeatIntervalMs);
+      }
     }
+  } finally {
+    replicatedLog.off('peersUpdated', check);
   }
+  if (!member.isStopping) log.info('published local member to cluster through raft', attributes);
 }
 
 /** A voter that is loading a snapshot declines, and each attempt can take an election timeout. */
