@@ -117,6 +117,9 @@ async function inject(cluster: Cluster, kind: FaultKind, node: Node, lastsMs: nu
     case 'partition':
       undo = partition(cluster, node);
       break;
+    case 'slow-link':
+      undo = slowDown(cluster, node);
+      break;
     case 'failover': {
       // The operator cannot reach a leader that is cut off, but some clients still can.
       const leader = cluster.leader() ?? node;
@@ -135,6 +138,21 @@ async function inject(cluster: Cluster, kind: FaultKind, node: Node, lastsMs: nu
   }
   await world.sleep(lastsMs);
   undo();
+}
+
+/** Gives a node's links so little bandwidth that its entries and snapshots queue up. */
+function slowDown({ world, plan, network, nodes }: Cluster, node: Node): () => void {
+  const bytesPerMs = world.pick([1, 4, 20]);
+  const queueMs = world.pick([0, 0.1, 0.5]) * plan.electionMs;
+  const wires = nodes
+    .filter((other) => other !== node)
+    .flatMap(({ url }) => [
+      network.slowDown(node.url, url, bytesPerMs, queueMs),
+      network.slowDown(url, node.url, bytesPerMs, queueMs),
+    ]);
+  return () => {
+    for (const wire of wires) wire.bytesPerMs = Number.POSITIVE_INFINITY;
+  };
 }
 
 /** Cuts a node, and perhaps a second, from some or all others, in one direction or both. */

@@ -4,10 +4,11 @@ import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
 import type { HttpPeerTransportOptions } from '../../src/etcd/peer/http-transport.ts';
 import { PeerDialer, type PeerRequestOptions } from '../../src/etcd/peer/peer-dialer.ts';
 import { handlePeerRequest } from '../../src/etcd/peer/peer-handler.ts';
-import type {
-  PeerAddress,
-  PeerTransport,
-  SnapshotDatabase,
+import {
+  carriesEntries,
+  type PeerAddress,
+  type PeerTransport,
+  type SnapshotDatabase,
 } from '../../src/etcd/peer/transport.ts';
 import {
   decodeMessage,
@@ -16,6 +17,7 @@ import {
   MessageType,
 } from '../../src/etcd/proto/generated/raftpb.ts';
 import type { Plan } from './plan.ts';
+import { type Connection, Wire } from './wire.ts';
 import type { Process, World } from './world.ts';
 
 /** A process with its peer URL. */
@@ -36,6 +38,7 @@ export class Network {
   jitterMs = 0;
   readonly overhear: (message: Message) => void;
   readonly #delayMs: number;
+  readonly #wires = new Map<string, Wire>();
   readonly #lastArrivalMs = new Map<string, number>();
 
   constructor(world: World, plan: Plan, overhear: (message: Message) => void) {
@@ -53,13 +56,46 @@ export class Network {
     return found?.host.process.isDead === false ? found : undefined;
   }
 
+  /** Gives one direction a bandwidth. Other links carry any amount at once. */
+  slowDown(from: string, to: string, bytesPerMs: number, queueMs: number): Wire {
+    const known = this.#wires.get(`${from}>${to}`);
+    const wire = known?.isSlow === true ? known : new Wire(this.world, bytesPerMs, queueMs);
+    wire.bytesPerMs = bytesPerMs;
+    this.#wires.set(`${from}>${to}`, wire);
+    return wire;
+  }
+
+  /**
+   * Like `carry`, after the bytes have had their turn on a slow link; that is when the result
+   * resolves. Bytes that still wait are lost with either process.
+   */
+  transmit(
+    from: Host,
+    to: Host,
+    connection: Connection,
+    bytes: number,
+    arrive: () => void,
+  ): Promise<void> | undefined {
+    const wire = this.#wires.get(`${from.url}>${to.url}`);
+    if (wire?.isSlow !== true) {
+      this.carry(from.url, to, arrive);
+      return undefined;
+    }
+    return new Promise((resolve) =>
+      wire.send(connection, bytes, (queuedMs) => {
+        if (!from.process.isDead) this.carry(from.url, to, arrive, queuedMs);
+        from.process.later(0, resolve);
+      }),
+    );
+  }
+
   /** Runs `arrive` in the other process after all that was sent to it before, unless it is cut off. */
-  carry(from: string, to: Host, arrive: () => void): void {
+  carry(from: string, to: Host, arrive: () => void, queuedMs = 0): void {
     const { world } = this;
     const link = `${from}>${to.url}`;
     if (this.cuts.has(link)) return;
     const jitterMs = this.jitterMs > 0 ? world.between(0, this.jitterMs) : 0;
-    const soonestMs = world.nowMs + world.between(0.5, 1.5) * this.#delayMs + jitterMs;
+    const soonestMs = world.nowMs + world.between(0.5, 1.5) * this.#delayMs + jitterMs + queuedMs;
     const arrivalMs = Math.max(soonestMs, (this.#lastArrivalMs.get(link) ?? 0) + 0.001);
     this.#lastArrivalMs.set(link, arrivalMs);
     to.process.later(arrivalMs - world.nowMs, arrive);
@@ -149,8 +185,10 @@ export class SimulatedTransport implements PeerTransport {
       }
       if (loss > 0 && world.chance(loss)) continue;
       const bytes = encodeMessage(message);
+      const connection = carriesEntries(message) ? 'entries' : 'messages';
+      const arrive = (): void => peer.#receive(this.host.url, bytes);
       const carry = (): void =>
-        network.carry(this.host.url, peer.host, () => peer.#receive(this.host.url, bytes));
+        void network.transmit(this.host, peer.host, connection, bytes.length, arrive);
       const isLate = loss > 0 && world.chance(loss);
       if (isLate) world.at(world.nowMs + world.between(1, 400), carry);
       // A proposal that came twice would be applied twice, and no connection repeats bytes.
@@ -197,13 +235,19 @@ export class SimulatedTransport implements PeerTransport {
       );
     });
     // A sender that dies or gives up leaves the receiver waiting, as after a power loss.
+    let sending: Promise<void> | undefined;
     for await (const chunk of database.chunks) {
       for (let at = 0; at < chunk.length; at += pieceBytes) {
         await process.sleep(network.world.between(1, 20));
         if (this.#isStopped || network.isCut(url, peer.host.url)) return false;
-        carry(() => body.push(chunk.subarray(at, at + pieceBytes)));
+        const piece = chunk.subarray(at, at + pieceBytes);
+        await sending;
+        sending = network.transmit(this.host, peer.host, 'snapshot', piece.length, () =>
+          body.push(piece),
+        );
       }
     }
+    await sending;
     carry(() => body.push(undefined));
     return await Promise.race([answer.promise, process.sleep(stallMs).then(() => false)]);
   }

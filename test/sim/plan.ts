@@ -27,7 +27,8 @@ export const choreKinds = [
   'forget-leader',
 ] as const;
 
-export type FaultKind = (typeof faultKinds)[number];
+/** run.ts adds slow links to every fourth seed. */
+export type FaultKind = (typeof faultKinds)[number] | 'slow-link';
 export type ChoreKind = (typeof choreKinds)[number];
 
 export type Plan = {

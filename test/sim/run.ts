@@ -13,7 +13,7 @@ import { Cluster, dataDir, type Node } from './cluster.ts';
 import { checkExport, download, recordsOf } from './exports.ts';
 import { simulate as simulateFailover } from './failover.ts';
 import { injectFaults } from './faults.ts';
-import { drawPlan } from './plan.ts';
+import { drawPlan, type Plan } from './plan.ts';
 import { checkScans, keepScanning } from './scans.ts';
 import { Workload } from './workload.ts';
 import { World } from './world.ts';
@@ -23,7 +23,9 @@ export async function simulate(seed: number): Promise<World> {
   if (seed % 10 === 0) return await simulateFailover(seed);
   const world = new World(seed);
   await world.run(async () => {
-    const plan = drawPlan(world);
+    const drawn = drawPlan(world);
+    const plan: Plan =
+      seed % 4 === 3 ? { ...drawn, faults: [...drawn.faults, 'slow-link'] } : drawn;
     const { limits, ...shown } = plan;
     world.tell('plan', `seed ${seed}`, { ...shown, snapshotHoldMs: limits.snapshotHoldMs });
     const cluster = new Cluster(world, plan);

@@ -6,6 +6,7 @@ import { faultKinds } from './plan.ts';
 import { sim } from './sim-process.ts';
 
 const rare = [
+  'slow-link',
   'snapshot loaded',
   'snapshot refused or broken off',
   'snapshot of a client',
@@ -36,9 +37,9 @@ describe('whole members under one seed', { concurrency: 2 }, () => {
 
   // Each search begins at the first seed that is known to find the fault, which saves time.
   for (const [repair, from, symptom] of [
-    ['complete-compaction', 21, /brings back|exports of .* differ|has not finished its compaction/],
-    ['early-acknowledgement', 28, /gets snapshot after snapshot|has not caught up/],
-    ['whole-entries', 5, /read of .* and the log gives|keys off/],
+    ['complete-compaction', 25, /brings back|exports of .* differ|has not finished its compaction/],
+    ['early-acknowledgement', 42, /gets snapshot after snapshot|has not caught up/],
+    ['whole-entries', 15, /read of .* and the log gives|keys off/],
     ['suspicion-timeout', 2, /a needless election/],
     ['best-candidate', 7, /no write within|split the vote/],
   ] as const) {
