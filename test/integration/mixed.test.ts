@@ -23,6 +23,8 @@ test('two Go etcd members and one of ours agree on state under any leader', {
       await putMany(cluster, target.name, 50);
       for (const member of cluster.members) {
         assert.equal(await cluster.client(member).get(`${target.name}49`), 'value 49');
+        // Ours forwards this on another stream than etcd does.
+        await cluster.client(member).put(`through ${member.name}`, 'x');
       }
     }
     await cluster.etcdctl('lease', 'grant', '600');
