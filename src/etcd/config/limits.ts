@@ -469,10 +469,11 @@ export const limits = Object.freeze({
   http2StalledBytes: 1024 * 1024,
   http2StalledMs: 300_000,
   /**
-   * Unanswered streams reset by the peer or because of its protocol errors. The rate lets a client
-   * cancel all its calls at once but stops a rapid-reset attack.
+   * Streams that the peer resets unanswered within `http2RapidResetMs`, or that break the protocol.
+   * A member that was paused reads calls together with their timeouts, so the burst is large.
    */
-  http2Resets: { burst: 2_000, perSecond: 100 },
+  http2Resets: { burst: 20_000, perSecond: 1_000 },
+  http2RapidResetMs: 10,
   /** SETTINGS frames: each is acknowledged. A client sends one, or a few to tune its windows. */
   http2Settings: { burst: 100, perSecond: 1 },
   /** Empty DATA frames without END_STREAM. */

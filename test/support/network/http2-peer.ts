@@ -30,6 +30,7 @@ export class Http2Peer {
   readonly #decoder = new HpackDecoder(1 << 20);
   readonly #waiting = new Set<() => void>();
   #unparsed = Buffer.alloc(0);
+  #gathered: Uint8Array[] | undefined;
 
   constructor() {
     const [side, serverSide] = duplexPair();
@@ -76,7 +77,19 @@ export class Http2Peer {
     return this.send(frame);
   }
 
+  /** Sends the frames of `write` in one chunk. */
+  together(write: () => void): this {
+    const gathered: Uint8Array[] = (this.#gathered = []);
+    write();
+    this.#gathered = undefined;
+    return this.send(Buffer.concat(gathered));
+  }
+
   send(bytes: Uint8Array): this {
+    if (this.#gathered !== undefined) {
+      this.#gathered.push(bytes);
+      return this;
+    }
     if (!this.#side.destroyed && !this.#side.writableEnded) this.#side.write(bytes);
     return this;
   }

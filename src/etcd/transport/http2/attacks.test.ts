@@ -23,6 +23,7 @@ const echoPath = '/test.Echo/Echo';
 const stuckPath = '/test.Echo/Stuck';
 const listPath = '/test.Echo/List';
 const bidiPath = '/test.Echo/Bidi';
+const noBytes = Buffer.alloc(0);
 
 type World = {
   readonly peer: Http2Peer;
@@ -89,14 +90,53 @@ async function assertCalmed(peer: Http2Peer, words: RegExp): Promise<void> {
   await peer.closed();
 }
 
+async function assertServed(peer: Http2Peer, id: number): Promise<void> {
+  peer.headers(id, echoPath).message(id, Buffer.from('x'));
+  assert.equal((await peer.answer(id)).blocks.at(-1)?.['grpc-status'], '0');
+  assert.deepEqual(peer.all(FrameType.goAway), []);
+}
+
 test('rapid reset: endlessly opening and resetting streams ends the connection', async () => {
   await withPeer(async ({ peer, stuck }) => {
-    for (let i = 0; i <= limits.http2Resets.burst; i++) {
-      peer.headers(2 * i + 1, stuckPath).message(2 * i + 1, Buffer.from('x'));
-      peer.number(FrameType.rstStream, 2 * i + 1, ErrorCode.cancel);
-    }
+    peer.together(() => {
+      for (let i = 0; i <= limits.http2Resets.burst; i++) {
+        peer.headers(2 * i + 1, stuckPath).message(2 * i + 1, Buffer.from('x'));
+        peer.number(FrameType.rstStream, 2 * i + 1, ErrorCode.cancel);
+      }
+    });
     await assertCalmed(peer, /reset/);
     assert.ok(stuck.length <= limits.http2Resets.burst + 1);
+  });
+});
+
+test('calls that time out are no flood, however many they are', async () => {
+  await withPeer(async ({ peer, clock, stuck }) => {
+    peer.headers(1, bidiPath);
+    let next = 3;
+    for (let round = 0; round < 5; round += 1) {
+      const ids = Array.from({ length: 5_000 }, () => (next += 2));
+      peer.together(() => ids.forEach((id) => peer.headers(id, stuckPath).message(id, noBytes)));
+      while (stuck.length < ids.length && !peer.isClosed) await turns(1);
+      clock.advance(50);
+      peer.together(() => ids.forEach((id) => peer.number(FrameType.rstStream, id, 8)));
+      await turns();
+      for (const finish of stuck.splice(0)) finish();
+      await turns();
+    }
+    await assertServed(peer, next + 2);
+  });
+});
+
+test('a member that was paused serves a client whose calls have timed out meanwhile', async () => {
+  await withPeer(async ({ peer }) => {
+    const ids = Array.from({ length: 6_000 }, (_, i) => 2 * i + 1);
+    peer.together(() => {
+      for (const id of ids) {
+        peer.headers(id, stuckPath).message(id, noBytes);
+        peer.number(FrameType.rstStream, id, ErrorCode.cancel);
+      }
+    });
+    await assertServed(peer, 2 * ids.length + 1);
   });
 });
 
@@ -121,9 +161,11 @@ test('work that goes on for reset streams counts as open streams', async () => {
 
 test('resets that the peer provokes from us count like its own', async () => {
   await withPeer(async ({ peer }) => {
-    for (let i = 0; i <= limits.http2Resets.burst; i++) {
-      peer.headers(2 * i + 1, stuckPath).number(FrameType.windowUpdate, 2 * i + 1, 0);
-    }
+    peer.together(() => {
+      for (let i = 0; i <= limits.http2Resets.burst; i++) {
+        peer.headers(2 * i + 1, stuckPath).number(FrameType.windowUpdate, 2 * i + 1, 0);
+      }
+    });
     await assertCalmed(peer, /reset/);
   });
 });
@@ -288,8 +330,10 @@ test('bytes that several unsent responses share count once', async () => {
 test('streams that we refuse do not count as resets, nor do their late frames', async () => {
   const run = async ({ peer, stuck }: World): Promise<void> => {
     const ids = Array.from({ length: 1.5 * limits.http2Resets.burst }, (_, i) => 2 * i + 1);
-    for (const id of ids) peer.headers(id, stuckPath);
-    for (const id of ids) peer.message(id, Buffer.from('x'));
+    peer.together(() => {
+      for (const id of ids) peer.headers(id, stuckPath);
+      for (const id of ids) peer.message(id, Buffer.from('x'));
+    });
     assert.equal(await peer.reset(ids.at(-1) as number), ErrorCode.refusedStream);
     await turns();
     stuck[0]?.();

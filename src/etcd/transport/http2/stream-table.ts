@@ -113,6 +113,7 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
       return undefined;
     }
     const stream = new Http2Stream(id, this, this.sender.initialWindow);
+    stream.openedMs = Math.floor(this.nowMs);
     stream.bodyBytesLeft = block.contentLength;
     stream.isRemoteEnded = isRemoteEnded;
     this.#open.add(stream);
@@ -133,12 +134,14 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
   }
 
   /**
-   * Resets of unanswered streams are rate-limited: they are free for the peer and waste our work.
+   * Resets that follow their requests at once are rate-limited: they are free for the peer and
+   * waste our work. A call that has waited was bounded by the limit of open streams meanwhile.
    */
   peerReset(id: number): void {
     const stream = this.#open.get(id);
     if (stream === undefined) return;
-    if (!stream.hasAnswered) this.#countReset();
+    const isRapid = this.nowMs - stream.openedMs < limits.http2RapidResetMs;
+    if (isRapid && !stream.hasAnswered) this.#countReset();
     this.#abort(stream, ErrorCode.cancel, false);
   }
 

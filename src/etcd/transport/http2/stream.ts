@@ -57,6 +57,8 @@ export class Http2Stream {
   /** Our END_STREAM is sent or queued. */
   isLocalEnded = false;
   hasAnswered = false;
+  /** Whole monotonic milliseconds, which take no allocation. */
+  openedMs = 0;
   sendWindow: number;
   queue: SendQueue | undefined;
   /** The size of a response that `sendAnswer` had to queue. */
