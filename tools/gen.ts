@@ -13,6 +13,7 @@ const generated = [
   'charts/etcd-operator/templates/crd.yaml',
   'docs/reference/fields/*',
   'docs/reference/server-flags.md',
+  'docs/reference/endings.md',
   'docs/reference/permissions.md',
   'docs/reference/openapi.json',
   'src/base/page/generated/*',

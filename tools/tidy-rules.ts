@@ -82,7 +82,8 @@ const clients = rules('src', 'base version.ts command-line client etcd/proto etc
 });
 
 const serverBasics =
-  '../base ../version.ts proto errors.ts config/limits.ts sharing calls/client.ts calls/names.ts';
+  '../base ../version.ts proto errors.ts config/limits.ts sharing ' +
+  'calls/client.ts calls/names.ts calls/endings.ts calls/ending-reasons.ts';
 const server = rules('src/etcd', serverBasics, {
   'main.ts member': ['.', '*'],
   'bootstrap state': [`bootstrap db state ${stored} config raft peer metrics`, '*'],

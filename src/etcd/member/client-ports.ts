@@ -4,6 +4,7 @@ import type { Log } from '../../base/log.ts';
 import type { HttpServer } from '../api/http/server.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
 import { clientAddress, isSecured, type MemberUrl, peerAddress } from '../config/urls.ts';
+import { closeFor } from '../transport/close-for.ts';
 import type { ConnectionLimit } from '../transport/connection-limit.ts';
 import type { GrpcServer, ServeOther } from '../transport/grpc-server.ts';
 import { bridgeToHttp1 } from '../transport/http2/http1-bridge.ts';
@@ -61,7 +62,9 @@ export class ClientPorts {
 
   async listenForClients(): Promise<void> {
     const { grpc, http, httpUrls, tls } = this.#options;
-    const refuse = (socket: Socket): void => void socket.destroy();
+    const { endings } = this.#options.connections;
+    const refuse = (socket: Socket): void =>
+      closeFor(endings, socket, 'wrong-protocol', { protocol: 'HTTP/1' });
     const subjectOf = (socket: Socket): string | undefined =>
       tls.clientCertAuth ? certificateSubject(socket) : undefined;
     const http1: PortMuxSides['http1'] = (socket) => http.accept(socket, subjectOf(socket));
@@ -100,7 +103,8 @@ export class ClientPorts {
     try {
       const security = this.#securityOf(port);
       const room: PortRoom = (socket) => connections.admit(socket, kind, security.kind !== 'plain');
-      this.#muxes.push(await PortMux.listen(port.address, sides, security, room));
+      const { endings } = connections;
+      this.#muxes.push(await PortMux.listen(port.address, { ...sides, endings }, security, room));
     } catch (cause) {
       throw cannotServe(port.text, cause);
     }

@@ -1,6 +1,7 @@
 import type { Log } from '../../base/log.ts';
 import { memoryLimit } from '../../base/memory-share.ts';
 import { servedEtcdVersion } from '../../version.ts';
+import type { Endings } from '../calls/endings.ts';
 import type { Config } from '../config/config.ts';
 import { type GateName, gateStage } from '../config/feature-gates.ts';
 import type { LeaderWatch } from '../consensus/leader-watch.ts';
@@ -59,6 +60,11 @@ export function sampleSharing(
   setTotal(server.readThreadFailures, threads?.totals.failures ?? 0);
   server.clientBytes.set(memory.heldBytes);
   server.clientCapacityBytes.set(memory.capacityBytes);
+}
+
+export function sampleEndings({ server }: EtcdMetrics, { totals }: Endings): void {
+  server.endings.reset();
+  for (const [reason, total] of Object.entries(totals)) server.endings.inc({ reason }, total);
 }
 
 function sampleLeaderWatch({ server }: EtcdMetrics, watch: LeaderWatch): void {

@@ -8,6 +8,7 @@ import { noteFirstRevision } from '../bootstrap/first-revision.ts';
 import { noteForced } from '../bootstrap/force-once.ts';
 import { type Origin, openOrigin } from '../bootstrap/origin.ts';
 import { requireOwnData } from '../bootstrap/own-data.ts';
+import { Endings } from '../calls/endings.ts';
 import type { Config } from '../config/config.ts';
 import { membersOf } from '../consensus/replicated-log.ts';
 import type { Disk, DiskLock } from '../io/disk.ts';
@@ -22,7 +23,7 @@ import { StorageWatch } from '../storage/storage-watch.ts';
 import { Contention } from '../top/contention.ts';
 import { type MemberAuth, openAuth } from './auth.ts';
 import type { Environment } from './environment.ts';
-import { sampleSharing, walMetrics } from './metrics.ts';
+import { sampleEndings, sampleSharing, walMetrics } from './metrics.ts';
 import { NodeMemory } from './process-memory.ts';
 import { responseMemoryGuard } from './response-memory-guard.ts';
 import type { MemberSecurity } from './security.ts';
@@ -68,6 +69,7 @@ export async function openMember(
   const contention = new Contention(clock, log.child('sharing'));
   const sharing = openSharing(config, environment, contention, log);
   metrics.beforeScrape(() => sampleSharing(metrics, contention, sharing));
+  metrics.beforeScrape(() => sampleEndings(metrics, sharing.endings));
   const state = await openState({ config, dir, auth, log, environment }, disk, meter, sharing);
   const origin = await openOrigin({
     ...{ dir, disk, log },
@@ -114,6 +116,7 @@ function openSharing(
     clock,
     atEndOfTurn: turns.atEndOfTurn,
     meter,
+    endings: new Endings(log.child('endings'), clock),
     threads: threads && { source: threads, log: log.child('sharing') },
     capacityBytes: capacityUnder(memoryLimit()),
     responseMemoryGuard: responseMemoryGuard(new NodeMemory(), memoryLimit(), log),

@@ -58,6 +58,7 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
     readyzTimeoutMs: config.readyzTimeoutMs,
     metrics,
     browsers: config.http,
+    endings: sharing.endings,
     clock,
     log,
   };

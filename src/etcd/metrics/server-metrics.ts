@@ -27,6 +27,11 @@ function sharingMetrics(make: Instruments) {
       'Requests refused by a full queue, and clients whose unread responses were ended.',
       ['resource'],
     ),
+    endings: make.counter(
+      'etcd_ts_endings_total',
+      'Connections, streams and calls that the member ended by its own choice.',
+      ['reason'],
+    ),
     readThreads: make.gauge(
       'etcd_ts_read_threads',
       'Threads that run for long lists and snapshots.',

@@ -1,4 +1,5 @@
 import { type Client, clientOf, hostOf } from '../calls/client.ts';
+import { endedFor } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError } from '../errors.ts';
 import type { MemoryAccount } from '../sharing/memory-account.ts';
@@ -31,7 +32,7 @@ export class LeaseOwners {
     this.#forgetEnded();
     const host = hostOf(client);
     if (!this.#memory.open(clientOf('', host), limits.openBytes.lease, 'leases'))
-      throw new EtcdError('RequestTooManyRequests');
+      throw endedFor('too-much-open', new EtcdError('RequestTooManyRequests'));
     try {
       const answer = await grant();
       this.#forget(id);

@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Turns } from '../../base/end-of-turn.ts';
 import { type Client, hostOf } from '../calls/client.ts';
+import type { Endings } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
 import type { Waiter } from './fair-queue.ts';
 import { FairQueue } from './fair-queue.ts';
@@ -22,6 +23,7 @@ export type ResponseMemoryGuard = (
 export type AccountParts = Pick<Turns, 'atEndOfTurn'> & {
   readonly clock: Pick<Clock, 'monotonicMs' | 'every'>;
   readonly meter: SharingMeter;
+  readonly endings: Endings;
   readonly capacityBytes: number;
   /** Measures the process; absent without a memory limit. */
   readonly responseMemoryGuard?: ResponseMemoryGuard | undefined;
@@ -284,6 +286,7 @@ export class MemoryAccount {
   #shed(ledger: Ledger, client: Client): void {
     ledger.markLeaving(client);
     this.#parts.meter.refused('memory', client);
+    this.#parts.endings.report('memory-exhausted', { remote: client.address });
     this.closeConnection(client);
   }
 
@@ -408,6 +411,7 @@ export class MemoryAccount {
       if (this.#ledgers.responses.isWithinShare(client, 0, this.#reserveBytes)) continue;
       if (!this.isTight) return;
       meter.refused('memory', client);
+      this.#parts.endings.report('response-stalled', { remote: client.address });
       backlog.shed();
     }
   }

@@ -1,4 +1,5 @@
 import { atEndOfTurn } from '../../base/end-of-turn.ts';
+import { Endings } from '../calls/endings.ts';
 import type { AccountParts } from './memory-account.ts';
 import { MemoryAccount } from './memory-account.ts';
 import type { Metered } from './meter.ts';
@@ -7,17 +8,21 @@ import { Scheduler } from './scheduler.ts';
 import { Threads, type ThreadsParts } from './threads.ts';
 
 /** What the clients of one member share: docs/adr/0022-sharing.md. */
-export type Sharing = Metered & { readonly scheduler: Scheduler; readonly memory: MemoryAccount };
+export type Sharing = Metered & {
+  readonly scheduler: Scheduler;
+  readonly memory: MemoryAccount;
+  readonly endings: Endings;
+};
 
 type SharingParts = AccountParts & {
   readonly threads?: Pick<ThreadsParts, 'source' | 'log'> | undefined;
 };
 
 export function createSharing(parts: SharingParts): Sharing {
-  const { clock, meter } = parts;
+  const { clock, meter, endings } = parts;
   const memory = new MemoryAccount(parts);
   const threads = parts.threads && new Threads({ ...parts.threads, clock, memory });
-  return { clock, meter, scheduler: new Scheduler(parts, threads), memory };
+  return { clock, meter, scheduler: new Scheduler(parts, threads), memory, endings };
 }
 
 /** For a part that runs outside a member, as in offline tools: nothing is timed or limited. */
@@ -26,6 +31,7 @@ export function unshared(parts: Partial<SharingParts> = {}): Sharing {
     atEndOfTurn,
     clock: { monotonicMs: () => 0, every: () => () => {} },
     meter: unmetered,
+    endings: new Endings(),
     capacityBytes: Number.POSITIVE_INFINITY,
     ...parts,
   });

@@ -1,9 +1,11 @@
 import type { Socket } from 'node:net';
 import type { Log } from '../../base/log.ts';
 import { type Client, clientOf } from '../calls/client.ts';
+import type { Endings } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
 import { Ledger } from '../sharing/ledger.ts';
 import type { Sharing } from '../sharing/sharing.ts';
+import { closeFor } from './close-for.ts';
 import { connectionEnds } from './connection-ends.ts';
 
 /**
@@ -30,6 +32,10 @@ export class ConnectionLimit {
     this.#sharing = sharing;
     this.#log = log;
     sharing.memory.closeConnection = (client) => this.#close(client);
+  }
+
+  get endings(): Endings {
+    return this.#sharing.endings;
   }
 
   /** Gives the socket a slot until it closes. Returns false if that is a spare one. */
@@ -66,6 +72,7 @@ export class ConnectionLimit {
       return false;
     slots.markLeaving(largest.client);
     this.#logRefusal('file descriptor', largest.client.name);
+    this.#sharing.endings.report('connection-displaced', { remote: largest.client.address });
     this.#close(largest.client);
     return true;
   }
@@ -77,7 +84,7 @@ export class ConnectionLimit {
     const byOwner = Map.groupBy(spare.keys(), (other) => spare.get(other));
     const oldest = [...byOwner.values()].sort((a, b) => b.length - a.length)[0]?.[0] as Socket;
     spare.delete(oldest);
-    oldest.destroy();
+    closeFor(this.#sharing.endings, oldest, 'connection-limit');
   }
 
   #close({ address }: Client): void {

@@ -1,6 +1,8 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.ts';
+import { Endings } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
+import { closeFor } from './close-for.ts';
 
 /** The first byte of every TLS connection: a handshake record. */
 export const tlsHandshake = 0x16;
@@ -13,11 +15,12 @@ export function handOverByFirstByte(
   socket: Socket,
   clock: Clock,
   to: { readonly secured: () => void; readonly plain: () => void },
+  endings = new Endings(),
 ): void {
   const decided = new AbortController();
   socket.once('close', () => decided.abort());
   clock.after(limits.firstBytesTimeoutMs, decided.signal).then(
-    () => socket.destroy(),
+    () => closeFor(endings, socket, 'silent-connection'),
     () => {},
   );
   socket.once('data', (chunk: Buffer) => {

@@ -1,8 +1,10 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { type Clock, systemClock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { Endings } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
+import { closeFor, closeOnError } from './close-for.ts';
 import { handOverByFirstByte, tlsHandshake } from './first-byte.ts';
 import { type ListenAddress, listenOn } from './listen.ts';
 import { serveOnlyProbe } from './probe-only.ts';
@@ -31,6 +33,8 @@ export type PortMuxSides = {
   readonly http2?: (socket: Socket) => void;
   /** May be asynchronous: the connection stays paused until it resolves. */
   readonly http1: (socket: Socket) => Promise<void> | void;
+  /** Is told of the connections that the port closes. */
+  readonly endings?: Endings;
 };
 
 /** Admits a new connection, or returns false if it may only be a probe. */
@@ -54,9 +58,11 @@ export class PortMux {
   /** For connections over the limit. It offers no HTTP/2, so that a probe shows in its first bytes. */
   #probeTls: TlsAcceptor | undefined;
   readonly #room: PortRoom;
+  readonly #endings: Endings;
 
   private constructor(sides: PortMuxSides, security: PortSecurity, room: PortRoom, clock: Clock) {
     this.#sides = sides;
+    this.#endings = sides.endings ?? new Endings();
     this.#clock = clock;
     this.#room = room;
     this.#security = security;
@@ -105,13 +111,13 @@ export class PortMux {
     socket.setKeepAlive(true, tcpKeepalive.idleMs, tcpKeepalive.intervalMs, tcpKeepalive.probes);
     socket.once('close', () => this.#open.delete(socket));
     // A reset by the peer, before or after routing, must not become an uncaught error.
-    socket.on('error', () => socket.destroy());
+    closeOnError(this.#endings, socket);
     if (!this.#room(socket)) return this.#acceptProbe(socket);
     if (this.#tls !== undefined && this.#security.kind === 'tls') return this.#tls.accept(socket);
     const decided = new AbortController();
     socket.once('close', () => decided.abort());
     this.#clock.after(limits.firstBytesTimeoutMs, decided.signal).then(
-      () => socket.destroy(),
+      () => closeFor(this.#endings, socket, 'silent-connection'),
       () => {},
     );
     this.#decide(socket, [], () => decided.abort());
@@ -119,7 +125,8 @@ export class PortMux {
 
   #acceptProbe(socket: Socket): void {
     const security = this.#security;
-    const serve = (ready: Socket): void => serveOnlyProbe(ready, this.#clock, this.#sides.http1);
+    const serve = (ready: Socket): void =>
+      serveOnlyProbe(ready, this.#clock, this.#sides.http1, this.#endings);
     if (security.kind === 'plain') return serve(socket);
     const secured = (): void => {
       try {
@@ -128,16 +135,22 @@ export class PortMux {
           protocols: ['http/1.1'],
           endpoint: 'client',
           log: security.log,
+          endings: this.#endings,
           secured: serve,
         });
       } catch {
         // The certificate files are unusable just now, which the port's own acceptor logs.
-        return void socket.destroy();
+        return closeFor(this.#endings, socket, 'connection-limit');
       }
       this.#probeTls.accept(socket);
     };
     if (security.kind === 'tls') return secured();
-    handOverByFirstByte(socket, this.#clock, { secured, plain: () => serve(socket) });
+    handOverByFirstByte(
+      socket,
+      this.#clock,
+      { secured, plain: () => serve(socket) },
+      this.#endings,
+    );
   }
 
   #decide(socket: Socket, seen: readonly Buffer[], decided: () => void): void {
@@ -147,7 +160,7 @@ export class PortMux {
       if (bytes[0] === tlsHandshake) {
         decided();
         // The client would read an HTTP/1 response as a broken TLS record; etcd hangs up too.
-        if (this.#tls === undefined) return void socket.destroy();
+        if (this.#tls === undefined) return this.#refuse(socket, 'TLS');
         socket.unshift(bytes);
         return this.#tls.accept(socket);
       }
@@ -160,7 +173,7 @@ export class PortMux {
       }
       decided();
       socket.unshift(bytes);
-      if (isPreface && this.#sides.http2 === undefined) return void socket.destroy();
+      if (isPreface && this.#sides.http2 === undefined) return this.#refuse(socket, 'HTTP/2');
       const taken = isPreface ? this.#sides.http2?.(socket) : this.#sides.http1(socket);
       Promise.resolve(taken).then(
         () => socket.resume(),
@@ -169,12 +182,17 @@ export class PortMux {
     });
   }
 
+  #refuse(socket: Socket, protocol: string): void {
+    closeFor(this.#endings, socket, 'wrong-protocol', { protocol });
+  }
+
   #acceptor(settings: TlsSettings, log: Log): TlsAcceptor {
     return new TlsAcceptor({
       settings,
       protocols: this.#sides.http2 === undefined ? ['http/1.1'] : ['h2', 'http/1.1'],
       endpoint: 'client',
       log,
+      endings: this.#endings,
       secured: (socket) => {
         if (socket.alpnProtocol === 'h2') this.#sides.http2?.(socket);
         else void this.#sides.http1(socket);

@@ -1,5 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.ts';
+import type { Endings } from '../calls/endings.ts';
+import { closeFor } from './close-for.ts';
 
 const probeRequest = /^(GET|HEAD) \/(health|livez|readyz|metrics|version)\b/;
 /** A client that waits for the server to speak first must soon learn that it was refused. */
@@ -10,12 +12,14 @@ export function serveOnlyProbe(
   socket: Socket,
   clock: Clock,
   http1: (socket: Socket) => Promise<void> | void,
+  endings: Endings,
 ): void {
-  const stopTimer = clock.every(requestTimeoutMs, () => socket.destroy());
+  const refuse = (): void => closeFor(endings, socket, 'connection-limit');
+  const stopTimer = clock.every(requestTimeoutMs, refuse);
   socket.once('close', stopTimer);
   socket.once('data', (chunk: Buffer) => {
     stopTimer();
-    if (!probeRequest.test(chunk.toString('latin1', 0, 16))) return void socket.destroy();
+    if (!probeRequest.test(chunk.toString('latin1', 0, 16))) return refuse();
     socket.pause();
     socket.unshift(chunk);
     Promise.resolve(http1(socket)).then(

@@ -1,5 +1,6 @@
 import { InvariantError } from '../../base/assert.ts';
 import { messageOf } from '../../base/error-text.ts';
+import { endedFor } from '../calls/endings.ts';
 import { Code, EtcdError, StatusError } from '../errors.ts';
 import { DecodeError } from '../proto/wire.ts';
 
@@ -44,7 +45,7 @@ export function isUnforeseen({ code, message }: Status): boolean {
 
 export function messageTooLarge(bytes: number, bytesMax: number): StatusError {
   const message = `grpc: received message larger than max (${bytes} vs. ${bytesMax})`;
-  return new StatusError(Code.resourceExhausted, message);
+  return endedFor('request-too-large', new StatusError(Code.resourceExhausted, message));
 }
 
 function isNamed(error: unknown, name: string): boolean {

@@ -1,6 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Random } from '../../base/random.ts';
+import type { Endings } from '../calls/endings.ts';
 import type { MemoryAccount } from '../sharing/memory-account.ts';
 import type { Sharing } from '../sharing/sharing.ts';
 import { CatchUp, type CatchUpLimits } from './catch-up.ts';
@@ -190,6 +191,10 @@ export class WatchHub {
 
   get memory(): MemoryAccount {
     return this.#options.sharing.memory;
+  }
+
+  get endings(): Endings {
+    return this.#options.sharing.endings;
   }
 
   get nowMs(): number {

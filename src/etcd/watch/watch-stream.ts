@@ -1,5 +1,6 @@
 import { compareBytes, concatBytes, emptyBytes, latin1Text } from '../../base/bytes.ts';
 import type { Client } from '../calls/client.ts';
+import { type Endings, endedFor } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError } from '../errors.ts';
 import { encodeWatchResponse, type WatchResponseInit } from '../proto/generated/etcdserverpb.ts';
@@ -26,6 +27,7 @@ export interface WatchSink {
 interface StreamHub {
   readonly revision: number;
   readonly memory: MemoryAccount;
+  readonly endings: Endings;
   readonly nowMs: number;
   eventsSent: number;
   admit(watcher: Watcher): void;
@@ -124,6 +126,7 @@ export class WatchStream {
     }
     this.#owner ??= this.client;
     if (!this.#hub.memory.open(this.#owner, watcherBytes(target))) {
+      this.#hub.endings.report('too-much-open', { remote: this.#owner.address });
       return this.#refuse(new EtcdError('RequestTooManyRequests').message);
     }
     const id = request.watchId === 0n ? this.#takeId() : request.watchId;
@@ -175,6 +178,11 @@ export class WatchStream {
 
   /** Cancels a watcher whose history was compacted. etcd sends revision 0 in this header. */
   cancelCompacted(watcher: Watcher, compactRevision: number): void {
+    this.#hub.endings.report('watch-compacted', {
+      remote: this.client.address,
+      revision: watcher.nextRevision,
+      'compact-revision': compactRevision,
+    });
     this.#forget(watcher);
     this.#compacted.add(watcher.id);
     this.#reply(0, { watchId: watcher.id, canceled: true, compactRevision });
@@ -292,7 +300,7 @@ export class WatchStream {
     if (this.#isFull) {
       this.#unreadReplies += 1;
       if (this.#unreadReplies > this.#limits.unreadRepliesMax) {
-        this.fail(new EtcdError('RequestTooManyRequests'));
+        this.fail(endedFor('watch-replies-unread', new EtcdError('RequestTooManyRequests')));
         return;
       }
     }

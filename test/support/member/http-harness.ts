@@ -58,6 +58,7 @@ export async function withServer(
   run: (running: Running) => Promise<void>,
 ): Promise<void> {
   const metrics = new EtcdMetrics();
+  const sharing = parts.sharing ?? unshared();
   const http = new HttpServer({
     health: { ...healthy, ...parts.health },
     healthObserver: metrics,
@@ -70,7 +71,7 @@ export async function withServer(
           rpcs: partialRpcs(parts.rpcs ?? []),
           receiveBytesMax,
           version: { clusterVersion: () => '3.7.0', storageVersion: () => undefined },
-          sharing: parts.sharing ?? unshared(),
+          sharing,
           clientOf: ({ remoteAddress }) => clientOf(undefined, remoteAddress),
           servesGateway: true,
           isAuthEnabled: () => true,
@@ -85,6 +86,7 @@ export async function withServer(
       allowedOrigins: parts.allowedOrigins ?? ['*'],
       allowedHosts: parts.allowedHosts ?? ['*'],
     },
+    endings: sharing.endings,
     clock: parts.clock ?? systemClock,
     log: silentLog,
   });

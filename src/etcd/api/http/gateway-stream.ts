@@ -30,7 +30,7 @@ export class GatewayStream implements RpcStream {
   readonly #response: GatewayResponse;
   readonly #writer: JsonWriter;
   readonly #method: MethodDescriptor;
-  readonly #over: (status: Status | undefined) => void;
+  readonly #over: (status: Status | undefined, error?: unknown) => void;
   #isOver = false;
   /** False for WebSockets and HTTP/1.0. */
   #isChunked = false;
@@ -39,7 +39,7 @@ export class GatewayStream implements RpcStream {
     response: GatewayResponse,
     writer: JsonWriter,
     method: MethodDescriptor,
-    over: (status: Status | undefined) => void,
+    over: (status: Status | undefined, error?: unknown) => void,
   ) {
     this.#response = response;
     this.#writer = writer;
@@ -96,7 +96,7 @@ export class GatewayStream implements RpcStream {
 
   fail(error: unknown): void {
     const status = statusOf(error);
-    if (!this.#finish(status)) return;
+    if (!this.#finish(status, error)) return;
     this.#begin(httpStatusOf(status.code));
     const line = `{"error":${statusJson(status)}}\n`;
     void this.#writer.end(this.#isChunked ? httpChunk(line) + lastHttpChunk : line);
@@ -121,10 +121,10 @@ export class GatewayStream implements RpcStream {
     return this.#isChunked ? httpChunk(line) : line;
   }
 
-  #finish(status: Status | undefined): boolean {
+  #finish(status: Status | undefined, error?: unknown): boolean {
     if (this.#isOver) return false;
     this.#isOver = true;
-    this.#over(status);
+    this.#over(status, error);
     return true;
   }
 }

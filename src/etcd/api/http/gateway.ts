@@ -69,11 +69,7 @@ export function registerGateway(app: FastifyInstance, options: GatewayOptions): 
       app.post(route, (request, reply) => answer(httpExchange(request, reply)));
     }
   }
-  const webSockets = new WebSockets(
-    app,
-    options.sharing.memory,
-    options.receiveBytesMax * jsonGrowth,
-  );
+  const webSockets = new WebSockets(app, options.sharing, options.receiveBytesMax * jsonGrowth);
   app.route({
     method: ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE'],
     url: '/v3/*',
@@ -122,6 +118,7 @@ async function answerUnary(
   } catch (error) {
     const status = statusOf(error);
     noteUnforeseen(options.log, method, status);
+    options.sharing.endings.callFailed(error, method.path, call?.remoteAddress);
     if (response === undefined) sendStatus(exchange, status);
     // The client must not mistake what it has got for a complete response.
     else response.destroy();
@@ -156,6 +153,7 @@ async function answerStream(
     call.assertWanted();
   } catch (error) {
     call?.close();
+    options.sharing.endings.callFailed(error, method.path, call?.remoteAddress);
     return sendStatus(exchange, statusOf(error));
   }
   options.calls.enter(call, 'stream');
@@ -172,7 +170,8 @@ function openStream(
   response: GatewayResponse,
 ): GatewayStream {
   const writer = writerFor(options, method, call, response);
-  const stream = new GatewayStream(response, writer, method, (status) => {
+  const stream = new GatewayStream(response, writer, method, (status, error) => {
+    options.sharing.endings.callFailed(error, method.path, call.remoteAddress);
     if (status !== undefined) noteUnforeseen(options.log, method, status);
     call.close();
   });

@@ -5,10 +5,10 @@ import { TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
-import type { Clock } from '../../../base/clock.ts';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { createServer } from '../../../base/node-http.ts';
 import { limits } from '../../config/limits.ts';
+import { closeFor } from '../../transport/close-for.ts';
 import { RefusalLog } from '../../transport/tls/refusal-log.ts';
 import { cleanTarget, redirectPage } from './clean-path.ts';
 import { crossOriginHeaders, isForeignOrigin, unknownHostAnswer } from './cross-origin.ts';
@@ -16,6 +16,7 @@ import { registerDebugVars } from './debug-vars.ts';
 import { registerGateway } from './gateway.ts';
 import { type HealthOptions, registerHealth } from './health.ts';
 import type { HttpServerOptions, MetricsSource } from './http-options.ts';
+import { reportNodeEndings } from './node-endings.ts';
 import type { OpenCalls } from './open-calls.ts';
 import { registerPage } from './page.ts';
 import { notFound, refuse, send } from './plain-answer.ts';
@@ -58,7 +59,7 @@ export async function createHttpApp(
     },
     serverFactory: (handler) => {
       server = createServer({ ...asInGo, ...upgrades }, (request, response) => {
-        dropLateBody(request, response, options.clock);
+        dropLateBody(request, response, options);
         if (response.socket === null) closeWithConnection(response, request.socket);
         // The client's next request then takes a new connection, which leads to another member.
         if (options.health.isLeaving()) response.shouldKeepAlive = false;
@@ -81,6 +82,7 @@ export async function createHttpApp(
   await app.ready();
   await yieldToLoop();
   if (server === undefined) throw new Error('the HTTP framework made no server');
+  reportNodeEndings(server, options.endings);
   // Node sets its header timeout up when a server starts to listen; this one never does.
   server.emit('listening');
   return { app, server };
@@ -188,7 +190,11 @@ function admit(
  * Clients that send everything before reading then get the response and keep their connection. A
  * client that does not finish in time is disconnected.
  */
-function dropLateBody(request: IncomingMessage, response: ServerResponse, clock: Clock): void {
+function dropLateBody(
+  request: IncomingMessage,
+  response: ServerResponse,
+  { clock, endings }: HttpServerOptions,
+): void {
   const { headers, socket } = request;
   const hasBody = 'content-length' in headers || 'transfer-encoding' in headers;
   if (!hasBody) return;
@@ -199,7 +205,7 @@ function dropLateBody(request: IncomingMessage, response: ServerResponse, clock:
     socket.once('close', () => ended.abort());
     request.resume();
     clock.after(limits.lateBodyMs, ended.signal).then(
-      () => socket.destroy(),
+      () => closeFor(endings, socket, 'late-body'),
       () => {},
     );
   });

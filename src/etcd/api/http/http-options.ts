@@ -1,6 +1,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Client } from '../../calls/client.ts';
+import type { Endings } from '../../calls/endings.ts';
 import type { Sharing } from '../../sharing/sharing.ts';
 import type { Call, RpcTable } from '../../transport/rpc.ts';
 import type { DebugSource } from './debug-vars.ts';
@@ -18,6 +19,7 @@ export type HttpServerOptions = {
   readonly browsers: BrowserRules;
   /** Undefined on a port of `--listen-metrics-urls`: health and metrics only. */
   readonly client: ClientSide | undefined;
+  readonly endings: Endings;
   readonly clock: Clock;
   readonly log: Log;
 };

@@ -1,5 +1,6 @@
 import type { Readable } from 'node:stream';
 import type { Client } from '../../calls/client.ts';
+import { endedFor } from '../../calls/endings.ts';
 import { limits } from '../../config/limits.ts';
 import { EtcdError } from '../../errors.ts';
 import { type Job, unrefusableJob } from '../../sharing/job.ts';
@@ -77,7 +78,7 @@ export class JsonReader {
     try {
       for (const text of values ?? []) if (!this.#parts.onValue(text)) return this.ignoreRest();
       if (!this.#count(this.#splitter?.heldLength ?? 0))
-        throw new EtcdError('RequestTooManyRequests');
+        throw endedFor('request-memory', new EtcdError('RequestTooManyRequests'));
     } catch (error) {
       this.#fail(error);
     }

@@ -11,7 +11,7 @@ import type { WebSocket, WebSocketServer } from 'ws';
 import { IncomingMessage, ServerResponse } from '../../../base/node-http.ts';
 import { clientOf } from '../../calls/client.ts';
 import { limits } from '../../config/limits.ts';
-import type { MemoryAccount } from '../../sharing/memory-account.ts';
+import type { Sharing } from '../../sharing/sharing.ts';
 import { connectionEnds } from '../../transport/connection-ends.ts';
 import { callCanceled } from '../../transport/status.ts';
 import type { Exchange, GatewayResponse } from './gateway-exchange.ts';
@@ -44,15 +44,15 @@ export class GatewayRequest extends IncomingMessage {
 }
 
 export class WebSockets {
-  readonly #memory: MemoryAccount;
+  readonly #sharing: Sharing;
   readonly #messageBytesMax: number;
   /** The requests for an upgrade, each with the bytes that followed it. */
   readonly #heads = new WeakMap<NodeRequest, Buffer>();
   #server: WebSocketServer | undefined;
 
   /** Sends upgrades through the app's routes, and so through its rules of access. */
-  constructor(app: FastifyInstance, memory: MemoryAccount, messageBytesMax: number) {
-    this.#memory = memory;
+  constructor(app: FastifyInstance, sharing: Sharing, messageBytesMax: number) {
+    this.#sharing = sharing;
     this.#messageBytesMax = messageBytesMax;
     app.server.on('upgrade', (request: NodeRequest, socket: Socket, head: Buffer) => {
       socket.on('error', () => socket.destroy());
@@ -96,7 +96,8 @@ export class WebSockets {
     reply.raw.detachSocket(socket);
     let exchange: Exchange | undefined;
     this.#server.handleUpgrade(raw, socket, this.#heads.get(raw) as Buffer, (client) => {
-      countPartialMessage(client, socket, this.#memory);
+      countPartialMessage(client, socket, this.#sharing);
+      reportBadFrames(client, socket, this.#sharing);
       exchange = exchangeOver(client, { headers, socket });
     });
     return exchange;
@@ -143,8 +144,13 @@ function exchangeOver(client: WebSocket, request: Exchange['request']): Exchange
  * The package keeps a message until it is whole and does not tell how much that is, so what has
  * arrived since the last whole one stands for it.
  */
-function countPartialMessage(client: WebSocket, socket: Socket, memory: MemoryAccount): void {
-  const arrivals = memory.arrivals(clientOf(undefined, connectionEnds(socket).remote));
+function countPartialMessage(
+  client: WebSocket,
+  socket: Socket,
+  { memory, endings }: Sharing,
+): void {
+  const { remote } = connectionEnds(socket);
+  const arrivals = memory.arrivals(clientOf(undefined, remote));
   let bytes = 0;
   const passControl = ({ length }: Buffer): void => {
     bytes = Math.max(0, bytes - controlHeadBytes - length);
@@ -155,10 +161,21 @@ function countPartialMessage(client: WebSocket, socket: Socket, memory: MemoryAc
   socket.on('data', () => {
     const heldBytes = bytes > limits.jsonUnqueuedBytes && !socket.destroyed ? bytes : 0;
     if (arrivals.add(heldBytes - arrivals.bytes)) return;
+    endings.report('request-memory', { remote });
     client.close(closeCodes.tryAgainLater);
     client.terminate();
   });
   socket.once('close', () => arrivals.add(-arrivals.bytes));
+}
+
+/** The package closes the WebSocket after each of its own errors. */
+function reportBadFrames(client: WebSocket, socket: Socket, { endings }: Sharing): void {
+  const { remote } = connectionEnds(socket);
+  client.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code?.startsWith('WS_ERR_') !== true) return;
+    const isTooLarge = error.code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH';
+    endings.report(isTooLarge ? 'request-too-large' : 'protocol-error', { remote, error });
+  });
 }
 
 /** At most one pong waits for a client that does not read; the next answers the newest ping. */

@@ -20,7 +20,7 @@ import type { Rpc } from '../rpc.ts';
 import { isUnforeseen, type Status, statusOf } from '../status.ts';
 import { Deadlines } from './deadlines.ts';
 import type { CallOwner, WaitingCall } from './open-call.ts';
-import { type RequestHead, RequestHeads } from './request-head.ts';
+import { headersTooLarge, type RequestHead, RequestHeads } from './request-head.ts';
 import { StreamExchange } from './stream-exchange.ts';
 import { UnaryExchange } from './unary-exchange.ts';
 
@@ -87,7 +87,7 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
     });
     this.#connections.add(connection);
     this.#stopSupervising ??= this.clock.every(this.#superviseMs, () => this.#supervise());
-    if (this.#isStopping) connection.drain();
+    if (this.#isStopping) connection.drain('stopping');
   }
 
   /** The supervision interval, short enough for the shortest timeout. */
@@ -99,12 +99,12 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
 
   /** Sends GOAWAY: open calls go on, and new ones take a new connection. */
   dismissClients(): void {
-    for (const connection of this.#connections) connection.drain();
+    for (const connection of this.#connections) connection.drain('draining');
   }
 
   async stop(graceMs: number, awaitsClients = false): Promise<void> {
     this.#isStopping = true;
-    this.dismissClients();
+    for (const connection of this.#connections) connection.drain('stopping');
     for (const call of this.#calls.all()) call.stop();
     if (awaitsClients) await this.#until(goAwayMs, () => this.#allHaveReadGoAway());
     await this.#until(graceMs, () => this.#isQuiet());
@@ -128,6 +128,10 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
 
   #open(stream: Http2Stream, head: RequestHead, owner: CallOwner): StreamReader {
     if (head.kind !== 'call') {
+      if (head === headersTooLarge) {
+        const fields = { remote: stream.ends.remote, error: 'the headers are too large' };
+        this.#sharing.endings.report('request-too-large', fields);
+      }
       stream.sendHeaders(head.answer, true);
       return deaf;
     }
@@ -165,8 +169,9 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
     this.#quieter?.();
   }
 
-  answerTo(error: unknown, rpc: Rpc): Status {
+  answerTo(error: unknown, rpc: Rpc, remote: string | undefined): Status {
     const status = statusOf(error);
+    this.#sharing.endings.callFailed(error, rpc.path, remote);
     if (isUnforeseen(status)) {
       this.#log.warn('a call failed unexpectedly', { path: rpc.path, error });
     }
@@ -255,7 +260,7 @@ class OwnerOfNamed implements CallOwner {
     this.#server.leave(call);
   }
 
-  answerTo(error: unknown, rpc: Rpc): Status {
-    return this.#server.answerTo(error, rpc);
+  answerTo(error: unknown, rpc: Rpc, remote: string | undefined): Status {
+    return this.#server.answerTo(error, rpc, remote);
   }
 }

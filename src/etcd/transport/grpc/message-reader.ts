@@ -1,5 +1,6 @@
 import { gunzipSync } from 'node:zlib';
 import { uint32At, uninitializedBytes } from '../../../base/bytes.ts';
+import { endedFor } from '../../calls/endings.ts';
 import { Code, StatusError } from '../../errors.ts';
 import { messageTooLarge } from '../status.ts';
 
@@ -135,7 +136,7 @@ export class MessageReader {
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') {
         const words = `grpc: received message after decompression larger than max ${bytesMax}`;
-        throw new StatusError(Code.resourceExhausted, words);
+        throw endedFor('request-too-large', new StatusError(Code.resourceExhausted, words));
       }
       const words = `grpc: failed to decompress the received message: ${(error as Error).message}`;
       throw new StatusError(Code.internal, words);
@@ -178,7 +179,7 @@ const nothing = new Uint8Array(0);
 
 export function tooMuchHeld(): StatusError {
   const words = 'grpc: too many bytes of unfinished requests on one connection';
-  return new StatusError(Code.resourceExhausted, words);
+  return endedFor('request-memory', new StatusError(Code.resourceExhausted, words));
 }
 
 /** gRPC-Go's error for a method that takes one request and received no message. */

@@ -24,8 +24,8 @@ export interface CallOwner {
   readonly certificateSubject: string | undefined;
   enter(call: WaitingCall): void;
   leave(call: WaitingCall): void;
-  /** Converts an error to the caller's status and logs it if it is unexpected. */
-  answerTo(error: unknown, rpc: Rpc): Status;
+  /** Converts an error to the caller's status and reports it if it is no plain answer. */
+  answerTo(error: unknown, rpc: Rpc, remote: string | undefined): Status;
 }
 
 export class OpenCall implements Call {

@@ -21,6 +21,12 @@ export type RequestHead =
   /** A non-gRPC request. `answer` is the refusal to send if only gRPC is served. */
   | { readonly kind: 'other'; readonly request: RequestFields; readonly answer: HeaderList };
 
+export const headersTooLarge = refused(
+  Code.resourceExhausted,
+  'grpc: received header list larger than max',
+  431,
+);
+
 /** Validates request headers like Go's gRPC server, in the same order and with the same errors. */
 export class RequestHeads {
   readonly #rpcs: ReadonlyMap<string, Rpc>;
@@ -32,9 +38,7 @@ export class RequestHeads {
   }
 
   read(request: RequestFields | undefined): RequestHead {
-    if (request === undefined) {
-      return refused(Code.resourceExhausted, 'grpc: received header list larger than max', 431);
-    }
+    if (request === undefined) return headersTooLarge;
     const { fields, method } = request;
     const contentType = valueOf(fields, 'content-type') ?? '';
     if (!isGrpc(contentType)) {

@@ -1,4 +1,5 @@
 import { sizeOf } from '../../../base/bytes.ts';
+import { endedFor } from '../../calls/endings.ts';
 import { limits } from '../../config/limits.ts';
 import { Code, EtcdError, StatusError } from '../../errors.ts';
 import type { Http2Stream, StreamReader } from '../http2/stream.ts';
@@ -163,7 +164,8 @@ export class StreamExchange implements StreamReader, RpcStream, WaitingCall {
   }
 
   fail(error: unknown): void {
-    if (!this.#isOver) this.#endWith(this.#owner.answerTo(error, this.#rpc));
+    if (this.#isOver) return;
+    this.#endWith(this.#owner.answerTo(error, this.#rpc, this.#call.remoteAddress));
   }
 
   /** Copies a message that has to wait, because a view would retain the whole chunk. */
@@ -175,7 +177,7 @@ export class StreamExchange implements StreamReader, RpcStream, WaitingCall {
     if (this.#rpc.kind === 'server-stream' && this.#undelivered.length > 0) throw manyRequests();
     if (!this.#stream.retain(message.length)) {
       const words = 'grpc: too many bytes of undelivered messages on one connection';
-      throw new StatusError(Code.resourceExhausted, words);
+      throw endedFor('request-memory', new StatusError(Code.resourceExhausted, words));
     }
     this.#undelivered.push(message.slice());
   };

@@ -165,7 +165,7 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
 
   #refuse(error: unknown): void {
     if (this.#isOver) return;
-    const status = this.#owner.answerTo(error, this.#rpc);
+    const status = this.#owner.answerTo(error, this.#rpc, this.remoteAddress);
     this.#finish();
     this.#stream.sendHeaders(trailersOnly(status), true);
   }

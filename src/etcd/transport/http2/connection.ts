@@ -85,6 +85,7 @@ export class Http2Connection<Head> {
       closed: () => this.#streamClosed(),
       ends: connectionEnds(socket),
       memory: options.sharing.memory,
+      endings: options.sharing.endings,
       destroy: () => this.#lost(),
     });
     this.#receiver = new Receiver({
@@ -112,8 +113,9 @@ export class Http2Connection<Head> {
   }
 
   /** Lets open and in-flight streams finish, then closes the connection. */
-  drain(): void {
+  drain(reason: 'draining' | 'stopping'): void {
     if (this.#state !== 'open') return;
+    this.#streams.report(reason);
     this.#state = 'draining';
     this.#streams.sender.goAway(STREAM_ID_MAX, ErrorCode.noError, 'graceful_stop');
     this.#streams.sender.ping(0, drainPing);
@@ -139,7 +141,10 @@ export class Http2Connection<Head> {
       return;
     }
     const silentMs = nowMs - this.#lastReadMs;
-    if (!this.#receiver.hasSettings && silentMs >= limits.http2HandshakeMs) return this.#lost();
+    if (!this.#receiver.hasSettings && silentMs >= limits.http2HandshakeMs) {
+      this.#streams.report('silent-connection');
+      return this.#lost();
+    }
     this.#keepAlive(nowMs, silentMs);
     this.#watchForStall(nowMs);
     // A TLS socket completes writes later and emits no `drain` after a small one.
@@ -204,6 +209,7 @@ export class Http2Connection<Head> {
       this.#frames.read(chunk, this.#receiver);
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error;
+      this.#streams.report(error.reason, { error: error.message });
       this.#goAway(error.code, error.message);
     } finally {
       this.#isReading = false;
@@ -236,7 +242,7 @@ export class Http2Connection<Head> {
     const { sender, nowMs, size } = this.#streams;
     sender.ping(Flag.ack, payload);
     if (this.#pings.accept(nowMs, size > 0, sender.answers)) return;
-    throw new ConnectionError(ErrorCode.enhanceYourCalm, 'too_many_pings');
+    throw new ConnectionError(ErrorCode.enhanceYourCalm, 'too_many_pings', 'too-many-pings');
   }
 
   /**
@@ -264,6 +270,7 @@ export class Http2Connection<Head> {
       this.#streams.sender.ping(0, keepalivePing);
       this.flush();
     } else if (nowMs - this.#keepalivePingMs >= timeoutMs) {
+      this.#streams.report('ping-unanswered');
       this.#lost();
     }
   }
@@ -279,6 +286,7 @@ export class Http2Connection<Head> {
     }
     this.#stalledSinceMs ??= nowMs;
     if (nowMs - this.#stalledSinceMs < limits.http2StalledMs) return;
+    this.#streams.report('responses-unread', { bytes: waitingBytes });
     this.#goAway(ErrorCode.enhanceYourCalm, 'answers are not read');
   }
 

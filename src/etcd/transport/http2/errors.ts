@@ -1,3 +1,5 @@
+import type { EndingReason } from '../../calls/ending-reasons.ts';
+
 /** RFC 9113 section 7: why a stream or a connection ended. */
 export const ErrorCode = {
   noError: 0x0,
@@ -22,9 +24,11 @@ export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];
 export class ConnectionError extends Error {
   override readonly name = 'ConnectionError';
   readonly code: ErrorCode;
+  readonly reason: EndingReason;
 
-  constructor(code: ErrorCode, message: string) {
+  constructor(code: ErrorCode, message: string, reason: EndingReason = 'protocol-error') {
     super(message);
     this.code = code;
+    this.reason = reason;
   }
 }

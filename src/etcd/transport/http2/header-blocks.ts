@@ -88,7 +88,8 @@ export class BlockFragments {
       this.#sizeBytes > limits.http2HeaderBlockBytesMax ||
       this.#parts.length > limits.http2ContinuationFramesMax;
     if (isTooMuch) {
-      throw new ConnectionError(ErrorCode.enhanceYourCalm, 'a header block without an end');
+      const message = 'a header block without an end';
+      throw new ConnectionError(ErrorCode.enhanceYourCalm, message, 'frame-flood');
     }
     this.#parts.push(Buffer.from(bytes.subarray(start, end)));
   }

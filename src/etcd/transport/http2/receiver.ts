@@ -316,5 +316,5 @@ function frameSizeError(what: string): ConnectionError {
 }
 
 function calm(what: string): ConnectionError {
-  return new ConnectionError(ErrorCode.enhanceYourCalm, what);
+  return new ConnectionError(ErrorCode.enhanceYourCalm, what, 'frame-flood');
 }

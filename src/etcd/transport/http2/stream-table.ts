@@ -1,5 +1,8 @@
+import type { LogFields } from '../../../base/log.ts';
 import { SlotTable } from '../../../base/slot-table.ts';
 import { type Client, clientOf } from '../../calls/client.ts';
+import type { EndingReason } from '../../calls/ending-reasons.ts';
+import type { Endings } from '../../calls/endings.ts';
 import { limits } from '../../config/limits.ts';
 import type { Arrivals, Backlog, Hold, MemoryAccount } from '../../sharing/memory-account.ts';
 import type { ConnectionEnds } from '../connection-ends.ts';
@@ -26,6 +29,7 @@ type StreamTableParts<Head> = {
   readonly closed: () => void;
   readonly ends: ConnectionEnds;
   readonly memory: MemoryAccount;
+  readonly endings: Endings;
   /** Drops the connection. */
   readonly destroy: () => void;
 };
@@ -109,6 +113,7 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
     if (isFull || !this.#countStream()) {
       // This is no reset of the peer's: it wastes no work, and may be none of the peer's doing.
       this.#lastRefusedId = id;
+      this.report(isFull ? 'too-many-streams' : 'too-much-open');
       this.sender.resetStream(id, ErrorCode.refusedStream);
       return undefined;
     }
@@ -129,6 +134,9 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
     this.#countReset();
     this.sender.resetStream(id, code);
     const stream = this.#open.get(id);
+    // A late frame on a closed stream ends nothing.
+    if (stream !== undefined || code !== ErrorCode.streamClosed)
+      this.report('protocol-error', { stream: id, 'http2-code': code });
     if (stream === undefined) this.#closed.add(id, true);
     else this.#abort(stream, code, true);
   }
@@ -143,6 +151,11 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
     const isRapid = this.nowMs - stream.openedMs < limits.http2RapidResetMs;
     if (isRapid && !stream.hasAnswered) this.#countReset();
     this.#abort(stream, ErrorCode.cancel, false);
+  }
+
+  /** Reports that the member ends this connection or one of its streams. */
+  report(reason: EndingReason, fields?: LogFields): void {
+    this.#parts.endings.report(reason, { remote: this.ends.remote, ...fields });
   }
 
   /** From here on only streams that the peer has opened already are served. */
@@ -219,7 +232,10 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
     const isSpent =
       this.#answerBytes > limits.http2UnreadAnswersBytes &&
       memory.heldBytes >= memory.capacityBytes;
-    if (isSpent && !memory.admits(this.#client, bytes)) return false;
+    if (isSpent && !memory.admits(this.#client, bytes)) {
+      this.report('response-dropped');
+      return false;
+    }
     stream.answerBytes = bytes;
     this.#answerBytes += bytes;
     return true;
@@ -302,7 +318,8 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
 
   #countReset(): void {
     if (this.#resets.take(this.nowMs)) return;
-    throw new ConnectionError(ErrorCode.enhanceYourCalm, 'too many streams are reset');
+    const message = 'too many streams are reset';
+    throw new ConnectionError(ErrorCode.enhanceYourCalm, message, 'too-many-resets');
   }
 }
 

@@ -3,6 +3,7 @@ import { systemClock } from '../../../base/clock.ts';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import type { Log } from '../../../base/log.ts';
 import type { TlsContext } from '../../../base/net/tls-context.ts';
+import { Endings } from '../../calls/endings.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 
 const CHECK_MS = 1_000;
@@ -14,6 +15,7 @@ const CHECK_MS = 1_000;
 export class OpenConnections {
   readonly #files: CertificateFiles;
   readonly #log: Log;
+  readonly #endings: Endings;
   /** The kind of connections, for log lines. */
   readonly #endpoint: string;
   /** Each with the files that it was last judged by. */
@@ -22,7 +24,8 @@ export class OpenConnections {
   #isChecking = false;
   #stop: (() => void) | undefined;
 
-  constructor(files: CertificateFiles, log: Log, endpoint: string) {
+  constructor(files: CertificateFiles, log: Log, endpoint: string, endings = new Endings()) {
+    this.#endings = endings;
     this.#files = files;
     this.#log = log;
     this.#endpoint = endpoint;
@@ -59,6 +62,7 @@ export class OpenConnections {
       this.#open.set(socket, context);
       if (!context.stillTrusts(socket)) {
         connections += 1;
+        this.#endings.count('ca-removed');
         socket.destroy();
       }
       await yieldToLoop();

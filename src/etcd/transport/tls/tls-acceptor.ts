@@ -4,8 +4,10 @@ import type { Log } from '../../../base/log.ts';
 import { nameLookup } from '../../../base/net/name-lookup.ts';
 import type { TlsContext } from '../../../base/net/tls-context.ts';
 import { nodeTls } from '../../../base/node-http.ts';
+import { Endings } from '../../calls/endings.ts';
 import { limits } from '../../config/limits.ts';
 import type { TlsSettings } from '../../config/tls-settings.ts';
+import { closeOnError } from '../close-for.ts';
 import { plainAddress } from '../connection-ends.ts';
 import { CertificateFiles } from './certificate-files.ts';
 import { OpenConnections } from './open-connections.ts';
@@ -19,6 +21,7 @@ export type TlsAcceptorOptions = {
   /** The kind of port, for log lines. */
   readonly endpoint: 'client' | 'peer';
   readonly log: Log;
+  readonly endings?: Endings;
   /** Receives the secured connection; `alpnProtocol` is the negotiated protocol. */
   readonly secured: (socket: TLSSocket) => void;
 };
@@ -44,6 +47,7 @@ export class TlsAcceptor {
   readonly #asksForCertificate: boolean;
   readonly #refusals: RefusalLog;
   readonly #open: OpenConnections;
+  readonly #endings: Endings;
   #context: TlsContext;
 
   /** Throws when the certificate files cannot be used. */
@@ -53,7 +57,8 @@ export class TlsAcceptor {
     this.#files = new CertificateFiles(settings, 'clients', log);
     this.#asksForCertificate = settings.trustedCaFile !== '' || settings.clientCertAuth;
     this.#context = this.#files.context();
-    this.#open = new OpenConnections(this.#files, log, options.endpoint);
+    this.#endings = options.endings ?? new Endings();
+    this.#open = new OpenConnections(this.#files, log, options.endpoint, this.#endings);
     this.#refusals = new RefusalLog(log);
     this.#server = nodeTls().createServer({
       ...this.#context.options,
@@ -80,7 +85,7 @@ export class TlsAcceptor {
   }
 
   async #check(socket: TLSSocket): Promise<void> {
-    socket.on('error', () => socket.destroy());
+    closeOnError(this.#endings, socket);
     const shown = this.#asksForCertificate ? this.#context.verifyClient(socket) : undefined;
     if (shown !== undefined) this.#open.add(socket, this.#context);
     const address = plainAddress(socket.remoteAddress ?? '');
@@ -94,6 +99,8 @@ export class TlsAcceptor {
     const { endpoint } = this.#options;
     const { remoteAddress = '', remotePort = '' } = underlying(socket);
     const address = plainAddress(remoteAddress);
+    // A client that hangs up, as a TCP probe does, has ended the connection itself.
+    if ((error as NodeJS.ErrnoException).code !== 'ECONNRESET') this.#endings.count('tls-refused');
     this.#refusals.tell(`rejected connection on ${endpoint} endpoint`, address, reasonOf(error), {
       'remote-addr': `${address}:${remotePort}`,
       'server-name': socket.servername === false ? '' : (socket.servername ?? ''),

@@ -1,0 +1,31 @@
+import type { Server } from 'node:http';
+import type { Duplex } from 'node:stream';
+import type { EndingReason } from '../../calls/ending-reasons.ts';
+import type { Endings } from '../../calls/endings.ts';
+import { connectionEnds } from '../../transport/connection-ends.ts';
+
+/**
+ * Reports the connections that Node's HTTP server and the framework close. It only listens, and
+ * needs the framework's own listener of `clientError`: with any listener, Node no longer answers.
+ */
+export function reportNodeEndings(server: Server, endings: Endings): void {
+  server.prependListener('clientError', (error: NodeJS.ErrnoException, socket: Duplex) => {
+    const reason = reasonOf(error.code ?? '');
+    if (reason === undefined || socket.destroyed) return;
+    endings.report(reason, { remote: connectionEnds(socket).remote, error });
+  });
+  server.prependListener('connection', (socket: Duplex) => {
+    // The only timeout on a socket is that between requests.
+    socket.on('timeout', () => {
+      endings.report('idle-connection', { remote: connectionEnds(socket).remote });
+    });
+  });
+}
+
+function reasonOf(code: string): EndingReason | undefined {
+  if (code === 'ERR_HTTP_REQUEST_TIMEOUT') return 'silent-connection';
+  if (code === 'HPE_HEADER_OVERFLOW') return 'request-too-large';
+  // The client left within a request.
+  if (code === 'HPE_INVALID_EOF_STATE') return undefined;
+  return code.startsWith('HPE_') ? 'protocol-error' : undefined;
+}

@@ -1,0 +1,94 @@
+import type { Clock } from '../../base/clock.ts';
+import { type Log, type LogFields, silentLog } from '../../base/log.ts';
+import { Code, isEtcdError, LoadingError, StatusError } from '../errors.ts';
+import { type EndingReason, endingRows } from './ending-reasons.ts';
+
+/** Any stranger can cause these lines, so each reason gets only a few in a period. */
+const PERIOD_MS = 10_000;
+const LINES_MAX = 3;
+
+type Period = { readonly startMs: number; lines: number; unlogged: number };
+
+/** Counts and logs what a member ends by its own choice; ending-reasons.ts has the reasons. */
+export class Endings {
+  /** For the metric. It has every reason from the start, so that the first one shows as a rise. */
+  readonly totals = Object.fromEntries(
+    Object.keys(endingRows).map((reason) => [reason, 0]),
+  ) as Record<EndingReason, number>;
+  readonly #log: Log;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #periods = new Map<EndingReason, Period>();
+
+  /** Without arguments it only counts, for parts that run outside a member. */
+  constructor(log = silentLog, clock: Pick<Clock, 'monotonicMs'> = { monotonicMs: () => 0 }) {
+    this.#log = log;
+    this.#clock = clock;
+  }
+
+  /** `fields` name the other side, as `remote` if it is a client, and any detail of the cause. */
+  report(reason: EndingReason, fields: LogFields): void {
+    this.count(reason);
+    const nowMs = this.#clock.monotonicMs();
+    let period = this.#periods.get(reason);
+    if (period === undefined || nowMs - period.startMs >= PERIOD_MS) {
+      period = { startMs: nowMs, lines: 0, unlogged: period?.unlogged ?? 0 };
+      this.#periods.set(reason, period);
+    }
+    if (period.lines === LINES_MAX) return void (period.unlogged += 1);
+    const { line, level } = endingRows[reason];
+    const repeated = period.unlogged > 0 && { repeated: period.unlogged };
+    this.#log[level](line, { reason, ...fields, ...repeated });
+    period.lines += 1;
+    period.unlogged = 0;
+  }
+
+  /** For a caller that writes the reason's log line itself. */
+  count(reason: EndingReason): void {
+    this.totals[reason] += 1;
+  }
+
+  /** Is told of every error that a client gets, and reports those that are the member's choice. */
+  callFailed(error: unknown, path: string, remote: string | undefined): void {
+    const reason = reasonOf(error);
+    if (reason === undefined) return;
+    this.report(reason, { remote, path, error, ...marks.get(error as Error)?.fields });
+  }
+}
+
+const marks = new WeakMap<Error, { reason: EndingReason; fields: LogFields }>();
+
+/** Marks an error whose code and message, being etcd's, do not tell why the member chose it. */
+export function endedFor<E extends Error>(
+  reason: EndingReason,
+  error: E,
+  fields: LogFields = {},
+): E {
+  marks.set(error, { reason, fields });
+  return error;
+}
+
+function reasonOf(error: unknown): EndingReason | undefined {
+  if (!(error instanceof Error)) return undefined;
+  const mark = marks.get(error);
+  if (mark !== undefined) return mark.reason;
+  if (error instanceof LoadingError) return 'loading-snapshot';
+  if (error instanceof StatusError) {
+    // The errors of this code that concern requests are all marked.
+    if (error.code === Code.resourceExhausted) return 'response-too-large';
+    // A lock or an election wraps the errors of the calls that it makes.
+    return reasonOf(error.cause);
+  }
+  if (isEtcdError(error, 'RequestTooManyRequests')) return 'too-many-requests';
+  if (isEtcdError(error, 'RequestTooLarge')) return 'request-too-large';
+  if (isEtcdError(error, 'NoLeader')) return 'no-leader';
+  if (isEtcdError(error, 'Stopped')) return 'stopping';
+  return isEtcdError(error, ...timeouts) ? 'request-timeout' : undefined;
+}
+
+const timeouts = [
+  'Timeout',
+  'TimeoutDueToLeaderFail',
+  'TimeoutDueToConnectionLost',
+  'TimeoutWaitAppliedIndex',
+  'TimeoutLeaderTransfer',
+] as const;
