@@ -190,7 +190,7 @@ const calls = {
     line: 'ended a stream or watch: its user was deleted',
     level: 'warn',
     when: 'The user that opened the stream [was deleted](../guides/users.md#drift-and-deletion).',
-    result: '`permission denied`',
+    result: '`permission denied`; behind grpc-proxy, a compaction',
   },
   'watch-compacted': {
     line: 'canceled a watch: its next revision was compacted',

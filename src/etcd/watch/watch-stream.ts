@@ -21,6 +21,8 @@ export interface WatchSink {
   drained(): Promise<void>;
   /** Ends the stream with an error. */
   fail(error: Error): void;
+  /** True for good once the stream's user is deleted. It may get no more events or progress. */
+  isCutOff?(): boolean;
 }
 
 /** What a stream needs of the hub; see watch-hub.ts. */
@@ -118,7 +120,9 @@ export class WatchStream {
   create(request: WatchCreate, refusal?: string): void {
     if (this.#isClosed) return;
     if (request.startRevision < 0) return this.#refuse(new EtcdError('Compacted').message);
-    if (refusal !== undefined) return this.#refuse(refusal);
+    // A proxy would drop the refusal. The watcher gets no event, and `cancelProxied` ends it.
+    const isDoomed = mayBeProxied(request) && this.#sink.isCutOff?.() === true;
+    if (refusal !== undefined && !isDoomed) return this.#refuse(refusal);
     const target = watchTarget(request.key, request.rangeEnd);
     if (target === undefined) return this.#refuse('mvcc: watcher range is empty');
     if (request.watchId !== 0n && this.#isTaken(request.watchId)) {
@@ -160,7 +164,7 @@ export class WatchStream {
    * client has to ask again. A report never overtakes undelivered events (etcd issue 15220).
    */
   requestProgress(): void {
-    if (this.#isFull || this.#watchers.size === 0) return;
+    if (!this.#takesMore() || this.#watchers.size === 0) return;
     for (const watcher of this.#watchers.values()) if (!this.#hub.isUpToDate(watcher)) return;
     this.#send(this.#hub.revision, emptyBytes, encodeWatchResponse({ watchId: NO_WATCH_ID }));
   }
@@ -171,7 +175,7 @@ export class WatchStream {
       if (!watcher.options.progressNotify) continue;
       const wasActive = watcher.wasActive;
       watcher.wasActive = false;
-      if (wasActive || this.#isFull || !this.#hub.isUpToDate(watcher)) continue;
+      if (wasActive || !this.#takesMore() || !this.#hub.isUpToDate(watcher)) continue;
       this.#send(this.#hub.revision, emptyBytes, encodeWatchResponse({ watchId: watcher.id }));
     }
   }
@@ -186,6 +190,26 @@ export class WatchStream {
     this.#forget(watcher);
     this.#compacted.add(watcher.id);
     this.#reply(0, { watchId: watcher.id, canceled: true, compactRevision });
+  }
+
+  /**
+   * Ends the watches of clients behind etcd's grpc-proxy once this stream's user is deleted. The
+   * proxy serves all from one stream with the token of the first, and passes on no ending but a
+   * compaction. The revision named is the first one not sent, so resuming there loses nothing.
+   * Returns false if no watcher may be a proxy's.
+   */
+  cancelProxied(): boolean {
+    const proxied = [...this.#watchers.values()].filter(({ options }) => mayBeProxied(options));
+    const cancelReason = new EtcdError('PermissionDenied').message;
+    for (const watcher of proxied) {
+      const { id: watchId, nextRevision } = watcher;
+      const unsent = this.#hub.isUpToDate(watcher) ? this.#hub.revision + 1 : nextRevision;
+      this.#hub.endings.report('user-deleted', { remote: this.client.address, revision: unsent });
+      this.#forget(watcher);
+      const reply = { watchId, canceled: true, compactRevision: unsent, cancelReason };
+      this.#send(0, emptyBytes, encodeWatchResponse(reply));
+    }
+    return proxied.length > 0;
   }
 
   /**
@@ -208,7 +232,7 @@ export class WatchStream {
 
   /** Sends one response, or its fragments. Returns false if the stream is full or closed. */
   offer(watcher: Watcher, events: Events, revision: number): boolean {
-    if (this.#isFull || this.#isClosed) return false;
+    if (!this.#takesMore()) return false;
     const { memory } = this.#hub;
     const { joined } = events;
     if (
@@ -272,6 +296,12 @@ export class WatchStream {
     if (this.#isClosed) return;
     this.close();
     this.#sink.fail(error);
+  }
+
+  /** A stream that is cut off counts as full, so that its watchers keep their places. */
+  #takesMore(): boolean {
+    if (this.#sink.isCutOff?.() === true) this.#isFull = true;
+    return !this.#isFull && !this.#isClosed;
   }
 
   #takeId(): bigint {
@@ -343,6 +373,12 @@ function watchTarget(key: Uint8Array, rangeEnd: Uint8Array): WatchTarget | undef
   if (rangeEnd.length === 0) return latin1Text(from);
   if (rangeEnd.length === 1 && rangeEnd[0] === 0) return { from, to: undefined };
   return compareBytes(from, rangeEnd) < 0 ? { from, to: rangeEnd } : undefined;
+}
+
+/** grpc-proxy asks for exactly these options, whatever its own clients ask for. */
+function mayBeProxied(options: WatcherOptions): boolean {
+  const { prevKv, progressNotify, noPut, noDelete, fragment } = options;
+  return prevKv && progressNotify && !noPut && !noDelete && !fragment;
 }
 
 function watcherBytes(target: WatchTarget): number {

@@ -1,13 +1,16 @@
 import type { Clock } from '../../../base/clock.ts';
+import { endedFor } from '../../calls/endings.ts';
 import { EtcdError } from '../../errors.ts';
 import type { Access } from '../../service/access.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
 import { ForwardedStream, withSignal } from '../forwarded-stream.ts';
 
 const CHECK_MS = 1_000;
+/** A client that keeps opening watches must not keep its stream for good. */
+const DELAYS_MAX = 10;
 
 /**
- * Ends the streams of a deleted user, which etcd leaves open. Nothing is sent on one once this
+ * Ends the streams of a deleted user, which etcd leaves open. No data is sent on one once this
  * member has applied the deletion, and it fails at the next check.
  */
 export class UserStreams {
@@ -41,15 +44,22 @@ export class UserStreams {
   }
 }
 
-class UserStream extends ForwardedStream {
+export class UserStream extends ForwardedStream {
   /** For the handler. It is also aborted once the user is deleted. */
   readonly call: Call;
+  /**
+   * Set by a handler that asks `isCutOff` itself before it sends data; its writes are not dropped.
+   * It is called before the stream fails, and returns true if it has sent something. The failure
+   * then waits for the next check, because etcd's Go client drops unread messages when it comes.
+   */
+  beforeFailure: (() => boolean) | undefined;
   readonly #access: Access;
   readonly #onOver: () => void;
   readonly #controller = new AbortController();
   /** The user, and an auth revision at which it existed. Its token may expire later. */
   #user: { readonly name: string; readonly revision: number } | undefined;
   #isDeleted = false;
+  #delays = 0;
 
   constructor(stream: RpcStream, call: Call, access: Access, onOver: () => void) {
     super(stream);
@@ -65,26 +75,30 @@ class UserStream extends ForwardedStream {
   }
 
   check(): void {
-    if (this.#isCutOff()) this.end();
+    if (!this.isCutOff()) return;
+    if (this.beforeFailure?.() === true && this.#delays < DELAYS_MAX) this.#delays += 1;
+    else this.end();
   }
 
   override write(message: Uint8Array): boolean {
-    return this.#isCutOff() || super.write(message);
+    return this.#dropsWrites() || super.write(message);
   }
 
   override writeParts(head: Uint8Array, headBytes: number, rest: Uint8Array): boolean {
-    return this.#isCutOff() || super.writeParts(head, headBytes, rest);
+    return this.#dropsWrites() || super.writeParts(head, headBytes, rest);
   }
 
   override writeInChunks(chunks: readonly Uint8Array[]): boolean {
-    return this.#isCutOff() || super.writeInChunks(chunks);
+    return this.#dropsWrites() || super.writeInChunks(chunks);
   }
 
   /** A stream whose messages were dropped must not end as a success. */
   override end(): void {
     this.#onOver();
     if (!this.#isDeleted) return super.end();
-    const error = new EtcdError('PermissionDenied');
+    const error = endedFor('user-deleted', new EtcdError('PermissionDenied'), {
+      user: this.#user?.name,
+    });
     super.fail(error);
     this.#controller.abort(error);
   }
@@ -94,11 +108,16 @@ class UserStream extends ForwardedStream {
     super.fail(error);
   }
 
-  #isCutOff(): boolean {
+  /** Once true, it stays so. */
+  isCutOff(): boolean {
     if (this.#isDeleted || !this.#access.isEnabled) return this.#isDeleted;
     if (this.#user === undefined) this.#identify();
     else this.#isDeleted = !this.#access.hasUserSince(this.#user.name, this.#user.revision);
     return this.#isDeleted;
+  }
+
+  #dropsWrites(): boolean {
+    return this.beforeFailure === undefined && this.isCutOff();
   }
 
   /** A token that must be verified or waited for names its user only later. */

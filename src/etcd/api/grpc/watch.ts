@@ -12,6 +12,7 @@ import type { Call, RpcStream } from '../../transport/rpc.ts';
 import type { ObservedStream } from '../observed-calls.ts';
 import { decodeMessage } from './interceptors.ts';
 import { HEADER_BYTES_MAX, type ResponseHeader } from './response-header.ts';
+import { UserStream } from './user-streams.ts';
 
 /** Holds the header, watch id and fragment flag of a response during one synchronous write. */
 const scratch = new Uint8Array(HEADER_BYTES_MAX + 2 * FIELD_BYTES_MAX);
@@ -27,6 +28,7 @@ export function serveWatch(
   service: WatchService,
   observed: ObservedStream,
 ): void {
+  const ofUser = stream instanceof UserStream ? stream : undefined;
   const watches = service.open({
     get client() {
       return observed.client;
@@ -41,7 +43,9 @@ export function serveWatch(
     },
     drained: () => stream.drained().then(() => stream.resume()),
     fail: (error) => stream.fail(error),
+    isCutOff: () => ofUser?.isCutOff() === true,
   });
+  if (ofUser !== undefined) ofUser.beforeFailure = () => watches.cancelProxied();
   const onAbort = (): void => watches.fail(call.signal.reason as Error);
   if (call.signal.aborted) return onAbort();
   call.signal.addEventListener('abort', onAbort, { once: true });
