@@ -17,6 +17,9 @@ import { OwnEntries } from './own-entries.ts';
 import { SequentialIds } from './sequential-ids.ts';
 import { assertMayWait, type PendingBound } from './too-many-requests.ts';
 
+/** Callers that wait for a late answer. A lost entry gives none, so the oldest is dropped. */
+const LATE_MAX = 10_000;
+
 /** A local request on its way through the log, with its waiting caller. */
 export class Proposal implements Cancelable, Link<Proposal>, TimedProposal {
   readonly requestId: bigint;
@@ -56,7 +59,7 @@ export class Proposal implements Cancelable, Link<Proposal>, TimedProposal {
   }
 
   cancel(): void {
-    this.#proposals.fail(this, new EtcdError('Canceled'));
+    this.#proposals.giveUp(this, new EtcdError('Canceled'));
   }
 }
 
@@ -79,6 +82,8 @@ export class Proposals {
   readonly #waiting = new Chain<Proposal>();
   readonly #byId = new SlotTable<Proposal>();
   readonly #own: OwnEntries<Proposal>;
+  /** Callers that have had their error and still want the answer, oldest first. */
+  readonly #late = new Map<bigint, Caller<Answer>>();
   #waitingBytes = 0;
   #applyingId = 0n;
   /** For metrics: callers that got no answer from the log. */
@@ -106,7 +111,7 @@ export class Proposals {
   }
 
   isAwaited(requestId: bigint): boolean {
-    return this.#find(requestId) !== undefined;
+    return this.#find(requestId) !== undefined || this.#late.has(requestId);
   }
 
   /**
@@ -146,7 +151,7 @@ export class Proposals {
 
   answer(requestId: bigint, answer: Answer): void {
     const proposal = this.#find(requestId);
-    if (proposal === undefined) return;
+    if (proposal === undefined) return this.#takeLate(requestId)?.answered(answer);
     this.#timing.proposalEnded(proposal, true, answer);
     this.#forget(proposal);
     proposal.caller.answered(answer);
@@ -161,7 +166,7 @@ export class Proposals {
   /** Ends a proposal that is applied, and returns its caller, who still needs the response. */
   takeCaller(requestId: bigint, revision: number): Caller<Answer> | undefined {
     const proposal = this.#find(requestId);
-    if (proposal === undefined) return undefined;
+    if (proposal === undefined) return this.#takeLate(requestId);
     this.#timing.proposalEnded(proposal, true, { body: emptyBytes, revision });
     this.#forget(proposal);
     return proposal.caller;
@@ -170,7 +175,7 @@ export class Proposals {
   /** Gives the caller the error that raft or apply returned. */
   refuse(requestId: bigint, error: Error): void {
     const proposal = this.#find(requestId);
-    if (proposal === undefined) return;
+    if (proposal === undefined) return void this.#takeLate(requestId);
     this.#timing.proposalEnded(proposal, true, undefined);
     this.#forget(proposal);
     proposal.caller.failed(error);
@@ -193,6 +198,18 @@ export class Proposals {
     proposal.caller.failed(error);
   }
 
+  /** Like `fail`. If the entry has gone to a leader, the error offers its late answer. */
+  giveUp(proposal: Proposal, error: EtcdError): void {
+    const { requestId, sentInTerm } = proposal;
+    if (sentInTerm !== undefined) {
+      error.awaitLateAnswer = (answered) => {
+        this.#late.set(requestId, { answered, failed: () => {}, waitsFor: () => {} });
+        if (this.#late.size > LATE_MAX) this.#takeLate(this.#late.keys().next().value as bigint);
+      };
+    }
+    this.fail(proposal, error);
+  }
+
   /**
    * Fails timed-out proposals. `leaderSinceMs` selects etcd's error for a failed or a slow leader.
    */
@@ -206,7 +223,7 @@ export class Proposals {
       const startedBefore = leaderSinceMs - proposal.startedMs;
       const leaderFailed = startedBefore > 0 && startedBefore < 2 * electionTimeoutMs;
       const name = leaderFailed ? 'TimeoutDueToLeaderFail' : 'Timeout';
-      this.fail(proposal, new EtcdError(name));
+      this.giveUp(proposal, new EtcdError(name));
       expired += 1;
     }
     return expired;
@@ -233,7 +250,7 @@ export class Proposals {
     for (const proposal of this.#waiting.all()) {
       if (proposal.sentInTerm === undefined || proposal.sentInTerm >= lost.before) continue;
       if (proposal.requestId === this.#applyingId) continue;
-      this.fail(proposal, new EtcdError('TimeoutDueToLeaderFail'));
+      this.giveUp(proposal, new EtcdError('TimeoutDueToLeaderFail'));
       failed += 1;
     }
     return failed;
@@ -246,6 +263,12 @@ export class Proposals {
   #find(requestId: bigint): Proposal | undefined {
     const proposal = this.#byId.get(lowBits(requestId));
     return proposal?.requestId === requestId ? proposal : undefined;
+  }
+
+  #takeLate(requestId: bigint): Caller<Answer> | undefined {
+    const caller = this.#late.get(requestId);
+    this.#late.delete(requestId);
+    return caller;
   }
 
   #forget(proposal: Proposal): void {

@@ -35,6 +35,7 @@ import { Drain } from '../service/drain.ts';
 import { FailoverService } from '../service/failover.ts';
 import { KvService, type KvServiceOptions } from '../service/kv.ts';
 import { LeaseService, type LeaseServiceOptions } from '../service/lease.ts';
+import { LockQueues } from '../service/lock-queues.ts';
 import { MaintenanceService, type SnapshotSource } from '../service/maintenance.ts';
 import { ServingStatus } from '../service/serving-status.ts';
 import { SpaceGuard } from '../service/space-guard.ts';
@@ -163,6 +164,7 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
     top: createTopService(parts),
     auth: createAuthService(parts, access),
     access,
+    lockQueues: new LockQueues(access, clock, parts.log),
     serving,
   };
 }

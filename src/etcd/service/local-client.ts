@@ -21,7 +21,10 @@ export type WatchedEvents = {
  */
 export interface LocalClient {
   range(request: RangeRequestInit): Promise<RangeResponse>;
-  txn(request: TxnRequestInit): Promise<TxnResponse>;
+  /** `late` gets the response of a transaction that fails for its caller and takes effect later. */
+  txn(request: TxnRequestInit, late?: (response: TxnResponse) => void): Promise<TxnResponse>;
+  /** Throws if the caller no longer waits. */
+  throwIfEnded(): void;
   /** Returns the header of the answer. */
   deleteKey(key: Uint8Array): Promise<ResponseHeader>;
   grantLease(ttlSeconds: number): Promise<LeaseGrantResponse>;
