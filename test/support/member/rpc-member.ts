@@ -196,6 +196,8 @@ export class RpcMember {
     async (ID) => ({ ID, TTL: 3, grantedTTL: 9, header: { revision: 77 } });
   snapshotChunks: readonly Uint8Array[] = [];
   snapshotCloses = 0;
+  /** What reads wait for while the store says that it is loading. */
+  loading: Promise<void> | undefined;
 
   constructor(options: RpcMemberOptions = {}) {
     const config = configOf(['--quota-backend-bytes=1000000', ...(options.flags ?? [])]);
@@ -346,11 +348,14 @@ export class RpcMember {
   /** The real state in memory, with stand-ins for the operations that need files. */
   #state() {
     const { machine } = this;
+    const loading = () => this.loading;
     return {
       get current() {
         return { ...machine.state, applier: machine.applier };
       },
-      loading: undefined,
+      get loading() {
+        return loading();
+      },
       defragment: async () => {
         this.defragmentations += 1;
         if (this.defragmentFailure !== undefined) throw this.defragmentFailure;

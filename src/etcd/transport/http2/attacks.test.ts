@@ -1,16 +1,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
+import { turns } from '../../../../test/support/manual-clock.ts';
+import { ended } from '../../../../test/support/member/ended.ts';
 import { grpcMessage, Http2Peer } from '../../../../test/support/network/http2-peer.ts';
-import { silentLog } from '../../../base/log.ts';
+import {
+  bidiPath,
+  echoPath,
+  listPath,
+  stuckPath,
+  type World,
+  withPeer,
+} from '../../../../test/support/network/http2-world.ts';
 import { limits } from '../../config/limits.ts';
 import { unrefusableJob } from '../../sharing/job.ts';
-import type { MemoryAccount } from '../../sharing/memory-account.ts';
-import type { Scheduler } from '../../sharing/scheduler.ts';
-import { unshared } from '../../sharing/sharing.ts';
-import { Http2GrpcServer } from '../grpc/http2-grpc-server.ts';
-import type { Keepalive } from '../grpc-server.ts';
-import type { Rpc, RpcStream } from '../rpc.ts';
 import { ErrorCode } from './errors.ts';
 import { Flag, FrameType, PREFACE } from './frames.ts';
 
@@ -19,69 +21,7 @@ import { Flag, FrameType, PREFACE } from './frames.ts';
  * so token buckets never refill.
  */
 
-const echoPath = '/test.Echo/Echo';
-const stuckPath = '/test.Echo/Stuck';
-const listPath = '/test.Echo/List';
-const bidiPath = '/test.Echo/Bidi';
 const noBytes = Buffer.alloc(0);
-
-type World = {
-  readonly peer: Http2Peer;
-  readonly clock: ManualClock;
-  readonly server: Http2GrpcServer;
-  readonly memory: MemoryAccount;
-  readonly scheduler: Scheduler;
-  /** Answers that `stuckPath` waits for. */
-  readonly stuck: (() => void)[];
-  readonly streams: RpcStream[];
-  handled: number;
-};
-
-async function withPeer(
-  run: (world: World) => Promise<void>,
-  options: {
-    readonly streams?: number;
-    readonly greets?: boolean;
-    readonly keepalive?: Keepalive;
-    readonly capacityBytes?: number;
-  } = {},
-): Promise<void> {
-  const clock = new ManualClock();
-  const peer = new Http2Peer();
-  const stuck: (() => void)[] = [];
-  const streams: RpcStream[] = [];
-  const rpcs: Rpc[] = [
-    { kind: 'unary', path: echoPath, handle: (request) => (world.handled++, request) },
-    {
-      kind: 'unary',
-      path: stuckPath,
-      handle: (request) => new Promise((resolve) => stuck.push(() => resolve(request))),
-    },
-    { kind: 'server-stream', path: listPath, open: (stream) => void streams.push(stream) },
-    { kind: 'bidi-stream', path: bidiPath, open: (stream) => void streams.push(stream) },
-  ];
-  const sharing = unshared({ clock, capacityBytes: options.capacityBytes ?? Infinity });
-  const { memory, scheduler } = sharing;
-  const server = new Http2GrpcServer({
-    sharing,
-    rpcs,
-    receiveBytesMax: 4 * 1024 * 1024,
-    concurrentStreamsMax: options.streams ?? 2 ** 32 - 1,
-    ...(options.keepalive === undefined ? {} : { keepalive: options.keepalive }),
-    clock,
-    log: silentLog,
-  });
-  const world: World = { peer, clock, server, memory, scheduler, stuck, streams, handled: 0 };
-  server.accept(peer.serverSide);
-  if (options.greets !== false) peer.greet();
-  try {
-    await run(world);
-  } finally {
-    peer.destroy();
-    await server.stop(0);
-  }
-  assert.equal(memory.heldBytes, 0, 'a closed connection holds no memory');
-}
 
 async function assertCalmed(peer: Http2Peer, words: RegExp): Promise<void> {
   const goodbye = await peer.goAway();
@@ -97,7 +37,7 @@ async function assertServed(peer: Http2Peer, id: number): Promise<void> {
 }
 
 test('rapid reset: endlessly opening and resetting streams ends the connection', async () => {
-  await withPeer(async ({ peer, stuck }) => {
+  await withPeer(async ({ peer, stuck, endings }) => {
     peer.together(() => {
       for (let i = 0; i <= limits.http2Resets.burst; i++) {
         peer.headers(2 * i + 1, stuckPath).message(2 * i + 1, Buffer.from('x'));
@@ -106,6 +46,7 @@ test('rapid reset: endlessly opening and resetting streams ends the connection',
     });
     await assertCalmed(peer, /reset/);
     assert.ok(stuck.length <= limits.http2Resets.burst + 1);
+    assert.deepEqual(ended(endings), { 'too-many-resets': 1 });
   });
 });
 
@@ -294,7 +235,7 @@ test('windows that overflow end their stream, or the connection', async () => {
 });
 
 test('a response is reset only if it is not read while other work waits for memory', async () => {
-  const run = async ({ peer, streams, clock, memory }: World): Promise<void> => {
+  const run = async ({ peer, streams, clock, memory, endings }: World): Promise<void> => {
     peer.settings([[4, 0]]);
     for (const id of [1, 3]) peer.headers(id, listPath).message(id, Buffer.from('go'));
     await peer.until(() => peer.all(FrameType.settings).length >= 3 && streams.length === 2);
@@ -311,6 +252,7 @@ test('a response is reset only if it is not read while other work waits for memo
     assert.deepEqual(await resetsAfterSlowReading(), []);
     void memory.room(unrefusableJob('a list'), 900_000);
     assert.deepEqual(await resetsAfterSlowReading(), [1]);
+    assert.deepEqual(ended(endings), { 'response-stalled': 1 });
   };
   await withPeer(run, { capacityBytes: 1_000_000 });
 });
@@ -461,7 +403,7 @@ test('a connection without SETTINGS is cut when its time is up', async () => {
 });
 
 test('a silent connection is pinged after two hours and closed if it does not reply', async () => {
-  await withPeer(async ({ peer, clock }) => {
+  await withPeer(async ({ peer, clock, endings }) => {
     await peer.until(() => peer.all(FrameType.settings).length >= 2);
     clock.advance(limits.grpcKeepaliveMs);
     await peer.until(() => peer.all(FrameType.ping).length === 1);
@@ -472,6 +414,7 @@ test('a silent connection is pinged after two hours and closed if it does not re
     clock.advance(limits.grpcKeepaliveMs);
     clock.advance(limits.grpcKeepaliveTimeoutMs);
     await peer.closed();
+    assert.deepEqual(ended(endings), { 'ping-unanswered': 1 });
   });
 });
 

@@ -3,11 +3,12 @@ import assert from 'node:assert/strict';
 import { createPrivateKey } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, connect as connectPlain, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type ConnectionOptions, connect } from 'node:tls';
+import { ended } from '../../../../test/support/member/ended.ts';
 import { configOf } from '../../../../test/support/member/parsed-command.ts';
 import {
   ecKey,
@@ -19,6 +20,7 @@ import {
 } from '../../../../test/support/network/certificate-maker.ts';
 import { until } from '../../../../test/support/until.ts';
 import { silentLog } from '../../../base/log.ts';
+import { Endings } from '../../calls/endings.ts';
 import { certificateSubject, TlsAcceptor } from './tls-acceptor.ts';
 
 const root = make({ subject: 'root', extensions: [x.authority()] });
@@ -34,7 +36,9 @@ async function serve(t: TestContext) {
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
   const flags = Object.keys(files).map((name) => `--${name}-file=${join(folder, name)}`);
   const refusals: unknown[] = [];
+  const endings = new Endings();
   const acceptor = new TlsAcceptor({
+    endings,
     settings: configOf(flags).security.clients,
     protocols: ['http/1.1'],
     endpoint: 'client',
@@ -63,8 +67,20 @@ async function serve(t: TestContext) {
     await until('the refusal is logged', () => refusals.length > 0);
     assert.match(String(refusals.shift()), words);
   };
-  return { call, refused, caFile: join(folder, 'trusted-ca') };
+  return { call, refused, endings, to, caFile: join(folder, 'trusted-ca') };
 }
+
+test('a trusted client may begin its handshake late, and a TCP probe is no refusal', async (t) => {
+  const { call, refused, endings, to } = await serve(t);
+  const socket = connectPlain(to);
+  connectPlain(to).end();
+  await refused(/hung up/);
+  assert.equal((await call({ socket, ...as(alice) })).answer, 'hello alice');
+  assert.deepEqual(ended(endings), {});
+  await call(as(stranger));
+  await refused(/unknown authority/);
+  assert.deepEqual(ended(endings), { 'tls-refused': 1 });
+});
 
 for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
   test(`${maxVersion}: no request is served without a trusted certificate`, async (t) => {
