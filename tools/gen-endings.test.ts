@@ -8,6 +8,7 @@ import { endingsPage, endingsPagePath } from './gen-endings.ts';
 const http2 = 'src/etcd/transport/http2/near-limits.test.ts';
 const sockets = 'src/etcd/transport/near-limits.test.ts';
 const api = 'src/etcd/api/near-limits.test.ts';
+const link = 'src/etcd/peer/peer-link.test.ts';
 const attacks = 'src/etcd/transport/http2/attacks.test.ts';
 
 /**
@@ -53,6 +54,14 @@ const closest: Record<EndingReason, readonly [file: string, name: string]> = {
     'gets its events although they are compacted',
   ],
   'watch-replies-unread': [api, 'may leave the most replies unread'],
+  'peer-read-timeout': [link, 'brings a byte now and then stays'],
+  'peer-write-timeout': ['src/etcd/peer/stream-writer.test.ts', 'a backlog of a minute stays open'],
+  'peer-no-answer': [link, 'gets the time that a slow link needs'],
+  'peer-snapshot-stalled': [link, 'gets minutes to store it'],
+  'peer-malformed': ['src/etcd/peer/streams.test.ts', 'a captured msgapp stream decodes'],
+  'peer-replaced': [link, 'a malformed stream and a replaced one'],
+  'peer-idle': [link, 'closes its idle connection before'],
+  'peer-removed': [link, 'keeps its streams while another is removed'],
 };
 
 const root = join(import.meta.dirname, '..');

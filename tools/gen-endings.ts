@@ -11,7 +11,7 @@ const head = `# Why a member ends a connection or call
 
 These are the reasons for which a member ends a connection, stream or call by its own choice. Each
 is counted in \`etcd_ts_endings_total{reason}\` and logged with the field \`reason\`. The field
-\`remote\` is the client's address.
+\`remote\` is the client's address, and \`remote-peer-id\` another member's id.
 
 A reason is logged at most three times in 10 s, and its next line has the number of omitted ones in
 \`repeated\`. The lines of \`tls-refused\` and \`ca-removed\` have no field \`reason\`. The first

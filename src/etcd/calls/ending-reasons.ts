@@ -206,6 +206,57 @@ const calls = {
   },
 } as const satisfies Record<string, EndingRow>;
 
+const peers = {
+  'peer-read-timeout': {
+    line: 'closed a stream from a peer: nothing arrived on it',
+    level: 'warn',
+    when: 'No byte has come for `--raft-read-timeout`. A running member sends one every 1.7 s.',
+    result: 'closed, and dialed again',
+  },
+  'peer-write-timeout': {
+    line: 'closed a stream to a peer: it took no bytes',
+    level: 'warn',
+    when: 'A backlog has [not moved](timeouts.md#slow-links) for `--raft-write-timeout`, or for 33 s more while the peer is heard on another connection.',
+    result: 'closed; it dials again',
+  },
+  'peer-no-answer': {
+    line: 'ended a request to a peer: no answer came',
+    level: 'warn',
+    when: 'A dial or a posted message has no answer after `--raft-read-timeout`, an election timeout and 1 s. A post gets 8 s more for each MB, up to 34 s, and anew after each MiB sent.',
+    result: 'closed',
+  },
+  'peer-snapshot-stalled': {
+    line: 'ended a snapshot for a peer: it made no progress',
+    level: 'warn',
+    when: 'The receiver has not begun to read within the time of a post. Or it has, and then takes no bytes for 30 s or does not answer the last for 5 min, plus up to 34 s.',
+    result: 'closed; the leader tries again',
+  },
+  'peer-malformed': {
+    line: 'closed a connection with a peer: its bytes are malformed',
+    level: 'warn',
+    when: "A stream's frame or a request is malformed, or a message exceeds 512 MiB.",
+    result: 'closed, or HTTP 400',
+  },
+  'peer-replaced': {
+    line: 'closed a stream to a peer: it has opened a new one',
+    level: 'info',
+    when: 'The peer opens a stream while its earlier one still seems open.',
+    result: 'the earlier one is closed',
+  },
+  'peer-idle': {
+    line: 'closed a connection on the peer port: it was idle',
+    level: 'info',
+    when: 'No further request has come for 5 s, or the headers of one take longer.',
+    result: 'closed',
+  },
+  'peer-removed': {
+    line: 'removed remote peer',
+    level: 'info',
+    when: 'The peer was removed from the cluster.',
+    result: 'its streams end; HTTP 410',
+  },
+} as const satisfies Record<string, EndingRow>;
+
 /**
  * Every reason for which a member ends a connection, stream or call by its own choice. The key is
  * the label of the metric and a field of the log line. `npm run gen` writes each section into
@@ -214,6 +265,7 @@ const calls = {
 export const endingSections = {
   Connections: connections,
   'Calls, streams and watches': calls,
+  'Between members': peers,
 } as const;
 
 type KeysOf<Section> = Section extends unknown ? keyof Section : never;

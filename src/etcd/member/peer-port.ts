@@ -51,6 +51,7 @@ export function createPeerPort(opened: OpenedMember, owner: PortOwner): PeerTran
     },
     handlers: new MemberPeerHandlers(opened, owner),
     metrics: metrics.peerMeter(boot.memberId),
+    endings: state.current.store.sharing.endings,
     clock: environment.clock,
     log: opened.log.child('peer'),
     listen: peerListeners(config, security),

@@ -44,11 +44,6 @@ export function networkMetrics(make: Instruments) {
       'Messages from a member that could not be used.',
       ['From'],
     ),
-    peerConnectionsEnded: make.counter(
-      'etcd_ts_peer_connections_ended_total',
-      'Connections to a member that this one has ended by its own choice.',
-      ['Remote', 'reason'],
-    ),
     peerRoundTripSeconds: make.histogram(
       'etcd_network_peer_round_trip_time_seconds',
       'Round trips between members.',
@@ -123,10 +118,6 @@ export class PeerMeter {
     const labels = { Local: this.#local, Remote: formatId(id) };
     this.#metrics.activePeers.set(labels, isActive ? 1 : 0);
     if (!isActive) this.#metrics.disconnectedPeers.inc(labels);
-  }
-
-  ended(id: bigint, reason: string): void {
-    this.#metrics.peerConnectionsEnded.inc({ Remote: formatId(id), reason });
   }
 
   roundTrip(id: bigint, seconds: number): void {

@@ -38,7 +38,8 @@ async function pair(
 ): Promise<[PeerMember, PeerMember]> {
   const [a, b] = [await member(t, 1n), await member(t, 2n, handlers)];
   introduce(a, b);
-  await eventually(() => isActive(a, b) && isActive(b, a));
+  // Posts, which stand in for a stream until then, keep no order.
+  await eventually(() => a.streams === 4 && b.streams === 4);
   return [a, b];
 }
 

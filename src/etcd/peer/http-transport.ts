@@ -8,6 +8,7 @@ import {
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { createServer } from '../../base/node-http.ts';
+import type { Endings } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
@@ -20,7 +21,7 @@ import { EntryFrames } from './append-stream.ts';
 import type { PeerEndpointContext } from './endpoint.ts';
 import { readBody } from './http-answers.ts';
 import type { PeerDialer } from './peer-dialer.ts';
-import { handlePeerRequest, peerServerOptions } from './peer-handler.ts';
+import { handlePeerRequest, peerServerOptions, reportEnds } from './peer-handler.ts';
 import { PeerLink } from './peer-link.ts';
 import { Pipeline } from './pipeline.ts';
 import type {
@@ -46,6 +47,7 @@ export type HttpPeerTransportOptions = {
   readonly identity: PeerIdentity;
   readonly handlers: PeerHandlers;
   readonly metrics: PeerMetrics;
+  readonly endings: Endings;
   readonly clock: Clock;
   readonly log: Log;
   /** Where to listen for peers; port 0 lets the system choose. */
@@ -142,7 +144,7 @@ export class HttpPeerTransport implements PeerTransport {
     for (const [id, peer] of this.#peers) {
       if (wanted.has(id)) continue;
       this.#peers.delete(id);
-      this.#options.log.info('removed remote peer', { 'removed-remote-peer-id': formatId(id) });
+      this.#options.endings.report('peer-removed', { 'removed-remote-peer-id': formatId(id) });
       this.#supervise(peer.stop());
     }
     for (const [id, member] of wanted) {
@@ -179,11 +181,12 @@ export class HttpPeerTransport implements PeerTransport {
   }
 
   #addPeer(member: PeerAddress): void {
-    const { identity, handlers, metrics, clock, log, dialer, dialTimeoutMs } = this.#options;
+    const { identity, handlers, metrics, endings, clock, log, dialer, dialTimeoutMs } =
+      this.#options;
     const { readTimeoutMs = limits.peerDeadlineMs } = this.#options;
     const { writeTimeoutMs = limits.peerDeadlineMs } = this.#options;
     const entryFrames = this.#entryFrames;
-    const parts = { identity, handlers, metrics, clock, log, dialer, dialTimeoutMs };
+    const parts = { identity, handlers, metrics, endings, clock, log, dialer, dialTimeoutMs };
     const options = { ...parts, entryFrames, readTimeoutMs, writeTimeoutMs };
     const peer = new PeerLink(member, options);
     this.#peers.set(member.id, peer);
@@ -228,6 +231,9 @@ export class HttpPeerTransport implements PeerTransport {
     const server = createServer(peerServerOptions, (request, response) =>
       handlePeerRequest(request, response, context),
     );
+    server.prependListener('connection', (socket: Socket) =>
+      reportEnds(socket, this.#options.endings),
+    );
     const listener = tls === undefined ? server : this.#secured(server, tls, isPlainToo);
     await listenOn(listener, address);
     this.#servers.push(server);
@@ -241,6 +247,7 @@ export class HttpPeerTransport implements PeerTransport {
       protocols: ['http/1.1'],
       endpoint: 'peer',
       log: this.#options.log,
+      endings: this.#options.endings,
       secured: (socket) => server.emit('connection', socket),
     });
     return createTcpServer({ noDelay: true, keepAlive: true }, (socket) => {
@@ -248,11 +255,12 @@ export class HttpPeerTransport implements PeerTransport {
       socket.once('close', () => this.#sockets.delete(socket));
       socket.on('error', () => socket.destroy());
       if (!isPlainToo) return acceptor.accept(socket);
-      const { clock } = this.#options;
-      return handOverByFirstByte(socket, clock, {
+      const { clock, endings } = this.#options;
+      const to = {
         secured: () => acceptor.accept(socket),
         plain: () => server.emit('connection', socket),
-      });
+      };
+      return handOverByFirstByte(socket, clock, to, endings);
     });
   }
 

@@ -1,18 +1,11 @@
-/** Why this member ended a connection to a peer; the label of its metric. */
-export type PeerEndReason =
-  | 'read-timeout'
-  | 'write-timeout'
-  | 'malformed'
-  | 'replaced'
-  | 'no-answer'
-  | 'snapshot-stalled';
+import type { EndingReason } from '../calls/ending-reasons.ts';
 
 /** This member ended the connection by its own choice. Other errors come from the network. */
 export class OwnEnd extends Error {
   override readonly name = 'OwnEnd';
-  readonly reason: PeerEndReason;
+  readonly reason: EndingReason;
 
-  constructor(reason: PeerEndReason, message: string) {
+  constructor(reason: EndingReason, message: string) {
     super(message);
     this.reason = reason;
   }

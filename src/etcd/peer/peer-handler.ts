@@ -1,6 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import type { Endings } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
 import { formatId } from '../proto/ids.ts';
+import { connectionEnds } from '../transport/connection-ends.ts';
 import type { Endpoint, PeerEndpointContext } from './endpoint.ts';
 import { answer, answerError, answerMethodNotAllowed, answerNotFound } from './http-answers.ts';
 import { serveLeaseLookUp, serveLeaseRenewal } from './lease-endpoints.ts';
@@ -94,3 +97,16 @@ export const peerServerOptions = {
   headersTimeout: limits.peerDeadlineMs,
   keepAliveTimeout: limits.peerDeadlineMs,
 } as const;
+
+/** Reports when Node's HTTP server closes this connection. It only listens. */
+export function reportEnds(socket: Socket, endings: Endings): void {
+  const { remote } = connectionEnds(socket);
+  socket.on('timeout', () => endings.report('peer-idle', { remote }));
+  socket.on('error', (error: NodeJS.ErrnoException) => {
+    const { code = '' } = error;
+    if (code === 'ERR_HTTP_REQUEST_TIMEOUT') endings.report('peer-idle', { remote, error });
+    // This code means that the sender left within a request.
+    if (code === 'HPE_INVALID_EOF_STATE') return;
+    if (code.startsWith('HPE_')) endings.report('peer-malformed', { remote, error });
+  });
+}

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { message, startPeerMember } from '../../../test/support/network/peer-member.ts';
@@ -13,6 +13,7 @@ import { AppendStreamDecoder } from './append-stream.ts';
 import { MessageStreamDecoder } from './message-stream.ts';
 import { PeerDialer } from './peer-dialer.ts';
 import { identityHeaders } from './peer-headers.ts';
+import type { PeerAddress } from './transport.ts';
 
 const { MsgApp, MsgProp, MsgHeartbeat, MsgHeartbeatResp, MsgVote, MsgReadIndexResp } = MessageType;
 
@@ -34,7 +35,7 @@ async function setUp(t: TestContext) {
   const peer = createServer(take).on('checkContinue', take).listen(0, '127.0.0.1');
   await once(peer, 'listening');
   const url = `http://127.0.0.1:${(peer.address() as AddressInfo).port}`;
-  const log = jsonLog('warn', { write: (line) => void lines.push(line) });
+  const log = jsonLog('info', { write: (line) => void lines.push(line) });
   const own = await startPeerMember(1n, {}, 0, 7n, { dialer: new PeerDialer() }, { clock, log });
   t.after(async () => {
     await own.transport.stop();
@@ -65,7 +66,9 @@ async function setUp(t: TestContext) {
     await turns();
   };
   const isActive = (): boolean => own.transport.activeSinceMs(2n) !== undefined;
-  return { own, calls, called, dials: dials as [Call, Call], open, pass, isActive, lines };
+  const ends = (): string[] =>
+    Object.entries(own.endings.totals).flatMap(([reason, n]) => Array<string>(n).fill(reason));
+  return { own, ends, calls, called, dials: dials as [Call, Call], open, pass, isActive, lines };
 }
 
 function of(type: MessageType, bytes = 0): Message {
@@ -116,32 +119,33 @@ test('a large post gets the time that a slow link needs, and is then ended', asy
 });
 
 test('a dial that fails late does not make a peer inactive whose streams have opened', async (t) => {
-  const { own, dials, open, pass, isActive, lines } = await setUp(t);
+  const { ends, dials, open, pass, isActive, lines } = await setUp(t);
   await pass(1);
   await open('message');
   await open('msgapp');
   await pass(6.5);
   await until('the dials are ended', () => dials.every(({ response }) => response.closed));
   assert.ok(isActive());
-  assert.deepEqual(own.ends, ['no-answer', 'no-answer']);
-  assert.match(lines.join(), /no answer from http.*ended a connection to a peer/);
+  assert.deepEqual(ends(), ['peer-no-answer', 'peer-no-answer']);
+  assert.match(lines.join(), /no answer from http/);
   // Our end of those streams would stay open after the peer's death too, so that does not last.
   await until('the peer is inactive', () => pass(7).then(() => !isActive()));
 });
 
 test('the loss of one stream neither makes a peer inactive nor repeats entries', async (t) => {
-  const { own, dials, open, isActive, lines } = await setUp(t);
+  const { own, ends, dials, open, pass, isActive, lines } = await setUp(t);
   await open('msgapp');
   for (const { response } of dials) response.writeHead(200).flushHeaders();
   const sinceMs = own.transport.activeSinceMs(2n);
+  await pass(1);
   dials[0].response.end();
   await until('the loss is logged', () => lines.join().includes('closed by the peer'));
   assert.ok(isActive());
-  assert.deepEqual([own.transport.activeSinceMs(2n), own.unreachable, own.ends], [sinceMs, [], []]);
+  assert.deepEqual([own.transport.activeSinceMs(2n), own.unreachable, ends()], [sinceMs, [], []]);
 });
 
 test('a stream that brings a byte now and then stays, and a silent one is ended', async (t) => {
-  const { own, dials, pass, isActive, lines } = await setUp(t);
+  const { own, ends, dials, pass, isActive, lines } = await setUp(t);
   const [silent, slow] = dials.map(({ response }) => response.writeHead(200));
   silent?.flushHeaders();
   // Each byte is a link heartbeat. The message after them shows that they have been read.
@@ -153,18 +157,48 @@ test('a stream that brings a byte now and then stays, and a silent one is ended'
   }
   await until('the silent one is ended', () => silent?.closed);
   assert.ok(isActive() && slow?.closed === false);
-  assert.equal(own.ends[0], 'read-timeout');
-  assert.match(lines.join(), /nothing received for 5s.*ended a connection to a peer/);
+  assert.ok(ends().includes('peer-read-timeout'));
+  assert.match(lines.join(), /nothing received for 5s/);
 });
 
 test('a malformed stream and a replaced one are ended with their reasons', async (t) => {
-  const { own, dials, open, lines } = await setUp(t);
+  const { ends, dials, open, lines } = await setUp(t);
   await open('message');
   await open('message');
   dials[1].response.write(Uint8Array.of(7));
-  await until('both are counted', () => own.ends.length === 2);
-  assert.deepEqual(own.ends, ['replaced', 'malformed']);
+  await until('both are counted', () => ends().length === 2);
+  assert.deepEqual(ends(), ['peer-malformed', 'peer-replaced']);
   assert.match(lines.join(), /the peer opened a new one.*unknown frame kind 7/s);
+});
+
+test('a peer keeps its streams while another is removed, or its own URL changes', async (t) => {
+  const { own, ends, open } = await setUp(t);
+  const small = await open('message');
+  const [moved, other] = [2n, 3n].map((id) => ({ id, peerUrls: [own.url] }));
+  for (const peers of [[moved, other], [moved]])
+    own.transport.setPeers(peers as PeerAddress[], () => false);
+  own.transport.send([of(MsgHeartbeat)]);
+  await until('the heartbeat', () => small.length === 1);
+  assert.deepEqual(ends(), ['peer-removed']);
+});
+
+test('a member closes its idle connection before the port that it asked does', async (t) => {
+  const { own, ends } = await setUp(t);
+  const dialer = new PeerDialer();
+  t.after(() => dialer.close());
+  const [answer] = (await once(dialer.pooled(own.url, '/version', {}).end(), 'response')) as [
+    IncomingMessage,
+  ];
+  assert.deepEqual([answer.headers['keep-alive'], answer.socket.timeout], ['timeout=5', 4_000]);
+  assert.deepEqual(ends(), []);
+});
+
+test('bytes that are not HTTP are answered with 400, and counted', async (t) => {
+  const { own, ends } = await setUp(t);
+  const socket = connect(Number(new URL(own.url).port), '127.0.0.1');
+  socket.write('hello\r\n');
+  assert.match(String(await once(socket, 'data')), /^HTTP\/1.1 400/);
+  await until('it is counted', () => ends().join() === 'peer-malformed');
 });
 
 async function sendingSnapshot(t: TestContext) {
@@ -180,12 +214,12 @@ async function sendingSnapshot(t: TestContext) {
 }
 
 test('a small snapshot to a port that never answers fails after seconds', async (t) => {
-  const { own, pass, lines } = await sendingSnapshot(t);
+  const { own, ends, pass, lines } = await sendingSnapshot(t);
   await pass(8);
   await until('the failure', () => own.snapshots.length === 1);
   assert.deepEqual(own.snapshots, [{ id: 2n, ok: false }]);
-  assert.ok(own.ends.includes('snapshot-stalled'));
-  assert.match(lines.join(), /no progress for 7s.*ended a connection to a peer/);
+  assert.ok(ends().includes('peer-snapshot-stalled'));
+  assert.match(lines.join(), /no progress for 7s/);
 });
 
 test('a receiver that has begun to read a snapshot gets minutes to store it', async (t) => {

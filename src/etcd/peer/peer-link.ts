@@ -1,9 +1,9 @@
 import type { ServerResponse } from 'node:http';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import type { Endings } from '../calls/endings.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
-import { RefusalLog } from '../transport/tls/refusal-log.ts';
 import { AppendStreamDecoder, AppendStreamEncoder, type EntryFrames } from './append-stream.ts';
 import { MessageStreamDecoder, MessageStreamEncoder } from './message-stream.ts';
 import { OwnEnd } from './own-end.ts';
@@ -29,6 +29,7 @@ export type PeerLinkOptions = {
   readonly identity: PeerIdentity;
   readonly handlers: PeerHandlers;
   readonly metrics: PeerMetrics;
+  readonly endings: Endings;
   readonly clock: Clock;
   readonly log: Log;
   readonly dialer: PeerDialer;
@@ -58,7 +59,6 @@ export class PeerLink {
   readonly #readers: readonly StreamReader[];
   readonly #pipeline: Pipeline;
   readonly #post: PostOptions;
-  readonly #ends: RefusalLog;
   readonly #stop = new AbortController();
   #activeSinceMs: number | undefined;
   /** When the peer last sent a request or answered one. */
@@ -98,7 +98,6 @@ export class PeerLink {
         this.#readerEvents('msgapp'),
       ),
     ];
-    this.#ends = new RefusalLog(options.log, clock);
     this.#post = {
       identity,
       picker: this.#picker,
@@ -137,7 +136,10 @@ export class PeerLink {
   /** The peer opened a stream for us to send on. */
   attach(kind: StreamKind, response: ServerResponse): void {
     if (this.#writers[kind].isAttached) {
-      this.#noteEnd(`${kind} stream to peer`, new OwnEnd('replaced', 'the peer opened a new one'));
+      this.#noteEnd(
+        `${kind} stream to peer`,
+        new OwnEnd('peer-replaced', 'the peer opened a new one'),
+      );
     }
     this.#writers[kind].attach(response);
     this.heard();
@@ -310,13 +312,10 @@ export class PeerLink {
     this.#deactivate();
   }
 
-  /** Counts a connection that this member has ended. Repetitions are logged only now and then. */
   #noteEnd(what: string, error: Error): void {
     if (!(error instanceof OwnEnd)) return;
-    const { reason, message } = error;
-    this.#options.metrics.ended(this.id, reason);
-    const fields = { 'remote-peer-id': formatId(this.id), stream: what, reason };
-    this.#ends.tell('ended a connection to a peer', what, message, fields);
+    const fields = { 'remote-peer-id': formatId(this.id), stream: what, error };
+    this.#options.endings.report(error.reason, fields);
   }
 
   #activate(): void {

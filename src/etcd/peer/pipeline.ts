@@ -95,7 +95,7 @@ async function postMessage(options: PostOptions, body: Uint8Array): Promise<numb
           reject,
         );
       });
-      upload = new Upload(post, clock, 'no-answer');
+      upload = new Upload(post, clock, 'peer-no-answer');
       upload.write(body, timeoutMs).then(() => post.end(), reject);
     });
   } catch (error) {

@@ -51,7 +51,7 @@ export async function sendSnapshotTo(
     post.setNoDelay(true);
     // A receiver that lost power after the last byte would otherwise be waited for in vain.
     post.setSocketKeepAlive(true, limits.peerDeadlineMs);
-    upload = new Upload(post, options.clock, 'snapshot-stalled');
+    upload = new Upload(post, options.clock, 'peer-snapshot-stalled');
     const answered = statusOf(post);
     // A receiver may refuse and close while we are still writing. Report its response, not the
     // broken pipe.

@@ -81,7 +81,7 @@ export class StreamReader {
     const { readTimeoutMs } = this.#options;
     if (this.#quietTicks <= ticksOf(readTimeoutMs)) return;
     const text = `nothing received for ${readTimeoutMs / 1_000}s`;
-    this.#body?.destroy(new OwnEnd('read-timeout', text));
+    this.#body?.destroy(new OwnEnd('peer-read-timeout', text));
   }
 
   async #run(): Promise<void> {
@@ -138,7 +138,7 @@ export class StreamReader {
       dialed.end();
       clock
         .after(dialTimeoutMs + readTimeoutMs, settled.signal)
-        .then(() => dialed.destroy(new OwnEnd('no-answer', `no answer from ${url} in time`)))
+        .then(() => dialed.destroy(new OwnEnd('peer-no-answer', `no answer from ${url} in time`)))
         .catch(() => {});
     }).finally(() => settled.abort());
   }
@@ -166,7 +166,7 @@ export class StreamReader {
           decoder.push(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length), collect);
         } catch (error) {
           waiting.length = 0;
-          body.destroy(new OwnEnd('malformed', (error as Error).message));
+          body.destroy(new OwnEnd('peer-malformed', (error as Error).message));
           return;
         }
         for (const message of waiting) this.#events.message(message);

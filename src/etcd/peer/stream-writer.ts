@@ -100,7 +100,10 @@ export class StreamWriter {
     this.#stuckTicks += 1;
     if (this.#stuckTicks <= ticksOf(this.#timeoutMs + (isPeerHeard ? unseenMs() : 0))) return;
     const seconds = Math.round(((this.#stuckTicks - 1) * linkTickMs) / 1_000);
-    this.#break(response, new OwnEnd('write-timeout', `no bytes could be sent for ${seconds}s`));
+    this.#break(
+      response,
+      new OwnEnd('peer-write-timeout', `no bytes could be sent for ${seconds}s`),
+    );
   }
 
   /**

@@ -2,7 +2,6 @@ import { limits } from '../config/limits.ts';
 import type { Member } from '../membership/member.ts';
 import type { LeaseTimeToLiveResponseInit } from '../proto/generated/etcdserverpb.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
-import type { PeerEndReason } from './own-end.ts';
 
 /**
  * The transport between members. Delivery is best effort: raft tolerates lost, repeated and
@@ -92,8 +91,6 @@ export interface PeerMetrics {
   sendFailed(id: bigint): void;
   receiveFailed(id: bigint): void;
   active(id: bigint, isActive: boolean): void;
-  /** This member ended a connection by its own choice. */
-  ended(id: bigint, reason: PeerEndReason): void;
   roundTrip(id: bigint, seconds: number): void;
   snapshotSend(id: bigint, event: SnapshotEvent): void;
   snapshotReceive(id: bigint, event: SnapshotEvent): void;

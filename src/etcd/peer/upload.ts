@@ -1,7 +1,8 @@
 import type { ClientRequest } from 'node:http';
 import type { Clock } from '../../base/clock.ts';
 import { drained } from '../../base/node-http.ts';
-import { OwnEnd, type PeerEndReason } from './own-end.ts';
+import type { EndingReason } from '../calls/ending-reasons.ts';
+import { OwnEnd } from './own-end.ts';
 
 /** Bytes are handed to a socket in slices, because Node reports only a finished write. */
 export const sliceBytes = 1024 * 1024;
@@ -19,12 +20,12 @@ export function unseenMs(sentBytes = BUFFERED_BYTES_MAX): number {
 export class Upload {
   readonly #post: ClientRequest;
   readonly #clock: Clock;
-  readonly #reason: PeerEndReason;
+  readonly #reason: EndingReason;
   #sentBytes = 0;
   #timer: AbortController | undefined;
   #isDone = false;
 
-  constructor(post: ClientRequest, clock: Clock, reason: PeerEndReason) {
+  constructor(post: ClientRequest, clock: Clock, reason: EndingReason) {
     this.#post = post;
     this.#clock = clock;
     this.#reason = reason;

@@ -1,5 +1,6 @@
 import { type Clock, systemClock } from '../../../src/base/clock.ts';
 import { type Log, silentLog } from '../../../src/base/log.ts';
+import { Endings } from '../../../src/etcd/calls/endings.ts';
 import { HttpPeerTransport, type PeerListener } from '../../../src/etcd/peer/http-transport.ts';
 import { type PeerDialer, plainPeers } from '../../../src/etcd/peer/peer-dialer.ts';
 import type {
@@ -14,7 +15,7 @@ import {
   type MessageInit,
 } from '../../../src/etcd/proto/generated/raftpb.ts';
 
-const noPeerMetrics: Omit<PeerMetrics, 'ended'> = {
+const noPeerMetrics: PeerMetrics = {
   sentBytes: () => {},
   receivedBytes: () => {},
   sendFailed: () => {},
@@ -38,8 +39,9 @@ export type PeerMember = {
   readonly unreachable: bigint[];
   readonly snapshots: { readonly id: bigint; readonly ok: boolean }[];
   readonly disconnects: { readonly id: bigint; readonly evidence: DisconnectEvidence }[];
-  /** The reasons for which it has ended connections, as its metric counts them. */
-  readonly ends: string[];
+  readonly endings: Endings;
+  /** The streams that have opened so far, in both directions. A link has four. */
+  streams: number;
   removedByPeers: number;
 };
 
@@ -63,7 +65,8 @@ export async function startPeerMember(
     unreachable: [],
     snapshots: [],
     disconnects: [],
-    ends: [],
+    endings: new Endings(log, clock),
+    streams: 0,
     removedByPeers: 0,
   };
   const transport = new HttpPeerTransport({
@@ -95,9 +98,16 @@ export async function startPeerMember(
       },
       ...handlers,
     },
-    metrics: { ...noPeerMetrics, ended: (_, reason) => member.ends.push(reason) },
+    metrics: noPeerMetrics,
+    endings: member.endings,
     clock,
-    log,
+    log: {
+      ...log,
+      info: (line, fields) => {
+        if (line.startsWith('established TCP streaming')) member.streams += 1;
+        log.info(line, fields);
+      },
+    },
     listen: [{ ...security, address: { kind: 'tcp', host: '127.0.0.1', port } }],
     dialer: security.dialer ?? plainPeers,
     dialTimeoutMs: 2_000,
