@@ -78,6 +78,16 @@ test('a client may send the rest of its request just under five seconds after th
   });
 });
 
+test('a member that is leaving answers an HTTP/1 request before it closes the connection', async () => {
+  const sharing = unshared();
+  await withServer({ sharing, health: { isLeaving: () => true } }, async ({ port }) => {
+    const client = connect(port, '127.0.0.1');
+    assert.equal(await statusOf(client, 'GET /version HTTP/1.1\r\nHost: a\r\n\r\n'), '200');
+    await once(client, 'close');
+    assert.deepEqual(ended(sharing.endings), { draining: 1 });
+  });
+});
+
 test('HTTP/1 and WebSockets report the same reasons as gRPC', async () => {
   const sharing = unshared();
   const rpcs = [watch(), put(() => Promise.reject(new EtcdError('Timeout')))];

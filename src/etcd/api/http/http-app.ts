@@ -82,7 +82,7 @@ export async function createHttpApp(
   await app.ready();
   await yieldToLoop();
   if (server === undefined) throw new Error('the HTTP framework made no server');
-  reportNodeEndings(server, options.endings);
+  reportNodeEndings(server, options);
   // Node sets its header timeout up when a server starts to listen; this one never does.
   server.emit('listening');
   return { app, server };

@@ -1,14 +1,18 @@
 import type { Server } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { EndingReason } from '../../calls/ending-reasons.ts';
-import type { Endings } from '../../calls/endings.ts';
 import { connectionEnds } from '../../transport/connection-ends.ts';
+import type { HttpServerOptions } from './http-options.ts';
 
 /**
  * Reports the connections that Node's HTTP server and the framework close. It only listens, and
  * needs the framework's own listener of `clientError`: with any listener, Node no longer answers.
  */
-export function reportNodeEndings(server: Server, endings: Endings): void {
+export function reportNodeEndings(server: Server, { endings, health }: HttpServerOptions): void {
+  server.on('request', ({ socket }, { shouldKeepAlive }) => {
+    if (shouldKeepAlive || !health.isLeaving()) return;
+    endings.report('draining', { remote: connectionEnds(socket).remote });
+  });
   server.prependListener('clientError', (error: NodeJS.ErrnoException, socket: Duplex) => {
     const reason = reasonOf(error.code ?? '');
     if (reason === undefined || socket.destroyed) return;

@@ -22,6 +22,7 @@ async function bridged(respond: (response: ServerResponse) => unknown) {
     },
     sendTrailers: () => sent.push('end'),
     reset: () => sent.push('reset'),
+    report: (reason: string) => sent.push(reason),
     giveBack: () => {},
   };
   const server = createServer({}, (_request, response) => void respond(response));
@@ -59,7 +60,7 @@ test('the answer ends by itself when the request does not', async () => {
   const { sent, clock } = await refused();
   clock.advance(limits.lateBodyMs);
   await turns(1);
-  assert.deepEqual(sent, ['405', 'no', 'end']);
+  assert.deepEqual(sent, ['405', 'no', 'late-body', 'end']);
 });
 
 test('the response closes when the client resets its stream', async () => {

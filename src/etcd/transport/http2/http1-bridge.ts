@@ -119,7 +119,11 @@ class BridgedRequest implements StreamReader {
     // No callback will return the window for these bytes.
     this.#stream.giveBack(this.#heldBytes);
     const end = (): void => this.#stream.sendTrailers(noTrailers);
-    this.#clock.after(limits.lateBodyMs, this.#requestEnded.signal).then(end, end);
+    const late = (): void => {
+      this.#stream.report('late-body');
+      end();
+    };
+    this.#clock.after(limits.lateBodyMs, this.#requestEnded.signal).then(late, end);
   }
 
   #written(length: number): void {

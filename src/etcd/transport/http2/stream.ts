@@ -1,3 +1,4 @@
+import type { EndingReason } from '../../calls/ending-reasons.ts';
 import type { ConnectionEnds } from '../connection-ends.ts';
 import type { ErrorCode } from './errors.ts';
 import type { HeaderList } from './hpack-encoder.ts';
@@ -31,6 +32,7 @@ export interface StreamOwner {
   giveBack(stream: Http2Stream, bytes: number): void;
   retain(bytes: number, share?: number): boolean;
   work(delta: 1 | -1): void;
+  report(reason: EndingReason): void;
   readonly ends: ConnectionEnds;
 }
 
@@ -121,6 +123,11 @@ export class Http2Stream {
   /** Ends the stream at once in both directions. Its reader gets no further calls. */
   reset(code: ErrorCode): void {
     if (!this.isClosed) this.#owner.reset(this, code);
+  }
+
+  /** Reports that the member ends this stream by its own choice. */
+  report(reason: EndingReason): void {
+    this.#owner.report(reason);
   }
 
   get ends(): ConnectionEnds {
