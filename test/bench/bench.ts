@@ -12,6 +12,7 @@
  *   PAIRS=3                 the pairs of all but the long scenarios
  *   SECONDS_EACH=2          the length of a load; `apiserver` and `steady` last 15 times as long
  *   SEED=n                  the sizes and counts of an earlier run
+ *   K8S_APISERVER=path      another kube-apiserver than the lab's, for the row `apiserver`
  *   BENCH_HUGE=1            adds the long scenarios, ten million keys and 20 GB of history
  */
 
@@ -23,7 +24,7 @@ import { measuredBy } from '../support/text/marked-section.ts';
 import { chosenLoads, compareBystanders } from './bystander/table.ts';
 import { type Contender, goEtcd, install } from './contender.ts';
 import { missingH2load } from './load/h2load.ts';
-import { missingKubeApiserver } from './load/kube-apiserver.ts';
+import { kubeApiserverVersion, missingKubeApiserver } from './load/kube-apiserver.ts';
 import { writeOverview } from './overview.ts';
 import { compare } from './pairs.ts';
 import { publishRows } from './published.ts';
@@ -105,7 +106,9 @@ const run = describeRun(
 
 function publish(row: Row): void {
   if (!isPublished || row.pairs.length < publishedPairsMin) return;
-  publishRows(row.scenario === apiserverScenario ? 'apiserver' : 'bench', formatReport([row]), run);
+  const tables = formatReport([row]);
+  if (row.scenario !== apiserverScenario) publishRows('bench', tables, run);
+  else publishRows('apiserver', tables, run.replace(/\.$/, `, ${kubeApiserverVersion()}.`));
   writeOverview();
 }
 

@@ -6,8 +6,10 @@
 #   test/e2e/apiserver.sh [--quick]      ten minutes of traffic; quick (or E2E_QUICK=1) one
 #
 # MINUTES=N sets the time. COMPARE=1 runs the same with Go etcd first and forgives what it has, too.
+# K8S_APISERVER=PATH runs another kube-apiserver than the lab's.
 # Needs root for the lab (lab/), which it brings up and always takes down.
 set -euo pipefail
+[ -z "${K8S_APISERVER:-}" ] || K8S_APISERVER=$(realpath -e "$K8S_APISERVER")
 cd "$(dirname "$0")/../.."
 
 quick=${E2E_QUICK:-}
@@ -118,6 +120,7 @@ session() { # name
   local name=$1
   "$lab/up.sh"
   take_down=$lab/down.sh
+  echo "$name: kube-apiserver $(kubectl get --raw /version | grep -o 'v[0-9][0-9.]*' | head -n 1)"
   check "$name: the node becomes ready" kubectl wait --for=condition=Ready node/lab --timeout=300s
   check "$name: a StatefulSet runs" stateful_set
   start_traffic

@@ -75,6 +75,9 @@ async function liveThroughAll(): Promise<void> {
   await step('list all in pages of 10,000', () =>
     load({ load: 'list', workers: 1, batch: [10_000, 10_000], seconds: 0 }),
   );
+  await step('list all in one RangeStream', () =>
+    load({ load: 'stream', workers: 1, batch: [0, 0], seconds: 0 }),
+  );
   await step('compact all members', () => cluster.compact());
   await step('defragment the leader', () => cluster.etcdctl('defrag'));
   const backups = `${cluster.folder}/backups/`;

@@ -14,6 +14,7 @@ export type Order = {
     | (typeof writingLoads)[number]
     | 'get'
     | 'list'
+    | 'stream'
     | 'namespace'
     | 'large-list'
     | 'json-get';
@@ -25,7 +26,7 @@ export type Order = {
   readonly workers: number;
   /** Of a value, drawn for each. */
   readonly bytes?: Span;
-  /** The puts of a transaction or the keys of a page, drawn for each step. */
+  /** The puts of a transaction or the keys of a page, drawn for each step. 0 streams all. */
   readonly batch?: Span;
   /** Puts of the same objects beside the load, which are not counted. */
   readonly putsPerSecond?: number;

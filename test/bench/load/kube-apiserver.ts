@@ -1,10 +1,13 @@
-/** The lab's kube-apiserver on a free loopback port: no node, no controllers, no root. */
-import { execFileSync } from 'node:child_process';
+/**
+ * A kube-apiserver on a free loopback port: no node, no controllers, no root. It is the lab's, or
+ * the program that K8S_APISERVER names.
+ */
+import { execFileSync, spawnSync } from 'node:child_process';
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { Agent, request } from 'node:https';
-import { join } from 'node:path';
+import { resolve as absolute, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { freePort } from '../../support/network/ports.ts';
 import { repositoryRoot } from '../../support/processes/peers.ts';
@@ -13,15 +16,27 @@ import { until } from '../../support/until.ts';
 
 type Answer = { readonly code: number; readonly text: string };
 
+/** A binary that holds several of Kubernetes' programs runs the one that it is called by. */
+const name = 'kube-apiserver';
+const other = process.env['K8S_APISERVER'] ?? '';
+
 function program(): string {
+  if (other !== '') return absolute(other);
   const script = '. test/e2e/lab/env.sh && printf %s "$BIN/kube-apiserver"';
   return execFileSync('bash', ['-c', script], { cwd: repositoryRoot }).toString();
 }
 
 /** False when it was built, else the reason. */
 export function missingKubeApiserver(): string | false {
-  const isBuilt = existsSync(program());
-  return !isBuilt && 'needs kube-apiserver: run "test/e2e/lab/build.sh kube" (needs Go)';
+  if (existsSync(program())) return false;
+  if (other !== '') return `needs kube-apiserver: K8S_APISERVER names ${other}, which is missing`;
+  return 'needs kube-apiserver: run "test/e2e/lab/build.sh kube" (needs Go)';
+}
+
+/** Such as `kube-apiserver v1.36.3`. */
+export function kubeApiserverVersion(): string {
+  const { stdout } = spawnSync(program(), ['--version'], { argv0: name, encoding: 'utf8' });
+  return stdout.trim().replace('Kubernetes', name);
 }
 
 export class KubeApiserver implements AsyncDisposable {
@@ -47,7 +62,9 @@ export class KubeApiserver implements AsyncDisposable {
     writeFileSync(tokens, `${this.#token},admin,admin,system:masters\n`);
     const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
     writeFileSync(key, privateKey.export({ type: 'pkcs1', format: 'pem' }));
-    this.#process = new RunningCommand(program(), [
+    const link = join(folder, name);
+    if (!existsSync(link)) symlinkSync(program(), link);
+    this.#process = new RunningCommand(link, [
       ...[`--cert-dir=${folder}`, `--token-auth-file=${tokens}`],
       ...['--bind-address=127.0.0.1', '--advertise-address=127.0.0.1', `--secure-port=${port}`],
       ...['--endpoint-reconciler-type=none', '--service-cluster-ip-range=10.0.0.0/24'],

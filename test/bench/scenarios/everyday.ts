@@ -59,6 +59,7 @@ function row(name: string, title: string, load: Load, goals: Goal[] = [], server
 }
 
 const list: Load = { load: 'list', workers: 1, batch: [8_000, 12_000] };
+const stream: Load = { load: 'stream', workers: 1, batch: [400, 600] };
 
 const deletion: Scenario = {
   name: 'delete-prefix',
@@ -114,6 +115,10 @@ export const everydayScenarios: readonly Scenario[] = [
   row('list-beside-writes', 'The same beside 500 puts a second', { ...list, putsPerSecond: 500 }, [
     atLeast(1.5),
   ]),
+  row('list-stream', 'List all in one RangeStream: keys', { ...stream, batch: [0, 0] }, [
+    atLeast(1.5),
+  ]),
+  row('list-stream-pages', 'RangeStream in pages of about 500: keys', stream, [atLeast(1.5)]),
   row(
     'list-prefixes',
     '8 clients list prefixes of about 250: keys',

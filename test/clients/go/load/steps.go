@@ -18,6 +18,7 @@ var steps = map[string]func(*worker) (int, error){
 	"get":        (*worker).get,
 	"batch":      (*worker).batch,
 	"list":       (*worker).list,
+	"stream":     (*worker).stream,
 	"namespace":  (*worker).namespace,
 	"large-list": (*worker).largeList,
 	"delete":     (*worker).deleteAll,
@@ -137,6 +138,33 @@ func (w *worker) list() (int, error) {
 			return expect(listed, w.Objects)
 		}
 		from = string(page.Kvs[len(page.Kvs)-1].Key) + "\x00"
+	}
+}
+
+// stream is list through RangeStream, as kube-apiserver does it from 1.37 on. A batch of 0 is no
+// limit, with which it fills its caches.
+func (w *worker) stream() (int, error) {
+	end, limit := clientv3.GetPrefixRangeEnd(w.Prefix), int64(w.draw(w.Batch))
+	var revision int64
+	for from, listed := w.Prefix, 0; ; {
+		pages, err := w.GetStream(w.ctx, from, clientv3.WithRange(end), clientv3.WithLimit(limit), clientv3.WithRev(revision))
+		if err != nil {
+			return 0, err
+		}
+		var last clientv3.RangeStreamResponse
+		for last = range pages {
+			if err := last.Err(); err != nil {
+				return 0, err
+			}
+			listed += len(last.Kvs)
+		}
+		if !last.GetMore() {
+			return expect(listed, w.Objects)
+		}
+		if revision == 0 {
+			revision = last.Header.Revision
+		}
+		from = string(last.Kvs[len(last.Kvs)-1].Key) + "\x00"
 	}
 }
 
