@@ -7,6 +7,7 @@ import { rounds } from '../../../test/support/rounds.ts';
 import { testSeed } from '../../../test/support/seed.ts';
 import { assertSoundPages } from '../../../test/support/storage/sound-pages.ts';
 import { emptyBytes, utf8Bytes } from '../../base/bytes.ts';
+import { systemClock } from '../../base/clock.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import { nodeDisk } from '../io/node-disk.ts';
@@ -14,6 +15,7 @@ import type { PinnedRead } from './backend.ts';
 import { decodeCheckpoint } from './checkpoint-file.ts';
 import { LmdbBackend } from './lmdb-backend.ts';
 import { checkpointName } from './prepare-file.ts';
+import { WriteBehindBackend } from './write-behind.ts';
 
 /** Two of these values fill a page. */
 const [keys, valueBytes] = [8_000, 1_500];
@@ -99,6 +101,25 @@ test('neighbours that were freed at different times take large values', async (t
   const sizeBytes = backend.sizeBytes();
   for (let i = 0; i < 100; i++) put(backend, 1, () => i, 100_000);
   assert.ok(backend.sizeBytes() - sizeBytes < 2e6, 'at least 8 of the 10 MB found free pages');
+  assertSound(dir);
+  await backend.close();
+});
+
+test('a large value finds a long run behind newer, short ones', async (t) => {
+  const dir = folder(t);
+  const below = await openAt(dir);
+  put(below, 8_000, (at) => at, 3_000);
+  remove(below, 1_000, (at) => at);
+  remove(below, 3_000, (at) => 2_000 + 2 * at);
+  const backend = new WriteBehindBackend(below, systemClock);
+  const commit = async (value: Uint8Array): Promise<void> => {
+    backend.write((txn) => txn.put('meta', utf8Bytes('value'), value));
+    await backend.checkpoint();
+  };
+  for (let i = 0; i < 10; i++) await commit(emptyBytes);
+  const sizeBytes = below.sizeBytes();
+  await commit(new Uint8Array(500_000));
+  assert.equal(below.sizeBytes(), sizeBytes);
   assertSound(dir);
   await backend.close();
 });

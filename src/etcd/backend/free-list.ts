@@ -12,6 +12,7 @@
 import { readSync, writeSync } from 'node:fs';
 import { assert } from '../../base/assert.ts';
 import { writeU64 } from '../../base/bytes.ts';
+import type { Changes } from './backend.ts';
 import { FileTables } from './file-cursor.ts';
 import {
   childAt,
@@ -45,18 +46,28 @@ const longRuns = loadedSlotsMax / 8;
 const longPagesMax = 1_024;
 /** After a sort that did not stop the growth, the next waits for so many times as much of it. */
 const uselessSortFactor = 32;
+/** A value of this size rarely fits a run that happens to be among the newest records. */
+const largeValueBytes = 16 * pageBytes;
+/** For so many transactions after a sort, newer records are unlikely to hide the long runs. */
+const sortedTransactions = 4;
 
 /** Two words for each slot, the low one first. The high one is only a sign, up to 8 TiB. */
 type Slots = Int32Array;
 type FreeRecord = { readonly transaction: number; readonly bytes: number; read(): Slots };
 
-/** Sorts a file's free list when the file has grown, since lmdb may have seen too little of it. */
+/**
+ * Sorts a file's free list when lmdb may see too little of it: after the file has grown, and before
+ * a large value, for which it would grow although a long run is free.
+ */
 export class FreeListSorter {
   readonly #fd: number;
   readonly #oldestReader: () => number;
   #sizeBytes = Number.POSITIVE_INFINITY;
   /** The file's size after the last attempt to sort. */
   #sortedBytes = 0;
+  /** The transactions since that attempt, and the bytes of their large values. */
+  #transactions = 0;
+  #largeBytes = 0;
   /** True if that attempt has sorted, and every transaction since has made the file grow. */
   #isInVain = false;
 
@@ -65,27 +76,43 @@ export class FreeListSorter {
     this.#oldestReader = oldestReader;
   }
 
-  /** Call it before each transaction, with the last commit's size. True if it has sorted. */
-  sortAfterGrowth(sizeBytes: number): boolean {
+  /**
+   * Call it before each transaction, with the last commit's size and, if they are known, the
+   * transaction's changes. True if it has sorted.
+   */
+  sortIfDue(sizeBytes: number, changes: Changes | undefined): boolean {
     const hasGrown = sizeBytes > this.#sizeBytes;
+    const largeBytes = largeBytesOf(changes);
     this.#sizeBytes = sizeBytes;
-    if (!hasGrown) {
-      this.#isInVain = false;
-      return false;
-    }
+    this.#transactions += 1;
+    this.#largeBytes += largeBytes;
+    this.#isInVain &&= hasGrown;
+    const needsLongRun = largeBytes > 0 && this.#transactions > sortedTransactions;
+    if (!hasGrown && !needsLongRun) return false;
     const metaPages = readMetaPages(this.#fd);
     const { freeList, lastPage } = newestMeta(metaPages);
     const listBytes = (freeList.leafPages + freeList.overflowPages) * pageBytes;
     if (listBytes <= loadedSlotsMax * slotBytes) return false;
     // A sort reads the list and a byte for each page. Its cost stays in proportion to the growth.
     const workBytes = (listBytes + lastPage) * (this.#isInVain ? uselessSortFactor : 1);
-    if (sizeBytes - this.#sortedBytes < workBytes) return false;
+    const growthBytes = hasGrown ? sizeBytes - this.#sortedBytes : this.#largeBytes;
+    if (growthBytes < workBytes) return false;
     const isSorted = sortFreeList(this.#fd, metaPages, this.#oldestReader());
     this.#isInVain = isSorted;
     this.#sizeBytes = (newestMeta(metaPages).lastPage + 1) * pageBytes;
     this.#sortedBytes = this.#sizeBytes;
+    this.#transactions = 0;
+    this.#largeBytes = 0;
     return isSorted;
   }
+}
+
+function largeBytesOf(changes: Changes | undefined): number {
+  let bytes = 0;
+  changes?.forEach(({ value, valueLength }) => {
+    if (value !== undefined && valueLength >= largeValueBytes) bytes += valueLength;
+  });
+  return bytes;
 }
 
 /**

@@ -291,12 +291,12 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
    * over a missing record. It keeps an exhausted list whatever the options say, but not past a
    * transaction that was rolled back (docs/adr/0013-write-behind.md).
    */
-  #prepareTransaction(): void {
+  #prepareTransaction(changes?: Changes): void {
     this.#root.transactionSync(() => ABORT);
     const reachedBytes = this.sizeBytes() + mapMarginBytes;
     // The binding adds a map of twice the size when the file outgrows the last one.
     if (reachedBytes > this.#mapBytes) checkAddressSpace(2 * reachedBytes);
-    else if (this.#freeList.sortAfterGrowth(this.sizeBytes())) this.#forgetLastCommit();
+    else if (this.#freeList.sortIfDue(this.sizeBytes(), changes)) this.#forgetLastCommit();
   }
 
   #writeFailure(cause: unknown): unknown {
@@ -347,7 +347,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     this.#isWhole = false;
     for (const part of parts) {
       const startMs = meter?.clock.monotonicMs() ?? 0;
-      this.#prepareTransaction();
+      this.#prepareTransaction(part);
       const status = await this.#commits.run(part);
       if (status !== 0) nativeAddon.lmdbError(status);
       // The binding's cached read transaction may predate this commit.
