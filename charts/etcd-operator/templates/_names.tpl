@@ -211,6 +211,10 @@ only, but the right to create workloads allows mounting any: docs/guides/securit
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [get, create, patch]
+# Those names lead to a Service's address, which OpenShift allows only with this.
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices/restricted]
+  verbs: [create]
 - apiGroups: [""]
   resources: [pods]
   verbs: [create, delete]

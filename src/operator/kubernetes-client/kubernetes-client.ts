@@ -53,6 +53,9 @@ export type DeleteOptions = {
   readonly propagation?: 'Background' | 'Foreground';
 };
 
+/** A dry run passes validation, quotas and webhooks, and stores nothing. */
+type WriteOptions = { readonly dryRun?: 'All' };
+
 type Call = {
   readonly method: string;
   readonly path: string;
@@ -227,8 +230,10 @@ export class KubernetesClient {
     name: ObjectName,
     patch: object,
     subresource = '',
+    options: WriteOptions = {},
   ): Promise<T> {
-    return this.#patch<T>(resource, name, patch, 'application/merge-patch+json', subresource);
+    const contentType = 'application/merge-patch+json';
+    return this.#patch<T>(resource, name, patch, contentType, subresource, options);
   }
 
   jsonPatch<T extends KubernetesObject>(
@@ -240,12 +245,11 @@ export class KubernetesClient {
     return this.#patch<T>(resource, name, patch, 'application/json-patch+json', subresource);
   }
 
-  /** A dry run passes validation, quotas and webhooks, and stores nothing. */
   async create<T extends KubernetesObject>(
     resource: Resource,
     object: T,
     signal?: AbortSignal,
-    options: { readonly dryRun?: 'All' } = {},
+    options: WriteOptions = {},
   ): Promise<T> {
     return await this.#json<T>({
       method: 'POST',
@@ -309,12 +313,13 @@ export class KubernetesClient {
     body: object,
     contentType: string,
     subresource: string,
+    options: WriteOptions = {},
   ): Promise<T> {
     const path = objectPath(resource, name);
     return await this.#json<T>({
       method: 'PATCH',
       path: subresource === '' ? path : `${path}/${subresource}`,
-      query: { fieldManager: this.#fieldManager },
+      query: { fieldManager: this.#fieldManager, ...options },
       body,
       contentType,
     });

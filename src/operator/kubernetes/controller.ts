@@ -258,7 +258,7 @@ export class Controller {
     const platform = new KubernetesPlatform(key, parts, monitoring);
     const runner: Runner = new Runner(cluster, {
       ...options,
-      platform: withTakeovers(platform, parts.client, parts.clock),
+      platform: withTakeovers(platform, parts.client, parts.clock, options.settings),
       rests: true,
       marks: this.#marks,
       fleetWork: this.#fleetWork,

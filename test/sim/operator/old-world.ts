@@ -45,6 +45,8 @@ export class OldWorld extends World {
   readonly installation: OldInstallation;
   /** Whether every new member after the first gets a store that differs, also when it is rebuilt. */
   copiesDiffer = false;
+  /** Throws to refuse one of the takeover's own writes. It gets the object, or the patch. */
+  admit: (written: KubernetesObject) => void = () => {};
   /** How often a script has emptied an old volume. */
   wipes = 0;
   /** These two are by the name of the StatefulSet's pod. */
@@ -219,17 +221,31 @@ export class OldWorld extends World {
         wire.read('list', () => ({
           items: kind === claimKind && selector ? [...this.volumes.values()] : this.old.list(kind),
         })),
-      create: ({ kind }: Kind, object: KubernetesObject) =>
-        write(`create ${kind}`, () => this.#apiOf(object).create(object)),
-      mergePatch: ({ kind }: Kind, { name }: Named, patch: V1StatefulSet) =>
-        write(`patch ${kind}`, () => {
-          this.old.requireVersion(kind, name, patch.metadata?.resourceVersion);
-          const { replicas = Infinity } = patch.spec ?? {};
-          if (replicas < (this.statefulSet?.spec?.replicas ?? 0))
-            this.#judgeStop(`old-${replicas}`, true);
-          if (kind === 'Secret') this.api.apply({ ...patch, kind, metadata: { name } });
-          else this.old.patch(kind, name, patch);
-        }),
+      create: ({ kind }: Kind, object: KubernetesObject, _?: unknown, options?: object) =>
+        options
+          ? this.#dryRun(object)
+          : write(`create ${kind}`, () => {
+              this.admit(object);
+              this.#apiOf(object).create(object);
+            }),
+      mergePatch: (
+        { kind }: Kind,
+        { name }: Named,
+        patch: V1StatefulSet,
+        _?: string,
+        options?: object,
+      ) =>
+        options
+          ? this.#dryRun({ ...patch, kind })
+          : write(`patch ${kind}`, () => {
+              this.old.requireVersion(kind, name, patch.metadata?.resourceVersion);
+              this.admit({ ...patch, kind });
+              const { replicas = Infinity } = patch.spec ?? {};
+              if (replicas < (this.statefulSet?.spec?.replicas ?? 0))
+                this.#judgeStop(`old-${replicas}`, true);
+              if (kind === 'Secret') this.api.apply({ ...patch, kind, metadata: { name } });
+              else this.old.patch(kind, name, patch);
+            }),
       delete: ({ kind }: Kind, { name }: Named, { uid, resourceVersion }: DeleteOptions) =>
         write(`delete ${kind}`, () => {
           if (this.old.get(kind, name)?.metadata?.uid !== uid) return;
@@ -240,6 +256,12 @@ export class OldWorld extends World {
         }),
     };
     return client as unknown as Client;
+  }
+
+  /** It bypasses the wire, so that it draws nothing. A Service gets an address that is not kept. */
+  async #dryRun(object: KubernetesObject): Promise<object> {
+    this.admit(object);
+    return object.kind === 'Service' ? { ...object, spec: { clusterIP: '10.0.0.0' } } : object;
   }
 
   judgeRemoval({ name, id }: Listed): void {

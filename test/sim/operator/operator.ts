@@ -177,7 +177,7 @@ export class Operator {
       },
       platform:
         world instanceof OldWorld
-          ? withTakeovers(platform, world.client(wire), world.clock)
+          ? withTakeovers(platform, world.client(wire), world.clock, podSettings)
           : platform,
       fleetWork: this.#options.fleetWork,
       connect: (given) => new WorldMembers(world, wire, { loginKind, isUnanswered }, given),

@@ -115,6 +115,11 @@ export function scalingUp(progress: Progress, set: V1StatefulSet): TakeoverActio
   return scaling(progress, set, progress.kept + 1);
 }
 
+/** The first and the last scaling down. They have no permit, so they are only for a dry run. */
+export function scalingsToTry(progress: Progress, set: V1StatefulSet): Changes {
+  return [progress.kept - 1, 0].map((replicas) => scaling(progress, set, replicas));
+}
+
 /** Takes the scheduling gate off a StatefulSet that has no pods. */
 export function ungating(progress: Progress, set: V1StatefulSet): TakeoverAction {
   const what = `restoring the template of StatefulSet ${progress.source.name}`;
@@ -201,8 +206,11 @@ function service({ cluster, phase, source, seen }: Progress, old: OldService): C
 /**
  * The name of a retired pod resolves to the address of our client Service, which needs no operator
  * when a member moves. A returning member needs its name for itself.
+ *
+ * The way back does without names that cannot be written, and tries again once their failure is
+ * forgotten. If a returning member's name cannot be taken out alone, all names go.
  */
-function aliases({ cluster, phase, source, seen, old, kept }: Progress): Changes {
+function aliases({ cluster, phase, reason, source, seen, old, kept }: Progress): Changes {
   const address = seen.services.find(
     ({ metadata }) => metadata?.name === clientServiceName(cluster),
   )?.spec?.clusterIP;
@@ -217,7 +225,14 @@ function aliases({ cluster, phase, source, seen, old, kept }: Progress): Changes
     conditions: { ready: true },
   }));
   if (contentHash(seen.aliases?.endpoints ?? []) === contentHash(endpoints)) return [];
-  const what = `serving the names of ${names.join(', ') || 'no old pod'}`;
+  const what = servingNames(names);
+  const failure = reason === 'GivingBack' ? seen.failures?.get(what) : undefined;
+  const isInTheWay = seen.aliases?.endpoints?.some(
+    ({ hostname = '' }) => !names.includes(hostname),
+  );
+  if (failure && !isInTheWay) return [];
+  if (failure && seen.aliases && failure.forMs >= aliasFailingMsMax)
+    return [patching(servingNames([]), seen.aliases, { endpoints: [] })];
   if (seen.aliases !== undefined) return [patching(what, seen.aliases, { endpoints })];
   const labels = {
     'kubernetes.io/service-name': source.headless,
@@ -230,6 +245,13 @@ function aliases({ cluster, phase, source, seen, old, kept }: Progress): Changes
     ports: [{ name: 'client', port: ports.client }],
   };
   return [change(what, { do: 'create', object })];
+}
+
+/** One lost request is no reason to drop the names that clients still dial. */
+const aliasFailingMsMax = 15_000;
+
+function servingNames(names: readonly string[]): string {
+  return `serving the names of ${names.join(', ') || 'no old pod'}`;
 }
 
 /** An owner that replaces the whole StatefulSet takes the gate and the note away. */

@@ -2,7 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { V1EndpointSlice, V1StatefulSet } from '@kubernetes/client-node';
 import { OldWorld } from '../../../../test/sim/operator/old-world.ts';
+import { Operator } from '../../../../test/sim/operator/operator.ts';
 import { misled } from '../../../../test/sim/operator/planted-faults.ts';
 import { runTakeoverPair } from '../../../../test/sim/operator/takeover-pairs.ts';
 import { runTakeover, Story } from '../../../../test/sim/operator/takeover-run.ts';
@@ -10,6 +12,7 @@ import { rounds } from '../../../../test/support/rounds.ts';
 import { seededRandom } from '../../../base/random.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import { KubernetesError } from '../../kubernetes-client/kubernetes-client.ts';
 import { operatorParts } from '../../reconcile.ts';
 import { moveMembers } from './feature.ts';
 import { votersKey } from './progress.ts';
@@ -171,3 +174,71 @@ test('the label on a claim gives up one member, and not the next that a script a
   const { hasMet } = await runTakeoverPair({ story: 'takeover with scripts', point, event });
   assert.ok(hasMet);
 });
+
+function threeOldMembers(): OldWorld {
+  const options = { kind: 'hookJob', replicas: 3, namespace: 'db', image: 'old' } as const;
+  return new OldWorld(options, seededRandom(1));
+}
+
+function refusing(isRefused: (written: V1EndpointSlice & V1StatefulSet) => unknown) {
+  return (written: object): void => {
+    if (isRefused(written as V1EndpointSlice & V1StatefulSet))
+      throw new KubernetesError(403, 'Forbidden', 'a policy forbids it');
+  };
+}
+
+/** OpenShift's rule, for an operator without the right to endpointslices/restricted. */
+const restrictedAddresses = refusing(({ endpoints }) => endpoints?.length);
+
+/** The status of a takeover that is confirmed at once, while `admit` refuses some writes. */
+async function planUnder(admit: OldWorld['admit']) {
+  const world = Object.assign(threeOldMembers(), { admit });
+  const adopt = { statefulSetRef: { name: 'old' }, confirm: world.clusterId.toString(16) };
+  world.edit({ size: 3, bootstrap: { adopt } });
+  const operator = new Operator(world);
+  for (let pass = 0; pass < 3; pass += 1) await operator.pass();
+  return { ...world.cluster.status?.takeover, writes: new Set(operator.writes) };
+}
+
+for (const [admit, obstacle] of [
+  [restrictedAddresses, /^serving the names of old-0, old-1, old-2 would .*slices\/restricted/],
+  [refusing(({ spec }) => spec?.replicas === 0), /^scaling StatefulSet old to 0 would be refused/],
+  [refusing(({ kind }) => kind === 'Job'), /^blocking the hook old-pre-upgrade would be refused/],
+  [refusing(({ kind }) => kind === 'ConfigMap'), /^creating ConfigMap main-takeover would be/],
+  [refusing(({ kind }) => kind === 'EtcdCluster'), /^protecting EtcdCluster main would be refused/],
+] as const) {
+  test(`a later refusal keeps a confirmed takeover from beginning: ${obstacle.source}`, async () => {
+    const { phase, obstacles, writes } = await planUnder(admit);
+    assert.deepEqual([phase, obstacles?.length, writes], ['Planned', 1, new Set(['status'])]);
+    assert.match(obstacles?.[0] ?? '', obstacle);
+  });
+}
+
+test('the plan says that a refused pod would prevent the way back, and goes ahead', async () => {
+  const { phase, dropped } = await planUnder(refusing(({ kind }) => kind === 'Pod'));
+  assert.equal(phase, 'Joining');
+  assert.match(
+    dropped?.at(-1) ?? '',
+    /^the way back .* starting pod old-2-return would be refused/,
+  );
+});
+
+for (const [from, aliasCount] of [
+  ['Joining', 0],
+  ['Held', 3],
+] as const) {
+  test(`a cluster is given back although its aliases are refused from ${from} on`, async () => {
+    const world = threeOldMembers();
+    const story = new Story(world, { size: 3, ending: 'giveBack', turn: 'Held' });
+    let served: number | undefined;
+    await story.run('refused aliases', {}, () => {
+      const { status } = world.cluster;
+      const isReached = status?.takeover?.phase === from && world.aliases.length === aliasCount;
+      if (isReached) world.admit = restrictedAddresses;
+      if (isReached) served = aliasCount;
+      if (conditionIn(status, 'Stalled')?.message.includes('a policy forbids it'))
+        world.set('bootstrap.adopt.giveBack', true);
+    });
+    assert.deepEqual([served, world.cluster.status?.takeover?.phase], [aliasCount, 'GivenBack']);
+  });
+}

@@ -22,6 +22,8 @@ import type {
   TakeoverChange,
 } from '../../../core/observed/takeover.ts';
 import type { MemberView } from '../../../core/observed.ts';
+import { standstillOf } from '../../../core/state.ts';
+import type { ReconcileSettings } from '../../../core/step.ts';
 import { readInstance } from '../../../kubernetes/read-objects.ts';
 import { type ApiVerbs, hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
 import {
@@ -45,6 +47,7 @@ import { referencesOf } from '../old-settings.ts';
 import { slotsOf } from '../progress.ts';
 import { ownerless, withSavedRecord } from '../safeguards.ts';
 import { refusal, survey } from '../survey.ts';
+import { withRefusedWrites } from './try-writes.ts';
 
 export type Client = ApiVerbs<'get' | 'list' | 'create' | 'mergePatch' | 'delete'>;
 
@@ -62,7 +65,12 @@ const undone = 'an admission webhook or another controller undoes it at once';
  * Reads and changes the objects of a takeover, and makes the old members known to the runner. These
  * objects lack our labels, so no cache has them. For any other cluster it makes no call.
  */
-export function withTakeovers(inner: Platform, client: Client, clock: Clock): Platform {
+export function withTakeovers(
+  inner: Platform,
+  client: Client,
+  clock: Clock,
+  settings: ReconcileSettings,
+): Platform {
   const old = new OldInstallation(client, clock);
   return {
     objects: inner.objects,
@@ -86,11 +94,18 @@ export function withTakeovers(inner: Platform, client: Client, clock: Clock): Pl
       return { ...own, targets: [...own.targets, ...old.targets] };
     },
     async observe(cluster, views, clientOf) {
-      const takeover = await old.observe(views, clientOf);
+      const seen = await old.observe(views, clientOf);
       const own = await inner.observe(cluster, views, clientOf);
+      if ('reason' in own) return own;
+      const observed = { ...own, views: [], streams: [], failovers: [] };
+      const input = { cluster, observed, nowMs: clock.wallMs(), settings };
+      const takeover =
+        seen?.survey && !standstillOf(cluster)
+          ? await withRefusedWrites(input, seen, (write) => old.dryRun(cluster, write))
+          : seen;
       const { container } = takeoverOf(cluster)?.source ?? takeover?.survey?.source ?? {};
       const oldInstances = takeover?.pods.map((pod) => readInstance(pod, false, container));
-      return 'reason' in own ? own : { ...own, takeover, oldInstances };
+      return { ...own, takeover, oldInstances };
     },
     intercept: (cluster, action, clientOf) =>
       action.kind === 'take-over'
@@ -254,6 +269,17 @@ class OldInstallation {
     else this.#failures.delete(what);
     this.#last = { what, ms };
     return true;
+  }
+
+  /** It names no version, because a conflict would come before admission. A plan deletes nothing. */
+  async dryRun(cluster: EtcdCluster, write: TakeoverChange): Promise<KubernetesObject | undefined> {
+    if (write.do === 'compare' || write.do === 'delete') return undefined;
+    const object = write.do === 'copy-secret' ? this.#copy(cluster, write) : write.object;
+    const resource = resourceOf(object.kind);
+    const options = { dryRun: 'All' } as const;
+    return await (write.do === 'patch'
+      ? this.#client.mergePatch(resource, nameOf(object), write.patch, '', options)
+      : this.#client.create(resource, object, undefined, options));
   }
 
   #failed(what: string, why: string): void {

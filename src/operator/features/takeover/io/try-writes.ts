@@ -1,0 +1,75 @@
+import type { KubernetesObject, V1Service } from '@kubernetes/client-node';
+import { messageOf } from '../../../../base/error-text.ts';
+import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
+import type {
+  ObservedTakeover,
+  TakeoverAction,
+  TakeoverChange,
+} from '../../../core/observed/takeover.ts';
+import type { StepInput } from '../../../core/step.ts';
+import { hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import { childMetadata, clusterSelector } from '../../../resources/labels.ts';
+import { clientServiceName, ports } from '../../../resources/names.ts';
+import { isRefusal } from '../../admission/io/refused-writes.ts';
+import { laterWrites } from '../later-writes.ts';
+
+/** Resolves to the object as it would be stored. */
+export type DryRun = (write: TakeoverChange) => Promise<KubernetesObject | undefined>;
+
+const openShiftAdvice =
+  ' (on OpenShift the operator needs to create endpointslices/restricted, which its chart grants with rbac.takeover)';
+
+/**
+ * Adds to a plan what the API server would refuse after its confirmation. A refusal that only
+ * prevents the way back is no obstacle: the plan lists that way as dropped.
+ */
+export async function withRefusedWrites(
+  input: StepInput,
+  seen: ObservedTakeover,
+  dryRun: DryRun,
+): Promise<ObservedTakeover> {
+  const { survey } = seen;
+  if (survey?.source === undefined || survey.obstacles.length > 0) return seen;
+  const services = [...seen.services, await standInService(input.cluster, dryRun)];
+  const { forward, back } = laterWrites(input, { ...seen, services }, survey.source);
+  const obstacles = await problemsOf(forward, dryRun);
+  const lost = (await problemsOf(back, dryRun)).map(
+    (why) => `the way back (giveBack), as long as ${why}`,
+  );
+  return { ...seen, survey: { ...survey, obstacles, dropped: [...survey.dropped, ...lost] } };
+}
+
+/**
+ * The old pods' names will lead to our client Service, which does not exist yet. A dry run gives an
+ * address of the same network. If that is refused, the names are not tried.
+ */
+async function standInService(cluster: EtcdCluster, dryRun: DryRun): Promise<V1Service> {
+  const { labels, annotations = {} } = cluster.spec.service ?? {};
+  const own = childMetadata(cluster, clientServiceName(cluster));
+  const metadata = { ...own, labels: { ...labels, ...own.labels }, annotations };
+  const spec = {
+    selector: clusterSelector(cluster),
+    ports: [{ name: 'client', port: ports.client }],
+  };
+  const object = { apiVersion: 'v1', kind: 'Service', metadata, spec };
+  return (await dryRun({ do: 'create', object }).catch(() => undefined)) ?? {};
+}
+
+async function problemsOf(writes: readonly TakeoverAction[], dryRun: DryRun): Promise<string[]> {
+  const attempts = writes.map((write) =>
+    dryRun(write).then(
+      () => undefined,
+      (error: unknown) => problemOf(write, error),
+    ),
+  );
+  return (await Promise.all(attempts)).filter((problem) => problem !== undefined);
+}
+
+function problemOf(write: TakeoverAction, error: unknown): string | undefined {
+  // A name is found to be taken only after admission. The takeover reuses or replaces the object.
+  if (hasStatus(error, 409)) return undefined;
+  const isSlice = 'object' in write && write.object.kind === 'EndpointSlice';
+  const advice = isSlice && hasStatus(error, 403) ? openShiftAdvice : '';
+  const verdict = isRefusal(error) ? 'would be refused' : 'could not be tried';
+  return `${write.what} ${verdict}: ${messageOf(error)}${advice}`;
+}

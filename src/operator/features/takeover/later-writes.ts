@@ -1,0 +1,49 @@
+/** The writes that a planned takeover will make to the objects around the members, for a dry run. */
+
+import type { Phase, Source } from '../../api/cluster/takeover.ts';
+import { clusterStatus, type EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import { stateOf } from '../../core/derive-state.ts';
+import {
+  change,
+  type ObservedTakeover,
+  type TakeoverAction,
+} from '../../core/observed/takeover.ts';
+import type { StepInput } from '../../core/step.ts';
+import { takeoverMark } from './names.ts';
+import { objectChanges, scalingsToTry } from './old-objects.ts';
+import { type Progress, progressOf } from './progress.ts';
+import { returnPod } from './return-pod.ts';
+
+export type LaterWrites = {
+  readonly forward: readonly TakeoverAction[];
+  /** Only `giveBack` needs these. */
+  readonly back: readonly TakeoverAction[];
+};
+
+/** They come from the code that plans the real ones, with the objects as they are now. */
+export function laterWrites(input: StepInput, seen: ObservedTakeover, source: Source): LaterWrites {
+  const state = stateOf(input);
+  const { replicas = 1 } = seen.statefulSet?.spec ?? {};
+  const members = Array.from({ length: replicas }, () => ({ id: '', peerUrl: '' }));
+  const progressIn = (phase: Phase, stored = seen.stored): Progress | undefined => {
+    const takeover = { phase, source: { ...source, members } };
+    const status = { ...clusterStatus.parse({}), takeover } as unknown as EtcdClusterStatus;
+    const observed = { ...input.observed, takeover: { ...seen, stored } };
+    return progressOf({ ...input, cluster: { ...input.cluster, status }, observed, state });
+  };
+  // Nothing else is planned before the EtcdCluster has its finalizer.
+  const marked = { ...seen.stored, metadata: { finalizers: [takeoverMark] } };
+  const phases = [progressIn('Joining'), progressIn('Joining', marked), progressIn('Held', marked)];
+  const [first] = phases;
+  const last = first?.old.at(-1);
+  if (!first?.set || !last) return { forward: [], back: [] };
+  const all = [
+    ...phases.flatMap((progress) => (progress ? objectChanges(progress) : [])),
+    ...scalingsToTry(first, first.set),
+  ];
+  const object = returnPod(first, first.set, last);
+  return {
+    forward: [...new Map(all.map((write) => [write.what, write])).values()],
+    back: [change(`starting pod ${object.metadata?.name}`, { do: 'create', object })],
+  };
+}
