@@ -10,6 +10,7 @@ import { type OperatorConfig, operatorUsage, parseOperatorConfig } from './confi
 import { backupSamples } from './features/backup/backup-samples.ts';
 import { type EndpointTable, serveEndpoints } from './http-endpoints.ts';
 import { Controller, type ControllerOptions } from './kubernetes/controller.ts';
+import { InstalledCrds } from './kubernetes/installed-crds.ts';
 import { LeaderElection, leaderElectionTimes } from './kubernetes/leader-election.ts';
 import { Leadership } from './kubernetes/leadership.ts';
 import { hasStatus, KubernetesClient } from './kubernetes-client/kubernetes-client.ts';
@@ -88,6 +89,7 @@ class Operator {
   #standby: Controller | undefined;
   readonly #metrics: OperatorMetrics;
   readonly #events: RememberingRecorder;
+  readonly #crds: InstalledCrds;
   #isStandby = false;
 
   constructor(config: OperatorConfig, kubeConfig: KubeConfig, log: Log) {
@@ -111,6 +113,7 @@ class Operator {
     this.#metrics = metrics;
     const eventLog = log.child('operator/events');
     this.#events = new RememberingRecorder(client, this.#identity, clock, eventLog);
+    this.#crds = new InstalledCrds(client, log);
     const options: ControllerOptions = {
       client,
       namespaces: config.watchNamespaces,
@@ -130,6 +133,7 @@ class Operator {
       log: log.child('operator/controller'),
       metrics,
       events: this.#events,
+      crds: this.#crds,
       copiesMax: config.copiesMax,
       mayAct: () => this.#isLeading(),
     };
@@ -142,6 +146,8 @@ class Operator {
     const facts = { version: etcdTsVersion, watchNamespaces, defaultImage, leaderElect };
     this.#log.info('the operator starts', facts);
     const stopServing = await this.#serve();
+    const running = new AbortController();
+    void this.#crds.follow(systemClock, running.signal);
     try {
       return await this.#lead(signal);
     } catch (error) {
@@ -149,6 +155,7 @@ class Operator {
       this.#log.error('the operator ends', { error });
       return 1;
     } finally {
+      running.abort();
       for (const stop of stopServing) await stop();
       this.#client.close();
       this.#leaseClient.close();

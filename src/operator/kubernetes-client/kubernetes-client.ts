@@ -303,6 +303,17 @@ export class KubernetesClient {
     return await this.#retrying(() => this.#text({ method: 'GET', path, query }));
   }
 
+  /** The schemas in the OpenAPI document of an API group's version. */
+  async schemas<T>(apiVersion: string, signal?: AbortSignal): Promise<readonly T[]> {
+    const text = await this.#text({
+      method: 'GET',
+      path: `/openapi/v3/apis/${apiVersion}`,
+      signal,
+    });
+    const { components } = JSON.parse(text) as { components: { schemas: Record<string, T> } };
+    return Object.values(components.schemas);
+  }
+
   close(): void {
     this.#agent.destroy();
   }

@@ -20,6 +20,7 @@ import { ClusterCaches, parseStored } from './cluster-caches.ts';
 import { CopyLimit } from './copy-limit.ts';
 import type { EventRecorder } from './event-recorder.ts';
 import type { ListWatchClient } from './informers.ts';
+import type { InstalledCrds } from './installed-crds.ts';
 import { cachingWrites, type KubernetesParts, KubernetesPlatform } from './kubernetes-platform.ts';
 import { namespaceTooLarge, objectsTooLarge, refusedManifest, unreadable } from './obstacles.ts';
 import { queueOptions, WorkQueue } from './work-queue.ts';
@@ -34,6 +35,8 @@ export type ControllerOptions = Pick<RunnerOptions, 'connect'> & {
   readonly events: EventRecorder;
   /** Checked before every change; false as soon as the lease may have been lost. */
   readonly mayAct: () => boolean;
+  /** Its warning goes into the status of every cluster. */
+  readonly crds?: Pick<InstalledCrds, 'warning'>;
   /** How many clusters may add a member at once. */
   readonly copiesMax?: number;
   /** The heap for all caches; by default half of it. */
@@ -178,7 +181,7 @@ export class Controller {
     }
     if (parsed.kind === 'refused') return await this.#refuse(key, manifest, parsed.problems);
     if (unknown.some(({ isRefused }) => !isRefused)) return OBSTACLE_MS.passing;
-    const { cluster } = parsed;
+    const cluster = withWarning(parsed.cluster, this.#options.crds?.warning);
     const runner = this.#runnerOf(key, cluster);
     if (tooLarge) return await runner.block(cluster, tooLarge);
     const kinds = unknown.map(({ plural }) => plural);
@@ -268,4 +271,8 @@ export class Controller {
     this.#runners.set(key, runner);
     return runner;
   }
+}
+
+function withWarning(cluster: EtcdCluster, warning: string | undefined): EtcdCluster {
+  return warning === undefined ? cluster : { ...cluster, warnings: [...cluster.warnings, warning] };
 }

@@ -1,5 +1,6 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
 import {
   type EtcdCluster,
   type EtcdClusterStatus,
@@ -38,7 +39,8 @@ import { KubernetesActions } from './kubernetes-actions.ts';
 import { findMissing } from './live-objects.ts';
 import { memberTargets, observeObjects } from './observe-kubernetes.ts';
 import { leftInTheWay } from './obstacles.ts';
-import { isWorthWriting, writeStatus } from './status-writer.ts';
+import { OtherWriters, secondOperator } from './other-writers.ts';
+import { isWorthWriting, type StoredStatus, writeStatus } from './status-writer.ts';
 
 /** What the platforms of one namespace share. */
 export type KubernetesParts = {
@@ -48,6 +50,7 @@ export type KubernetesParts = {
   readonly copies?: CopyLimit;
   readonly events: Pick<Platform, 'record'>;
   readonly clock: Clock;
+  readonly log: Log;
   readonly settings: Pick<ReconcileSettings, 'defaultImage'>;
   /** False as soon as the lease may have been lost. */
   readonly mayAct: () => boolean;
@@ -62,6 +65,7 @@ export class KubernetesPlatform implements Platform {
   readonly #leftVolumes: LeftVolumes;
   readonly #refusals: RefusedWrites;
   readonly #monitoring: MonitoringWriter | undefined;
+  readonly #otherWriters = new OtherWriters();
   #statusWrittenMs = -Infinity;
   readonly objects: Platform['objects'];
 
@@ -158,13 +162,27 @@ export class KubernetesPlatform implements Platform {
     const { client, caches, clock } = this.#parts;
     const nowMs = clock.monotonicMs();
     this.#parts.copies?.note(this.#key, status);
+    await this.#warnOfOtherWriters(cluster, nowMs);
     if (!isWorthWriting(cluster.status, status, nowMs - this.#statusWrittenMs)) return true;
     const known = caches.cluster(this.#key);
     if (known?.metadata?.uid !== cluster.metadata.uid) return false;
-    const stored = await writeStatus(client, cluster, known, status);
+    const stored = await this.#otherWriters.watch(writeStatus(client, cluster, known, status));
     this.#statusWrittenMs = nowMs;
     if (stored !== undefined) caches.written(resources.etcdCluster, stored);
     return stored !== undefined;
+  }
+
+  /** It is no warning in the status, because the two would keep overwriting that. */
+  async #warnOfOtherWriters(cluster: EtcdCluster, nowMs: number): Promise<void> {
+    const { caches, log } = this.#parts;
+    const known: StoredStatus | undefined = caches.cluster(this.#key);
+    if (!this.#otherWriters.isFoundIn(known?.status, nowMs)) return;
+    log.warn(secondOperator, { cluster: this.#key });
+    await this.record(cluster, {
+      type: 'Warning',
+      reason: 'SecondOperator',
+      message: secondOperator,
+    });
   }
 
   execute(cluster: EtcdCluster, action: PlatformAction): Promise<unknown> {

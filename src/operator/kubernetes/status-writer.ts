@@ -5,6 +5,7 @@ import { replacingPatch } from '../kubernetes-client/replacing-patch.ts';
 import { resources } from '../kubernetes-client/resources.ts';
 import { contentHash } from '../resources/content-hash.ts';
 
+export type StoredStatus = KubernetesObject & { readonly status?: unknown };
 export type StatusClient = ApiVerbs<'mergePatch'>;
 
 /** The minimum interval between status writes that only update revisions and sizes. */
@@ -49,9 +50,9 @@ function pagesOf({ dbSize, dbSizeInUse }: EtcdClusterStatus['members'][number]) 
 export async function writeStatus(
   client: StatusClient,
   cluster: EtcdCluster,
-  known: KubernetesObject & { readonly status?: unknown },
+  known: StoredStatus,
   status: EtcdClusterStatus,
-): Promise<KubernetesObject | undefined> {
+): Promise<StoredStatus | undefined> {
   const { namespace, name, uid } = cluster.metadata;
   const resourceVersion = known.metadata?.resourceVersion ?? '';
   const patch = {
