@@ -2,9 +2,10 @@ import type {
   V1Affinity,
   V1NodeSelectorRequirement,
   V1NodeSelectorTerm,
+  V1PodAffinityTerm,
   V1Toleration,
 } from '@kubernetes/client-node';
-import { memberLabels, selects } from '../resources/labels.ts';
+import { labelKeys, memberLabels, selects } from '../resources/labels.ts';
 import { oncePer } from '../resources/memoize.ts';
 import type { MemberTemplate } from './member-plan.ts';
 import type { ObservedNode } from './observed/placement.ts';
@@ -120,15 +121,46 @@ export function repels(
   const labels = { ...metadata.labels, ...memberLabels(cluster, memberName) };
   const rules = (spec.affinity as V1Affinity | undefined)?.podAntiAffinity
     ?.requiredDuringSchedulingIgnoredDuringExecution;
+  const present = (workload?.template ?? cluster.spec).podTemplate.metadata.labels;
+  const next = cluster.spec.podTemplate.metadata.labels;
+  const differs = (key: string) => labelsOfOnePod.includes(key) || present?.[key] !== next?.[key];
   return (rules ?? []).some(
-    ({ topologyKey, labelSelector, ...scope }) =>
-      // A rule that names namespaces or label keys may be about other pods.
-      Object.keys(scope).length === 0 &&
+    ({ topologyKey, labelSelector, matchLabelKeys = [], mismatchLabelKeys = [], ...scope }) =>
+      coversNamespace(scope, cluster.metadata.namespace) &&
+      !matchLabelKeys.some(differs) &&
+      // The scheduler ignores a key that the pod lacks.
+      mismatchLabelKeys.every((key) => differs(key) || !(key in labels || key === podIndexLabel)) &&
       labelSelector !== undefined &&
       node.labels[topologyKey] !== undefined &&
       node.labels[topologyKey] === its?.labels[topologyKey] &&
       selects(labelSelector.matchLabels, labels) &&
       (labelSelector.matchExpressions ?? []).every((one) => holds(one, labels[one.key])),
+  );
+}
+
+/** No two members have the same value of these. Each has its own StatefulSet, and the index 0. */
+const labelsOfOnePod = [
+  labelKeys.member,
+  'controller-revision-hash',
+  'statefulset.kubernetes.io/pod-name',
+];
+const podIndexLabel = 'apps.kubernetes.io/pod-index';
+
+/** Of a namespace's labels only its name is known, so a selector that asks for others misses it. */
+function coversNamespace(
+  {
+    namespaces = [],
+    namespaceSelector,
+  }: Pick<V1PodAffinityTerm, 'namespaces' | 'namespaceSelector'>,
+  namespace: string,
+): boolean {
+  if (namespaces.includes(namespace)) return true;
+  if (namespaceSelector === undefined) return namespaces.length === 0;
+  const nameLabel = 'kubernetes.io/metadata.name';
+  const { matchLabels, matchExpressions = [] } = namespaceSelector;
+  return (
+    selects(matchLabels, { [nameLabel]: namespace }) &&
+    matchExpressions.every((one) => one.key === nameLabel && holds(one, namespace))
   );
 }
 
