@@ -20,6 +20,10 @@ is logged once in 10 s for each address and cause, the second once for each chan
 Not listed are answers to the request itself (an invalid argument, a missing permission, an alarm),
 the client's own deadline, and faults of the member, which it logs as \`failed unexpectedly\` or
 \`cannot serve HTTP\`.
+
+etcd's \`grpc-proxy\` hides the errors of its watch stream from its clients. If the log has
+\`response-too-large\`, \`too-many-requests\` or \`too-much-open\` for a proxy's watches, they have
+ended in silence: restart the proxy.
 `;
 
 export function endingsPage(): string {

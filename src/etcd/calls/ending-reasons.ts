@@ -100,16 +100,16 @@ const connections = {
     result: 'GOAWAY `ENHANCE_YOUR_CALM`',
   },
   'late-body': {
-    line: 'closed a connection: the body of an answered request did not end',
+    line: 'ended a connection or stream: the body of an answered request did not end',
     level: 'warn',
-    when: 'An HTTP/1 client has not finished its request 5 s after the response.',
-    result: 'closed',
+    when: 'An HTTP client has not finished its request 5 s after the response.',
+    result: 'closed; RST_STREAM over HTTP/2',
   },
   draining: {
-    line: 'asked a client to reconnect: the member is about to be removed',
+    line: 'asked a client to reconnect: the member is leaving',
     level: 'info',
-    when: 'The operator [drains the member](server.md#shutdown).',
-    result: 'GOAWAY; open calls go on',
+    when: 'The operator [drains the member](server.md#shutdown), or an HTTP/1 request comes during the shutdown delay.',
+    result: 'GOAWAY or `Connection: close`; open calls go on',
   },
   stopping: {
     line: 'ended a connection or call: the member stops',
@@ -135,7 +135,7 @@ const calls = {
   'too-many-requests': {
     line: 'refused a call: too many requests are waiting',
     level: 'warn',
-    when: '[A queue](server.md#fair-queuing) is full, 20,000 writes or 100,000 reads wait for the log, or 5,000 committed entries are not applied yet.',
+    when: '[A queue](server.md#fair-queuing) is full, 20,000 writes (or 128 MiB) or 100,000 reads wait for the log, 5,000 committed entries are not applied yet, 1,000 long reads are open, 1,000 calls wait for their token, or writes outrun the check of a nearly full volume.',
     result: '`too many requests`',
   },
   'request-too-large': {
