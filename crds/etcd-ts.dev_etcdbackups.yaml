@@ -69,7 +69,7 @@ spec:
                   description: The EtcdCluster, in the same namespace.
                   minLength: 1
                   maxLength: 40
-                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                 destination:
                   type: object
                   description: Where the backup is kept.
@@ -96,10 +96,10 @@ spec:
                       properties:
                         name:
                           type: string
-                          description: Name of the Secret, in the same namespace.
+                          description: A Secret in the same namespace.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                       required:
                         - name
                     s3:
@@ -240,7 +240,7 @@ spec:
                           description: Name of the claim.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                       required:
                         - claimName
                   x-kubernetes-validations:
@@ -300,10 +300,10 @@ spec:
                       properties:
                         name:
                           type: string
-                          description: Name of the Secret, in the same namespace.
+                          description: A Secret in the same namespace.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                         key:
                           type: string
                           description: The key within the Secret.
@@ -321,7 +321,7 @@ spec:
                   description: The service account, as for workload identity. No token for the API server is mounted.
                   minLength: 1
                   maxLength: 253
-                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                 env:
                   type: array
                   description: Variables of the main container, as in a Pod.
@@ -394,7 +394,6 @@ spec:
                     required:
                       - name
                   maxItems: 32
-                  x-kubernetes-list-type: atomic
                 volumes:
                   type: array
                   description: More volumes, as in a Pod.
@@ -812,8 +811,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                     annotations:
                       type: object
                       description: Annotations to add.
@@ -824,8 +822,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
               required:
                 - clusterRef
                 - destination

@@ -116,7 +116,6 @@ spec:
                     type: string
                     maxLength: 512
                   maxItems: 64
-                  x-kubernetes-list-type: atomic
                   x-kubernetes-validations:
                     - rule: self.all(option, option.matches('^--[a-z][a-z0-9-]*(=.*)?$'))
                       message: each option must be of the form --flag=value
@@ -204,8 +203,7 @@ spec:
                             - rule: "!self.exists(key,
                                 key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                                 o/(name|instance|managed-by)$'))"
-                              message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                                the operator
+                              message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                         annotations:
                           type: object
                           description: Annotations to add.
@@ -216,8 +214,7 @@ spec:
                             - rule: "!self.exists(key,
                                 key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                                 o/(name|instance|managed-by)$'))"
-                              message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                                the operator
+                              message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                     spec:
                       type: object
                       description: The fields of a Pod that may be set.
@@ -627,7 +624,6 @@ spec:
                               tolerationSeconds:
                                 nullable: true
                                 x-kubernetes-preserve-unknown-fields: true
-                          x-kubernetes-list-type: atomic
                         topologySpreadConstraints:
                           type: array
                           description: "Default: spread over zones and nodes where possible."
@@ -678,7 +674,6 @@ spec:
                                       nullable: true
                                     nullable: true
                                 nullable: true
-                          x-kubernetes-list-type: atomic
                         resources:
                           type: object
                           description: "Requests and limits of the etcd container. Default: the chart's
@@ -708,7 +703,6 @@ spec:
                               name:
                                 nullable: true
                                 x-kubernetes-preserve-unknown-fields: true
-                          x-kubernetes-list-type: atomic
                         imagePullPolicy:
                           type: string
                           description: When to pull the image.
@@ -814,7 +808,7 @@ spec:
                           description: The service account, as for workload identity. No token for the API server is mounted.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                         env:
                           type: array
                           description: Variables of the main container, as in a Pod.
@@ -887,7 +881,6 @@ spec:
                             required:
                               - name
                           maxItems: 32
-                          x-kubernetes-list-type: atomic
                         volumes:
                           type: array
                           description: More volumes, as in a Pod.
@@ -1206,6 +1199,56 @@ spec:
                           x-kubernetes-validations:
                             - rule: "!self.exists(item, item.name.matches('^(etcd|backup|restore)$'))"
                               message: "these names belong to the operator: etcd, backup, restore"
+                        runtimeClassName:
+                          type: string
+                          description: The RuntimeClass of the pods.
+                        hostUsers:
+                          type: boolean
+                          description: If false, the pods run in user namespaces. Needs Kubernetes 1.33.
+                        dnsPolicy:
+                          type: string
+                          description: As in a Pod. Names of Services must still resolve.
+                          enum:
+                            - ClusterFirst
+                            - ClusterFirstWithHostNet
+                            - Default
+                            - None
+                        dnsConfig:
+                          type: object
+                          description: Resolver settings, as in a Pod.
+                          properties:
+                            nameservers:
+                              type: array
+                              description: Addresses of name servers.
+                              items:
+                                type: string
+                              maxItems: 3
+                            searches:
+                              type: array
+                              description: Search domains.
+                              items:
+                                type: string
+                              maxItems: 32
+                            options:
+                              type: array
+                              description: Options of the resolver.
+                              items:
+                                type: object
+                                properties:
+                                  name:
+                                    type: string
+                                    description: Such as ndots.
+                                    minLength: 1
+                                  value:
+                                    type: string
+                                    description: Its value, if it takes one.
+                                required:
+                                  - name
+                      x-kubernetes-validations:
+                        - rule: "!has(self.dnsPolicy) || self.dnsPolicy != 'None' || (has(self.dnsConfig) &&
+                            has(self.dnsConfig.nameservers) && size(self.dnsConfig.nameservers) >
+                            0)"
+                          message: dnsPolicy None needs dnsConfig.nameservers
                 updateStrategy:
                   type: object
                   description: How a change of the image, etcdOptions or podTemplate rolls out.
@@ -1232,7 +1275,7 @@ spec:
                           description: An EtcdBackupSchedule of this cluster, whose template is used. It may be suspended.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                       x-kubernetes-validations:
                         - rule: has(self.scheduleRef)
                           message: give scheduleRef, or path for etcd-ts up
@@ -1277,6 +1320,12 @@ spec:
                       description: "Default: the cluster's default class. '' asks for volumes without a class. Naming
                         another class moves the members to new volumes, one at a time."
                       maxLength: 253
+                    volumeAttributesClassName:
+                      type: string
+                      description: Sets IOPS and the like. A change modifies the volumes in place. Needs Kubernetes 1.34.
+                      minLength: 1
+                      maxLength: 253
+                      pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                     volumeSizeRequest:
                       type: string
                       description: "May grow: the claims are expanded in place, if their storage class can. A smaller one
@@ -1295,8 +1344,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                     annotations:
                       type: object
                       description: Annotations to add to the claims.
@@ -1307,8 +1355,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                     autoGrow:
                       type: object
                       description: Grow volumes automatically with the data, if their storage class allows expansion. They
@@ -1408,7 +1455,6 @@ spec:
                             type: string
                             maxLength: 253
                           maxItems: 32
-                          x-kubernetes-list-type: atomic
                         auto:
                           type: object
                           description: Settings of provider auto.
@@ -1428,17 +1474,17 @@ spec:
                               description: A Secret with your CA (tls.crt, tls.key) that signs instead.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                         secret:
                           type: object
                           description: A Secret with tls.crt, tls.key and ca.crt.
                           properties:
                             name:
                               type: string
-                              description: Name of the Secret, in the same namespace.
+                              description: A Secret in the same namespace.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - name
                         certManager:
@@ -1464,7 +1510,7 @@ spec:
                                   description: Name of the issuer.
                                   minLength: 1
                                   maxLength: 253
-                                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                                 kind:
                                   type: string
                                   description: "Issuer or ClusterIssuer. Default: Issuer."
@@ -1475,7 +1521,7 @@ spec:
                                   description: "API group of the issuer. Default: cert-manager.io."
                                   minLength: 1
                                   maxLength: 253
-                                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                               required:
                                 - name
                           required:
@@ -1514,7 +1560,6 @@ spec:
                             type: string
                             maxLength: 253
                           maxItems: 32
-                          x-kubernetes-list-type: atomic
                         auto:
                           type: object
                           description: Settings of provider auto.
@@ -1534,17 +1579,17 @@ spec:
                               description: A Secret with your CA (tls.crt, tls.key) that signs instead.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                         secret:
                           type: object
                           description: A Secret with tls.crt, tls.key and ca.crt.
                           properties:
                             name:
                               type: string
-                              description: Name of the Secret, in the same namespace.
+                              description: A Secret in the same namespace.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - name
                         certManager:
@@ -1570,7 +1615,7 @@ spec:
                                   description: Name of the issuer.
                                   minLength: 1
                                   maxLength: 253
-                                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                                 kind:
                                   type: string
                                   description: "Issuer or ClusterIssuer. Default: Issuer."
@@ -1581,7 +1626,7 @@ spec:
                                   description: "API group of the issuer. Default: cert-manager.io."
                                   minLength: 1
                                   maxLength: 253
-                                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                               required:
                                 - name
                           required:
@@ -1638,7 +1683,7 @@ spec:
                               description: Name of the issuer.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                   x-kubernetes-validations:
                     - rule: "!(has(self.peer) || has(self.client)) || !(has(self.provider) || has(self.providerCfg))"
                       message: peer and client exclude provider
@@ -1660,10 +1705,10 @@ spec:
                       properties:
                         name:
                           type: string
-                          description: Name of the Secret, in the same namespace.
+                          description: A Secret in the same namespace.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                       required:
                         - name
                   required:
@@ -1686,7 +1731,7 @@ spec:
                               description: Name of the EtcdBackup.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - name
                         destination:
@@ -1715,10 +1760,10 @@ spec:
                               properties:
                                 name:
                                   type: string
-                                  description: Name of the Secret, in the same namespace.
+                                  description: A Secret in the same namespace.
                                   minLength: 1
                                   maxLength: 253
-                                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                               required:
                                 - name
                             s3:
@@ -1859,7 +1904,7 @@ spec:
                                   description: Name of the claim.
                                   minLength: 1
                                   maxLength: 253
-                                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                               required:
                                 - claimName
                           x-kubernetes-validations:
@@ -1908,10 +1953,10 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: Name of the Secret, in the same namespace.
+                              description: A Secret in the same namespace.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                             key:
                               type: string
                               description: The key within the Secret.
@@ -1932,7 +1977,7 @@ spec:
                             Default: that of the EtcdBackup."
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                         env:
                           type: array
                           description: "Variables of the main container, as in a Pod. Default: that of the EtcdBackup."
@@ -2005,7 +2050,6 @@ spec:
                             required:
                               - name
                           maxItems: 32
-                          x-kubernetes-list-type: atomic
                         volumes:
                           type: array
                           description: "More volumes, as in a Pod. Default: that of the EtcdBackup."
@@ -2425,8 +2469,7 @@ spec:
                                 - rule: "!self.exists(key,
                                     key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                                     o/(name|instance|managed-by)$'))"
-                                  message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                                    the operator
+                                  message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                             annotations:
                               type: object
                               description: Annotations to add.
@@ -2437,8 +2480,7 @@ spec:
                                 - rule: "!self.exists(key,
                                     key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                                     o/(name|instance|managed-by)$'))"
-                                  message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                                    the operator
+                                  message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                       x-kubernetes-validations:
                         - rule: "(has(self.toRevision) ? 1 : 0) + (has(self.toTime) ? 1 : 0) + (has(self.latest) &&
                             self.latest ? 1 : 0) <= 1"
@@ -2460,7 +2502,7 @@ spec:
                               description: Its name.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - name
                         confirm:
@@ -2474,10 +2516,10 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: Name of the Secret, in the same namespace.
+                              description: A Secret in the same namespace.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                             key:
                               type: string
                               description: The key within the Secret.
@@ -2494,10 +2536,10 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: Name of the Secret, in the same namespace.
+                              description: A Secret in the same namespace.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - name
                         backup:
@@ -2530,10 +2572,10 @@ spec:
                                   properties:
                                     name:
                                       type: string
-                                      description: Name of the Secret, in the same namespace.
+                                      description: A Secret in the same namespace.
                                       minLength: 1
                                       maxLength: 253
-                                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                      pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                                   required:
                                     - name
                                 s3:
@@ -2674,7 +2716,7 @@ spec:
                                       description: Name of the claim.
                                       minLength: 1
                                       maxLength: 253
-                                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                      pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                                   required:
                                     - claimName
                               x-kubernetes-validations:
@@ -2705,10 +2747,10 @@ spec:
                                   properties:
                                     name:
                                       type: string
-                                      description: Name of the Secret, in the same namespace.
+                                      description: A Secret in the same namespace.
                                       minLength: 1
                                       maxLength: 253
-                                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                      pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                                     key:
                                       type: string
                                       description: The key within the Secret.
@@ -2726,7 +2768,7 @@ spec:
                               description: The service account, as for workload identity. No token for the API server is mounted.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - destination
                         giveBack:
@@ -2759,7 +2801,7 @@ spec:
                           description: Name of the EtcdBackup.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                       required:
                         - name
                     destination:
@@ -2788,10 +2830,10 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: Name of the Secret, in the same namespace.
+                              description: A Secret in the same namespace.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - name
                         s3:
@@ -2932,7 +2974,7 @@ spec:
                               description: Name of the claim.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - claimName
                       x-kubernetes-validations:
@@ -2982,10 +3024,10 @@ spec:
                       properties:
                         name:
                           type: string
-                          description: Name of the Secret, in the same namespace.
+                          description: A Secret in the same namespace.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                         key:
                           type: string
                           description: The key within the Secret.
@@ -3006,7 +3048,7 @@ spec:
                         Default: that of the EtcdBackup."
                       minLength: 1
                       maxLength: 253
-                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                     env:
                       type: array
                       description: "Variables of the main container, as in a Pod. Default: that of the EtcdBackup."
@@ -3079,7 +3121,6 @@ spec:
                         required:
                           - name
                       maxItems: 32
-                      x-kubernetes-list-type: atomic
                     volumes:
                       type: array
                       description: "More volumes, as in a Pod. Default: that of the EtcdBackup."
@@ -3499,8 +3540,7 @@ spec:
                             - rule: "!self.exists(key,
                                 key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                                 o/(name|instance|managed-by)$'))"
-                              message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                                the operator
+                              message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                         annotations:
                           type: object
                           description: Annotations to add.
@@ -3511,8 +3551,7 @@ spec:
                             - rule: "!self.exists(key,
                                 key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                                 o/(name|instance|managed-by)$'))"
-                              message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                                the operator
+                              message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                   required:
                     - replaces
                   x-kubernetes-validations:
@@ -3648,7 +3687,6 @@ spec:
                           - schedule
                           - duration
                       maxItems: 8
-                      x-kubernetes-list-type: atomic
                 hibernate:
                   type: boolean
                   description: Stops all members, the leader last. Volumes and membership stay, and false starts them
@@ -3662,7 +3700,6 @@ spec:
                     minLength: 1
                     maxLength: 63
                   maxItems: 9
-                  x-kubernetes-list-type: atomic
                 monitoring:
                   type: object
                   description: PodMonitors, alert rules and a Grafana dashboard for this cluster.
@@ -3693,8 +3730,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                     annotations:
                       type: object
                       description: Annotations to add to them.
@@ -3705,8 +3741,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                     disabledAlerts:
                       type: array
                       description: Alerts to leave out.
@@ -3737,7 +3772,6 @@ spec:
                           - EtcdOperationSlow
                           - EtcdOperatorAbsent
                       maxItems: 64
-                      x-kubernetes-list-type: atomic
                     backupMaxAge:
                       type: string
                       description: The age at which the last backup of a cluster with a schedule is late.
@@ -3785,7 +3819,6 @@ spec:
                       items:
                         type: string
                       maxItems: 64
-                      x-kubernetes-list-type: atomic
                     labels:
                       type: object
                       description: Labels to add to it and to the peer Service.
@@ -3798,8 +3831,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                     annotations:
                       type: object
                       description: Annotations to add.
@@ -3810,8 +3842,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                   x-kubernetes-validations:
                     - rule: (has(self.type) && self.type == 'LoadBalancer') || !(has(self.loadBalancerClass) ||
                         has(self.loadBalancerSourceRanges))
@@ -3888,7 +3919,6 @@ spec:
                                 x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                       maxItems: 64
-                      x-kubernetes-list-type: atomic
                     metrics:
                       type: array
                       description: "Sources for port 2381. Default: Prometheus with spec.monitoring, else none."
@@ -3952,7 +3982,10 @@ spec:
                                 x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                       maxItems: 64
-                      x-kubernetes-list-type: atomic
+                deletionProtection:
+                  type: boolean
+                  description: If true, the API server refuses to delete this EtcdCluster or its namespace. Needs the
+                    admission policies that come with the CRDs.
               x-kubernetes-validations:
                 - rule: "!has(self.image) || (!has(self.version) && !has(self.imageRegistry))"
                   message: image excludes version and imageRegistry

@@ -58,7 +58,7 @@ spec:
                   description: The EtcdCluster, in the same namespace.
                   minLength: 1
                   maxLength: 40
-                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                 reclaimPolicy:
                   type: string
                   description: What etcd does with it when this object is deleted.
@@ -106,7 +106,6 @@ spec:
                       - rule: "!has(self.rangeEnd) || (has(self.key) && self.key < self.rangeEnd)"
                         message: rangeEnd must come after key
                   maxItems: 256
-                  x-kubernetes-list-type: atomic
               required:
                 - clusterRef
               x-kubernetes-validations:

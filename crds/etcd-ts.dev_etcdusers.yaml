@@ -61,7 +61,7 @@ spec:
                   description: The EtcdCluster, in the same namespace.
                   minLength: 1
                   maxLength: 40
-                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                 reclaimPolicy:
                   type: string
                   description: What etcd does with it when this object is deleted.
@@ -90,10 +90,10 @@ spec:
                   properties:
                     name:
                       type: string
-                      description: Name of the Secret, in the same namespace.
+                      description: A Secret in the same namespace.
                       minLength: 1
                       maxLength: 253
-                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                     key:
                       type: string
                       description: The key within the Secret.
@@ -103,6 +103,35 @@ spec:
                       pattern: ^\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$
                   required:
                     - name
+                secretTemplate:
+                  type: object
+                  description: Metadata for the connection Secret, such as for a tool that copies it to other
+                    namespaces.
+                  properties:
+                    labels:
+                      type: object
+                      description: Labels to add.
+                      additionalProperties:
+                        type: string
+                        maxLength: 63
+                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(key,
+                            key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
+                            o/(name|instance|managed-by)$'))"
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
+                    annotations:
+                      type: object
+                      description: Annotations to add.
+                      additionalProperties:
+                        type: string
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(key,
+                            key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
+                            o/(name|instance|managed-by)$'))"
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
               required:
                 - clusterRef
               x-kubernetes-validations:

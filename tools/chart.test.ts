@@ -72,13 +72,18 @@ test('rbac.takeover adds the rights that the manual lists, and no others', { ski
   );
 });
 
-test('the chart installs the same CRDs as crds/', { skip }, () => {
+test('the chart installs the same CRDs and policies as crds/', { skip }, () => {
   const folder = join(repositoryRoot, 'crds');
-  const written = readdirSync(folder).map(
-    (name) => parse(readFileSync(join(folder, name), 'utf8')) as unknown,
+  const written = readdirSync(folder).flatMap((name) =>
+    documents(readFileSync(join(folder, name), 'utf8')),
   );
-  const rendered = documents(render([])).filter(({ kind }) => kind === 'CustomResourceDefinition');
-  assert.deepEqual(rendered, written);
+  const rendered = (...more: readonly string[]) =>
+    documents(render(['--show-only', 'templates/crd.yaml', ...more]));
+  assert.deepEqual(new Set(rendered()), new Set(written));
+  assert.deepEqual(
+    rendered('--set', 'crds.deletionProtection=false'),
+    written.filter(({ kind }) => kind === 'CustomResourceDefinition'),
+  );
 });
 
 test('the default requests can be changed or left out, and a wrong one is refused', {
@@ -123,8 +128,9 @@ function render(more: readonly string[]): string {
 function withoutCrd(text: string): string {
   return text
     .split(/^---$/m)
-    .filter((part) => !part.includes('kind: CustomResourceDefinition'))
-    .join('---');
+    .filter((part) => !/^kind: (CustomResourceDefinition|ValidatingAdmissionPolicy)/m.test(part))
+    .join('---')
+    .replace(/\n+$/, '\n');
 }
 
 function documents(text: string): Record<string, unknown>[] {

@@ -1,5 +1,5 @@
 /** Writes docs/reference/fields/: a page for each resource, as crds/ has it. `npm run gen`. */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
 import { lineColumnsMax } from './tidy-rules.ts';
@@ -32,7 +32,7 @@ const root = join(import.meta.dirname, '..');
 /** The text of each page, by its absolute path. */
 export function fieldPages(): ReadonlyMap<string, string> {
   return new Map(
-    readdirSync(join(root, 'crds')).map((name) => {
+    globSync('etcd-ts.dev_*.yaml', { cwd: join(root, 'crds') }).map((name) => {
       const crd = parse(readFileSync(join(root, 'crds', name), 'utf8')) as Crd;
       const page = `docs/reference/fields/${crd.spec.names.kind.toLowerCase()}.md`;
       return [join(root, page), kindPage(crd)];

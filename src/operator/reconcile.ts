@@ -47,6 +47,7 @@ import { expandVolumes } from './features/storage/expand-volumes.ts';
 import { storage } from './features/storage/feature.ts';
 import { labelVolumes } from './features/storage/label-volumes.ts';
 import { restartBootstrap, trackVolumes } from './features/storage/memory-volumes.ts';
+import { modifyVolumes } from './features/storage/modify-volumes.ts';
 import {
   leaveDeletedClaims,
   moveVolumes,
@@ -87,7 +88,8 @@ export const operatorParts: Parts = {
     ...[ensureServices, ensureNetworkPolicy, ensureCertificates, ensureDisruptionBudget],
     ...[resetReplicas, trackVolumes, holdRestarts, leaveCordonedNode],
     ...[backUpFirst, changeUsers, reclaimSpace, disarmAlarms],
-    ...[acceptRestoredClaims, labelVolumes, expandVolumes, deleteExpiredVolume, reportRefusals],
+    ...[acceptRestoredClaims, labelVolumes, expandVolumes, modifyVolumes],
+    ...[deleteExpiredVolume, reportRefusals],
   ],
   requesters: [
     ...[hibernate, fence, restoreInPlace, recoverQuorum],

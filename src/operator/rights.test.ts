@@ -159,6 +159,7 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
       'ensure-member': { kind: 'ensure-member', member: planOf(cluster, memberName, [memberName]) },
       'grow-volume': { kind: 'grow-volume', ...of, sizeRequest: '9Gi' },
       'own-volume': { kind: 'own-volume', ...of, isOwned: true },
+      'modify-volume': { kind: 'modify-volume', ...of, attributesClassName: 'gold' },
       'label-volume': { kind: 'label-volume', ...of },
       'adopt-volume': { kind: 'adopt-volume', ...of },
       'settle-member': { kind: 'settle-member', memberName, workloadName: memberName, uid },

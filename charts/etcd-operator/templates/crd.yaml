@@ -71,7 +71,7 @@ spec:
                   description: The EtcdCluster, in the same namespace.
                   minLength: 1
                   maxLength: 40
-                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                 destination:
                   type: object
                   description: Where the backup is kept.
@@ -98,10 +98,10 @@ spec:
                       properties:
                         name:
                           type: string
-                          description: Name of the Secret, in the same namespace.
+                          description: A Secret in the same namespace.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                       required:
                         - name
                     s3:
@@ -242,7 +242,7 @@ spec:
                           description: Name of the claim.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                       required:
                         - claimName
                   x-kubernetes-validations:
@@ -302,10 +302,10 @@ spec:
                       properties:
                         name:
                           type: string
-                          description: Name of the Secret, in the same namespace.
+                          description: A Secret in the same namespace.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                         key:
                           type: string
                           description: The key within the Secret.
@@ -323,7 +323,7 @@ spec:
                   description: The service account, as for workload identity. No token for the API server is mounted.
                   minLength: 1
                   maxLength: 253
-                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                 env:
                   type: array
                   description: Variables of the main container, as in a Pod.
@@ -396,7 +396,6 @@ spec:
                     required:
                       - name
                   maxItems: 32
-                  x-kubernetes-list-type: atomic
                 volumes:
                   type: array
                   description: More volumes, as in a Pod.
@@ -814,8 +813,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                     annotations:
                       type: object
                       description: Annotations to add.
@@ -826,8 +824,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
               required:
                 - clusterRef
                 - destination
@@ -1039,7 +1036,7 @@ spec:
                   description: The EtcdCluster, in the same namespace.
                   minLength: 1
                   maxLength: 40
-                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                 schedule:
                   type: string
                   description: "A cron expression: `0 3 * * *` is each night at three."
@@ -1119,10 +1116,10 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: Name of the Secret, in the same namespace.
+                              description: A Secret in the same namespace.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - name
                         s3:
@@ -1263,7 +1260,7 @@ spec:
                               description: Name of the claim.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - claimName
                       x-kubernetes-validations:
@@ -1323,10 +1320,10 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: Name of the Secret, in the same namespace.
+                              description: A Secret in the same namespace.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                             key:
                               type: string
                               description: The key within the Secret.
@@ -1344,7 +1341,7 @@ spec:
                       description: The service account, as for workload identity. No token for the API server is mounted.
                       minLength: 1
                       maxLength: 253
-                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                     env:
                       type: array
                       description: Variables of the main container, as in a Pod.
@@ -1417,7 +1414,6 @@ spec:
                         required:
                           - name
                       maxItems: 32
-                      x-kubernetes-list-type: atomic
                     volumes:
                       type: array
                       description: More volumes, as in a Pod.
@@ -1835,8 +1831,7 @@ spec:
                             - rule: "!self.exists(key,
                                 key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                                 o/(name|instance|managed-by)$'))"
-                              message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                                the operator
+                              message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                         annotations:
                           type: object
                           description: Annotations to add.
@@ -1847,8 +1842,7 @@ spec:
                             - rule: "!self.exists(key,
                                 key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                                 o/(name|instance|managed-by)$'))"
-                              message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                                the operator
+                              message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                   required:
                     - destination
               required:
@@ -2125,7 +2119,6 @@ spec:
                     type: string
                     maxLength: 512
                   maxItems: 64
-                  x-kubernetes-list-type: atomic
                   x-kubernetes-validations:
                     - rule: self.all(option, option.matches('^--[a-z][a-z0-9-]*(=.*)?$'))
                       message: each option must be of the form --flag=value
@@ -2213,8 +2206,7 @@ spec:
                             - rule: "!self.exists(key,
                                 key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                                 o/(name|instance|managed-by)$'))"
-                              message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                                the operator
+                              message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                         annotations:
                           type: object
                           description: Annotations to add.
@@ -2225,8 +2217,7 @@ spec:
                             - rule: "!self.exists(key,
                                 key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                                 o/(name|instance|managed-by)$'))"
-                              message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                                the operator
+                              message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                     spec:
                       type: object
                       description: The fields of a Pod that may be set.
@@ -2636,7 +2627,6 @@ spec:
                               tolerationSeconds:
                                 nullable: true
                                 x-kubernetes-preserve-unknown-fields: true
-                          x-kubernetes-list-type: atomic
                         topologySpreadConstraints:
                           type: array
                           description: "Default: spread over zones and nodes where possible."
@@ -2687,7 +2677,6 @@ spec:
                                       nullable: true
                                     nullable: true
                                 nullable: true
-                          x-kubernetes-list-type: atomic
                         resources:
                           type: object
                           description: "Requests and limits of the etcd container. Default: the chart's
@@ -2717,7 +2706,6 @@ spec:
                               name:
                                 nullable: true
                                 x-kubernetes-preserve-unknown-fields: true
-                          x-kubernetes-list-type: atomic
                         imagePullPolicy:
                           type: string
                           description: When to pull the image.
@@ -2823,7 +2811,7 @@ spec:
                           description: The service account, as for workload identity. No token for the API server is mounted.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                         env:
                           type: array
                           description: Variables of the main container, as in a Pod.
@@ -2896,7 +2884,6 @@ spec:
                             required:
                               - name
                           maxItems: 32
-                          x-kubernetes-list-type: atomic
                         volumes:
                           type: array
                           description: More volumes, as in a Pod.
@@ -3215,6 +3202,56 @@ spec:
                           x-kubernetes-validations:
                             - rule: "!self.exists(item, item.name.matches('^(etcd|backup|restore)$'))"
                               message: "these names belong to the operator: etcd, backup, restore"
+                        runtimeClassName:
+                          type: string
+                          description: The RuntimeClass of the pods.
+                        hostUsers:
+                          type: boolean
+                          description: If false, the pods run in user namespaces. Needs Kubernetes 1.33.
+                        dnsPolicy:
+                          type: string
+                          description: As in a Pod. Names of Services must still resolve.
+                          enum:
+                            - ClusterFirst
+                            - ClusterFirstWithHostNet
+                            - Default
+                            - None
+                        dnsConfig:
+                          type: object
+                          description: Resolver settings, as in a Pod.
+                          properties:
+                            nameservers:
+                              type: array
+                              description: Addresses of name servers.
+                              items:
+                                type: string
+                              maxItems: 3
+                            searches:
+                              type: array
+                              description: Search domains.
+                              items:
+                                type: string
+                              maxItems: 32
+                            options:
+                              type: array
+                              description: Options of the resolver.
+                              items:
+                                type: object
+                                properties:
+                                  name:
+                                    type: string
+                                    description: Such as ndots.
+                                    minLength: 1
+                                  value:
+                                    type: string
+                                    description: Its value, if it takes one.
+                                required:
+                                  - name
+                      x-kubernetes-validations:
+                        - rule: "!has(self.dnsPolicy) || self.dnsPolicy != 'None' || (has(self.dnsConfig) &&
+                            has(self.dnsConfig.nameservers) && size(self.dnsConfig.nameservers) >
+                            0)"
+                          message: dnsPolicy None needs dnsConfig.nameservers
                 updateStrategy:
                   type: object
                   description: How a change of the image, etcdOptions or podTemplate rolls out.
@@ -3241,7 +3278,7 @@ spec:
                           description: An EtcdBackupSchedule of this cluster, whose template is used. It may be suspended.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                       x-kubernetes-validations:
                         - rule: has(self.scheduleRef)
                           message: give scheduleRef, or path for etcd-ts up
@@ -3286,6 +3323,12 @@ spec:
                       description: "Default: the cluster's default class. '' asks for volumes without a class. Naming
                         another class moves the members to new volumes, one at a time."
                       maxLength: 253
+                    volumeAttributesClassName:
+                      type: string
+                      description: Sets IOPS and the like. A change modifies the volumes in place. Needs Kubernetes 1.34.
+                      minLength: 1
+                      maxLength: 253
+                      pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                     volumeSizeRequest:
                       type: string
                       description: "May grow: the claims are expanded in place, if their storage class can. A smaller one
@@ -3304,8 +3347,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                     annotations:
                       type: object
                       description: Annotations to add to the claims.
@@ -3316,8 +3358,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                     autoGrow:
                       type: object
                       description: Grow volumes automatically with the data, if their storage class allows expansion. They
@@ -3417,7 +3458,6 @@ spec:
                             type: string
                             maxLength: 253
                           maxItems: 32
-                          x-kubernetes-list-type: atomic
                         auto:
                           type: object
                           description: Settings of provider auto.
@@ -3437,17 +3477,17 @@ spec:
                               description: A Secret with your CA (tls.crt, tls.key) that signs instead.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                         secret:
                           type: object
                           description: A Secret with tls.crt, tls.key and ca.crt.
                           properties:
                             name:
                               type: string
-                              description: Name of the Secret, in the same namespace.
+                              description: A Secret in the same namespace.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - name
                         certManager:
@@ -3473,7 +3513,7 @@ spec:
                                   description: Name of the issuer.
                                   minLength: 1
                                   maxLength: 253
-                                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                                 kind:
                                   type: string
                                   description: "Issuer or ClusterIssuer. Default: Issuer."
@@ -3484,7 +3524,7 @@ spec:
                                   description: "API group of the issuer. Default: cert-manager.io."
                                   minLength: 1
                                   maxLength: 253
-                                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                               required:
                                 - name
                           required:
@@ -3523,7 +3563,6 @@ spec:
                             type: string
                             maxLength: 253
                           maxItems: 32
-                          x-kubernetes-list-type: atomic
                         auto:
                           type: object
                           description: Settings of provider auto.
@@ -3543,17 +3582,17 @@ spec:
                               description: A Secret with your CA (tls.crt, tls.key) that signs instead.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                         secret:
                           type: object
                           description: A Secret with tls.crt, tls.key and ca.crt.
                           properties:
                             name:
                               type: string
-                              description: Name of the Secret, in the same namespace.
+                              description: A Secret in the same namespace.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - name
                         certManager:
@@ -3579,7 +3618,7 @@ spec:
                                   description: Name of the issuer.
                                   minLength: 1
                                   maxLength: 253
-                                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                                 kind:
                                   type: string
                                   description: "Issuer or ClusterIssuer. Default: Issuer."
@@ -3590,7 +3629,7 @@ spec:
                                   description: "API group of the issuer. Default: cert-manager.io."
                                   minLength: 1
                                   maxLength: 253
-                                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                               required:
                                 - name
                           required:
@@ -3647,7 +3686,7 @@ spec:
                               description: Name of the issuer.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                   x-kubernetes-validations:
                     - rule: "!(has(self.peer) || has(self.client)) || !(has(self.provider) || has(self.providerCfg))"
                       message: peer and client exclude provider
@@ -3669,10 +3708,10 @@ spec:
                       properties:
                         name:
                           type: string
-                          description: Name of the Secret, in the same namespace.
+                          description: A Secret in the same namespace.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                       required:
                         - name
                   required:
@@ -3695,7 +3734,7 @@ spec:
                               description: Name of the EtcdBackup.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - name
                         destination:
@@ -3724,10 +3763,10 @@ spec:
                               properties:
                                 name:
                                   type: string
-                                  description: Name of the Secret, in the same namespace.
+                                  description: A Secret in the same namespace.
                                   minLength: 1
                                   maxLength: 253
-                                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                               required:
                                 - name
                             s3:
@@ -3868,7 +3907,7 @@ spec:
                                   description: Name of the claim.
                                   minLength: 1
                                   maxLength: 253
-                                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                               required:
                                 - claimName
                           x-kubernetes-validations:
@@ -3917,10 +3956,10 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: Name of the Secret, in the same namespace.
+                              description: A Secret in the same namespace.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                             key:
                               type: string
                               description: The key within the Secret.
@@ -3941,7 +3980,7 @@ spec:
                             Default: that of the EtcdBackup."
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                         env:
                           type: array
                           description: "Variables of the main container, as in a Pod. Default: that of the EtcdBackup."
@@ -4014,7 +4053,6 @@ spec:
                             required:
                               - name
                           maxItems: 32
-                          x-kubernetes-list-type: atomic
                         volumes:
                           type: array
                           description: "More volumes, as in a Pod. Default: that of the EtcdBackup."
@@ -4434,8 +4472,7 @@ spec:
                                 - rule: "!self.exists(key,
                                     key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                                     o/(name|instance|managed-by)$'))"
-                                  message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                                    the operator
+                                  message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                             annotations:
                               type: object
                               description: Annotations to add.
@@ -4446,8 +4483,7 @@ spec:
                                 - rule: "!self.exists(key,
                                     key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                                     o/(name|instance|managed-by)$'))"
-                                  message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                                    the operator
+                                  message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                       x-kubernetes-validations:
                         - rule: "(has(self.toRevision) ? 1 : 0) + (has(self.toTime) ? 1 : 0) + (has(self.latest) &&
                             self.latest ? 1 : 0) <= 1"
@@ -4469,7 +4505,7 @@ spec:
                               description: Its name.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - name
                         confirm:
@@ -4483,10 +4519,10 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: Name of the Secret, in the same namespace.
+                              description: A Secret in the same namespace.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                             key:
                               type: string
                               description: The key within the Secret.
@@ -4503,10 +4539,10 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: Name of the Secret, in the same namespace.
+                              description: A Secret in the same namespace.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - name
                         backup:
@@ -4539,10 +4575,10 @@ spec:
                                   properties:
                                     name:
                                       type: string
-                                      description: Name of the Secret, in the same namespace.
+                                      description: A Secret in the same namespace.
                                       minLength: 1
                                       maxLength: 253
-                                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                      pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                                   required:
                                     - name
                                 s3:
@@ -4683,7 +4719,7 @@ spec:
                                       description: Name of the claim.
                                       minLength: 1
                                       maxLength: 253
-                                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                      pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                                   required:
                                     - claimName
                               x-kubernetes-validations:
@@ -4714,10 +4750,10 @@ spec:
                                   properties:
                                     name:
                                       type: string
-                                      description: Name of the Secret, in the same namespace.
+                                      description: A Secret in the same namespace.
                                       minLength: 1
                                       maxLength: 253
-                                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                      pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                                     key:
                                       type: string
                                       description: The key within the Secret.
@@ -4735,7 +4771,7 @@ spec:
                               description: The service account, as for workload identity. No token for the API server is mounted.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - destination
                         giveBack:
@@ -4768,7 +4804,7 @@ spec:
                           description: Name of the EtcdBackup.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                       required:
                         - name
                     destination:
@@ -4797,10 +4833,10 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: Name of the Secret, in the same namespace.
+                              description: A Secret in the same namespace.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - name
                         s3:
@@ -4941,7 +4977,7 @@ spec:
                               description: Name of the claim.
                               minLength: 1
                               maxLength: 253
-                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                           required:
                             - claimName
                       x-kubernetes-validations:
@@ -4991,10 +5027,10 @@ spec:
                       properties:
                         name:
                           type: string
-                          description: Name of the Secret, in the same namespace.
+                          description: A Secret in the same namespace.
                           minLength: 1
                           maxLength: 253
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                         key:
                           type: string
                           description: The key within the Secret.
@@ -5015,7 +5051,7 @@ spec:
                         Default: that of the EtcdBackup."
                       minLength: 1
                       maxLength: 253
-                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                     env:
                       type: array
                       description: "Variables of the main container, as in a Pod. Default: that of the EtcdBackup."
@@ -5088,7 +5124,6 @@ spec:
                         required:
                           - name
                       maxItems: 32
-                      x-kubernetes-list-type: atomic
                     volumes:
                       type: array
                       description: "More volumes, as in a Pod. Default: that of the EtcdBackup."
@@ -5508,8 +5543,7 @@ spec:
                             - rule: "!self.exists(key,
                                 key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                                 o/(name|instance|managed-by)$'))"
-                              message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                                the operator
+                              message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                         annotations:
                           type: object
                           description: Annotations to add.
@@ -5520,8 +5554,7 @@ spec:
                             - rule: "!self.exists(key,
                                 key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                                 o/(name|instance|managed-by)$'))"
-                              message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                                the operator
+                              message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                   required:
                     - replaces
                   x-kubernetes-validations:
@@ -5657,7 +5690,6 @@ spec:
                           - schedule
                           - duration
                       maxItems: 8
-                      x-kubernetes-list-type: atomic
                 hibernate:
                   type: boolean
                   description: Stops all members, the leader last. Volumes and membership stay, and false starts them
@@ -5671,7 +5703,6 @@ spec:
                     minLength: 1
                     maxLength: 63
                   maxItems: 9
-                  x-kubernetes-list-type: atomic
                 monitoring:
                   type: object
                   description: PodMonitors, alert rules and a Grafana dashboard for this cluster.
@@ -5702,8 +5733,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                     annotations:
                       type: object
                       description: Annotations to add to them.
@@ -5714,8 +5744,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                     disabledAlerts:
                       type: array
                       description: Alerts to leave out.
@@ -5746,7 +5775,6 @@ spec:
                           - EtcdOperationSlow
                           - EtcdOperatorAbsent
                       maxItems: 64
-                      x-kubernetes-list-type: atomic
                     backupMaxAge:
                       type: string
                       description: The age at which the last backup of a cluster with a schedule is late.
@@ -5794,7 +5822,6 @@ spec:
                       items:
                         type: string
                       maxItems: 64
-                      x-kubernetes-list-type: atomic
                     labels:
                       type: object
                       description: Labels to add to it and to the peer Service.
@@ -5807,8 +5834,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                     annotations:
                       type: object
                       description: Annotations to add.
@@ -5819,8 +5845,7 @@ spec:
                         - rule: "!self.exists(key,
                             key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
                             o/(name|instance|managed-by)$'))"
-                          message: keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong to
-                            the operator
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
                   x-kubernetes-validations:
                     - rule: (has(self.type) && self.type == 'LoadBalancer') || !(has(self.loadBalancerClass) ||
                         has(self.loadBalancerSourceRanges))
@@ -5897,7 +5922,6 @@ spec:
                                 x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                       maxItems: 64
-                      x-kubernetes-list-type: atomic
                     metrics:
                       type: array
                       description: "Sources for port 2381. Default: Prometheus with spec.monitoring, else none."
@@ -5961,7 +5985,10 @@ spec:
                                 x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                       maxItems: 64
-                      x-kubernetes-list-type: atomic
+                deletionProtection:
+                  type: boolean
+                  description: If true, the API server refuses to delete this EtcdCluster or its namespace. Needs the
+                    admission policies that come with the CRDs.
               x-kubernetes-validations:
                 - rule: "!has(self.image) || (!has(self.version) && !has(self.imageRegistry))"
                   message: image excludes version and imageRegistry
@@ -6838,7 +6865,7 @@ spec:
                   description: The EtcdCluster, in the same namespace.
                   minLength: 1
                   maxLength: 40
-                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                 reclaimPolicy:
                   type: string
                   description: What etcd does with it when this object is deleted.
@@ -6886,7 +6913,6 @@ spec:
                       - rule: "!has(self.rangeEnd) || (has(self.key) && self.key < self.rangeEnd)"
                         message: rangeEnd must come after key
                   maxItems: 256
-                  x-kubernetes-list-type: atomic
               required:
                 - clusterRef
               x-kubernetes-validations:
@@ -7023,7 +7049,7 @@ spec:
                   description: The EtcdCluster, in the same namespace.
                   minLength: 1
                   maxLength: 40
-                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                  pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                 reclaimPolicy:
                   type: string
                   description: What etcd does with it when this object is deleted.
@@ -7052,10 +7078,10 @@ spec:
                   properties:
                     name:
                       type: string
-                      description: Name of the Secret, in the same namespace.
+                      description: A Secret in the same namespace.
                       minLength: 1
                       maxLength: 253
-                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
                     key:
                       type: string
                       description: The key within the Secret.
@@ -7065,6 +7091,35 @@ spec:
                       pattern: ^\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$
                   required:
                     - name
+                secretTemplate:
+                  type: object
+                  description: Metadata for the connection Secret, such as for a tool that copies it to other
+                    namespaces.
+                  properties:
+                    labels:
+                      type: object
+                      description: Labels to add.
+                      additionalProperties:
+                        type: string
+                        maxLength: 63
+                        pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(key,
+                            key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
+                            o/(name|instance|managed-by)$'))"
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
+                    annotations:
+                      type: object
+                      description: Annotations to add.
+                      additionalProperties:
+                        type: string
+                      maxProperties: 64
+                      x-kubernetes-validations:
+                        - rule: "!self.exists(key,
+                            key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
+                            o/(name|instance|managed-by)$'))"
+                          message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
               required:
                 - clusterRef
               x-kubernetes-validations:
@@ -7138,6 +7193,96 @@ spec:
                   description: How the user logs in; absent for roles. One of Password, Certificate.
               default:
                 observedGeneration: -1
+---
+{{- end }}
+{{- if include "etcd-operator.ownsPolicy" (list . "ValidatingAdmissionPolicy" "protected-clusters.etcd-ts.dev") }}
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: protected-clusters.etcd-ts.dev
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  matchConstraints:
+    resourceRules:
+      - apiGroups:
+          - etcd-ts.dev
+        apiVersions:
+          - "*"
+        resources:
+          - etcdclusters
+        operations:
+          - DELETE
+  validations:
+    - expression: "!oldObject.spec.?deletionProtection.orValue(false) ||
+        has(oldObject.metadata.deletionTimestamp) ||
+        has(namespaceObject.metadata.deletionTimestamp)"
+      messageExpression: "'EtcdCluster ' + oldObject.metadata.name + ' has spec.deletionProtection. To
+        turn that off: ' + 'kubectl patch etcdcluster -n ' + oldObject.metadata.namespace + ' ' +
+        oldObject.metadata.name + \" --type=merge -p
+        '{\\\"spec\\\":{\\\"deletionProtection\\\":false}}'\""
+      reason: Forbidden
+---
+{{- end }}
+{{- if include "etcd-operator.ownsPolicy" (list . "ValidatingAdmissionPolicyBinding" "protected-clusters.etcd-ts.dev") }}
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: protected-clusters.etcd-ts.dev
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  policyName: protected-clusters.etcd-ts.dev
+  validationActions:
+    - Deny
+---
+{{- end }}
+{{- if include "etcd-operator.ownsPolicy" (list . "ValidatingAdmissionPolicy" "protected-namespaces.etcd-ts.dev") }}
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: protected-namespaces.etcd-ts.dev
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  failurePolicy: Ignore
+  paramKind:
+    apiVersion: etcd-ts.dev/v1alpha1
+    kind: EtcdCluster
+  matchConstraints:
+    resourceRules:
+      - apiGroups:
+          - ""
+        apiVersions:
+          - "*"
+        resources:
+          - namespaces
+        operations:
+          - DELETE
+  validations:
+    - expression: "!params.spec.?deletionProtection.orValue(false) ||
+        has(oldObject.metadata.deletionTimestamp)"
+      messageExpression: "'EtcdCluster ' + params.metadata.name + ' has spec.deletionProtection. To turn
+        that off: ' + 'kubectl patch etcdcluster -n ' + params.metadata.namespace + ' ' +
+        params.metadata.name + \" --type=merge -p
+        '{\\\"spec\\\":{\\\"deletionProtection\\\":false}}'\""
+      reason: Forbidden
+---
+{{- end }}
+{{- if include "etcd-operator.ownsPolicy" (list . "ValidatingAdmissionPolicyBinding" "protected-namespaces.etcd-ts.dev") }}
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: protected-namespaces.etcd-ts.dev
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  policyName: protected-namespaces.etcd-ts.dev
+  validationActions:
+    - Deny
+  paramRef:
+    selector: {}
+    parameterNotFoundAction: Allow
 ---
 {{- end }}
 {{- end }}

@@ -15,7 +15,8 @@ function fieldsOf(schema: OpenApiSchema, at: string): (readonly [string, OpenApi
 const freeTexts = [
   // In a field of an object, which the API server validates.
   'image imageRegistry priorityClassName schedulerName storageClassName issuerKind issuerRef.kind',
-  'loadBalancerClass loadBalancerSourceRanges',
+  'loadBalancerClass loadBalancerSourceRanges runtimeClassName',
+  'dnsConfig.nameservers dnsConfig.searches dnsConfig.options.name dnsConfig.options.value',
   'env.name volumes.name volumeMounts.name sidecars.name',
   // In one argument or variable of a container, without a shell.
   'etcdOptions region kmsKeyID noProxy recipients',

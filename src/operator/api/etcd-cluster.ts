@@ -5,6 +5,7 @@
 
 import type * as z from 'zod';
 import { backupFields } from './cluster/backup.ts';
+import { deletionFields } from './cluster/deletion.ts';
 import { failoverFields } from './cluster/failover.ts';
 import { hibernationFields, needsDisks } from './cluster/hibernation.ts';
 import {
@@ -55,6 +56,7 @@ const features = [
   monitoringFields,
   placementFields,
   networkFields,
+  deletionFields,
 ] as const;
 
 type Part = 'spec' | 'status';

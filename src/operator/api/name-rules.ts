@@ -2,7 +2,7 @@
 
 export const nameLengthMax = 253;
 /** An RFC 1123 subdomain. No kind that the operator uses allows more in a name. */
-export const namePattern = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/;
+export const namePattern = /^[a-z0-9]+((-+|\.)[a-z0-9]+)*$/;
 export const nameAdvice =
   "write lowercase letters, digits, '-' and '.', with a letter or digit at each end";
 

@@ -159,7 +159,7 @@ test('all unknown fields are reported together, each with a suggestion', () => {
     ...manifest({
       replicas: 3,
       storage: { size: '1Gi', storageClassName: 'fast', other: 1 },
-      podTemplate: { spec: { containers: [{ name: 'etcd' }], runtimeClassName: 'x' } },
+      podTemplate: { spec: { containers: [{ name: 'etcd' }], hostNetwork: true } },
     }),
     apiVersion: 'operator.example/v1',
   });
@@ -172,9 +172,10 @@ test('all unknown fields are reported together, each with a suggestion', () => {
     'spec.storage.other is not a field',
     'spec.podTemplate.spec.containers is not a field: write resources, env, volumeMounts or sidecars ' +
       'in spec.podTemplate.spec, or spec.image',
-    'spec.podTemplate.spec.runtimeClassName is not a field: the fields here are affinity, ' +
+    'spec.podTemplate.spec.hostNetwork is not a field: the fields here are affinity, ' +
       'nodeSelector, tolerations, topologySpreadConstraints, resources, priorityClassName, ' +
-      'schedulerName, imagePullSecrets, imagePullPolicy, securityContext, serviceAccountName, env, volumeMounts, volumes, sidecars',
+      'schedulerName, imagePullSecrets, imagePullPolicy, securityContext, serviceAccountName, env, volumeMounts, volumes, sidecars, ' +
+      'runtimeClassName, hostUsers, dnsPolicy, dnsConfig',
   ]);
 });
 

@@ -30,8 +30,7 @@ function metadataMap(description: string, value?: z.ZodString) {
       {
         rule: `!self.exists(key, key.matches(${celText(reservedKey.source)}))`,
         message:
-          'keys under etcd-ts.dev and the app.kubernetes.io name, instance and managed-by belong ' +
-          'to the operator',
+          'etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator',
       },
     ],
     review(map, { problem, doubt }) {

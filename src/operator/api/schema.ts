@@ -175,7 +175,7 @@ export function toMs(accepted: string): number {
 
 export function list<S extends z.ZodType>(description: string, item: S, maxItems?: number) {
   const items = maxItems === undefined ? z.array(item) : z.array(item).max(maxItems);
-  return items.meta({ description, 'x-kubernetes-list-type': 'atomic' });
+  return items.describe(description);
 }
 
 /** A default that the operator applies; the API server does not store it in the object. */
@@ -195,7 +195,7 @@ export function given<T extends object>(fields: T) {
 }
 
 export function secretRef(description: string) {
-  return object(description, { name: name('Name of the Secret, in the same namespace.') });
+  return object(description, { name: name('A Secret in the same namespace.') });
 }
 
 export function secretKeyRef(description: string, standardKey: string) {

@@ -55,6 +55,8 @@ export type PlatformAction =
   | { readonly kind: 'ensure-volume'; readonly volume: VolumePlan }
   /** Requests a larger size. A refusal is recorded on the volume and does not fail the action. */
   | ({ readonly kind: 'grow-volume'; readonly sizeRequest: string } & VolumeNamed)
+  /** Requests another VolumeAttributesClass. */
+  | ({ readonly kind: 'modify-volume'; readonly attributesClassName: string } & VolumeNamed)
   /** Sets whether the volume is deleted with the cluster. */
   | ({ readonly kind: 'own-volume'; readonly isOwned: boolean } & VolumeNamed)
   /** Gives a claim the manifest's labels and annotations. */
@@ -187,6 +189,7 @@ const descriptions: Readonly<Record<Described, string>> = {
   'write-secret': 'writing certificates',
   'ensure-volume': 'creating the volume of',
   'grow-volume': 'expanding the volume of',
+  'modify-volume': 'setting volumeAttributesClassName on the volume of',
   'own-volume': 'applying the retention policy to the volume of',
   'adopt-volume': 'adopting the volume of',
   'retain-volume': 'retaining the volume of',

@@ -444,3 +444,17 @@ test('a Secret is written only at its observed UID and version, or created', asy
   assert.deepEqual([made?.uid, made?.resourceVersion], [undefined, '1']);
   assert.deepEqual([changed?.uid, changed?.resourceVersion], ['deleted', '7']);
 });
+
+test('a volumeAttributesClassName that the API server drops counts as refused', async () => {
+  const bench = new Bench();
+  const volume = { memberName: 'main-0', volumeId: 'claim', volumeName: 'data-main-0-0' };
+  const modify = () =>
+    bench.actions.execute(cluster, {
+      kind: 'modify-volume',
+      ...volume,
+      attributesClassName: 'gold',
+    });
+  await modify();
+  bench.answer = (object) => ({ ...object, spec: {} });
+  await assert.rejects(modify, { status: 422, message: /needs Kubernetes 1\.34/ });
+});

@@ -11,14 +11,20 @@ import type { MemberPlan, VolumePlan } from '../core/member-plan.ts';
 import type { ForeignObject } from '../core/observed.ts';
 import { isInMemory } from '../core/state.ts';
 import { secretOf } from '../features/tls/io/secret-of.ts';
-import { type ApiVerbs, hasStatus, nameOf } from '../kubernetes-client/kubernetes-client.ts';
+import {
+  type ApiVerbs,
+  hasStatus,
+  KubernetesError,
+  nameOf,
+} from '../kubernetes-client/kubernetes-client.ts';
 import {
   type ObjectName,
   type Resource,
   resourceOf,
   resources,
 } from '../kubernetes-client/resources.ts';
-import { addedPatch, memberVolumeClaim } from '../resources/claim.ts';
+import { addedPatch } from '../resources/added-metadata.ts';
+import { memberVolumeClaim } from '../resources/claim.ts';
 import { driftOf } from '../resources/content-drift.ts';
 import {
   annotationKeys,
@@ -177,8 +183,12 @@ export class KubernetesActions {
             : patch({ annotations: { [key]: refusal } });
         });
       }
+      case 'modify-volume':
+        return await this.#modifyVolume(name, uid, action.attributesClassName);
       case 'label-volume':
-        return await patch(addedPatch(cluster, known?.annotations?.[annotationKeys.added]));
+        return await patch(
+          addedPatch(cluster.spec.storageSpec, known?.annotations?.[annotationKeys.added]),
+        );
       case 'adopt-volume': {
         const origin = known?.labels?.[labelKeys.clusterUid];
         if (known?.uid !== uid || origin === undefined || origin === cluster.metadata.uid) return;
@@ -214,6 +224,22 @@ export class KubernetesActions {
         if (!isInMemory(cluster))
           await this.#delete(resources.volumeClaim, name, uid, known?.resourceVersion);
     }
+  }
+
+  /** An API server without the feature drops the field and reports success. That is a refusal. */
+  async #modifyVolume(name: ObjectName, uid: string, className: string): Promise<void> {
+    const { volumeClaim } = resources;
+    const { resourceVersion } = this.#cache.known(volumeClaim, name)?.metadata ?? {};
+    const stored = await this.#writer.mergePatch<V1PersistentVolumeClaim>(volumeClaim, name, {
+      metadata: { uid, ...given({ resourceVersion }) },
+      spec: { volumeAttributesClassName: className },
+    });
+    this.#cache.written(volumeClaim, stored);
+    if (stored.spec?.volumeAttributesClassName === className) return;
+    const why =
+      'the API server did not store it. It needs Kubernetes 1.34, or the feature gate ' +
+      'VolumeAttributesClass';
+    throw new KubernetesError(422, 'Invalid', why);
   }
 
   async #applyObject(cluster: EtcdCluster, object: KubernetesObject, hash: string): Promise<void> {
@@ -252,11 +278,13 @@ export class KubernetesActions {
   async #ensureVolume(cluster: EtcdCluster, plan: VolumePlan): Promise<void> {
     const claim: V1PersistentVolumeClaim = memberVolumeClaim(cluster, plan);
     const present = this.#cache.known(resources.volumeClaim, nameOf(claim));
-    const storageClassName = (present as V1PersistentVolumeClaim | undefined)?.spec
-      ?.storageClassName;
-    // A claim's class is immutable, so requesting another would fail the whole write.
-    if (storageClassName !== undefined && claim.spec !== undefined) {
-      claim.spec.storageClassName = storageClassName;
+    const { spec } = (present ?? {}) as V1PersistentVolumeClaim;
+    // The storage class is immutable, and so is the other until the claim is bound. Requesting
+    // another would fail the whole write.
+    if (spec !== undefined && claim.spec !== undefined) {
+      const { storageClassName, volumeAttributesClassName } = spec;
+      delete claim.spec.volumeAttributesClassName;
+      Object.assign(claim.spec, given({ storageClassName, volumeAttributesClassName }));
     }
     await this.#apply(cluster, resources.volumeClaim, claim);
   }

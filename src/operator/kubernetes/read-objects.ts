@@ -109,6 +109,8 @@ export function readVolume(claim: V1PersistentVolumeClaim): ObservedVolume {
     className: claim.spec?.storageClassName ?? '',
     bytes: bytesThere(claim),
     resizeProblem: resizeProblemOf(claim),
+    attributesClassName: claim.spec?.volumeAttributesClassName ?? '',
+    ...given({ modification: modificationOf(claim) }),
     ...awaitedOf(claim),
     added: claim.metadata?.annotations?.[annotationKeys.added] ?? '',
     hasGrown: claim.metadata?.annotations?.[annotationKeys.grown] === 'true',
@@ -122,7 +124,18 @@ function awaitedOf({ metadata, spec, status }: V1PersistentVolumeClaim) {
     metadata?.annotations ?? {};
   const source = spec?.volumeName || spec?.dataSource || spec?.dataSourceRef || origin;
   if (status?.phase !== 'Pending' || source) return {};
-  return { awaits: { className: isDefault ? undefined : spec?.storageClassName } };
+  const className = isDefault ? undefined : spec?.storageClassName;
+  const attributesClassName = metadata?.annotations?.[annotationKeys.attributesClass];
+  return { awaits: { className, ...given({ attributesClassName }) } };
+}
+
+function modificationOf({ spec, status }: V1PersistentVolumeClaim): string | undefined {
+  const wanted = spec?.volumeAttributesClassName;
+  if (!wanted || wanted === status?.currentVolumeAttributesClassName) return undefined;
+  const { status: state = 'no driver has begun' } = status?.modifyVolumeStatus ?? {};
+  const error = status?.conditions?.find(({ type }) => type === 'ModifyVolumeError')?.message;
+  if (error) return `${state}: ${shortened(error, 300)}`;
+  return state === 'Pending' ? 'Pending: check that the class exists' : state;
 }
 
 /** The claim conditions that report a failed expansion. */

@@ -268,6 +268,7 @@ export class LocalCluster implements Platform {
         return this.#ensureVolume(action.volume);
       case 'delete-network-policy':
       case 'label-volume':
+      case 'modify-volume':
       case 'own-volume':
       case 'grow-volume':
       case 'adopt-volume':

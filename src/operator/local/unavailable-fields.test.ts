@@ -35,6 +35,7 @@ test('Kubernetes-only fields are refused by name', () => {
       { auth: { enabled: true, rootCredentialsSecretRef: { name: 's' } } },
       /^spec\.auth\.rootCredentialsSecretRef: .*secrets\/main-root\/password/,
     ],
+    [{ deletionProtection: true }, /^spec\.deletionProtection: [^\n]*$/],
     [{ storageSpec: { autoGrow: { max: '9Gi' } } }, /^spec\.storageSpec\.autoGrow: [^\n]*$/],
     [
       { bootstrap: { restore: { destination: { pvc: { claimName: 'c' }, prefix: 'main' } } } },

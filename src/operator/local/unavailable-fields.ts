@@ -28,6 +28,7 @@ export function unavailableFields(cluster: EtcdCluster, manifest: unknown): read
       fieldOf(manifest, 'spec', 'recovery', 'keepDamagedVolumeFor'),
       'folders do not expire; to keep them, set storageSpec.retentionPolicy.whenScaled to Retain',
     ],
+    ['deletionProtection', spec.deletionProtection, 'there is no API server here; remove it'],
     ['service', spec.service, 'members listen on loopback here; remove it'],
     ['networkPolicy', spec.networkPolicy, 'members listen on loopback here; remove it'],
     [

@@ -1,8 +1,9 @@
 import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
+import { given } from '../api/schema.ts';
 import type { VolumePlan } from '../core/member-plan.ts';
 import { openRestore } from '../core/open-restore.ts';
-import { contentHash } from './content-hash.ts';
+import { addedRecord } from './added-metadata.ts';
 import { annotationKeys, memberLabels, ownerReference } from './labels.ts';
 import { freeClaimName } from './names.ts';
 
@@ -31,8 +32,8 @@ export function memberVolumePlan(
  * its data stays. Without an owner the claim outlives the cluster.
  */
 export function memberVolumeClaim(cluster: EtcdCluster, plan: VolumePlan): V1PersistentVolumeClaim {
-  const { labels, annotations } = cluster.spec.storageSpec;
-  const added = addedRecord(cluster);
+  const { labels, annotations, volumeAttributesClassName } = cluster.spec.storageSpec;
+  const added = addedRecord(cluster.spec.storageSpec);
   return {
     apiVersion: 'v1',
     kind: 'PersistentVolumeClaim',
@@ -45,41 +46,15 @@ export function memberVolumeClaim(cluster: EtcdCluster, plan: VolumePlan): V1Per
         ...(added !== '' && { [annotationKeys.added]: added }),
         ...(plan.replaces !== undefined && { [annotationKeys.replaces]: plan.replaces }),
         ...(plan.storageClassName === undefined && { [annotationKeys.defaultClass]: 'true' }),
+        ...given({ [annotationKeys.attributesClass]: volumeAttributesClassName }),
       },
       ...(plan.isOwned && { ownerReferences: [ownerReference(cluster)] }),
     },
     spec: {
       accessModes: [plan.accessModes],
       ...(plan.storageClassName !== undefined && { storageClassName: plan.storageClassName }),
+      ...given({ volumeAttributesClassName }),
       resources: { requests: { storage: plan.sizeRequest } },
-    },
-  };
-}
-
-/** A hash of the additions and their keys, such as `HASH labels:team`; '' if there are none. */
-export function addedRecord({ spec }: EtcdCluster): string {
-  const { labels = {}, annotations = {} } = spec.storageSpec;
-  const keys = Object.entries({ labels, annotations }).flatMap(([part, map]) =>
-    Object.keys(map).map((key) => `${part}:${key}`),
-  );
-  return keys.length === 0 ? '' : [contentHash({ labels, annotations }), ...keys.sort()].join(' ');
-}
-
-/** The merge patch for the metadata of a claim that has the record `before`. */
-export function addedPatch(cluster: EtcdCluster, before = '') {
-  const { labels, annotations } = cluster.spec.storageSpec;
-  const removed = (part: string) =>
-    Object.fromEntries(
-      before
-        .split(' ')
-        .flatMap((word) => (word.startsWith(part) ? [[word.slice(part.length), null]] : [])),
-    );
-  return {
-    labels: { ...removed('labels:'), ...labels },
-    annotations: {
-      ...removed('annotations:'),
-      ...annotations,
-      [annotationKeys.added]: addedRecord(cluster) || null,
     },
   };
 }

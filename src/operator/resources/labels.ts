@@ -55,7 +55,9 @@ export const annotationKeys = Object.freeze({
   volumeBytes: 'etcd-ts.dev/volume-bytes',
   /** `true` on a claim for which the manifest named no storage class. */
   defaultClass: 'etcd-ts.dev/default-class',
-  /** On a claim: which labels and annotations it has from the manifest. */
+  /** On a claim: the VolumeAttributesClass that the manifest named when it was created. */
+  attributesClass: 'etcd-ts.dev/initial-attributes-class',
+  /** On a claim or a connection Secret: which labels and annotations it has from the manifest. */
   added: 'etcd-ts.dev/added',
   /** `true` on a claim that the operator has made larger. */
   grown: 'etcd-ts.dev/grown',

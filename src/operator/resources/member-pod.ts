@@ -28,7 +28,7 @@ import {
   dataVolumeName,
   ports,
 } from './names.ts';
-import { podSecurityContext, withAdditions } from './pod-additions.ts';
+import { podSecurityContext, runtimeSettings, withAdditions } from './pod-additions.ts';
 import { serverFlags } from './server-flags.ts';
 import { quotaFlags } from './store-quota.ts';
 import { clientEnvironment, tlsFlags, tlsMounts, tlsText, tlsVolumes } from './tls-flags.ts';
@@ -74,6 +74,7 @@ function podSpec(cluster: EtcdCluster, plan: MemberPlan): V1PodSpec {
     ...(spec.priorityClassName && { priorityClassName: spec.priorityClassName }),
     ...(spec.schedulerName && { schedulerName: spec.schedulerName }),
     ...(spec.imagePullSecrets && { imagePullSecrets: [...spec.imagePullSecrets] }),
+    ...runtimeSettings(spec),
     // A member needs nothing from the API server.
     automountServiceAccountToken: false,
     enableServiceLinks: false,

@@ -1,6 +1,17 @@
 import type { V1Container, V1PodSecurityContext, V1PodSpec } from '@kubernetes/client-node';
+import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { containerSecurity } from '../api/kubernetes-types.ts';
 import type { PodAdditions } from '../api/pod-fields.ts';
+import { given } from '../api/schema.ts';
+
+/** How a pod is isolated and resolves names. Backups and restores get the members' settings. */
+export function runtimeSettings(spec: EtcdCluster['spec']['podTemplate']['spec']) {
+  const { runtimeClassName, hostUsers, dnsPolicy, dnsConfig } = spec;
+  return {
+    ...(runtimeClassName && { runtimeClassName }),
+    ...given({ hostUsers, dnsPolicy, dnsConfig }),
+  };
+}
 
 /**
  * Adds a manifest's parts to a pod and its container `main`; the operator's own win over those of
@@ -44,12 +55,12 @@ const userId = 65_532;
  * API server rejects them on a pod, and the container already has the strictest values.
  */
 export function podSecurityContext(
-  given: V1PodSecurityContext = {},
+  written: V1PodSecurityContext = {},
   hasAssignedIds = false,
 ): V1PodSecurityContext {
-  const ofPod = Object.entries(given).filter(([field]) => !(field in containerSecurity));
+  const ofPod = Object.entries(written).filter(([field]) => !(field in containerSecurity));
   return {
-    runAsNonRoot: given.runAsUser !== 0,
+    runAsNonRoot: written.runAsUser !== 0,
     ...(!hasAssignedIds && { runAsUser: userId, runAsGroup: userId, fsGroup: userId }),
     fsGroupChangePolicy: 'OnRootMismatch',
     seccompProfile: { type: 'RuntimeDefault' },

@@ -19,7 +19,8 @@ const forbidden = new Set([
   ...['volumes', 'volumeMounts', 'securityContext', 'metadata', 'podMetadata', 'annotations'],
   ...['nodeSelector', 'tolerations', 'affinity', 'priorityClassName', 'service', 'adopt'],
   ...['issuerRef', 'issuerName', 'secret', 'authoritySecret'],
-  ...['rootCredentialsSecretRef', 'passwordSecretRef'],
+  ...['rootCredentialsSecretRef', 'passwordSecretRef', 'secretTemplate'],
+  ...['runtimeClassName', 'dnsPolicy', 'dnsConfig'],
 ]);
 /** Maps and Kubernetes' own types, which the policy allows whole. */
 const allowedWhole = /\.(labels|limits|(clients|metrics|topologySpreadConstraints)\[\])$/;
@@ -98,6 +99,8 @@ test('the examples, a restore, a user and a large role are admitted', async () =
     ...examples,
     { kind: 'EtcdCluster', spec: { auth: { enabled: true }, networkPolicy: {}, monitoring: {} } },
     { kind: 'EtcdCluster', spec: { bootstrap: { restore: { backupRef: { name: 'b' } } } } },
+    { kind: 'EtcdCluster', spec: { podTemplate: { spec: { hostUsers: false } } } },
+    { kind: 'EtcdCluster', spec: { storageSpec: { volumeAttributesClassName: 'gold' } } },
     { kind: 'EtcdUser', spec: { clusterRef: 'main', roles: ['r'] } },
     { kind: 'EtcdRole', spec: { clusterRef: 'main', permissions } },
   ])

@@ -95,6 +95,7 @@ function changeVolume(world: World, action: Extract<PlatformAction, { volumeName
       volume.sizeRequest = action.sizeRequest;
       return;
     case 'label-volume':
+    case 'modify-volume':
       return;
     case 'own-volume':
       volume.isOwned = action.isOwned;

@@ -68,7 +68,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
     {
       storageSpec: {
         ...{ medium: '', accessModes: 'ReadWriteOnce', storageClassName: 'fast' },
-        ...{ volumeSizeRequest: '1Gi', ...podMetadata },
+        ...{ volumeSizeRequest: '1Gi', volumeAttributesClassName: 'gold', ...podMetadata },
         autoGrow: { enabled: true, whenUsedAbove: '70%', step: '10%', max: '9Gi' },
         retentionPolicy: { whenDeleted: 'Delete', whenScaled: 'Retain' },
       },
@@ -86,6 +86,11 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
           ...{ affinity: {}, nodeSelector: { disk: 'ssd' }, resources: resourcesOfPod },
           ...{ tolerations: [{}], topologySpreadConstraints: [{}], imagePullSecrets: [{}] },
           ...{ priorityClassName: 'high', schedulerName: 'other', imagePullPolicy: 'Never' },
+          ...{ runtimeClassName: 'kata', hostUsers: false, dnsPolicy: 'ClusterFirst' },
+          dnsConfig: {
+            ...{ nameservers: ['192.0.2.53'], searches: ['corp.example'] },
+            options: [{ name: 'ndots', value: '2' }],
+          },
           ...additions,
           securityContext: {
             allowPrivilegeEscalation: false,
@@ -95,7 +100,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
         },
       },
     },
-    { hibernate: true, fencedMembers: ['main-1'] },
+    { hibernate: true, fencedMembers: ['main-1'], deletionProtection: true },
     { placement: { replaceAfter: '5m', rebalance: false } },
     {
       service: {
@@ -151,6 +156,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
   ],
   EtcdUser: [
     { ...declared, userName: 'u', roles: ['r'], passwordSecretRef: { ...secret, key: 'k' } },
+    { ...declared, secretTemplate: podMetadata },
   ],
 };
 

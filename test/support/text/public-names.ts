@@ -35,7 +35,7 @@ export async function publicNames(): Promise<ReadonlySet<string>> {
   const byKind = {
     command: await commands(),
     variable: variables(),
-    field: find('crds/*.yaml').flatMap(fieldsOf),
+    field: find('crds/etcd-ts.dev_*.yaml').flatMap(fieldsOf),
     reason: reasons(),
     metric: await metrics(),
     value: pathsOf('chart', JSON.parse(read('charts/etcd-operator/values.schema.json')) as Schema),

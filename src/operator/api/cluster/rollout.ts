@@ -22,6 +22,7 @@ import {
   type Parsed,
   reported,
   text,
+  unquoted,
 } from '../schema.ts';
 import {
   isDestructive,
@@ -161,7 +162,19 @@ const securityContext = checked(
 
 type Resources = Partial<Record<'requests' | 'limits', Record<string, string | number>>>;
 
-const podSpec = z.object({
+const dnsConfig = object('Resolver settings, as in a Pod.', {
+  nameservers: list('Addresses of name servers.', text(''), 3).exactOptional(),
+  searches: list('Search domains.', text(''), 32).exactOptional(),
+  options: list(
+    'Options of the resolver.',
+    object('', {
+      name: text('Such as ndots.', { minLength: 1 }),
+      value: unquoted(text('Its value, if it takes one.')).exactOptional(),
+    }),
+  ).exactOptional(),
+});
+
+const podFields = z.object({
   affinity: kubernetesObject(
     'Scheduling constraints, as in a Pod.',
     kubernetesTypes.affinity,
@@ -191,6 +204,29 @@ const podSpec = z.object({
   ]).exactOptional(),
   securityContext: securityContext.exactOptional(),
   ...podAdditionFields(),
+  runtimeClassName: text('The RuntimeClass of the pods.').exactOptional(),
+  hostUsers: flag(
+    'If false, the pods run in user namespaces. Needs Kubernetes 1.33.',
+  ).exactOptional(),
+  dnsPolicy: choice('As in a Pod. Names of Services must still resolve.', [
+    'ClusterFirst',
+    'ClusterFirstWithHostNet',
+    'Default',
+    'None',
+  ]).exactOptional(),
+  dnsConfig: dnsConfig.exactOptional(),
+});
+
+const podSpec = checked(podFields.describe('The fields of a Pod that may be set.'), {
+  rules: [
+    {
+      rule:
+        "!has(self.dnsPolicy) || self.dnsPolicy != 'None' || (has(self.dnsConfig) && " +
+        'has(self.dnsConfig.nameservers) && size(self.dnsConfig.nameservers) > 0)',
+      message: 'dnsPolicy None needs dnsConfig.nameservers',
+      holds: (self) => self.dnsPolicy !== 'None' || Boolean(self.dnsConfig?.nameservers?.length),
+    },
+  ],
 });
 
 const metadata = podMetadata('Labels and annotations of the pods.').transform(
@@ -201,7 +237,7 @@ const podTemplate = object(
   'Added to the members’ pods. A change rolls through: followers first, leader last.',
   {
     metadata: implicit(metadata, {}),
-    spec: implicit(podSpec.describe('The fields of a Pod that may be set.'), {}),
+    spec: implicit(podSpec, {}),
   },
 );
 

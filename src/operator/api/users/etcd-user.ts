@@ -1,5 +1,6 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import { operatorUser, rootUser } from '../cluster/users.ts';
+import { metadataFields } from '../pod-fields.ts';
 import { clusterColumn, metadataOf, type Resource } from '../resource.ts';
 import { checked, implicit, list, object, secretKeyRef, text } from '../schema.ts';
 import { readSpec } from '../validate.ts';
@@ -34,6 +35,10 @@ const userSpec = checked(
         "certificate whose common name is the user's.",
       'password',
     ).optional(),
+    secretTemplate: object(
+      'Metadata for the connection Secret, such as for a tool that copies it to other namespaces.',
+      metadataFields(),
+    ).exactOptional(),
   }),
   {
     rules: [

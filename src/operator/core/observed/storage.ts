@@ -29,8 +29,14 @@ export type ObservedVolume = {
   readonly hasGrown?: boolean | undefined;
   /** Why the driver fails to expand the volume; '' if nothing is wrong. */
   readonly resizeProblem?: string | undefined;
-  /** Set while the claim has never had a volume: the storage class that the manifest named. */
-  readonly awaits?: { readonly className: string | undefined } | undefined;
+  /** The VolumeAttributesClass that a claim requests, '' for none; absent for other volumes. */
+  readonly attributesClassName?: string | undefined;
+  /** How far the driver is with that request; undefined once the volume has the class. */
+  readonly modification?: string | undefined;
+  /** Set while the claim has never had a volume: the classes that the manifest named. */
+  readonly awaits?:
+    | { readonly className: string | undefined; readonly attributesClassName?: string }
+    | undefined;
   /** Why a pending claim gets no volume, in the provisioner's words. */
   readonly refusal?: string | undefined;
   /** The last refused size request, and the reason. */

@@ -5,20 +5,23 @@ import { requester } from '../../core/operations/request.ts';
 import { act, proceed, waitFor } from '../../core/step.ts';
 
 /**
- * Replaces a claim that never got a volume once the manifest names another storage class. A claim's
- * class cannot change, and this one holds no data. Its workload goes first, because it records the
- * claim's identity.
+ * Replaces a claim that never got a volume once the manifest names another storage class or
+ * VolumeAttributesClass. Neither can change on such a claim, and it holds no data. Its workload
+ * goes first, because it records the claim's identity.
  */
 export const recreateUnprovisioned = requester(
   { kind: 'Repair', cause: 'StorageClass', rank: 'Bootstrap', phase: 'Stopping', needs: ['disks'] },
   ({ cluster, state, nowMs }) => {
-    const { storageClassName } = cluster.spec.storageSpec;
+    const { storageClassName, volumeAttributesClassName } = cluster.spec.storageSpec;
     // A pod on a dead node never ends, and a wait for it would hold up every other operation.
     const member = state.members
       .filter(({ instance }) => !instance || !isOverdue(instance, nowMs))
       .find(
         ({ volume }) =>
-          volume?.awaits !== undefined && volume.awaits.className !== storageClassName,
+          volume?.awaits !== undefined &&
+          (volume.awaits.className !== storageClassName ||
+            // A claim without such a class gets one after it is bound.
+            ![undefined, volumeAttributesClassName].includes(volume.awaits.attributesClassName)),
       );
     if (member?.volume === undefined) return proceed;
     const { name, volume, workload, instance } = member;
@@ -27,7 +30,7 @@ export const recreateUnprovisioned = requester(
     if ((workload ?? instance) !== undefined || volume.state === 'deleting') {
       return waitFor('ReplacingMember', `the unused claim of ${name} is being deleted`);
     }
-    const message = `deleted ${volume.name}: it got no volume, and the storage class has changed`;
+    const message = `deleted ${volume.name}: it got no volume, and the manifest names another class`;
     return act('ReplacingMember', [
       { kind: 'delete-volume', ...volumeNamed(volume) },
       event('Normal', 'VolumeDeleted', message),

@@ -12,7 +12,11 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { BackupPlace } from '../../resources/backup-place.ts';
 import { backupLabel } from '../../resources/labels.ts';
 import { literalVariable } from '../../resources/literal-text.ts';
-import { podSecurityContext, withAdditions } from '../../resources/pod-additions.ts';
+import {
+  podSecurityContext,
+  runtimeSettings,
+  withAdditions,
+} from '../../resources/pod-additions.ts';
 
 /** The pod shared by backup Jobs, trial restores, streams and the Jobs that read volumes. */
 
@@ -136,6 +140,7 @@ export function backupPod(cluster: EtcdCluster, place: BackupPlace, work: Backup
     ...(spec.priorityClassName && { priorityClassName: spec.priorityClassName }),
     ...(spec.schedulerName && { schedulerName: spec.schedulerName }),
     ...(spec.imagePullSecrets && { imagePullSecrets: [...spec.imagePullSecrets] }),
+    ...runtimeSettings(spec),
     automountServiceAccountToken: false,
     enableServiceLinks: false,
     securityContext: podSecurityContext(

@@ -7,11 +7,16 @@ import { type ClusterState, isInMemory, ownMembers } from '../../core/state.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { volumeGrowth } from '../../core/template/volume-growth.ts';
 import { copyLimitWarning } from './copy-limit.ts';
+import { unmodifiedVolumes } from './modify-volumes.ts';
 
 export const storage: Feature = {
   report: (input) => {
     const copy = standingWarning(input, 'StoreOutgrowsVolume', copyLimitWarning(input));
-    const warnings = [...growingVolumes(input.state), ...copy.warnings];
+    const warnings = [
+      ...growingVolumes(input.state),
+      ...unmodifiedVolumes(input),
+      ...copy.warnings,
+    ];
     return { conditions: [storageHealthy(input)], warnings, events: copy.events };
   },
 };

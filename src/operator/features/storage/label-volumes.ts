@@ -1,7 +1,7 @@
 import { volumeNamed } from '../../core/action.ts';
 import { isResting } from '../../core/refusals.ts';
 import { act, chore } from '../../core/step.ts';
-import { addedRecord } from '../../resources/claim.ts';
+import { addedRecord } from '../../resources/added-metadata.ts';
 
 /**
  * Passes a change of the manifest's labels and annotations on to the claims. Each claim records
@@ -9,7 +9,7 @@ import { addedRecord } from '../../resources/claim.ts';
  */
 export const labelVolumes = chore({ needs: ['disks'] }, (input) => {
   const { cluster, observed } = input;
-  const wanted = addedRecord(cluster);
+  const wanted = addedRecord(cluster.spec.storageSpec);
 
   const actions = observed.volumes
     .filter(

@@ -152,3 +152,24 @@ test('another Secret of its name is left alone', async () => {
   assert.deepEqual(await pass(), { password: 'mine' });
   assert.match(notes.join(), /main-app-connection is not written: it exists/);
 });
+
+test('it follows secretTemplate, and keeps what others have added', async () => {
+  const { pass, stored, client, clock } = world();
+  const after = async (secretTemplate?: object) => {
+    await pass({ spec: { ...login, ...(secretTemplate && { secretTemplate }) } });
+    const { labels = {}, annotations = {} } = (await stored())?.metadata ?? {};
+    return [labels['team'], annotations['copy-to'], annotations['theirs']];
+  };
+  const both = { labels: { team: 'a' }, annotations: { 'copy-to': 'shop' } };
+  assert.deepEqual(await after(both), ['a', 'shop', undefined]);
+  const annotations = { 'copy-to': 'everywhere', theirs: 'x' };
+  await client.mergePatch(resources.secret, at, { metadata: { annotations } });
+  clock.advance(60_000);
+  assert.deepEqual(await after(both), ['a', 'shop', 'x'], 'a manual change is reverted');
+  const version = (await stored())?.metadata?.resourceVersion;
+  clock.advance(60_000);
+  await after(both);
+  assert.equal((await stored())?.metadata?.resourceVersion, version, 'nothing is written again');
+  assert.deepEqual(await after({ labels: { team: 'b' } }), ['b', undefined, 'x']);
+  assert.deepEqual(await after(), [undefined, undefined, 'x']);
+});

@@ -6,8 +6,9 @@ import type { EtcdRole } from '../../../api/users/etcd-role.ts';
 import type { EtcdUser } from '../../../api/users/etcd-user.ts';
 import type { ApiVerbs } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
+import { addedPatch } from '../../../resources/added-metadata.ts';
 import { contentHash } from '../../../resources/content-hash.ts';
-import { clusterLabels } from '../../../resources/labels.ts';
+import { annotationKeys, clusterLabels } from '../../../resources/labels.ts';
 import type { Platform } from '../../../runner/platform.ts';
 import { SECRET_READ_MS } from '../../tls/io/read-secrets.ts';
 import type { UserConnection } from '../connection.ts';
@@ -53,7 +54,8 @@ export class ConnectionSecrets {
     for (const uid of this.#checks.keys()) if (!uids.has(uid)) this.#checks.delete(uid);
     const due = all
       .map((one) => {
-        const hash = contentHash([one.texts, one.isComplete, one.user.reclaimPolicy]);
+        const { reclaimPolicy, secretTemplate = {} } = one.user;
+        const hash = contentHash([one.texts, one.isComplete, reclaimPolicy, secretTemplate]);
         const last = this.#checks.get(one.user.metadata.uid);
         return { one, hash, ageMs: last?.hash === hash ? atMs - last.atMs : Number.MAX_VALUE };
       })
@@ -93,17 +95,35 @@ export class ConnectionSecrets {
     const ownerReferences =
       user.reclaimPolicy === 'Retain' ? [] : [{ apiVersion, kind: user.kind, name, uid }];
     const isOwnerRight = found?.metadata?.ownerReferences?.[0]?.uid === ownerReferences[0]?.uid;
-    if (changes.length === 0 && isOwnerRight) return secretName;
+    const added = addedChanges(user, found);
+    const isAsAdded = Object.keys({ ...added.labels, ...added.annotations }).length === 0;
+    if (changes.length === 0 && isOwnerRight && isAsAdded) return secretName;
     const data = Object.fromEntries(changes);
-    const annotations = { [userAnnotation]: name };
-    const metadata = { ...at, labels: clusterLabels(cluster), annotations, ownerReferences };
+    const labels = { ...added.labels, ...clusterLabels(cluster) };
+    const annotations = { ...added.annotations, [userAnnotation]: name };
+    const metadata = { ...at, labels, annotations, ownerReferences };
     assertMayAct();
     if (found === undefined) {
-      await client.create(resources.secret, { apiVersion: 'v1', kind: 'Secret', metadata, data });
+      // A Secret that does not exist has no key to remove, so no value is null.
+      const secret = { apiVersion: 'v1', kind: 'Secret', metadata, data } as V1Secret;
+      await client.create(resources.secret, secret);
     } else {
       const patch = { metadata: { ...metadata, uid: found.metadata?.uid }, data };
       await client.mergePatch(resources.secret, at, patch);
     }
     return secretName;
   }
+}
+
+/** The entries of `secretTemplate` that differ from the Secret's; null removes one. */
+function addedChanges({ secretTemplate = {} }: EtcdUser, found: V1Secret | undefined) {
+  const present = found?.metadata ?? {};
+  const patch = addedPatch(secretTemplate, present.annotations?.[annotationKeys.added]);
+  const differing = (part: 'labels' | 'annotations') =>
+    Object.fromEntries(
+      Object.entries(patch[part]).filter(
+        ([key, value]) => value !== (present[part]?.[key] ?? null),
+      ),
+    );
+  return { labels: differing('labels'), annotations: differing('annotations') };
 }

@@ -1,0 +1,74 @@
+/**
+ * The admission policies behind `spec.deletionProtection`. The API server evaluates them itself, so
+ * they hold while no operator runs. A finalizer would not do: it cannot take a deletion back, and
+ * keeps neither a foreground deletion nor a namespace's from removing the members and their claims.
+ */
+import { apiGroup, apiVersion, clusterKind, clusterPlural } from './etcd-cluster.ts';
+
+const isProtected = (cluster: string) => `${cluster}.spec.?deletionProtection.orValue(false)`;
+const isGoing = (object: string) => `has(${object}.metadata.deletionTimestamp)`;
+
+function refusalFor(cluster: string) {
+  const [namespace, name] = [`${cluster}.metadata.namespace`, `${cluster}.metadata.name`];
+  const patch = JSON.stringify({ spec: { deletionProtection: false } });
+  const parts = [
+    ...[`'${clusterKind} '`, name, "' has spec.deletionProtection. To turn that off: '"],
+    ...["'kubectl patch etcdcluster -n '", namespace, "' '", name],
+    JSON.stringify(` --type=merge -p '${patch}'`),
+  ];
+  return { messageExpression: parts.join(' + '), reason: 'Forbidden' };
+}
+
+function deletionsOf(group: string, plural: string) {
+  const rule = { apiGroups: [group], apiVersions: ['*'], resources: [plural] };
+  return { resourceRules: [{ ...rule, operations: ['DELETE'] }] };
+}
+
+function boundPolicy(name: string, spec: object, binding: object = {}) {
+  const head = (kind: string) => ({
+    apiVersion: 'admissionregistration.k8s.io/v1',
+    kind,
+    metadata: { name },
+  });
+  return [
+    { ...head('ValidatingAdmissionPolicy'), spec },
+    {
+      ...head('ValidatingAdmissionPolicyBinding'),
+      spec: { policyName: name, validationActions: ['Deny'], ...binding },
+    },
+  ];
+}
+
+export const deletionPolicies = [
+  ...boundPolicy(`protected-clusters.${apiGroup}`, {
+    matchConstraints: deletionsOf(apiGroup, clusterPlural),
+    validations: [
+      {
+        // A terminating namespace loses its claims anyway, so a refusal would only keep it stuck.
+        expression: [
+          `!${isProtected('oldObject')}`,
+          isGoing('oldObject'),
+          isGoing('namespaceObject'),
+        ].join(' || '),
+        ...refusalFor('oldObject'),
+      },
+    ],
+  }),
+  // The API server evaluates this one once for each EtcdCluster in the namespace that is deleted.
+  ...boundPolicy(
+    `protected-namespaces.${apiGroup}`,
+    {
+      // Otherwise no namespace could be deleted once the CRD is gone.
+      failurePolicy: 'Ignore',
+      paramKind: { apiVersion, kind: clusterKind },
+      matchConstraints: deletionsOf('', 'namespaces'),
+      validations: [
+        {
+          expression: `!${isProtected('params')} || ${isGoing('oldObject')}`,
+          ...refusalFor('params'),
+        },
+      ],
+    },
+    { paramRef: { selector: {}, parameterNotFoundAction: 'Allow' } },
+  ),
+];

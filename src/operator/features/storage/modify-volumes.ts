@@ -1,0 +1,39 @@
+import { event, volumeNamed } from '../../core/action.ts';
+import { isResting } from '../../core/refusals.ts';
+import { keptMembers, ownMembers } from '../../core/state.ts';
+import { act, chore, type PlanInput, proceed } from '../../core/step.ts';
+
+/**
+ * Passes the manifest's VolumeAttributesClass on to the bound claims; Kubernetes refuses it on
+ * others. It also refuses to take a class off a volume, so without the field they stay as they are.
+ */
+export const modifyVolumes = chore({ needs: ['disks'] }, (input) => {
+  const { spec, status } = input.cluster;
+  const { storageClassName, volumeAttributesClassName: wanted } = spec.storageSpec;
+  // Volumes that are left for another storage class may have another driver. The status lists them.
+  if (wanted === undefined || status?.storage?.storageClassName !== storageClassName)
+    return proceed;
+  for (const { name, volume } of keptMembers(input.state)) {
+    if (volume?.state !== 'bound' || (volume.attributesClassName ?? wanted) === wanted) continue;
+    if (status?.storage?.otherClass.includes(volume.id)) continue;
+    const action = {
+      kind: 'modify-volume',
+      ...volumeNamed(volume),
+      attributesClassName: wanted,
+    } as const;
+    if (isResting(input, action)) continue;
+    const message = `volume of ${name}: VolumeAttributesClass ${wanted} requested`;
+    return act('TrackingVolumes', [action, event('Normal', 'VolumeModified', message)]);
+  }
+  return proceed;
+});
+
+/** Lists the volumes that lack the class that their claim requests. A driver may never apply it. */
+export function unmodifiedVolumes({ state }: PlanInput): readonly string[] {
+  return ownMembers(state).flatMap(({ volume }) =>
+    volume?.state === 'bound' && volume.modification !== undefined
+      ? `${volume.name} does not have VolumeAttributesClass ${volume.attributesClassName} yet ` +
+        `(${volume.modification})`
+      : [],
+  );
+}

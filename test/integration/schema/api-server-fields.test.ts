@@ -1,0 +1,153 @@
+/** The fields whose effect is up to the API server, with the chart installed on a real one. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import {
+  KubeConfig,
+  type KubernetesObject,
+  type V1PersistentVolumeClaim,
+} from '@kubernetes/client-node';
+import { apiVersion } from '../../../src/operator/api/etcd-cluster.ts';
+import { volumeNamed } from '../../../src/operator/core/action.ts';
+import { KubernetesActions } from '../../../src/operator/kubernetes/kubernetes-actions.ts';
+import { readVolume } from '../../../src/operator/kubernetes/read-objects.ts';
+import { KubernetesClient } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
+import { memberVolumePlan } from '../../../src/operator/resources/claim.ts';
+import { type LoneApiServer, startLoneApiServer } from '../../support/operator/lone-api-server.ts';
+import { clusterOf } from '../../support/operator/operator-fixtures.ts';
+import { repositoryRoot } from '../../support/processes/peers.ts';
+import { until } from '../../support/until.ts';
+
+const chart = `'${join(repositoryRoot, 'charts/etcd-operator')}'`;
+const namespacePath = (name: string) => `/api/v1/namespaces/${name}`;
+const clustersIn = (namespace: string) =>
+  `/apis/${apiVersion}/namespaces/${namespace}/etcdclusters`;
+
+let server: LoneApiServer;
+before(async () => {
+  server = await startLoneApiServer();
+  helm(`install first ${chart}`);
+});
+after(() => server[Symbol.asyncDispose]());
+
+function helm(words: string): void {
+  const { url, token, caFile } = server;
+  const access = `--kubeconfig=/dev/null --kube-apiserver=${url} --kube-token=${token} --kube-ca-file=${caFile}`;
+  server.shell(`helm ${access} -n default ${words}`);
+}
+
+async function createNamespace(name: string): Promise<void> {
+  assert.equal((await server.send('POST', namespacePath(''), { metadata: { name } })).code, 201);
+}
+
+function createCluster(namespace: string, name: string, spec: object): Promise<unknown> {
+  const cluster = { apiVersion, kind: 'EtcdCluster', metadata: { name }, spec };
+  return until(
+    name,
+    async () => (await server.send('POST', clustersIn(namespace), cluster)).code === 201,
+  );
+}
+
+/** The API server follows policies and their parameters with a delay. */
+function deletionGets(code: number, path: string): Promise<unknown> {
+  const isAnswer = async () => (await server.send('DELETE', `${path}?dryRun=All`)).code === code;
+  return until(`${code} for ${path}`, isAnswer);
+}
+
+test('a protected cluster and its namespace stay, until the command in the error is run', async () => {
+  await createNamespace('shop');
+  await createCluster('shop', 'main', { deletionProtection: true });
+  await createCluster('shop', 'cache', {});
+  const [cluster, namespace] = [`${clustersIn('shop')}/main`, namespacePath('shop')];
+  await deletionGets(403, cluster);
+  await deletionGets(403, namespace);
+  assert.equal((await server.send('DELETE', `${clustersIn('shop')}/cache`)).code, 200);
+  await createNamespace('other');
+  await deletionGets(200, namespacePath('other'));
+
+  helm('uninstall first');
+  const commands = new Set<string>();
+  for (const path of [cluster, clustersIn('shop'), namespace]) {
+    const { code, text } = await server.send('DELETE', path, { propagationPolicy: 'Foreground' });
+    assert.equal(code, 403, text);
+    const { message } = JSON.parse(text) as { message: string };
+    commands.add(/kubectl patch .*/.exec(message)?.[0] ?? assert.fail(message));
+  }
+  for (const path of [cluster, namespace]) {
+    const { metadata } = JSON.parse((await server.send('GET', path)).text) as KubernetesObject;
+    assert.deepEqual([Boolean(metadata?.uid), metadata?.deletionTimestamp], [true, undefined]);
+  }
+  assert.equal(commands.size, 1);
+  server.shell([...commands].join());
+  await deletionGets(200, cluster);
+  await deletionGets(200, namespace);
+});
+
+test('a protected cluster does not hold up a namespace that is already terminating', async () => {
+  await createNamespace('going');
+  await createCluster('going', 'main', {});
+  assert.equal((await server.send('DELETE', namespacePath('going'))).code, 200);
+  server.shell(
+    `kubectl patch etcdcluster -n going main --type=merge -p 'spec: {deletionProtection: true}'`,
+  );
+  await deletionGets(200, clustersIn('going'));
+});
+
+test('a bound claim changes its VolumeAttributesClass in place', async (t) => {
+  const config = new KubeConfig();
+  const caData = readFileSync(server.caFile, 'base64');
+  config.loadFromClusterAndUser(
+    { name: 'lone', server: server.url, caData, skipTLSVerify: false },
+    { name: 'admin', token: server.token },
+  );
+  const client = new KubernetesClient(config);
+  t.after(() => client.close());
+  await createNamespace('db');
+  let claim: V1PersistentVolumeClaim | undefined;
+  const actions = new KubernetesActions(client, {
+    known: () => claim,
+    written: (_, object) => void (claim = object),
+    deleted: () => assert.fail(),
+  });
+  const observed = () => readVolume(claim ?? assert.fail());
+  const cluster = clusterOf({ storageSpec: { volumeAttributesClassName: 'silver' } });
+  const modify = () =>
+    actions.execute(cluster, {
+      kind: 'modify-volume',
+      ...volumeNamed(observed()),
+      attributesClassName: 'gold',
+    });
+  /** As the volume controller and the driver write it. */
+  const report = (status: object) => {
+    const patch = `--subresource=status --type=merge -p '${JSON.stringify({ status })}'`;
+    claim = JSON.parse(server.shell(`kubectl patch pvc -n db ${observed().name} ${patch} -o json`));
+  };
+
+  await actions.execute(cluster, {
+    kind: 'ensure-volume',
+    volume: memberVolumePlan(cluster, 'main-0'),
+  });
+  const { id, attributesClassName, awaits } = observed();
+  assert.deepEqual([attributesClassName, awaits?.attributesClassName], ['silver', 'silver']);
+  await assert.rejects(modify, /immutable/, 'the operator must wait until the claim is bound');
+  report({ phase: 'Bound', currentVolumeAttributesClassName: 'silver' });
+  await modify();
+  assert.deepEqual([observed().id, observed().attributesClassName], [id, 'gold']);
+  report({
+    modifyVolumeStatus: { status: 'Infeasible', targetVolumeAttributesClassName: 'gold' },
+    conditions: [{ type: 'ModifyVolumeError', status: 'True', message: 'too many IOPS' }],
+  });
+  assert.equal(observed().modification, 'Infeasible: too many IOPS');
+  report({ currentVolumeAttributesClassName: 'gold' });
+  assert.equal(observed().modification, undefined);
+});
+
+test('the policies hold up neither another release, nor a namespace once the CRD is gone', async () => {
+  await createNamespace('last');
+  await createCluster('last', 'main', { deletionProtection: true });
+  await deletionGets(403, namespacePath('last'));
+  server.shell('kubectl delete crd etcdclusters.etcd-ts.dev');
+  await deletionGets(200, namespacePath('last'));
+  helm(`install second ${chart} --dry-run=server`);
+});
