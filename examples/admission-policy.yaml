@@ -52,7 +52,7 @@ spec:
           'windows[]': ['schedule', 'duration', 'timeZone'],
           'monitoring': ['enabled', 'alerts', 'dashboard', 'interval', 'labels', 'disabledAlerts',
             'backupMaxAge', 'runbookUrl'],
-          'placement': ['replaceAfter', 'rebalance'],
+          'placement': ['replaceAfter', 'rebalance', 'moveOffCordonedNodes'],
           'networkPolicy': ['enabled', 'clients', 'metrics'],
 
           'EtcdBackup': ['clusterRef', 'destination', 'verify', 'snapshotTimeout', 'retention',

@@ -28,8 +28,9 @@ import {
 import { monitoring } from './features/monitoring/feature.ts';
 import { ensureNetworkPolicy } from './features/network/network-policy.ts';
 import { network } from './features/network/service.ts';
+import { leaveCordonedNodes } from './features/placement/cordoned-nodes.ts';
 import { rebuildStranded } from './features/placement/dead-nodes.ts';
-import { leaveCordonedNode, placement } from './features/placement/feature.ts';
+import { handOverOnCordon, placement } from './features/placement/feature.ts';
 import { rebalance } from './features/placement/spread.ts';
 import { disarmAlarms } from './features/recovery/disarm-alarms.ts';
 import { awaitSurvivors, recovery } from './features/recovery/feature.ts';
@@ -86,7 +87,7 @@ export const operatorParts: Parts = {
   chores: [
     ...[forgetDeadLeader, applyRetention, keepExpiringVolumes, tryRestore, deliverCertificates],
     ...[ensureServices, ensureNetworkPolicy, ensureCertificates, ensureDisruptionBudget],
-    ...[resetReplicas, trackVolumes, holdRestarts, leaveCordonedNode],
+    ...[resetReplicas, trackVolumes, holdRestarts, handOverOnCordon],
     ...[backUpFirst, changeUsers, reclaimSpace, disarmAlarms],
     ...[acceptRestoredClaims, labelVolumes, expandVolumes, modifyVolumes],
     ...[deleteExpiredVolume, reportRefusals],
@@ -96,7 +97,7 @@ export const operatorParts: Parts = {
     ...[awaitCertificates, adoptVolumes, recreateUnprovisioned, restartBootstrap],
     ...[bootstrapMembers, awaitRecord, settleFounders],
     ...[awaitCanary, rollOut, recreateWorkloads, removeLeftovers, changePeerUrls],
-    ...[rebuildFailed, rebuildStranded, replaceOnRequest, leaveDeletedClaims],
+    ...[rebuildFailed, rebuildStranded, replaceOnRequest, leaveDeletedClaims, leaveCordonedNodes],
     ...[moveMembers, releaseVersion, moveVolumes, rebalance, defragment],
     ...[
       awaitTrial,

@@ -37,6 +37,7 @@ const seeds = [
   'src/operator/simulation.test.ts',
   'test/sim/sim.test.ts',
   'src/operator/features/takeover/simulation.test.ts',
+  'src/operator/features/placement/cordoned-nodes.test.ts',
   'src/operator/{killed-operator,kubernetes/awkward-text}.test.ts',
   'src/operator/features/{recovery/secured-losses,restore/restore,tls/plan-certificates,tls/replace-ca}.test.ts',
   'src/etcd/backend/{lmdb-backend,replaceable-backend}.test.ts',
@@ -305,6 +306,7 @@ export const longSuites: readonly Suite[] = [
     ...e2e('e2e-nodes', ['nodes']),
     env: { K8S_NODES: '4', K8S_NODE_GRACE: '20', K8S_TOLERATION: '20' },
   },
+  { ...e2e('e2e-node-pool', ['node-pool']), env: { K8S_NODES: '4' } },
   {
     ...e2e('e2e-control-plane', ['control-plane'], 'lab', 'busybox'),
     env: { K8S_NODES: '3', K8S_NODE_GRACE: '20', K8S_TOLERATION: '20' },

@@ -5800,6 +5800,10 @@ spec:
                       type: boolean
                       description: "Whether a member is moved when one node or zone holds a majority without need.
                         Default: true."
+                    moveOffCordonedNodes:
+                      type: boolean
+                      description: If true, a new member replaces one on a cordoned node, and drains wait for that. Meant
+                        for local volumes.
                 service:
                   type: object
                   description: The client Service.

@@ -56,7 +56,11 @@ function isSelected(input: StepInput, node: ObservedNode): boolean {
   return selects(nodeSelector, node.labels) && matches(node, terms);
 }
 
-function barringTaints(input: StepInput, { taints }: ObservedNode): ObservedNode['taints'] {
+/** The node's taints that a member's next pod does not tolerate. */
+export function barringTaints(
+  input: StepInput,
+  { taints }: Pick<ObservedNode, 'taints'>,
+): ObservedNode['taints'] {
   return taints.filter((taint) => !tolerates(nextPodRules(input).tolerations, taint));
 }
 

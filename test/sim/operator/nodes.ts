@@ -120,7 +120,10 @@ export class Nodes {
     );
     const ready = [...world.instances.values()].filter((one) => world.isReady(one));
     const left = ready.filter((one) => one !== instance);
-    if (left.length < Number(budget?.spec?.minAvailable ?? 0)) return;
+    const { minAvailable = 0 } = budget?.spec ?? {};
+    // A percentage is of the replicas of the pods' StatefulSets.
+    if (left.length < (minAvailable === '100%' ? world.instances.size : Number(minAvailable)))
+      return;
     const { length } = world.voters();
     // A lone member in memory may be evicted, and nothing brings its cluster back.
     if (world.isMemory() && (length === 1 || !world.hasSettled)) return;

@@ -127,6 +127,10 @@ export const stories: Readonly<Record<string, Story>> = {
     begin: ({ store }) => (store.isOutgrown = true),
   },
   rebalance: { nodes: 2, begin: ({ nodes }) => nodes.add({}) },
+  'cordoned node': {
+    spec: { placement: { moveOffCordonedNodes: true } },
+    begin: faults['a node is drained'],
+  },
   'update in memory': { spec: { storageSpec: { medium: 'Memory' } }, begin: requests.update },
   'replace on three nodes': { ...threeNodes, begin: requests.replace },
   'move on three nodes': { ...threeNodes, begin: requests.move },

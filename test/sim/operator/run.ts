@@ -103,11 +103,14 @@ class Run {
   readonly #has: Readonly<Record<Trait, boolean>>;
   /** The clusters that a restore was requested for. */
   readonly #asked = new Set<string>();
+  /** Follows from the seed, and takes no draw. */
+  readonly #leavesCordonedNodes: boolean;
   #isTroubled = true;
 
   constructor(seed: number, options: RunOptions) {
     const { only, isDense, isShuffled, canary = (parts: Parts) => parts } = options;
     this.#random = seededRandom(seed);
+    this.#leavesCordonedNodes = only === undefined && seed % 5 < 2;
     const drawn = Object.entries(traits).map(([name, percent]) => [
       name,
       only?.includes(name as Trait) ?? this.#chance(isDense && name !== 'memory' ? 85 : percent),
@@ -228,6 +231,7 @@ class Run {
       placement: {
         replaceAfter: this.#pick(['30s', '2m', '10m', 'Never']),
         rebalance: this.#chance(85),
+        ...(this.#leavesCordonedNodes && { moveOffCordonedNodes: true }),
       },
       storageSpec: {
         ...(!memory && { storageClassName: this.#pick(Object.keys(storageClasses)) }),

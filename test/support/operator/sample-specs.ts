@@ -101,7 +101,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
       },
     },
     { hibernate: true, fencedMembers: ['main-1'], deletionProtection: true },
-    { placement: { replaceAfter: '5m', rebalance: false } },
+    { placement: { replaceAfter: '5m', rebalance: false, moveOffCordonedNodes: true } },
     {
       service: {
         ...{ type: 'LoadBalancer', loadBalancerClass: 'own', ...podMetadata },

@@ -20,9 +20,13 @@ const placement = object('Where members run, and what happens when their nodes f
     ),
     true,
   ),
-}).transform(({ replaceAfter, rebalance }) => ({
+  moveOffCordonedNodes: flag(
+    'If true, a new member replaces one on a cordoned node, and drains wait for that. Meant for ' +
+      'local volumes.',
+  ).exactOptional(),
+}).transform(({ replaceAfter, ...switches }) => ({
   replaceAfterMs: replaceAfter === 'Never' ? Infinity : toMs(replaceAfter),
-  rebalance,
+  ...switches,
 }));
 
 export const placementFields = {

@@ -5,10 +5,14 @@ import { disruptionBudgetName } from '../../resources/names.ts';
 
 /**
  * Evictions (a drain, an autoscaler) must leave a quorum of `voters`. Only ready pods count, and
- * learners are never ready, so the selector may be the whole cluster.
+ * learners are never ready, so the selector may be the whole cluster. With `all`, no running member
+ * is evicted: Kubernetes counts every StatefulSet, also a successor's and a removed member's.
  */
-export function disruptionBudget(cluster: EtcdCluster, voters: number): V1PodDisruptionBudget {
-  const minAvailable = readyMin(cluster, voters);
+export function disruptionBudget(
+  cluster: EtcdCluster,
+  voters: number | 'all',
+): V1PodDisruptionBudget {
+  const minAvailable = voters === 'all' ? '100%' : readyMin(cluster, voters);
   return {
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',

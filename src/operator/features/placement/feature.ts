@@ -7,6 +7,7 @@ import { hasBegun, operationsIn } from '../../core/operations/request.ts';
 import { isLeaving } from '../../core/scheduling.ts';
 import { hasQuorum, isServing, type MemberState, voters, withReason } from '../../core/state.ts';
 import { chore, type Feature, type PlanInput, proceed } from '../../core/step.ts';
+import { cordonReport } from './cordoned-nodes.ts';
 import { fateOf, strandedSince } from './dead-nodes.ts';
 import { movingMember, risksOf } from './spread.ts';
 
@@ -51,12 +52,17 @@ export const placement: Feature = {
         !isRestoring && state.members.some((its) => its.name === one.name && its.nodeTrouble);
       return isStranded ? { ...one, strandedSince: strandedSince(input, one.name) } : one;
     });
+    const cordons = cordonReport(input);
     const notice = `a new member replaces ${member?.name}: ${verdict?.message}`;
     return {
       status: { members, placement: hasQuorum(state) ? record : before },
       conditions: [verdict],
-      remedies: fates.flatMap(({ remedies }) => remedies),
-      warnings: [...fates.map(({ warning }) => warning), ...(isRisky ? [verdict.message] : [])],
+      remedies: [...fates.flatMap(({ remedies }) => remedies), ...cordons.remedies],
+      warnings: [
+        ...fates.map(({ warning }) => warning),
+        ...cordons.warnings,
+        ...(isRisky ? [verdict.message] : []),
+      ],
       events: isNew ? [event('Normal', 'MovingMember', notice)] : [],
     };
   },
@@ -99,7 +105,7 @@ function tolerance(status: Verdict['status'], reason: string, message: string): 
 }
 
 /** Moves the leadership off a node that is about to be drained, before its pod is evicted. */
-export const leaveCordonedNode = chore({ needs: ['quorum', 'login'], goesFirst: true }, (input) => {
+export const handOverOnCordon = chore({ needs: ['quorum', 'login'], goesFirst: true }, (input) => {
   const { cluster, observed, state } = input;
   const isGoing = ({ instance }: MemberState): boolean => {
     const node = observed.nodes?.get(instance?.nodeName ?? '');

@@ -58,8 +58,11 @@ export function risksOf(input: PlanInput): readonly Risk[] {
 const calmMs = 60_000;
 /** The scheduler may not take the hint, so the pause after a move grows fourfold, up to a day. */
 const pauseMs = { first: 60_000, longest: 86_400_000 };
+
 /** Any other cause would keep a lost member's successor down too, so a person is told. */
-const lacksRoom = ['Scheduling', 'Node', 'Volume', 'Admission'];
+export function lacksRoom({ liveness }: MemberState): boolean {
+  return ['Scheduling', 'Node', 'Volume', 'Admission'].includes(liveness.cause ?? '');
+}
 
 /** A new member joins where the scheduler finds room. The move is undone if there is none. */
 export const rebalance: Requester = (input) => {
@@ -67,11 +70,7 @@ export const rebalance: Requester = (input) => {
   if (!member) return [];
   const { moving, lastMoveTime = '' } = input.cluster.status?.placement ?? {};
   const isBegun = moving !== undefined;
-  const isStuck =
-    isBegun &&
-    input.state.members.some(
-      (one) => one.isLearner && lacksRoom.includes(one.liveness.cause ?? ''),
-    );
+  const isStuck = isBegun && input.state.members.some((one) => one.isLearner && lacksRoom(one));
   const undoAtMs = isStuck ? Date.parse(lastMoveTime) + reconcileLimits.joinMsMax : undefined;
   const withdrawal = withdrawing(input, 'turn rebalancing off', {
     placement: { rebalance: false },

@@ -1,0 +1,140 @@
+/** Moves members off nodes that are about to be drained, or tells a person how to. */
+
+import { sentenceOf } from '../../api/cluster/remedies.ts';
+import { sentences } from '../../api/conditions.ts';
+import { reconcileLimits } from '../../core/limits.ts';
+import { isDown } from '../../core/liveness.ts';
+import { needsNode } from '../../core/member-health.ts';
+import type { ObservedNode } from '../../core/observed/placement.ts';
+import { forMember, replaceAnnotation, withdrawing } from '../../core/operations/remedy.ts';
+import type { Requester } from '../../core/operations/request.ts';
+import { hasBegun, operationsIn } from '../../core/operations/request.ts';
+import { exchange } from '../../core/operations/succession.ts';
+import { barringTaints, cordonKey, matches } from '../../core/scheduling.ts';
+import { firstBy, isServing, type MemberState, ownMembers, voters } from '../../core/state.ts';
+import { meets, type PlanInput, type Report } from '../../core/step.ts';
+import { lacksRoom } from './spread.ts';
+
+const cause = 'NodeCordoned';
+const field = 'spec.placement.moveOffCordonedNodes';
+
+/** Cluster Autoscaler and Karpenter mark a node that they drain with a taint instead of a cordon. */
+const drainTaints = [cordonKey, 'ToBeDeletedByClusterAutoscaler', 'karpenter.sh/disrupted'];
+
+function isCordoned(input: PlanInput, node: ObservedNode): boolean {
+  return barringTaints(input, node).some(({ key }) => drainTaints.includes(key));
+}
+
+/** Why the field can have no effect; undefined if it can. */
+function obstacleOf(input: PlanInput): string | undefined {
+  if (input.observed.nodes === undefined) return 'the operator cannot read Nodes';
+  // A successor could land on a cordoned node, and so could the next.
+  const taints = [{ key: cordonKey, effect: 'NoSchedule' }];
+  return barringTaints(input, { taints }).length === 0 ? 'the members tolerate cordons' : undefined;
+}
+
+function movesMembers(input: PlanInput): boolean {
+  const { cluster, state } = input;
+  if (cluster.spec.placement.moveOffCordonedNodes !== true) return false;
+  return state.hasFormed && !state.members.some(({ old }) => old) && !obstacleOf(input);
+}
+
+/**
+ * Whether the budget must refuse every eviction. A drain evicts right after its cordon, so that
+ * cannot wait for one. If the successor finds no room, it may be waiting for the drained node's own
+ * replacement. The drain then goes first, provided that the quorum can spare a member.
+ */
+export function holdsDrains(input: PlanInput): boolean {
+  const { state, nowMs } = input;
+  if (!movesMembers(input)) return false;
+  const isStuck = state.members.some(
+    (one) =>
+      one.isLearner && lacksRoom(one) && nowMs - one.liveness.sinceMs >= reconcileLimits.joinMsMax,
+  );
+  return !isStuck || voters(state).length < 3;
+}
+
+/** One of the nodes that reach the member's volume, if all of them are cordoned. */
+function cordonedHome(input: PlanInput, { volume }: MemberState): ObservedNode | undefined {
+  const { nodes, volumeAffinities } = input.observed;
+  const terms = volumeAffinities?.get(volume?.id ?? '') ?? [];
+  if (terms.length === 0) return undefined;
+  let home: ObservedNode | undefined;
+  for (const node of nodes?.values() ?? []) {
+    if (node.silentSinceMs !== undefined || !matches(node, terms)) continue;
+    if (!isCordoned(input, node)) return undefined;
+    home ??= node;
+  }
+  return home;
+}
+
+/** The cordoned node that the member runs on, or that its evicted pod waits for. */
+function cordonedNodeOf(input: PlanInput, member: MemberState): ObservedNode | undefined {
+  const { instance } = member;
+  if (instance === undefined) return undefined;
+  if (needsNode(instance)) return cordonedHome(input, member);
+  const node = input.observed.nodes?.get(instance.nodeName);
+  return node && isCordoned(input, node) ? node : undefined;
+}
+
+/** A learner has the place of the next successor, and no serving voter leaves while one is down. */
+function nextOf({ cluster }: PlanInput, members: readonly MemberState[]): MemberState | undefined {
+  return firstBy(members, (member) => {
+    if (member.isLearner) return 4;
+    if (!isServing(member)) return 3;
+    return hasBegun(cluster.status, 'Replace', cause, member) ? 2 : Number(!member.isLeader);
+  });
+}
+
+/** The request follows from the nodes alone, so an uncordon ends it and the successor leaves. */
+export const leaveCordonedNodes: Requester = (input) => {
+  if (!meets(input, 'quorum') || !movesMembers(input)) return [];
+  // A storage class may bind each new claim to a cordoned node, so learners go only after a pause.
+  const isEarly = (one: MemberState) =>
+    one.isLearner && !one.instance?.nodeName && !isDown(input, one);
+  // The Node of an evicted member may be deleted. Its successor is still needed then.
+  const isEvicted = (one: MemberState) =>
+    !isServing(one) && hasBegun(input.cluster.status, 'Replace', cause, one);
+  const due = ownMembers(input.state).filter((one) =>
+    cordonedNodeOf(input, one) ? !isEarly(one) : isEvicted(one),
+  );
+  const member = nextOf(input, due);
+  if (member === undefined) return [];
+  const why = 'its node was cordoned';
+  const withdrawal = withdrawing(input, `turn ${field} off`, {
+    placement: { moveOffCordonedNodes: false },
+  });
+  return [exchange(input, member, { kind: 'Replace', cause, why, withdrawal })];
+};
+
+/** Without the field, names the members that a drain strands. One annotation moves one of them. */
+export function cordonReport(input: PlanInput): Required<Pick<Report, 'warnings' | 'remedies'>> {
+  const { cluster, state, settings } = input;
+  const obstacle = cluster.spec.placement.moveOffCordonedNodes && obstacleOf(input);
+  const unmet = obstacle ? [`${field} has no effect, because ${obstacle}`] : [];
+  if (!meets(input, 'quorum') || movesMembers(input)) return { warnings: unmet, remedies: [] };
+  const leaving = operationsIn(cluster.status).filter(({ kind }) => kind === 'Replace');
+  // A member that has been down for a while has the remedies of core/operations/remedy.ts.
+  const tied = ownMembers(state).filter(
+    (one) =>
+      !one.isLearner &&
+      !isDown(input, one) &&
+      cordonedNodeOf(input, one) &&
+      cordonedHome(input, one),
+  );
+  const next = leaving.length === 0 ? nextOf(input, tied) : undefined;
+  const problemOf = (member: MemberState) =>
+    `${member.name}: its volume cannot leave node ${cordonedNodeOf(input, member)?.name}, which is cordoned`;
+  const remedies = next?.listed
+    ? forMember(next, {
+        cause,
+        problem: problemOf(next),
+        action: `If the node goes, move ${next.name} first, as ${field} would`,
+        command: settings.advice.annotate(cluster, replaceAnnotation, next.listed.id.toString(16)),
+      })
+    : [];
+  const warnings = tied.map((one) =>
+    one === next ? sentences(problemOf(one), ...remedies.map(sentenceOf)) : problemOf(one),
+  );
+  return { warnings: [...unmet, ...warnings], remedies };
+}
