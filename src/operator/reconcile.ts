@@ -42,6 +42,7 @@ import { restoreInPlace } from './features/restore/restore-in-place.ts';
 import { keepExpiringVolumes, revisionDrop } from './features/restore/revision-drop.ts';
 import { awaitTrial, tryRestore } from './features/restore/try-restore.ts';
 import { rollout } from './features/rollout/feature.ts';
+import { memoryLimits, restartLowered } from './features/rollout/lowered-memory.ts';
 import { holdRestarts, rollOut } from './features/rollout/roll-out.ts';
 import { acceptRestoredClaims, adoptVolumes } from './features/storage/adopt-volumes.ts';
 import { expandVolumes } from './features/storage/expand-volumes.ts';
@@ -79,7 +80,7 @@ export const operatorParts: Parts = {
   features: [
     ...[membership, rollout, upgrades, failover, placement, storage, volumeMoves],
     ...[tls, users, backup, recovery, restore, revisionDrop, maintenance, fencing, hibernation],
-    ...[network, monitoring, takeover],
+    ...[network, monitoring, takeover, memoryLimits],
     // This one sums up what the others have said.
     readiness,
   ],
@@ -96,7 +97,7 @@ export const operatorParts: Parts = {
     ...[hibernate, fence, restoreInPlace, recoverQuorum],
     ...[awaitCertificates, adoptVolumes, recreateUnprovisioned, restartBootstrap],
     ...[bootstrapMembers, awaitRecord, settleFounders],
-    ...[awaitCanary, rollOut, recreateWorkloads, removeLeftovers, changePeerUrls],
+    ...[awaitCanary, rollOut, restartLowered, recreateWorkloads, removeLeftovers, changePeerUrls],
     ...[rebuildFailed, rebuildStranded, replaceOnRequest, leaveDeletedClaims, leaveCordonedNodes],
     ...[moveMembers, releaseVersion, moveVolumes, rebalance, defragment],
     ...[

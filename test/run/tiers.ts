@@ -37,7 +37,7 @@ const seeds = [
   'src/operator/simulation.test.ts',
   'test/sim/sim.test.ts',
   'src/operator/features/takeover/simulation.test.ts',
-  'src/operator/features/placement/cordoned-nodes.test.ts',
+  'src/operator/features/{placement/cordoned-nodes,rollout/lowered-memory}.test.ts',
   'src/operator/{killed-operator,kubernetes/awkward-text}.test.ts',
   'src/operator/features/{recovery/secured-losses,restore/restore,tls/plan-certificates,tls/replace-ca}.test.ts',
   'src/etcd/backend/{lmdb-backend,replaceable-backend}.test.ts',

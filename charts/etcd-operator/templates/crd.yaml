@@ -6294,6 +6294,9 @@ spec:
                         type: string
                         description: Since when its node has been silent, or no ready node could reach its volume.
                         format: date-time
+                      startedWith:
+                        type: string
+                        description: When its process started, and with how many bytes of memory.
                       defragmentedTime:
                         type: string
                         description: When the operator last defragmented it.

@@ -82,6 +82,8 @@ export type MemberPlan = MemberTemplate &
     readonly quotaBytes?: number | undefined;
     /** The member that leaves once this one votes. */
     readonly predecessor?: string | undefined;
+    /** The UID of a pod that is replaced although its template is current. */
+    readonly replacedPod?: string | undefined;
     /** A recovery token: the member forces a new cluster from its data, once per token. */
     readonly recovery?: string | undefined;
   };

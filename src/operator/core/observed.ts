@@ -191,6 +191,8 @@ export type ObservedInstance = {
   /** As admission has stored them, so with those that the platform has added. */
   readonly tolerations?: readonly V1Toleration[] | undefined;
   readonly nodeSelector?: Readonly<Record<string, string>> | undefined;
+  /** The limit that its process runs under, Infinity for none. Absent unless kubelet reports it. */
+  readonly memoryLimitBytes?: number;
   /** Whether the Node object is gone, so that the pod's status is no longer updated. */
   readonly isNodeGone: boolean;
 };

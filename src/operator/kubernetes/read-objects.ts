@@ -1,5 +1,6 @@
 import type {
   KubernetesObject,
+  V1ContainerStatus,
   V1PersistentVolumeClaim,
   V1Pod,
   V1StatefulSet,
@@ -262,8 +263,16 @@ export function readInstance(
     endsByMs: endsByMs(pod),
     nodeName: pod.spec?.nodeName ?? '',
     ...given({ tolerations: pod.spec?.tolerations, nodeSelector: pod.spec?.nodeSelector }),
+    ...given({ memoryLimitBytes: memoryLimitOf(own) }),
     isNodeGone,
   };
+}
+
+/** Kubelet reports what it has applied, wherever pods can be resized in place. */
+function memoryLimitOf(status: V1ContainerStatus | undefined): number | undefined {
+  if (status?.resources === undefined) return undefined;
+  const limit = status.resources.limits?.['memory'];
+  return limit === undefined ? Infinity : quantityValue(limit);
 }
 
 /** Names a sidecar or injected container that keeps the member from starting or from being ready. */

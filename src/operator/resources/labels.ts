@@ -21,6 +21,8 @@ export const annotationKeys = Object.freeze({
   clientUrl: 'etcd-ts.dev/client-url',
   /** On an EtcdCluster, and from there on its pods: a new value restarts the members. */
   restartedAt: 'etcd-ts.dev/restarted-at',
+  /** On a pod: the UID of the one before it, which makes that one outdated. */
+  replacedPod: 'etcd-ts.dev/replaced-pod',
   /** On an EtcdCluster, with its UID: it starts although volumes may hold earlier data. */
   ignoreVolumes: 'etcd-ts.dev/ignore-volumes',
   /** On an EtcdCluster, as UID:CLAIM,CLAIM: the earlier volumes that it starts on. */

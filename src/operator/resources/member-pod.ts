@@ -48,6 +48,7 @@ export function memberPodTemplate(cluster: EtcdCluster, plan: MemberPlan): V1Pod
         [annotationKeys.templateHash]: plan.templateHash,
         ...(isFounder(plan) && { [annotationKeys.initialClusterState]: 'new' }),
         ...(plan.restartedAt && { [annotationKeys.restartedAt]: plan.restartedAt }),
+        ...(plan.replacedPod && { [annotationKeys.replacedPod]: plan.replacedPod }),
         ...(plan.tls && { [annotationKeys.tls]: tlsText(plan.tls) }),
       },
     },

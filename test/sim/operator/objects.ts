@@ -157,7 +157,7 @@ export function workloadOf(plan: MemberPlan, uid: string, stored: V1StatefulSet)
   const { ordinal, bootstrap, templateHash, image, volumeId, tls, recovery, restore } = plan;
   const { volumeBytes, quotaBytes } = plan;
   const given = { ordinal, bootstrap, templateHash, image, volumeId, tls, recovery, restore };
-  const revision = `${templateHash} ${quotaBytes}`;
+  const revision = `${templateHash} ${quotaBytes}${plan.replacedPod ?? ''}`;
   const records = {
     template: templateIn(plan),
     pod: stored.spec?.template ?? {},

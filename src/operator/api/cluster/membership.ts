@@ -45,6 +45,7 @@ const member = reported('', {
   strandedSince: time(
     'Since when its node has been silent, or no ready node could reach its volume.',
   ).exactOptional(),
+  startedWith: text('When its process started, and with how many bytes of memory.').exactOptional(),
   defragmentedTime: time('When the operator last defragmented it.').exactOptional(),
 });
 

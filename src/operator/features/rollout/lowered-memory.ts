@@ -1,0 +1,69 @@
+/**
+ * A member sizes its heap and caches once, by its memory limit. It can live with a limit that is
+ * raised in place, but under a lower one the kernel may kill it, and the others at the same time.
+ */
+
+import { isoSeconds } from '../../api/conditions.ts';
+import { event } from '../../core/action.ts';
+import { awaitsRestart } from '../../core/member-health.ts';
+import { memberPlan } from '../../core/member-plans.ts';
+import { gated } from '../../core/operations/phases.ts';
+import { about, type Requester } from '../../core/operations/request.ts';
+import { exchange } from '../../core/operations/succession.ts';
+import { firstBy, isInMemory, type MemberState, ownMembers } from '../../core/state.ts';
+import { type Feature, meets, type PlanInput } from '../../core/step.ts';
+
+/**
+ * `TIME BYTES`: the start of the member's process, and the first limit that was seen with it. The
+ * manifest does not tell, because an autoscaler may have set another limit at admission.
+ */
+function startedWith({ cluster }: PlanInput, { name, instance }: MemberState): string | undefined {
+  if (instance?.container.state !== 'running') return undefined;
+  const time = isoSeconds(instance.container.startedMs);
+  const before = cluster.status?.members.find((one) => one.name === name)?.startedWith;
+  if (before?.startsWith(`${time} `)) return before;
+  const { memoryLimitBytes } = instance;
+  return memoryLimitBytes === undefined ? undefined : `${time} ${memoryLimitBytes}`;
+}
+
+export const memoryLimits: Feature = {
+  report: (input, _, soFar) => {
+    const members = soFar.members.map((status) => {
+      const member = input.state.members.find(({ name }) => name === status.name);
+      const record = member && startedWith(input, member);
+      return record === undefined ? status : { ...status, startedWith: record };
+    });
+    return { status: { members } };
+  },
+};
+
+/** An outdated member restarts anyway. */
+function isDue(input: PlanInput, member: MemberState): boolean {
+  const { instance, workload, isUpdated } = member;
+  if (instance?.memoryLimitBytes === undefined || !workload || !isUpdated) return false;
+  if (instance.isBeingDeleted || awaitsRestart(instance, workload)) return false;
+  return instance.memoryLimitBytes < Number(startedWith(input, member)?.split(' ')[1]);
+}
+
+/** One member at a time, the leader last. The new pod has the limit that it is admitted with. */
+export const restartLowered: Requester = (input) => {
+  const due = meets(input, 'quorum')
+    ? ownMembers(input.state).filter((one) => isDue(input, one))
+    : [];
+  const member = firstBy(due, ({ isLeader, health }) => (health.isHealthy ? Number(!isLeader) : 2));
+  if (!member?.workload) return [];
+  const { name, workload, instance } = member;
+  const subject = { kind: 'Update', cause: 'MemoryLimit' } as const;
+  const why = 'its memory limit was lowered in place';
+  if (isInMemory(input.cluster)) return [exchange(input, member, { ...subject, why })];
+  const outcome = gated(input, { kind: 'restart', member }, 'RollingOut', (permit) => [
+    {
+      kind: 'ensure-member',
+      member: { ...memberPlan(input, name, workload), replacedPod: instance?.uid },
+      permit,
+    },
+    event('Normal', 'RollOutMember', `${name} restarts, because ${why}`),
+  ]);
+  const phase = outcome.then === 'act' ? 'Starting' : 'Waiting';
+  return [{ ...subject, ...about(member), phase, outcome }];
+};
