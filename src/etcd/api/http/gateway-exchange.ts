@@ -1,6 +1,5 @@
-import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
+import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import type { Readable, Writable } from 'node:stream';
-import type { FastifyReply, FastifyRequest } from 'fastify';
 
 /** The body of a response that is written bit by bit. */
 export type GatewayResponse = Writable & {
@@ -23,27 +22,29 @@ export type Exchange = {
   send(httpStatus: number, json: string, headers: Readonly<Record<string, string>>): void;
 };
 
-export function httpExchange({ raw }: FastifyRequest, reply: FastifyReply): Exchange {
+/** Every response gets `usual` among its headers. */
+export function httpExchange(
+  request: IncomingMessage,
+  response: ServerResponse,
+  usual: Readonly<OutgoingHttpHeaders>,
+): Exchange {
   return {
-    request: raw,
-    body: raw,
+    request,
+    body: request,
     doesBodyEnd: true,
-    response: reply.raw,
+    response,
     takeOver: () => {
-      reply.hijack();
-      for (const [name, value] of Object.entries(reply.getHeaders())) {
-        if (value !== undefined) reply.raw.setHeader(name, value);
+      for (const [name, value] of Object.entries(usual)) {
+        if (value !== undefined) response.setHeader(name, value);
       }
-      return reply.raw;
+      return response;
     },
     send: (httpStatus, json, headers) => {
-      // The framework would add a charset that etcd does not send. Text leaves with the head in
-      // one write.
-      const head = Object.assign(reply.getHeaders(), headers) as OutgoingHttpHeaders;
+      const head: OutgoingHttpHeaders = Object.assign({}, usual, headers);
       head['content-type'] = 'application/json';
       head['content-length'] = Buffer.byteLength(json);
-      reply.raw.writeHead(httpStatus, head).end(json);
-      reply.hijack();
+      // Text leaves with the head in one write.
+      response.writeHead(httpStatus, head).end(json);
     },
   };
 }

@@ -1,5 +1,6 @@
+import type { OutgoingHttpHeaders } from 'node:http';
 import type { Readable } from 'node:stream';
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyReply } from 'fastify';
 import { sizeOf } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
@@ -54,19 +55,26 @@ const jsonGrowth = 2;
 const notFound: Status = { code: Code.notFound, message: 'Not Found' };
 const wrongMethod: Status = { code: Code.unimplemented, message: 'Method Not Allowed' };
 
+/** What answers each route. It reports its own failures. */
+export type GatewayRoutes = ReadonlyMap<string, (exchange: Exchange) => Promise<void>>;
+
 /** Serves every route in proto/ by POST with a JSON body, and as a WebSocket. */
-export function registerGateway(app: FastifyInstance, options: GatewayOptions): void {
+export function registerGateway(app: FastifyInstance, options: GatewayOptions): GatewayRoutes {
   const routes = new Map<string, (exchange: Exchange) => Promise<void>>();
   for (const method of services.flatMap((service) => service.methods)) {
     const rpc = options.rpcs.get(method.path);
     if (rpc === undefined) continue;
     const answer = (exchange: Exchange): Promise<void> =>
-      rpc.kind === 'unary'
+      (rpc.kind === 'unary'
         ? answerUnary(options, method, rpc, exchange)
-        : answerStream(options, method, rpc, exchange);
+        : answerStream(options, method, rpc, exchange)
+      ).catch((error: unknown) => {
+        options.log.error('an HTTP request failed unexpectedly', { path: method.path, error });
+        exchange.response.destroy();
+      });
     for (const route of method.routes) {
       routes.set(route, answer);
-      app.post(route, (request, reply) => answer(httpExchange(request, reply)));
+      app.post(route, (_request, reply) => answer(takenFromFramework(reply)));
     }
   }
   const webSockets = new WebSockets(app, options.sharing, options.receiveBytesMax * jsonGrowth);
@@ -76,7 +84,7 @@ export function registerGateway(app: FastifyInstance, options: GatewayOptions): 
     handler: async (request, reply) => {
       const answer = routes.get(request.url.split('?', 1)[0] ?? '');
       if (!webSockets.isAskedBy(request)) {
-        sendStatus(httpExchange(request, reply), answer === undefined ? notFound : wrongMethod);
+        sendStatus(takenFromFramework(reply), answer === undefined ? notFound : wrongMethod);
         return reply;
       }
       const exchange = await webSockets.accept(request, reply);
@@ -86,6 +94,13 @@ export function registerGateway(app: FastifyInstance, options: GatewayOptions): 
       return reply;
     },
   });
+  return routes;
+}
+
+/** The framework would add a charset that etcd does not send. */
+function takenFromFramework(reply: FastifyReply): Exchange {
+  reply.hijack();
+  return httpExchange(reply.request.raw, reply.raw, reply.getHeaders() as OutgoingHttpHeaders);
 }
 
 async function answerUnary(

@@ -13,7 +13,8 @@ import { RefusalLog } from '../../transport/tls/refusal-log.ts';
 import { cleanTarget, redirectPage } from './clean-path.ts';
 import { crossOriginHeaders, isForeignOrigin, unknownHostAnswer } from './cross-origin.ts';
 import { registerDebugVars } from './debug-vars.ts';
-import { registerGateway } from './gateway.ts';
+import { type GatewayRoutes, registerGateway } from './gateway.ts';
+import { httpExchange } from './gateway-exchange.ts';
 import { type HealthOptions, registerHealth } from './health.ts';
 import type { HttpServerOptions, MetricsSource } from './http-options.ts';
 import { reportNodeEndings } from './node-endings.ts';
@@ -37,6 +38,8 @@ const asInGo = {
   requestTimeout: 0,
 };
 
+const noRoutes: GatewayRoutes = new Map();
+
 /** No route has a schema. Without this the framework loads its schema compilers all the same. */
 function noSchemas(): never {
   throw new Error('routes have no schemas');
@@ -48,6 +51,7 @@ export async function createHttpApp(
   isNamed: (socket: Duplex) => boolean,
 ): Promise<HttpApp> {
   let server: Server | undefined;
+  let gateway = noRoutes;
   const upgrades =
     options.client?.servesGateway === true ? { IncomingMessage: GatewayRequest } : {};
   const app = Fastify({
@@ -63,7 +67,16 @@ export async function createHttpApp(
         if (response.socket === null) closeWithConnection(response, request.socket);
         // The client's next request then takes a new connection, which leads to another member.
         if (options.health.isLeaving()) response.shouldKeepAlive = false;
-        handler(request, response);
+        // A gateway call that `admit` would let through skips the framework, which only costs time.
+        const answer = request.method === 'POST' ? gateway.get(request.url ?? '') : undefined;
+        const isUsual =
+          answer !== undefined &&
+          hostRefusal(options, request) === undefined &&
+          !mayBeUser(options, isNamed, request);
+        if (!isUsual) return handler(request, response);
+        const { allowedOrigins } = options.browsers;
+        const headers = crossOriginHeaders(allowedOrigins, request.headers.origin);
+        void answer(httpExchange(request, response, headers));
       });
       return server;
     },
@@ -77,7 +90,7 @@ export async function createHttpApp(
     else redirect(request, reply, location);
   });
   await yieldToLoop();
-  registerRoutes(app, options, calls);
+  gateway = registerRoutes(app, options, calls);
   await yieldToLoop();
   await app.ready();
   await yieldToLoop();
@@ -88,7 +101,11 @@ export async function createHttpApp(
   return { app, server };
 }
 
-function registerRoutes(app: FastifyInstance, options: HttpServerOptions, calls: OpenCalls): void {
+function registerRoutes(
+  app: FastifyInstance,
+  options: HttpServerOptions,
+  calls: OpenCalls,
+): GatewayRoutes {
   // Handlers read bodies themselves: the gateway streams them and, like etcd's, ignores their
   // content type.
   app.removeAllContentTypeParsers();
@@ -108,18 +125,18 @@ function registerRoutes(app: FastifyInstance, options: HttpServerOptions, calls:
   };
   registerHealth(app, health);
   registerMetrics(app, options.metrics);
-  if (options.client === undefined) return;
+  if (options.client === undefined) return noRoutes;
   const { client, clock, log } = options;
   registerVersion(app, client.version);
   registerDebugVars(app, client.debug);
   if (client.servesProfiles) {
     registerProfiles(app, { clock, commandLine: client.debug.commandLine });
   }
-  if (!client.servesGateway) return;
+  if (!client.servesGateway) return noRoutes;
   registerOpenApi(app);
   registerPage(app, client.page, health);
   registerTopData(app, client.rpcs, options.clock);
-  registerGateway(app, { ...client, calls, clock, log });
+  return registerGateway(app, { ...client, calls, clock, log });
 }
 
 /** The paths whose handler serves a whole subtree. */
@@ -149,18 +166,34 @@ function isSecured(socket: Duplex): boolean {
 const certificateIsIgnored =
   'CommonName of client sending a request against gateway will be ignored and not used as expected';
 
+function hostRefusal(
+  { browsers, client }: HttpServerOptions,
+  { socket, headers }: IncomingMessage,
+): string | undefined {
+  // Probes and Prometheus reach a metrics port by IP address, which is not on any host list.
+  const isOpen = isSecured(socket) || client === undefined;
+  return isOpen ? undefined : unknownHostAnswer(browsers.allowedHosts, headers);
+}
+
+function mayBeUser(
+  { client }: HttpServerOptions,
+  isNamed: (socket: Duplex) => boolean,
+  { socket }: IncomingMessage,
+): boolean {
+  return isNamed(socket) && client?.isAuthEnabled() === true;
+}
+
 /** Applies the host, certificate and CORS rules. Returns false if it has already responded. */
 function admit(
-  { browsers: rules, client }: HttpServerOptions,
+  options: HttpServerOptions,
   isNamed: (socket: Duplex) => boolean,
   refusals: RefusalLog,
   request: FastifyRequest,
   reply: FastifyReply,
 ): boolean {
-  const { socket, headers } = request.raw;
-  // Probes and Prometheus reach a metrics port by IP address, which is not on any host list.
-  const isOpen = isSecured(socket) || client === undefined;
-  const refusal = isOpen ? undefined : unknownHostAnswer(rules.allowedHosts, headers);
+  const { browsers: rules } = options;
+  const { headers } = request.raw;
+  const refusal = hostRefusal(options, request.raw);
   if (refusal !== undefined) {
     const { host = '' } = headers;
     const message = 'rejecting HTTP request to prevent DNS rebinding attacks';
@@ -168,7 +201,7 @@ function admit(
     send(reply, { status: 421, body: `${refusal}\n`, nosniff: true });
     return false;
   }
-  const isUser = isNamed(socket) && client?.isAuthEnabled() === true;
+  const isUser = mayBeUser(options, isNamed, request.raw);
   // The matched route is checked because a path can be spelled in many ways.
   if (isUser && request.routeOptions.url?.startsWith('/v3/') === true) {
     send(reply, { status: 400, body: `${certificateIsIgnored}\n`, nosniff: true });

@@ -12,19 +12,22 @@ import { nestingMax } from '../../proto/wire.ts';
  *        strings, either base64 alphabet with or without padding, null for "not there"
  */
 
+/** Go's protojson takes 10,000 levels of nesting, and each level has two brackets. */
+const PLAIN_LENGTH_MAX = 20_000;
+
 type Plain = Readonly<Record<string, unknown>>;
 
 /** The JSON text of a decoded message. */
 export function messageToJson(type: string, message: object): string {
-  const parts: string[] = [];
+  let text = '';
   for (const field of descriptorOf(type)) {
     const value = (message as Plain)[field.jsonName];
     const json = field.repeated
       ? listToJson(field, value as readonly unknown[])
       : fieldToJson(field, value);
-    if (json !== undefined) parts.push(`"${field.name}":${json}`);
+    if (json !== undefined) text += `${text === '' ? '' : ','}"${field.name}":${json}`;
   }
-  return `{${parts.join(',')}}`;
+  return `{${text}}`;
 }
 
 function listToJson(field: FieldDescriptor, values: readonly unknown[]): string | undefined {
@@ -76,19 +79,27 @@ export function messageFromJson(type: string, json: unknown): object {
  * InvalidArgument.
  */
 export function parseJson(text: string): unknown {
-  const reviver = (_key: string, value: unknown, context?: { readonly source?: string }) => {
-    if (typeof value !== 'number' || Number.isSafeInteger(value)) return value;
-    const source = context?.source ?? '';
-    // No field holds more digits, and converting a million would take most of a second.
-    return /^-?\d{1,20}$/.test(source) ? BigInt(source) : value;
-  };
+  // A reviver makes parsing several times slower. Only an integer of 16 digits or more needs it,
+  // and only a long text can be nested so deeply that it refuses it.
+  const isPlain = text.length <= PLAIN_LENGTH_MAX && !/\d{16}/.test(text);
   try {
-    return JSON.parse(text, reviver as (key: string, value: unknown) => unknown);
+    return isPlain ? JSON.parse(text) : JSON.parse(text, withBigIntegers);
   } catch (error) {
     // The parser's stack overflowed, which takes far deeper nesting than any valid message has.
     if (error instanceof RangeError) throw invalid('proto: exceeded max recursion depth');
     throw invalid(`proto: syntax error: ${(error as Error).message}`);
   }
+}
+
+function withBigIntegers(
+  _key: string,
+  value: unknown,
+  context?: { readonly source?: string },
+): unknown {
+  if (typeof value !== 'number' || Number.isSafeInteger(value)) return value;
+  const source = context?.source ?? '';
+  // No field holds more digits, and converting a million would take most of a second.
+  return /^-?\d{1,20}$/.test(source) ? BigInt(source) : value;
 }
 
 function readMessage(type: string, json: unknown, depth: number): object {

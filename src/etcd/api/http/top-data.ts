@@ -15,7 +15,7 @@ import { refuse } from './plain-answer.ts';
 export function registerTopData(app: FastifyInstance, rpcs: RpcTable, clock: Clock): void {
   app.all('/top.json', async (request, reply) => {
     if (request.method !== 'GET') return refuse(reply);
-    const call = new GatewayCall(httpExchange(request, reply), clock);
+    const call = new GatewayCall(httpExchange(request.raw, reply.raw, {}), clock);
     const json = JSON.stringify(await answerTo(call, rpcs).finally(() => call.close()));
     return reply.headers(dataHeaders).type('application/json').send(Buffer.from(json));
   });
