@@ -59,7 +59,8 @@ type ServedState = Pick<LiveState, 'hash' | 'defragment' | 'loading'> & {
 
 /** What services ask of other members. */
 type PeerRequests = Pick<LeaseServiceOptions, 'renewAtLeader' | 'timeToLiveAtLeader'> &
-  Pick<ClusterServiceOptions, 'promoteAtLeader' | 'connectedForMs'>;
+  Pick<ClusterServiceOptions, 'promoteAtLeader' | 'connectedForMs'> &
+  Pick<PeerTransport, 'rewritesLockKeys'>;
 
 type ServiceParts = {
   readonly config: Config;
@@ -164,7 +165,9 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
     top: createTopService(parts),
     auth: createAuthService(parts, access),
     access,
-    lockQueues: new LockQueues(access, clock, parts.log),
+    lockQueues: new LockQueues(access, clock, parts.log, () =>
+      parts.members().every(({ id }) => id === consensus.memberId || peers.rewritesLockKeys(id)),
+    ),
     serving,
   };
 }
@@ -314,6 +317,7 @@ function createClusterService(
 
 function peerRequests(parts: MemberParts): PeerRequests {
   return {
+    rewritesLockKeys: (id) => parts.peers.rewritesLockKeys(id),
     connectedForMs: (id) => {
       const sinceMs = parts.peers.activeSinceMs(id);
       return sinceMs === undefined ? undefined : parts.clock.monotonicMs() - sinceMs;

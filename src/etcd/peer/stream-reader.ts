@@ -7,7 +7,7 @@ import { readBody } from './http-answers.ts';
 import type { StreamDecoder } from './message-stream.ts';
 import { OwnEnd } from './own-end.ts';
 import type { PeerDialer } from './peer-dialer.ts';
-import { identityHeaders, unchunkedHeader } from './peer-headers.ts';
+import { identityHeaders, rewritesLockKeysHeader, unchunkedHeader } from './peer-headers.ts';
 import type { PeerIdentity } from './transport.ts';
 import { ticksOf } from './transport.ts';
 import type { UrlPicker } from './url-picker.ts';
@@ -129,6 +129,7 @@ export class StreamReader {
           ...identityHeaders(identity),
           'X-Raft-To': formatId(peerId),
           [unchunkedHeader]: '1',
+          [rewritesLockKeysHeader]: '1',
         },
         signal: this.#stop.signal,
       });

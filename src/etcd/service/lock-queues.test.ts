@@ -101,6 +101,23 @@ for (const { name: kind, path } of [methods.Lock.Lock, methods.Election.Campaign
     assert.deepEqual(await keys(), ['c/1']);
   });
 
+  test(`a failed ${kind} deletes no key late beside a member that may have granted it`, async () => {
+    const { member, log, call, timeOut, settle, keys } = await start();
+    member.consensus.members = [
+      { id: 99n, name: 'older', peerUrls: [], clientUrls: [], isLearner: false },
+    ];
+    member.peersRewriteLockKeys = false;
+    await call(1n);
+    await timeOut();
+    const waiter = await call(2n);
+    await settle();
+    await waiter.leave();
+    log.length = 0;
+    await timeOut();
+    await settle();
+    assert.deepEqual(await keys(), ['c/1', 'c/2']);
+  });
+
   test(`a failed ${kind} never deletes the key of its retry, whichever commits first`, async () => {
     for (const next of [0, 1]) {
       const { log, call, commit, settle, keys } = await start();

@@ -56,7 +56,8 @@ const RETRIES_MAX = 600;
  * That deletion can come long after the failure, when the client has called again, perhaps on
  * another member, and has been told that it holds the lock. So a call deletes only the version that
  * it wrote itself, and a call that finds its key writes it again before it relies on it. A key that
- * was already first in its queue may be held by an earlier call, and is never deleted.
+ * was already first in its queue may be held by an earlier call, and is never deleted. Go etcd and
+ * older releases grant a key without writing it, so beside them there is only etcd's one attempt.
  *
  * A crash of the member leaves the keys of its calls until their leases end.
  */
@@ -64,13 +65,15 @@ export class LockQueues {
   readonly #access: Access;
   readonly #clock: Clock;
   readonly #log: Log;
+  readonly #allRewriteKeys: () => boolean;
   /** Keys whose turn came here, with their creation revisions. No call will delete these. */
   readonly #granted = new Map<string, number>();
 
-  constructor(access: Access, clock: Clock, log: Log) {
+  constructor(access: Access, clock: Clock, log: Log, allRewriteKeys: () => boolean) {
     this.#access = access;
     this.#clock = clock;
     this.#log = log;
+    this.#allRewriteKeys = allRewriteKeys;
   }
 
   /** Resolves when every older key of the queue is gone. */
@@ -78,7 +81,8 @@ export class LockQueues {
     let written: number | undefined;
     const write: Write = async (request, mayUndo) => {
       const response = await client.txn(request, (late) => {
-        if (mayUndo(late)) void this.#remove(claim.key, revisionOf(late), client);
+        if (mayUndo(late) && this.#mayRemoveLate(claim.key))
+          void this.#remove(claim.key, revisionOf(late), client);
       });
       if (mayUndo(response)) written = revisionOf(response);
       return response;
@@ -178,21 +182,32 @@ export class LockQueues {
 
   /** The cluster may have no quorum, and the client's token may have expired during its wait. */
   async #removeAsRoot(key: Uint8Array, txn: TxnRequestInit): Promise<void> {
-    for (let retries = 0; ; retries += 1) {
+    for (let retries = 0; this.#mayRemoveLate(key); retries += 1) {
       try {
         await this.#access.proposeAsRoot({ txn });
         return;
       } catch (error) {
-        if (retries === RETRIES_MAX || isEtcdError(error, 'Stopped')) {
-          const message = 'the key of a failed Lock or Campaign stays until its lease ends';
-          return this.#log.warn(message, {
-            key: latin1Text(key.subarray(0, KEY_BYTES_MAX)),
-            error,
-          });
-        }
+        if (retries === RETRIES_MAX || isEtcdError(error, 'Stopped'))
+          return this.#warnThatKeyStays(key, error);
       }
       await this.#clock.after(RETRY_MS);
     }
+  }
+
+  #mayRemoveLate(key: Uint8Array): boolean {
+    if (this.#allRewriteKeys()) return true;
+    this.#warnThatKeyStays(
+      key,
+      'a member that may run Go etcd or 0.5.0 could have granted it since',
+    );
+    return false;
+  }
+
+  #warnThatKeyStays(key: Uint8Array, error: unknown): void {
+    this.#log.warn('the key of a failed Lock or Campaign stays until its lease ends', {
+      key: latin1Text(key.subarray(0, KEY_BYTES_MAX)),
+      error,
+    });
   }
 }
 
