@@ -19,6 +19,8 @@ const V1_UNLIMITED = 2 ** 62;
  * operation at a time. More threads would only compete for the same disk.
  */
 const THREADS = { fewest: 3, most: 4 };
+/** Finding the limit reads a dozen files. */
+const REREAD_MS = 5_000;
 
 type Read = (path: string) => string | undefined;
 
@@ -28,6 +30,21 @@ let own: ContainerLimits | undefined;
 export function ownLimits(): ContainerLimits {
   own ??= readContainerLimits(readIfThere);
   return own;
+}
+
+let current: { readonly readMs: number; readonly bytes: number | undefined } | undefined;
+
+/**
+ * The memory limit that the kernel enforces now, which differs from `ownLimits` after a resize in
+ * place. The last known limit stands if none is found, as happens without a free file descriptor.
+ */
+export function currentMemoryLimit(nowMs: number): number | undefined {
+  current ??= { readMs: nowMs, bytes: ownLimits().memoryBytes };
+  if (nowMs - current.readMs >= REREAD_MS) {
+    const bytes = readContainerLimits(readIfThere).memoryBytes ?? current.bytes;
+    current = { readMs: nowMs, bytes };
+  }
+  return current.bytes;
 }
 
 /**

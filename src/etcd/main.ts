@@ -15,18 +15,8 @@ import { openLogOutputs } from './logging/log-outputs.ts';
 import { notifyReady } from './logging/notify-ready.ts';
 import { systemEnvironment } from './member/environment.ts';
 import { adaptBitnamiEnvironment, bitnamiFolder, withOwnerAdvice } from './member/image-compat.ts';
-import { boundMappedStore, ProcessMappings } from './member/mapped-pages.ts';
-import {
-  collectAfterGrowth,
-  collectUnderPressure,
-  collectYoungBuffers,
-  growYoungUnderLoad,
-  NodeMemory,
-  releaseWhenIdle,
-  slowWhenIdle,
-  trimAfterGrowth,
-  tuneCollector,
-} from './member/process-memory.ts';
+import { MemoryController } from './member/memory-controller.ts';
+import { NodeMemory } from './member/process-memory.ts';
 import { founderPassword, type RootPassword } from './member/root-password.ts';
 import { serveRootResets } from './member/root-reset.ts';
 import { RunningMember } from './member/running-member.ts';
@@ -88,10 +78,10 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
   });
   endOnBrokenInvariant(log);
   inlineGlobals();
-  void logPlatform(log);
-  const memory = new NodeMemory();
-  releaseWhenIdle(memory, systemClock);
-  collectUnderPressure(memory, systemClock, ownLimits().memoryBytes);
+  void logPlatform(config, log);
+  const memory = config.hasMemoryController
+    ? new MemoryController(new NodeMemory(), systemClock, log)
+    : undefined;
   const signal = nextSignal(log);
   const starting = RunningMember.start(config, log, systemEnvironment, rootPassword).then(
     (member) => ({ kind: 'started' as const, member }),
@@ -109,13 +99,7 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
     return start.error instanceof StartRefusal ? start.error.exitCode : 1;
   }
   const { member } = start;
-  tuneCollector();
-  const intervals = slowWhenIdle(memory, systemClock);
-  collectYoungBuffers(memory, intervals);
-  collectAfterGrowth(memory, systemClock);
-  growYoungUnderLoad(memory, systemClock);
-  trimAfterGrowth(memory, systemClock);
-  boundMappedStore(new ProcessMappings(), intervals);
+  memory?.memberStarted();
   void serveRootResets(member);
   void member.serving.then(() => notifyReady(process.env['NOTIFY_SOCKET'], log));
   const ended = await Promise.race([signal, member.stopped]);
@@ -138,11 +122,12 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
 }
 
 /** Under a seccomp filter this takes a moment, which the start does not wait for. */
-async function logPlatform(log: Log): Promise<void> {
+async function logPlatform(config: Config, log: Log): Promise<void> {
   const { used, unused } = await findNativeCalls();
   log.info('detected the memory limit and native calls', {
     'node-version': process.version,
     'memory-limit-bytes': ownLimits().memoryBytes ?? 0,
+    'memory-controller': config.hasMemoryController,
     'native-calls': used,
     'unused-native-calls': unused,
   });

@@ -66,8 +66,10 @@ async function startLimited(t: TestContext, size: number, limitMib: number, spee
   installed ??= install('etcd-ts', repositoryRoot);
   const folder = mkdtempSync(join(tmpdir(), 'memory-limit-'));
   const members: MemberProcess[] = [];
+  const groups: MemoryGroup[] = [];
   for (let i = 1; i <= size; i += 1) {
     const group = new MemoryGroup();
+    groups.push(group);
     group.limit(limitMib);
     const member = new MemberProcess({
       kind: 'etcd-ts',
@@ -97,7 +99,7 @@ async function startLimited(t: TestContext, size: number, limitMib: number, spee
   // Responses near the limit are built one after the other, which is slow on a busy machine.
   const client = new EtcdClient(first.endpoint, 120_000);
   t.after(() => client.close());
-  return { members, first, client };
+  return { members, first, client, groups };
 }
 
 function anonymousMib({ pid }: MemberProcess): number {
@@ -130,6 +132,15 @@ async function fetchOk(member: MemberProcess, path: string, init?: RequestInit):
 
 test('a member does not start in a control group of 90 MiB', { skip }, async (t) => {
   await assert.rejects(startLimited(t, 1, 90), /90 MiB, a member needs at least 96 MiB/);
+});
+
+test('a member notices a limit that is lowered in place', { skip }, async (t) => {
+  const { first, groups } = await startLimited(t, 1, 512);
+  await first.logs(/"memory-limit-bytes":536870912,"memory-controller":true/);
+  groups[0]?.limit(256);
+  await first.logs(/"memory-limit-bytes":268435456.*the memory limit has changed/);
+  const metrics = await (await fetch(`${first.clientUrl}/metrics`)).text();
+  assert.match(metrics, /^etcd_ts_memory_limit_bytes 268435456$/m);
 });
 
 test('a member limited to 256 MiB takes requests of the largest size', { skip }, async (t) => {

@@ -3,25 +3,32 @@
  * much, and moves the pages into a container's working set, where member/mapped-pages.ts cannot
  * reach them.
  */
-import { readFileSync, readlinkSync } from 'node:fs';
+import { readlinkSync } from 'node:fs';
 import { assert } from '../../base/assert.ts';
 import { cFunction } from '../../base/c-library.ts';
+import { readIfThere } from '../../base/read-if-there.ts';
 
 export type Mapping = { readonly address: bigint; readonly bytes: number };
 
 /** Returns how many bytes it read. */
 export type Read = (target: Uint8Array, at: number, length: number, position: number) => number;
 
+/** The files that this process maps as lmdb does: shared, read-only and from their start. */
+export function readOnlyMappings(): (Mapping & { readonly path: string })[] {
+  const lines = readIfThere('/proc/self/maps') ?? '';
+  return [...lines.matchAll(/^(\w+)-(\w+) r--s 0+ [^/\n]*(\/.*)$/gm)].map((line) => {
+    const address = BigInt(`0x${line[1]}`);
+    return { address, bytes: Number(BigInt(`0x${line[2]}`) - address), path: line[3] ?? '' };
+  });
+}
+
 /** The file's mapping, which lmdb keeps until it closes. Undefined without Linux's /proc. */
 export function mappingOf(fd: number): Mapping | undefined {
   try {
     const path = readlinkSync(`/proc/self/fd/${fd}`);
-    const lines = readFileSync('/proc/self/maps', 'utf8');
-    const all = [...lines.matchAll(/^(\w+)-(\w+) r--s 0+ [^/\n]*(\/.*)$/gm)];
-    const [line, another] = all.filter((one) => one[3] === path);
-    if (line === undefined || another !== undefined) return undefined;
-    const address = BigInt(`0x${line[1]}`);
-    return { address, bytes: Number(BigInt(`0x${line[2]}`) - address) };
+    const [one, another] = readOnlyMappings().filter((mapping) => mapping.path === path);
+    if (one === undefined || another !== undefined) return undefined;
+    return { address: one.address, bytes: one.bytes };
   } catch {
     return undefined;
   }

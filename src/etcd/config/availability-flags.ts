@@ -31,4 +31,10 @@ export const availabilityFlags: readonly Flag[] = [
     'true',
     'Read long lists and checksum snapshots on spare cores. false: do that on the event loop.',
   ),
+  features(
+    'memory-controller',
+    'bool',
+    'true',
+    'Collect garbage early and return unused memory to the system. false: leave that to Node.js.',
+  ),
 ];

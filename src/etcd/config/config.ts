@@ -59,6 +59,7 @@ export type Config = {
   readonly preVote: boolean;
   readonly failsOverFast: boolean;
   readonly hasReadThreads: boolean;
+  readonly hasMemoryController: boolean;
   /** How long a member that is told to stop keeps serving; 0 as in etcd. */
   readonly shutdownDelayMs: number;
   /** How long /readyz waits for a quorum; 0 leaves that to the read's own timeout. */
@@ -400,6 +401,7 @@ function readAvailability(settings: Settings) {
     preVote: settings.flag('pre-vote'),
     failsOverFast: settings.flag('fast-failover'),
     hasReadThreads: settings.flag('read-threads'),
+    hasMemoryController: settings.flag('memory-controller'),
     shutdownDelayMs: settings.number('shutdown-delay'),
     readyzTimeoutMs: settings.number('readyz-timeout'),
   };

@@ -87,6 +87,7 @@ test("the defaults match etcd's", () => {
     holdsClusterVersion: false,
     failsOverFast: false,
     hasReadThreads: true,
+    hasMemoryController: true,
     shutdownDelayMs: 0,
     readyzTimeoutMs: 0,
     corruptCheckMs: 0,

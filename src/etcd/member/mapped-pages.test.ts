@@ -3,41 +3,34 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { silentLog } from '../../base/log.ts';
 import { LmdbBackend } from '../backend/lmdb-backend.ts';
 import { nodeDisk } from '../io/node-disk.ts';
-import { boundMappedStore, type MappedFiles, ProcessMappings } from './mapped-pages.ts';
+import { type MappedFiles, processMappings, StoreUnmapper } from './mapped-pages.ts';
 
 const MIB = 1024 * 1024;
 
-test('a sweep follows growth, stays within the store and its time, and spares a short memory', () => {
-  const now = { resident: 30, free: 1_000, workedMs: 0 };
+test('a step stays within the store and its time, and does nothing where memory is short', () => {
+  const now = { free: 1_000, workedMs: 0 };
   const unmapped: string[] = [];
   const files: MappedFiles = {
-    residentBytes: () => now.resident * MIB,
     freeMemoryBytes: () => now.free * MIB,
     store: () => ({ address: BigInt(100 * MIB), bytes: 40 * MIB }),
     unmap: ({ address, bytes }) => {
       unmapped.push(`${Number(address) / MIB}+${bytes / MIB}`);
       now.workedMs += 0.6;
-      now.resident = 30;
     },
   };
-  const clock = Object.assign(new ManualClock(), { monotonicMs: () => now.workedMs });
-  const nextCheck = (): string[] => {
-    clock.advance(250);
-    return unmapped.splice(0);
+  const unmapper = new StoreUnmapper(files, { monotonicMs: () => now.workedMs });
+  const step = (): unknown[] => {
+    unmapper.step();
+    return [...unmapped.splice(0), unmapper.isUnderWay];
   };
-  boundMappedStore(files, clock);
-  now.resident = 33;
-  assert.deepEqual(nextCheck(), []);
-  now.resident = 70;
-  assert.deepEqual(nextCheck(), ['100+16', '116+16']);
-  assert.deepEqual(nextCheck(), ['132+8']);
-  assert.deepEqual(nextCheck(), []);
-  Object.assign(now, { resident: 70, free: 39 });
-  assert.deepEqual(nextCheck(), []);
+  assert.deepEqual(step(), ['100+16', '116+16', true]);
+  assert.deepEqual(step(), ['132+8', false]);
+  assert.deepEqual(step(), ['100+16', '116+16', true]);
+  now.free = 39;
+  assert.deepEqual(step(), [false]);
 });
 
 const skip = process.platform === 'linux' ? false : 'only Linux unmaps';
@@ -58,11 +51,10 @@ test('an unmapped store keeps its contents, unsynced ones too', { skip }, async 
       value.equals(backend.latest.get('index', value.subarray(0, 1)) ?? Buffer.of()),
     );
   assert.ok(isWhole());
-  const mappings = new ProcessMappings();
-  const store = mappings.store();
+  const store = processMappings.store();
   assert.ok(store !== undefined);
   const residentBytes = process.memoryUsage.rss();
-  mappings.unmap(store);
+  processMappings.unmap(store);
   assert.ok(process.memoryUsage.rss() < residentBytes - 10 * MIB);
   assert.ok(isWhole());
 });

@@ -1,5 +1,4 @@
 import type { Log } from '../../base/log.ts';
-import { memoryLimit } from '../../base/memory-share.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import type { Endings } from '../calls/endings.ts';
 import type { Config } from '../config/config.ts';
@@ -149,8 +148,9 @@ function sampleStore(metrics: EtcdMetrics, state: LiveState, hub: WatchHub): voi
 }
 
 function sampleProcess({ server }: EtcdMetrics): void {
-  server.anonymousBytes.set(new NodeMemory().anonymousBytes());
-  server.memoryLimitBytes.set(memoryLimit() ?? 0);
+  const { anonymousBytes, limitBytes = 0 } = new NodeMemory().sample();
+  server.anonymousBytes.set(anonymousBytes);
+  server.memoryLimitBytes.set(limitBytes);
   const files = fileDescriptors();
   if (files === undefined) return;
   server.filesOpen.set(files.used);

@@ -6,10 +6,13 @@ import { responseMemoryGuard } from './response-memory-guard.ts';
 
 const MIB = 1024 * 1024;
 
-function guardWith(liveMib: number, garbageMib: number) {
+function guardWith(liveMib: number, garbageMib: number, limitNowMib = 256) {
   let usedMib = liveMib + garbageMib;
-  const collect = (): void => void (usedMib = liveMib);
-  const memory = { anonymousBytes: () => usedMib * MIB, collect, trim: () => {} };
+  const memory = {
+    anonymousBytes: () => usedMib * MIB,
+    limitBytes: () => limitNowMib * MIB,
+    perform: (action: string) => void (usedMib = action === 'collect' ? liveMib : usedMib),
+  };
   return responseMemoryGuard(memory, 256 * MIB, silentLog);
 }
 
@@ -17,6 +20,11 @@ test('a response is refused only if a collection does not make room for it', () 
   assert.doesNotThrow(() => guardWith(100, 140)?.(50 * MIB, 2 * MIB));
   assert.throws(() => guardWith(230, 10)?.(50 * MIB, 2 * MIB), /than 50 MiB .* limit of 256 MiB/);
   assert.throws(() => guardWith(180, 0)?.(50 * MIB, 0, 50 * MIB), /no memory/);
+});
+
+test('a limit that changes in place counts only if it is lower', () => {
+  assert.throws(() => guardWith(120, 0, 128)?.(50 * MIB, 2 * MIB), /limit of 128 MiB/);
+  assert.throws(() => guardWith(230, 0, 512)?.(50 * MIB, 2 * MIB), /limit of 256 MiB/);
 });
 
 test('small responses are never refused, and none is without a limit', () => {

@@ -83,6 +83,7 @@ const oursAlone = [
   'shutdown-delay',
   'readyz-timeout',
   'read-threads',
+  'memory-controller',
   'force-new-cluster-once',
 ];
 

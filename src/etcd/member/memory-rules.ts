@@ -1,0 +1,272 @@
+/**
+ * Decides when a member returns memory to the system. V8 collects garbage only while the program
+ * allocates and ignores a container's limit for buffers, and the C library keeps what V8 frees.
+ * docs/adr/0030-memory-controller.md has what each rule saves.
+ *
+ * Most rules act when a size has outgrown its floor: its lowest value since the rule last acted.
+ */
+const MIB = 1024 * 1024;
+
+export type MemorySample = {
+  readonly nowMs: number;
+  /** The total time that the event loop has worked. */
+  readonly activeMs: number;
+  readonly limitBytes: number | undefined;
+  /** Resident memory that no file backs, which the kernel cannot reclaim. */
+  readonly anonymousBytes: number;
+  /** Resident pages of mapped files: the store and the program. */
+  readonly mappedBytes: number;
+  readonly heapBytes: number;
+  /** The heap without its young generation. */
+  readonly oldBytes: number;
+  /** Buffers outside the heap, dead ones included. */
+  readonly bufferBytes: number;
+  /** The sum of all objects that were ever allocated. */
+  readonly allocatedBytes: number;
+  /** Whether a `collect-in-background` is still running. */
+  readonly isCollecting: boolean;
+  /** Whether the last `unmap-store` stopped before the end of the store. */
+  readonly isUnmapping: boolean;
+};
+
+export type MemoryAction =
+  | 'collect-young'
+  /** A full collection that pauses the event loop. */
+  | 'collect'
+  /** The same, which also gives up the heap's spare pages. */
+  | 'shrink-heap'
+  | 'collect-in-background'
+  /** Makes the C library return its free pages. */
+  | 'trim'
+  | 'unmap-store'
+  | 'let-young-grow'
+  | 'hold-young';
+
+type State = {
+  /** The sample that the rules for each second saw last. */
+  lastSecond: MemorySample;
+  idleSeconds: number;
+  heavySeconds: number;
+  idleFloorBytes: number;
+  trimFloorBytes: number;
+  isTrimDue: boolean;
+  oldFloorBytes: number;
+  /** Which background collection of the same growth was started last. */
+  oldRound: 'none' | 'first' | 'second';
+  oldRestsUntilMs: number;
+  bufferFloorBytes: number;
+  heapFloorBytes: number;
+  buffersGrowUntilMs: number;
+  pressureFloorBytes: number;
+  mappedFloorBytes: number;
+  unmapRestsUntilMs: number;
+};
+
+export type MemoryState = Readonly<State>;
+
+export type MemoryDecision = {
+  readonly sample: MemorySample;
+  readonly state: MemoryState;
+  readonly actions: readonly MemoryAction[];
+  readonly nextSampleMs: number;
+};
+
+/** A rule changes only the copy of the state that `decide` has made. */
+type Rule = (state: State, sample: MemorySample) => readonly MemoryAction[];
+
+const SAMPLE_MS = { growingBuffers: 4, pressure: 20, busy: 100, idle: 1_000 };
+/** A timer of a second can fire a little early. */
+const SECOND_MS_MIN = 950;
+/** A forced collection blocks the event loop in proportion to the heap; V8 handles larger heaps. */
+export const shrunkHeapBytesMax = 64 * MIB;
+/** An idle second has less work than `activeMs`. Less growth is not worth a pause. */
+const IDLE = { activeMs: 30, seconds: 5, growthBytes: 24 * MIB };
+const TRIMMED_GROWTH_BYTES = 4 * MIB;
+/** Marking more often, or a larger heap, for so little would cost too much processor time. */
+const OLD = { restMs: 5_000, growthBytes: 6 * MIB, heapBytesMax: 48 * MIB };
+/** A young collection takes about a millisecond. */
+const BUFFERS = { growthBytes: 4 * MIB, bytesPerHeapByte: 2 };
+/** From this rate of new objects on, a small young generation would be collected too often. */
+const HEAVY = { bytesPerSecond: 24 * MIB, seconds: 3 };
+/** V8 lets 64 MiB and more of dead buffers accumulate, which smaller containers cannot afford. */
+const SMALL_CONTAINER_BYTES = 512 * MIB;
+const MAPPED = { restMs: 250, growthBytes: 4 * MIB };
+
+/** While the member starts, only the rules that keep it within its limit apply. */
+const rules: Record<'always' | 'started' | 'eachSecond', readonly Rule[]> = {
+  always: [collectBuffers, collectUnderPressure],
+  started: [unmapStore],
+  // The trim comes first, so that it follows a collection by a second: V8 frees on another thread.
+  eachSecond: [trim, releaseWhenIdle, collectOld, sizeYoung],
+};
+
+export function firstState(sample: MemorySample): MemoryState {
+  return {
+    lastSecond: sample,
+    idleSeconds: 0,
+    heavySeconds: 0,
+    idleFloorBytes: 0,
+    trimFloorBytes: sample.anonymousBytes,
+    isTrimDue: false,
+    oldFloorBytes: sample.oldBytes + sample.bufferBytes,
+    oldRound: 'none',
+    oldRestsUntilMs: 0,
+    bufferFloorBytes: sample.bufferBytes,
+    heapFloorBytes: sample.heapBytes,
+    buffersGrowUntilMs: 0,
+    pressureFloorBytes: sample.bufferBytes,
+    mappedFloorBytes: sample.mappedBytes,
+    unmapRestsUntilMs: 0,
+  };
+}
+
+export function decide(
+  before: MemoryState,
+  sample: MemorySample,
+  phase: 'starting' | 'started',
+): MemoryDecision {
+  const state = { ...before };
+  const apply = (some: readonly Rule[]) => some.flatMap((rule) => rule(state, sample));
+  const actions = apply(rules.always);
+  if (phase === 'started') actions.push(...apply(rules.started));
+  if (phase === 'started' && sample.nowMs - state.lastSecond.nowMs >= SECOND_MS_MIN) {
+    const isIdle = rateOf('activeMs', state, sample) < IDLE.activeMs;
+    state.idleSeconds = isIdle ? state.idleSeconds + 1 : 0;
+    actions.push(...apply(rules.eachSecond));
+    state.lastSecond = sample;
+  }
+  return { sample, state, actions, nextSampleMs: nextSampleMs(state, sample) };
+}
+
+/** What an action has left is the new floor. `after` is a sample from right after the actions. */
+export function stateAfter(
+  { sample, state, actions }: MemoryDecision,
+  after: MemorySample,
+): MemoryState {
+  const next = { ...state };
+  if (actions.includes('collect-young')) {
+    next.bufferFloorBytes = after.bufferBytes;
+    next.heapFloorBytes = after.heapBytes;
+  }
+  if (actions.includes('collect')) next.pressureFloorBytes = after.bufferBytes;
+  // A store that took several steps may have been mapped again behind them.
+  if (actions.includes('unmap-store') && !sample.isUnmapping && !after.isUnmapping)
+    next.mappedFloorBytes = after.mappedBytes;
+  return next;
+}
+
+function nextSampleMs(state: MemoryState, sample: MemorySample): number {
+  if (sample.nowMs < state.buffersGrowUntilMs) return SAMPLE_MS.growingBuffers;
+  if (isUnderPressure(sample)) return SAMPLE_MS.pressure;
+  const isSmall = (sample.limitBytes ?? Infinity) < SMALL_CONTAINER_BYTES;
+  return state.idleSeconds === 0 || isSmall ? SAMPLE_MS.busy : SAMPLE_MS.idle;
+}
+
+/** The increase per second since the last second's sample. */
+function rateOf(total: 'activeMs' | 'allocatedBytes', state: State, sample: MemorySample): number {
+  const { lastSecond } = state;
+  return ((sample[total] - lastSecond[total]) * 1_000) / (sample.nowMs - lastSecond.nowMs);
+}
+
+function isUnderPressure({ limitBytes = Infinity, anonymousBytes }: MemorySample): boolean {
+  return limitBytes < SMALL_CONTAINER_BYTES && anonymousBytes >= limitBytes / 2;
+}
+
+/**
+ * Frees short-lived buffers early. V8 starts a young collection when objects fill the young
+ * generation, but snapshots, lists and large values make many buffers and few objects.
+ *
+ * A load that makes objects too is left to V8. A forced collection that meets V8's background
+ * marking becomes a full one, which pauses longer and discards optimized code.
+ */
+function collectBuffers(state: State, sample: MemorySample): readonly MemoryAction[] {
+  state.bufferFloorBytes = Math.min(state.bufferFloorBytes, sample.bufferBytes);
+  state.heapFloorBytes = Math.min(state.heapFloorBytes, sample.heapBytes);
+  const allowedBytes = BUFFERS.bytesPerHeapByte * (sample.heapBytes - state.heapFloorBytes);
+  const growthBytes = sample.bufferBytes - state.bufferFloorBytes;
+  if (growthBytes < Math.max(BUFFERS.growthBytes, allowedBytes)) return [];
+  state.buffersGrowUntilMs = sample.nowMs + 2 * SAMPLE_MS.busy;
+  return ['collect-young'];
+}
+
+/** In a small container that is half full, buffers may grow by a sixteenth of the limit. */
+function collectUnderPressure(state: State, sample: MemorySample): readonly MemoryAction[] {
+  const { bufferBytes, limitBytes = Infinity } = sample;
+  state.pressureFloorBytes = Math.min(state.pressureFloorBytes, bufferBytes);
+  const hasGrown = bufferBytes - state.pressureFloorBytes >= limitBytes / 16;
+  return hasGrown && isUnderPressure(sample) ? ['collect', 'trim'] : [];
+}
+
+/** Keeps the store's pages out of a container's working set, by which the kubelet evicts. */
+function unmapStore(state: State, sample: MemorySample): readonly MemoryAction[] {
+  state.mappedFloorBytes = Math.min(state.mappedFloorBytes, sample.mappedBytes);
+  const hasGrown = sample.mappedBytes - state.mappedFloorBytes >= MAPPED.growthBytes;
+  if (sample.nowMs < state.unmapRestsUntilMs || !(hasGrown || sample.isUnmapping)) return [];
+  state.unmapRestsUntilMs = sample.nowMs + MAPPED.restMs;
+  return ['unmap-store'];
+}
+
+/**
+ * Trims after a collection and after growth. The C library would otherwise keep the peak of every
+ * load. Once a second is enough, because each page that is needed again costs a fault.
+ */
+function trim(state: State, sample: MemorySample): readonly MemoryAction[] {
+  state.trimFloorBytes = Math.min(state.trimFloorBytes, sample.anonymousBytes);
+  const hasGrown = sample.anonymousBytes - state.trimFloorBytes >= TRIMMED_GROWTH_BYTES;
+  // The floor rises in steps, because memory that is in use now may be free in a second.
+  if (hasGrown) state.trimFloorBytes += TRIMMED_GROWTH_BYTES;
+  const isDue = state.isTrimDue && !sample.isCollecting;
+  if (isDue) state.isTrimDue = false;
+  return hasGrown || isDue ? ['trim'] : [];
+}
+
+/** Releases memory once after each load that made the process grow. */
+function releaseWhenIdle(state: State, sample: MemorySample): readonly MemoryAction[] {
+  state.idleFloorBytes = Math.min(state.idleFloorBytes, sample.anonymousBytes);
+  const hasGrown = sample.anonymousBytes - state.idleFloorBytes >= IDLE.growthBytes;
+  if (state.idleSeconds < IDLE.seconds || !hasGrown) return [];
+  state.idleFloorBytes = sample.anonymousBytes;
+  state.isTrimDue = true;
+  return sample.heapBytes <= shrunkHeapBytesMax ? ['shrink-heap'] : [];
+}
+
+/**
+ * Collects a small old generation when it has grown, buffers included. A new load promotes many
+ * requests until its code is optimized, and almost none after that, so V8 would keep them and their
+ * buffers for minutes.
+ *
+ * A collection keeps what was made while it ran, so a much larger result gets a second one. What
+ * survives that too is in use, such as a cache that has filled.
+ */
+function collectOld(state: State, sample: MemorySample): readonly MemoryAction[] {
+  if (sample.isCollecting) {
+    state.oldRestsUntilMs = sample.nowMs + OLD.restMs;
+    return [];
+  }
+  const bytes = sample.oldBytes + sample.bufferBytes;
+  state.oldFloorBytes = state.oldRound === 'second' ? bytes : Math.min(state.oldFloorBytes, bytes);
+  if (state.oldRound === 'second') state.oldRound = 'none';
+  if (sample.nowMs < state.oldRestsUntilMs) return [];
+  if (bytes - state.oldFloorBytes < OLD.growthBytes || sample.oldBytes > OLD.heapBytesMax) {
+    state.oldRound = 'none';
+    return [];
+  }
+  state.oldRound = state.oldRound === 'none' ? 'first' : 'second';
+  state.oldFloorBytes += OLD.growthBytes;
+  state.oldRestsUntilMs = sample.nowMs + OLD.restMs;
+  state.isTrimDue = true;
+  return ['collect-in-background'];
+}
+
+/**
+ * Lets V8's young generation grow only while a heavy load lasts. Left alone, V8 grows it to 16 MiB
+ * under any load. It shrinks again only in `releaseWhenIdle`.
+ */
+function sizeYoung(state: State, sample: MemorySample): readonly MemoryAction[] {
+  const couldGrow = state.heavySeconds >= HEAVY.seconds;
+  const isHeavy = rateOf('allocatedBytes', state, sample) >= HEAVY.bytesPerSecond;
+  state.heavySeconds = isHeavy ? state.heavySeconds + 1 : 0;
+  const mayGrow = state.heavySeconds >= HEAVY.seconds;
+  if (mayGrow === couldGrow) return [];
+  return [mayGrow ? 'let-young-grow' : 'hold-young'];
+}
