@@ -10,6 +10,7 @@ const generated = [
   'src/etcd/proto/generated/*',
   'src/etcd/proto/descriptors.ts',
   'crds/*',
+  'kustomize/*',
   'charts/etcd-operator/templates/crd.yaml',
   'docs/reference/fields/*',
   'docs/reference/server-flags.md',
