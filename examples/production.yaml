@@ -14,7 +14,7 @@ spec:
     spec:
       resources:
         requests: { cpu: 250m, memory: 1Gi }
-        limits: { memory: 1Gi }
+        limits: { cpu: 2, memory: 1Gi } # the CPU limit is only for a quota that demands one
   tls:
     peer: {}
     client: { clientCertAuth: true }
@@ -54,3 +54,6 @@ spec:
     encryption:
       recipientsSecretRef: { name: backup-recipients }
     retention: { keep: 7, keepWithin: 14d }
+    resources: # of each backup's pod, and of the continuous backup's
+      requests: { cpu: 50m, memory: 256Mi }
+      limits: { cpu: 1, memory: 1Gi }

@@ -28,8 +28,8 @@ const { namespace } = cluster;
 const s3 = { bucket: s3Bucket, endpoint: s3Endpoint };
 const connection = 'main-app-connection';
 const step = story();
-/** Two operators request 200m each, and three members 250m. */
-const skip = missingS3Program || (await missingCpu(1.15));
+/** Two operators request 200m each, three members 250m, and two backup pods 50m. */
+const skip = missingS3Program || (await missingCpu(1.25));
 
 step('a bare manifest gets the default requests, which yield to a LimitRange', async () => {
   await installOperator();
@@ -51,13 +51,17 @@ step('a bare manifest gets the default requests, which yield to a LimitRange', a
 });
 
 step(
-  'the example becomes ready, and lacks nothing',
+  'the example becomes ready under a compute quota, and lacks nothing',
   async (t) => {
     await installMonitoringKinds();
     const kinds = ['podmonitors', 'prometheusrules'].map((one) => `${one}.monitoring.coreos.com`);
     t.after(() => kubectl('delete', 'crd', ...kinds));
     await makeClaim(namespace, 'unused');
     await startS3(namespace, 'unused');
+    const guide = readFileSync(join(repositoryRoot, 'docs/guides/production.md'), 'utf8');
+    const hard = /--hard=\S+/.exec(guide)?.[0] ?? assert.fail('the guide names no quota');
+    await kubectl('create', 'quota', 'team', '-n', namespace, hard);
+    await kubectl('wait', 'quota/team', '-n', namespace, '--for=jsonpath={.status.used}');
     const identity = await generateIdentity();
     const recipients = await identityToRecipient(identity);
     await make('Secret', 'backup-store', { stringData: s3Keys });
