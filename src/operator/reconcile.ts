@@ -42,6 +42,7 @@ import { restoreInPlace } from './features/restore/restore-in-place.ts';
 import { keepExpiringVolumes, revisionDrop } from './features/restore/revision-drop.ts';
 import { awaitTrial, tryRestore } from './features/restore/try-restore.ts';
 import { rollout } from './features/rollout/feature.ts';
+import { deleteLingeringPods, refusedDeletions } from './features/rollout/lingering-pods.ts';
 import { memoryLimits, restartLowered } from './features/rollout/lowered-memory.ts';
 import { holdRestarts, rollOut } from './features/rollout/roll-out.ts';
 import { acceptRestoredClaims, adoptVolumes } from './features/storage/adopt-volumes.ts';
@@ -88,7 +89,7 @@ export const operatorParts: Parts = {
   chores: [
     ...[forgetDeadLeader, applyRetention, keepExpiringVolumes, tryRestore, deliverCertificates],
     ...[ensureServices, ensureNetworkPolicy, ensureCertificates, ensureDisruptionBudget],
-    ...[resetReplicas, trackVolumes, holdRestarts, handOverOnCordon],
+    ...[resetReplicas, trackVolumes, holdRestarts, deleteLingeringPods, handOverOnCordon],
     ...[backUpFirst, changeUsers, reclaimSpace, disarmAlarms],
     ...[acceptRestoredClaims, labelVolumes, expandVolumes, modifyVolumes],
     ...[deleteExpiredVolume, reportRefusals],
@@ -110,7 +111,7 @@ export const operatorParts: Parts = {
       awaitTakeover,
     ],
   ],
-  obstacles: [newerData, failedJoin, refusedPods, undecidedRestore],
+  obstacles: [refusedDeletions, newerData, failedJoin, refusedPods, undecidedRestore],
 };
 
 /** Plans one pass. The same input gives the same result. */

@@ -95,6 +95,8 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
   caches.written(resources.pod, pod);
   await actions.execute(cluster, objectActions()['mark-unready']);
   caches.written(resources.pod, { ...pod, metadata: { ...pod.metadata, resourceVersion: '9' } });
+  const outdated = { ...pod.metadata, name: 'main-1-0', uid: 'outdated' };
+  caches.written(resources.pod, { metadata: outdated });
   await claimStrayVolumes({ client, cluster, image: '', nowMs: 0 }, []);
   await new VolumeAffinities(client, clock).read([{ spec: { volumeName: 'pv' } }]);
   for (const action of Object.values(objectActions())) await actions.execute(cluster, action);
@@ -178,6 +180,13 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
       'set-volume-aside': { kind: 'set-volume-aside', ...of, clusterId: 'c1' },
       'take-volume-back': { kind: 'take-volume-back', ...of },
       'delete-network-policy': { kind: 'delete-network-policy', name: 'main', uid },
+      'delete-instance': {
+        kind: 'delete-instance',
+        permit: exempt('Removed', { uid }),
+        memberName,
+        instanceName: 'main-1-0',
+        instanceUid: 'outdated',
+      },
       'delete-volume': { kind: 'delete-volume', ...of },
       'delete-member': {
         kind: 'delete-member',

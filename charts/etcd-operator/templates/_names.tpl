@@ -164,9 +164,10 @@ only, but the right to create workloads allows mounting any: docs/guides/securit
   verbs: [get, list, watch, create, patch, delete]
 # Get: what seems to be missing is asked for by name before a member is given up. Patch: opens the
 # scheduling gate of members whose data is in memory, and puts labels back that were taken off.
+# Delete: finishes a restart that the StatefulSet controller leaves undone.
 - apiGroups: [""]
   resources: [pods]
-  verbs: [get, list, watch, patch]
+  verbs: [get, list, watch, patch, delete]
 # Marks the pod of a silent member as not ready, which the kubelet of a dead node cannot do.
 - apiGroups: [""]
   resources: [pods/status]
@@ -217,7 +218,7 @@ only, but the right to create workloads allows mounting any: docs/guides/securit
   verbs: [create]
 - apiGroups: [""]
   resources: [pods]
-  verbs: [create, delete]
+  verbs: [create]
 {{- end }}
 # List: only events say why a pod or a volume is refused.
 - apiGroups: [events.k8s.io]

@@ -90,6 +90,8 @@ export type PlatformAction =
   | ({ readonly kind: 'record-volume'; readonly volumeId: string } & WorkloadNamed)
   /** Lets a gated instance run: removes the pod's scheduling gate. */
   | ({ readonly kind: 'start-instance' } & InstanceNamed)
+  /** Deletes an unready pod that its workload should have replaced. One that is ready by then stays. */
+  | ({ readonly kind: 'delete-instance'; readonly permit: Permit } & InstanceNamed)
   /** Annotates a pod with the time, which makes its kubelet refresh the mounted Secrets. */
   | ({ readonly kind: 'refresh-instance'; readonly atMs: number } & InstanceNamed)
   /** Takes a silent instance out of the client Service until its kubelet says otherwise. */
@@ -202,6 +204,7 @@ const descriptions: Readonly<Record<Described, string>> = {
   'delete-member': 'stopping',
   'record-volume': 'recording the volume of',
   'start-instance': 'starting',
+  'delete-instance': 'deleting the outdated pod of',
   'refresh-instance': 'refreshing the certificates of',
   'mark-unready': 'taking out of the Service',
   'save-backup': 'starting the backup before the update',

@@ -190,6 +190,12 @@ export function awaitsRestart(instance: ObservedInstance, workload: ObservedWork
   return instance.templateHash !== workload.templateHash || !isOfRevision;
 }
 
+/** Whether the workload's controller has seen a change that restarts this pod, and has not deleted it. */
+export function isOfOldRevision(instance: ObservedInstance, workload: ObservedWorkload): boolean {
+  if (instance.isBeingDeleted || workload.isBeingDeleted || !workload.revision) return false;
+  return instance.revision !== workload.revision;
+}
+
 /** Explains a terminating pod. Only its node can confirm the end, and a dead node never does. */
 function stoppingReason({ endsByMs, nodeName }: ObservedInstance, nowMs: number): string {
   const isLate = endsByMs !== undefined && nowMs > endsByMs + reconcileLimits.nodeSilenceMs;

@@ -51,6 +51,8 @@ export type Observed = ObservedPlacement & {
   readonly governedResources?: readonly string[] | undefined;
   /** Whether as many other clusters are adding a member as the operator allows. */
   readonly isCopyHeldBack?: boolean | undefined;
+  /** The UIDs of the instances that their workloads should have replaced some seconds ago. */
+  readonly lingeringInstances?: readonly string[] | undefined;
   readonly storeWork?: ObservedStoreWork | undefined;
   /** Each member's own report, including listed members without a workload. */
   readonly views: readonly MemberView[];

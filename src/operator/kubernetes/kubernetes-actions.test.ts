@@ -458,3 +458,22 @@ test('a volumeAttributesClassName that the API server drops counts as refused', 
   bench.answer = (object) => ({ ...object, spec: {} });
   await assert.rejects(modify, { status: 422, message: /needs Kubernetes 1\.34/ });
 });
+
+test('an outdated pod is deleted by its UID, at a version at which it was unready', async () => {
+  const bench = new Bench();
+  const named = { memberName: 'main-0', instanceName: 'main-0-0', instanceUid: 'pod' };
+  const permit = exempt('Recovery', undefined);
+  const deleteIf = (uid: string, resourceVersion: string, status: string) => {
+    const metadata = { namespace: 'db', name: 'main-0-0', uid, resourceVersion };
+    const pod: V1Pod = { metadata, status: { conditions: [{ type: 'Ready', status }] } };
+    bench.written(resources.pod, pod);
+    return bench.actions.execute(cluster, { kind: 'delete-instance', ...named, permit });
+  };
+  await assert.rejects(deleteIf('another', '5', 'False'), { status: 409 });
+  await assert.rejects(deleteIf('pod', '6', 'True'), { status: 409 });
+  await deleteIf('pod', '7', 'False');
+  assert.deepEqual(
+    bench.calls.map(({ body }) => body),
+    [{ uid: 'pod', resourceVersion: '7' }],
+  );
+});

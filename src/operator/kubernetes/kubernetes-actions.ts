@@ -37,6 +37,7 @@ import {
 import { commandHash, memberStatefulSet, settlingPatch } from '../resources/member-stateful-set.ts';
 import { containerName, podName } from '../resources/names.ts';
 import type { Revocable } from '../runner/platform.ts';
+import { readInstance } from './read-objects.ts';
 
 export type ObjectWriter = ApiVerbs<'get' | 'apply' | 'mergePatch' | 'jsonPatch' | 'delete'>;
 
@@ -117,6 +118,11 @@ export class KubernetesActions {
         const annotations = { [annotationKeys.refreshed]: String(action.atMs) };
         return await this.#patch(resources.pod, pod, action.instanceUid, { annotations });
       }
+      case 'delete-instance':
+        return await this.#deleteUnready(
+          { namespace, name: action.instanceName },
+          action.instanceUid,
+        );
       case 'start-instance':
         return await this.#startInstance(
           { namespace, name: action.instanceName },
@@ -326,6 +332,17 @@ export class KubernetesActions {
       resources.pod,
       await this.#writer.jsonPatch(resources.pod, name, patch, 'status'),
     );
+  }
+
+  /**
+   * Names the version at which the pod was unready. A deletion that arrives late then cannot hit a
+   * pod that serves again, after its restart was taken back.
+   */
+  async #deleteUnready(name: ObjectName, uid: string): Promise<void> {
+    const known = this.#cache.known(resources.pod, name) as V1Pod | undefined;
+    if (known?.metadata?.uid !== uid || readInstance(known, false).isReady)
+      throw new KubernetesError(409, 'Conflict', `pod ${name.name} has changed`);
+    await this.#delete(resources.pod, name, uid, known.metadata.resourceVersion);
   }
 
   /** Removes our scheduling gate. The patch's `test` operations pin the pod and the gate. */

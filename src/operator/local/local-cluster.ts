@@ -274,6 +274,7 @@ export class LocalCluster implements Platform {
       case 'adopt-volume':
       case 'run-member':
       case 'start-instance':
+      case 'delete-instance':
       case 'refresh-instance':
       case 'mark-unready':
         return; // A directory has no size and no owner, and nothing else changes a process.

@@ -30,6 +30,7 @@ import { planUnready, type UnreadyAction } from '../features/failover/unready.ts
 import { FleetWork, StoreWork } from '../features/maintenance/io/store-work.ts';
 import { drainMember } from '../features/membership/io/drain-member.ts';
 import { LateWrites } from '../features/membership/io/late-writes.ts';
+import { OutdatedPods } from '../features/rollout/io/outdated-pods.ts';
 import { OperatorCertificate, readTlsObjects } from '../features/tls/io/read-secrets.ts';
 import type { ClientPorts } from '../features/users/connection.ts';
 import { AccessObserver, type DeclaredAccess } from '../features/users/io/access-observer.ts';
@@ -98,6 +99,7 @@ export class Runner {
   readonly #lateWrites: LateWrites;
   readonly #storeWork: StoreWork;
   readonly #pace = new BlockedPace();
+  readonly #outdatedPods = new OutdatedPods();
   readonly #certificate = new OperatorCertificate();
   readonly #peerCertificate = new OperatorCertificate(peerSecretName);
   readonly #unwritten = new Map<string, { readonly why: string; readonly untilMs: number }>();
@@ -177,7 +179,9 @@ export class Runner {
       }
       const access = await this.#observeUsers(declared, { ...found, tls: secrets });
       const storeWork = this.#storeWork.observe();
-      const observed = { ...this.#withTls(found, secrets), access, storeWork, ...this.#memory() };
+      const lingeringInstances = this.#outdatedPods.lingering(found, clock.monotonicMs());
+      const remembered = { storeWork, lingeringInstances, ...this.#memory() };
+      const observed = { ...this.#withTls(found, secrets), access, ...remembered };
       const input = { cluster, observed, nowMs: clock.wallMs(), settings };
       const result = reconcile(input, parts);
       this.#storeWork.reserve(result);

@@ -31,6 +31,8 @@ export type Workload = {
   volumeBytes: number | undefined;
   /** The template's revision; a change restarts the process. */
   revision: string;
+  /** Whether its controller has yet to see the change of that revision. */
+  isUnobserved?: boolean;
   /** The pod as admission has stored it. */
   pod: V1PodTemplateSpec;
   isAltered: boolean;
@@ -90,6 +92,8 @@ export type Instance = {
   tls: MemberTls | undefined;
   hash: string;
   revision: string;
+  /** Whether its workload has ever asked for another pod. */
+  wasOutdated?: boolean;
   gated: boolean;
   refreshedMs?: number;
   /** A founder's annotation, which its containers read when they start. */

@@ -57,6 +57,8 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
       instance.gated = false;
       return;
     }
+    case 'delete-instance':
+      return deletePod(world, action.memberName, action.instanceUid);
     case 'mark-unready': {
       // A kubelet that runs corrects the mark at once.
       const { uid, stale } = world.instances.get(action.memberName) ?? {};
@@ -69,6 +71,17 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
     case 'end-trial':
       if (!world.trials.execute(action)) conflict();
   }
+}
+
+/** The deletion names the version at which the pod was unready. */
+function deletePod(world: World, name: string, uid: string): void {
+  if (!world.mayDeletePods) throw new KubernetesError(403, 'Forbidden', 'cannot delete pods');
+  const pod = world.instances.get(name);
+  if (pod?.uid !== uid || world.isReady(pod)) return conflict();
+  // A late deletion may meet an unready pod whose restart has been taken back meanwhile.
+  if (!pod.wasOutdated && !world.isLeaving(name))
+    world.accuse(`deletes the pod of ${name}, which is not due for a restart`);
+  pod.stopping ||= 1;
 }
 
 function settlePod({ instances }: World, name: string): void {

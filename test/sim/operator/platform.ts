@@ -30,6 +30,7 @@ import type { Workload } from './objects.ts';
 import { containerOf, type Instance, type Volume } from './objects.ts';
 import { noteStranded } from './placement.ts';
 import { conflict, execute } from './platform-actions.ts';
+import { updateRevisionOf } from './stateful-sets.ts';
 import { judgeStatus, judgeWait } from './truth.ts';
 import { judgeUpdate, schedules } from './updates.ts';
 import type { World } from './world.ts';
@@ -224,7 +225,7 @@ function observe(world: World): PlatformObserved {
   const ours = [...world.volumes].filter(([, { isEarlier }]) => !isEarlier);
   return {
     objects: [...world.objects.values()].map(readObject),
-    workloads: [...world.workloads].map(([name, one]) => observedWorkload(name, one)),
+    workloads: [...world.workloads].map(([name, one]) => observedWorkload(world, name, one)),
     volumes: ours.map(([name, one]) => observedVolume(world, name, one)),
     instances: [...world.instances].map(([name, one]) => observedInstance(world, name, one)),
     takenNames: earlier.map(([name]) => name),
@@ -253,9 +254,9 @@ function observe(world: World): PlatformObserved {
 }
 
 /** Spelled out, because spreading objects of many shapes took much of a seed's time. */
-function observedWorkload(name: string, one: Workload): ObservedWorkload {
+function observedWorkload(world: World, name: string, one: Workload): ObservedWorkload {
   const { uid, address, template, ordinal, bootstrap, templateHash, image, isAltered } = one;
-  const { refusal, revision, volumeId, volumeBytes, tls, recovery, restore } = one;
+  const { refusal, volumeId, volumeBytes, tls, recovery, restore } = one;
   return {
     memberName: name,
     name,
@@ -269,7 +270,7 @@ function observedWorkload(name: string, one: Workload): ObservedWorkload {
     image,
     isAltered,
     refusal,
-    revision,
+    revision: updateRevisionOf(world, name, one),
     volumeId,
     volumeBytes,
     tls,

@@ -128,6 +128,9 @@ class Run {
       ...(this.#has.backups && this.#chance(35) && { bootstrap }),
     });
     this.world.isLoadUneven = this.#chance(50);
+    // These come from the seed itself, so that they shift no other draw.
+    this.world.sparesUnreadyPods = only === undefined && seed % 3 === 0;
+    this.world.mayDeletePods = seed % 9 !== 0;
     this.world.admission.rewrites = this.#has.rewrites;
     if (this.#has.rules && this.#chance(40)) this.#changeAdmission();
     this.person = new Person(this.world);

@@ -39,6 +39,7 @@ export async function runTakeover(
     image: 'old',
   };
   const world = new OldWorld(options, random);
+  world.sparesUnreadyPods = seed % 3 === 0;
   const faults = pick(random, [undefined, 'passing', 'passing', 'lasting'] as const);
   const story = new Story(world, {
     size: options.replicas + pick(random, [0, 0, 0, 2]),

@@ -7,6 +7,7 @@
  * - a removal, addition or restart that leaves the intact voters short of a quorum,
  * - the deletion of a listed voter's volume, or of its workload without a hibernation or a fence,
  * - a restart of a running voter whose next pod no node takes,
+ * - the deletion of a pod whose workload was not told to restart it,
  * - a fence that costs the quorum,
  * - a member stopped for a backup that has not passed its trial,
  * - a restore that was not requested, or that runs beside the old cluster,
@@ -39,7 +40,6 @@ import { LaggingLists } from './lagging-lists.ts';
 import { Nodes } from './nodes.ts';
 import {
   containerOf,
-  emptyVolume,
   endAsRemoved,
   type Instance,
   isOutdated,
@@ -50,6 +50,7 @@ import {
 } from './objects.ts';
 import { Ports } from './ports.ts';
 import { provision, schedule } from './scheduler.ts';
+import { runWorkloads } from './stateful-sets.ts';
 import { StoreModel } from './store-model.ts';
 import { Strains } from './strains.ts';
 import { TrialModel } from './trial-model.ts';
@@ -75,6 +76,10 @@ export class World {
   readonly admission = new Admission();
   /** Whether the nodes' load sometimes outweighs a pod's wish to be spread. */
   isLoadUneven = false;
+  /** Whether the StatefulSet controller deletes no unready pod, as in Kubernetes 1.35.0 to 1.35.3. */
+  sparesUnreadyPods = false;
+  /** False with the roles of 0.5.0 and earlier. */
+  mayDeletePods = true;
   members: Listed[] = [];
   leader = 0n;
   term = 1;
@@ -182,7 +187,7 @@ export class World {
     this.clock.advance(ms);
     this.nodes.tick();
     this.strains.tick();
-    this.#runWorkloads();
+    runWorkloads(this);
     this.#runInstances(ms);
     this.ports.tick();
     this.#offer();
@@ -307,45 +312,6 @@ export class World {
 
   voters(): readonly Listed[] {
     return this.members.filter(({ isLearner }) => !isLearner);
-  }
-
-  #runWorkloads(): void {
-    for (const [name, workload] of this.workloads) {
-      const instance = this.instances.get(name);
-      if (instance === undefined) {
-        if (this.isMemory()) this.volumes.delete(name);
-        workload.refusal = this.admission.podRefusal(this, workload.pod);
-        if (workload.refusal !== undefined) continue;
-        this.#serial += 1;
-        const isMemory = this.isMemory();
-        const uid = `pod-${this.#serial}`;
-        this.instances.set(name, {
-          uid,
-          owner: workload.uid,
-          tls: workload.tls,
-          recovery: workload.recovery,
-          hash: workload.templateHash,
-          revision: workload.revision,
-          gated: isMemory,
-          ...(workload.bootstrap.initialClusterState === 'new' && { clusterState: 'new' }),
-          ticksToRun: 1 + this.random.below(3),
-          stopping: 0,
-          pod: workload.pod,
-          nodeName: '',
-          memberId: 0n,
-          exited: false,
-          restarts: 0,
-          lastOutput: '',
-          restore: workload.restore,
-          restored: false,
-        });
-        if (isMemory) this.volumes.set(name, emptyVolume(uid));
-      } else if (isOutdated(instance, workload) && instance.stopping === 0) {
-        // The controller takes its time: the old pod looks healthy until then.
-        if (this.random.below(3) > 0) continue;
-        instance.stopping = 1 + this.random.below(2);
-      }
-    }
   }
 
   #runInstances(ms: number): void {

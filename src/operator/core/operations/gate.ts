@@ -4,6 +4,7 @@
  */
 import type { Permit } from '../action.ts';
 import { cannotStart } from '../liveness.ts';
+import { isOfOldRevision } from '../member-health.ts';
 import type { ObservedWorkload } from '../observed.ts';
 import { noNodeFor } from '../scheduling.ts';
 import type { MemberState } from '../state.ts';
@@ -82,7 +83,10 @@ export function exempt(exemption: Exemption, workload: Judged | undefined): Perm
 
 type Judged = Pick<ObservedWorkload, 'uid' | 'version'>;
 
-function permitFor(ground: Exemption | 'NoVote' | 'Checked', workload: Judged | undefined): Permit {
+function permitFor(
+  ground: Exemption | 'NoVote' | 'Restarting' | 'Checked',
+  workload: Judged | undefined,
+): Permit {
   return { ground, uid: workload?.uid, version: workload?.version } as Permit;
 }
 
@@ -93,6 +97,16 @@ function permitFor(ground: Exemption | 'NoVote' | 'Checked', workload: Judged | 
 export function noVotePermit(member: MemberState): Permit | undefined {
   if (member.votes !== 'no' || (member.listed?.isLearner && !cannotStart(member))) return undefined;
   return permitFor('NoVote', member.workload);
+}
+
+/**
+ * The permit of a restart that the member's workload has been given, and has not carried out. It
+ * covers only an unready pod. A controller that leaves a ready one alone is not working, and would
+ * not create the next pod either.
+ */
+export function standingPermit({ instance, workload }: MemberState): Permit | undefined {
+  if (!instance || !workload || instance.isReady) return undefined;
+  return isOfOldRevision(instance, workload) ? permitFor('Restarting', workload) : undefined;
 }
 
 export function mayRemove(input: PlanInput, member: MemberState): boolean {

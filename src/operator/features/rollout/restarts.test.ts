@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
+import { Person } from '../../../../test/sim/operator/person.ts';
 import { misled } from '../../../../test/sim/operator/planted-faults.ts';
 import { World } from '../../../../test/sim/operator/world.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
@@ -130,4 +131,70 @@ test('the simulation finds a rollout that overlooks a cordon', async () => {
   const operator = new Operator(world, { parts: plant(operatorParts) });
   for (let pass = 0; pass < 3; pass += 1) await operator.pass();
   assert.match(world.violations.join(), /no node takes its next pod/);
+});
+
+/** A cluster whose StatefulSet controller is that of Kubernetes 1.35.2, and that loses its quorum. */
+async function lostOnSparingController(): Promise<World> {
+  const world = await formed(3);
+  world.sparesUnreadyPods = true;
+  for (const name of ['main-1', 'main-2']) world.loseVolume(name);
+  return world;
+}
+
+test('a lost quorum is recovered although the controller replaces no unready pod', async () => {
+  const world = await lostOnSparingController();
+  const operator = new Operator(world);
+  await operator.settle();
+  assert.equal(operator.writes.filter((write) => write === 'delete-instance').length, 1);
+  assert.deepEqual([world.recoveries.size, world.cluster.status?.ready], [1, '3/3']);
+  assert.deepEqual(world.violations, []);
+});
+
+test('an operator that may not delete that pod stalls at once, and names the command', async () => {
+  const world = await lostOnSparingController();
+  world.mayDeletePods = false;
+  const person = new Person(world, 'when stalled');
+  const told = new Set<string>();
+  await new Operator(world).settle(person, () => {
+    const { status } = world.cluster;
+    if (conditionIn(status, 'Stalled')?.reason !== 'WriteRefused') return;
+    for (const { command } of status?.remedies ?? []) told.add(command);
+  });
+  assert.ok(told.has('kubectl delete -n db pod/main-0-0'), [...told].join('\n'));
+  assert.ok(!world.events.includes('DeadlineExceeded'));
+  assert.deepEqual([world.cluster.status?.ready, world.violations], ['3/3', []]);
+});
+
+test('a bad update is rolled back in time although the controller replaces no unready pod', async () => {
+  const world = await formed(3);
+  world.sparesUnreadyPods = true;
+  world.set('etcdOptions', ['--host-whitelist=crashes']);
+  const operator = new Operator(world);
+  for (let pass = 0; pass < 40; pass += 1) {
+    world.tick();
+    await operator.pass();
+  }
+  assert.equal(world.cluster.status?.update?.phase, 'RolledBack');
+  assert.deepEqual([world.allVotersRun(), world.violations], [true, []]);
+});
+
+test('the operator leaves a pod to the controller for ten seconds, and a ready pod always', async () => {
+  const world = await formed(3);
+  world.set('etcdOptions', ['--snapshot-count=7']);
+  const operator = new Operator(world);
+  // Without ticks the controller deletes nothing.
+  const passAfter = async (ms: number) => {
+    world.clock.advance(ms);
+    for (let pass = 0; pass < 4; pass += 1) await operator.pass();
+    return operator.writes.includes('delete-instance');
+  };
+  await passAfter(0);
+  const name = [...world.workloads.keys()].find((one) => world.isStopping(one));
+  const pod = world.instances.get(name ?? '') ?? assert.fail('no restart has begun');
+  pod.ticksToReady = 1;
+  assert.equal(await passAfter(9_000), false);
+  pod.ticksToReady = 0;
+  assert.equal(await passAfter(60_000), false);
+  pod.ticksToReady = 1;
+  assert.equal(await passAfter(0), true);
 });

@@ -14,7 +14,7 @@ import { objectChanges, scalingsToTry } from './old-objects.ts';
 import { type Progress, progressOf } from './progress.ts';
 import { returnPod } from './return-pod.ts';
 
-export type LaterWrites = {
+type LaterWrites = {
   readonly forward: readonly TakeoverAction[];
   /** Only `giveBack` needs these. */
   readonly back: readonly TakeoverAction[];

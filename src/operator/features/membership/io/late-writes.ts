@@ -111,6 +111,6 @@ function isDisruptive(action: Action): boolean {
 }
 
 function namesVersion(action: PlatformAction): boolean {
-  if (action.kind === 'ensure-member' || action.kind === 'write-secret') return true;
+  if (['ensure-member', 'write-secret', 'delete-instance'].includes(action.kind)) return true;
   return 'workloadName' in action || 'volumeName' in action;
 }

@@ -14,7 +14,7 @@ import { isRefusal } from '../../admission/io/refused-writes.ts';
 import { laterWrites } from '../later-writes.ts';
 
 /** Resolves to the object as it would be stored. */
-export type DryRun = (write: TakeoverChange) => Promise<KubernetesObject | undefined>;
+type DryRun = (write: TakeoverChange) => Promise<KubernetesObject | undefined>;
 
 const openShiftAdvice =
   ' (on OpenShift the operator needs to create endpointslices/restricted, which its chart grants with rbac.takeover)';

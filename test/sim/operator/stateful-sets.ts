@@ -1,0 +1,59 @@
+/** The StatefulSet controller, for the members' workloads. */
+
+import { emptyVolume, isOutdated, type Workload } from './objects.ts';
+import type { World } from './world.ts';
+
+export function runWorkloads(world: World): void {
+  for (const [name, workload] of world.workloads) {
+    const instance = world.instances.get(name);
+    workload.isUnobserved = false;
+    if (instance === undefined) createPod(world, name, workload);
+    else if (isOutdated(instance, workload) && instance.stopping === 0) {
+      instance.wasOutdated = true;
+      // The controller takes its time: the old pod looks healthy until then.
+      workload.isUnobserved = world.random.below(3) > 0;
+      const isSpared = world.sparesUnreadyPods && !world.isReady(instance);
+      if (!workload.isUnobserved && !isSpared) instance.stopping = 1 + world.random.below(2);
+    }
+  }
+}
+
+function createPod(world: World, name: string, workload: Workload): void {
+  const isMemory = world.isMemory();
+  if (isMemory) world.volumes.delete(name);
+  workload.refusal = world.admission.podRefusal(world, workload.pod);
+  if (workload.refusal !== undefined) return;
+  const uid = `pod-${world.nextId()}`;
+  world.instances.set(name, {
+    uid,
+    owner: workload.uid,
+    tls: workload.tls,
+    recovery: workload.recovery,
+    hash: workload.templateHash,
+    revision: workload.revision,
+    gated: isMemory,
+    ...(workload.bootstrap.initialClusterState === 'new' && { clusterState: 'new' }),
+    ticksToRun: 1 + world.random.below(3),
+    stopping: 0,
+    pod: workload.pod,
+    nodeName: '',
+    memberId: 0n,
+    exited: false,
+    restarts: 0,
+    lastOutput: '',
+    restore: workload.restore,
+    restored: false,
+  });
+  if (isMemory) world.volumes.set(name, emptyVolume(uid));
+}
+
+/** The workload's `status.updateRevision`; '' until the controller has seen the last change. */
+export function updateRevisionOf(world: World, name: string, workload: Workload): string {
+  if (workload.isUnobserved) return '';
+  const pod = world.instances.get(name);
+  // The model's revision leaves out a recovery and a restore, which change the real template.
+  const isChanged = pod?.owner === workload.uid && pod.stopping === 0 && isOutdated(pod, workload);
+  return isChanged && pod.revision === workload.revision
+    ? `${pod.revision} next`
+    : workload.revision;
+}
