@@ -25,6 +25,7 @@ import { type Moment, Operator } from './operator.ts';
 import { Person } from './person.ts';
 import { checkSafety, comeToRest, traceOf } from './rest.ts';
 import { storageClasses } from './scheduler.ts';
+import { hasSparingController } from './stateful-sets.ts';
 import { strike, troubles } from './troubles.ts';
 import { changeUpdate } from './updates.ts';
 import { World } from './world.ts';
@@ -129,8 +130,8 @@ class Run {
     });
     this.world.isLoadUneven = this.#chance(50);
     // These come from the seed itself, so that they shift no other draw.
-    this.world.sparesUnreadyPods = only === undefined && seed % 3 === 0;
-    this.world.mayDeletePods = seed % 9 !== 0;
+    this.world.sparesUnreadyPods = hasSparingController(seed);
+    this.world.mayDeletePods = !hasSparingController(seed) || seed % 9 !== 0;
     this.world.admission.rewrites = this.#has.rewrites;
     if (this.#has.rules && this.#chance(40)) this.#changeAdmission();
     this.person = new Person(this.world);

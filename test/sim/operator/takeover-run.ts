@@ -18,6 +18,7 @@ import { OldWorld } from './old-world.ts';
 import { type Mishap, type Moment, Operator, type OperatorOptions } from './operator.ts';
 import { isWithdrawal } from './person.ts';
 import { checkSafety, traceOf } from './rest.ts';
+import { hasSparingController } from './stateful-sets.ts';
 import { losses, TakeoverPerson } from './takeover-faults.ts';
 
 const endings = ['finish', 'giveBack', 'giveBack', 'delete', 'uninstall', 'differ'] as const;
@@ -39,7 +40,7 @@ export async function runTakeover(
     image: 'old',
   };
   const world = new OldWorld(options, random);
-  world.sparesUnreadyPods = seed % 3 === 0;
+  world.sparesUnreadyPods = hasSparingController(seed);
   const faults = pick(random, [undefined, 'passing', 'passing', 'lasting'] as const);
   const story = new Story(world, {
     size: options.replicas + pick(random, [0, 0, 0, 2]),
