@@ -165,11 +165,13 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
     top: createTopService(parts),
     auth: createAuthService(parts, access),
     access,
-    lockQueues: new LockQueues(access, clock, parts.log, () =>
-      parts.members().every(({ id }) => id === consensus.memberId || peers.rewritesLockKeys(id)),
-    ),
+    lockQueues: new LockQueues(access, clock, parts.log, () => allRewriteLockKeys(parts, peers)),
     serving,
   };
+}
+
+function allRewriteLockKeys({ members, consensus }: ServiceParts, peers: PeerRequests): boolean {
+  return members().every(({ id }) => id === consensus.memberId || peers.rewritesLockKeys(id));
 }
 
 /** Sizes count in twentieths of the quota, so that ordinary writes change nothing. */
