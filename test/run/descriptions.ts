@@ -100,6 +100,9 @@ export const longDescriptions: Descriptions = {
     other suites test. For the other processor it has no binary of the builder's.`,
   'stable-leader': `Real members with --fast-failover hold no needless election.
     See docs/reference/benchmarks.md#needless-elections`,
+  'slow-links': `A member is behind 2 to 100 Mbit/s, also with delay. No data is sent twice, and no
+    leader or lease is lost. It prints a table beside Go etcd, and needs Perl and /dev/net/tun.
+    See docs/reference/timeouts.md#measuring-it`,
   bystander: `An application lists, watches, locks, logs in and probes, over gRPC and JSON, beside
     each careless client of docs/reference/benchmarks.md#beside-a-careless-client
     It gets no error and misses no event, no member ends, and no leader or lease is lost: at

@@ -258,6 +258,12 @@ export const longSuites: readonly Suite[] = [
     missing: missingRoot,
   },
   {
+    name: 'slow-links',
+    commands: ['node test/faults/slow-links/slow-links.ts'],
+    tools: [...withPeers, 'ip'],
+    missing: missingRoot,
+  },
+  {
     name: 'bystander',
     files: ['test/bench/bystander/*.test.ts'],
     tools: ['bundle'],

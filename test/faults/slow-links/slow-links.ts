@@ -78,6 +78,6 @@ function report(): void {
   const table = formatTable([kinds.join('; '), ...Object.keys(columns)], rows);
   console.log(table);
   if (PUBLISH !== '1') return;
-  const by = measuredBy(`AT_ONCE=${AT_ONCE} node test/faults/slow-links/slow-links.ts`);
+  const by = measuredBy(`AT_ONCE=${AT_ONCE} .ci/run --long slow-links`);
   writeMarkedSection('docs/reference/timeouts.md', 'slow-links', `${by}\n\n${table}\n`);
 }
