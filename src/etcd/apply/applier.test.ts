@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { requestEntry, StateMachine } from '../../../test/support/member/state-machine.ts';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
+import { jsonLog } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
 import {
   AlarmRequest_AlarmAction as Action,
@@ -86,6 +87,17 @@ void test('a put beyond the quota is applied, returns NoSpace and requests an al
   assert.equal(errorOf(refused), 'etcdserver: mvcc: database space exceeded');
   assert.equal(refused.changes.length, 0);
   assert.equal(refused.alarmToRaise, undefined);
+});
+
+void test('an alarm is logged when it is raised and when it is disarmed', () => {
+  const lines: string[] = [];
+  const log = jsonLog('info', { write: (line) => lines.push(line) });
+  const machine = new StateMachine(new MemoryBackend(), { log });
+  for (const action of [Action.ACTIVATE, Action.GET, Action.DEACTIVATE, Action.DEACTIVATE])
+    machine.apply({ alarm: { action, memberID: 0xabn, alarm: AlarmType.NOSPACE } });
+  assert.equal(lines.length, 2);
+  assert.match(lines[0] ?? '', /"alarm":"NOSPACE","from":"ab","next":"delete .*"alarm raised"/);
+  assert.match(lines[1] ?? '', /"alarm disarmed"/);
 });
 
 void test('a full cluster rejects requests that add data and accepts those that remove it', async () => {

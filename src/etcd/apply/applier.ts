@@ -20,6 +20,7 @@ import {
   type TxnRequest,
 } from '../proto/generated/etcdserverpb.ts';
 import { type ConfChange, type Entry, EntryType } from '../proto/generated/raftpb.ts';
+import { formatId } from '../proto/ids.ts';
 import type { Encoded } from '../proto/kv-response.ts';
 import { answerParts } from '../proto/kv-response.ts';
 import { requestKindOf } from '../proto/request-kind.ts';
@@ -378,6 +379,7 @@ export class Applier {
     applied.changes = write.changes;
     applied.hasSpilled = write.hasSpilled;
     this.#state.store.end(write);
+    if (applied.alarmsChanged && request.alarm) logAlarm(this.#options.log, request.alarm);
     const { outcome } = applied;
     if (outcome.kind === 'error') timing.applied(request, undefined, outcome.error);
     else timing.applied(request, outcome.kind === 'answer' ? outcome.body : undefined, undefined);
@@ -460,6 +462,15 @@ function noteEffects({ scheduled }: Batch, effect: RequestEffect, applied: Appli
   applied.membersChanged = effect.membersChanged === true;
   applied.clusterVersionChanged = effect.clusterVersionChanged === true;
   if (effect.compaction !== undefined) scheduled.push({ entry: applied, job: effect.compaction });
+}
+
+/** The messages and their first two fields are those of etcd 3.5. */
+function logAlarm(log: Log | undefined, { action, alarm, memberID }: AlarmRequest): void {
+  const isSpace = alarm === AlarmType.NOSPACE;
+  const fields = { alarm: isSpace ? 'NOSPACE' : 'CORRUPT', from: formatId(memberID) };
+  if (action !== AlarmRequest_AlarmAction.ACTIVATE) return log?.warn('alarm disarmed', fields);
+  const next = 'delete and compact, or enlarge the quota or the volume; then disarm the alarm';
+  log?.warn('alarm raised', isSpace ? { ...fields, next } : fields);
 }
 
 /** Throws if an active CORRUPT or NOSPACE alarm forbids the request. */

@@ -1,4 +1,5 @@
 import type { Clock } from '../../../src/base/clock.ts';
+import { type Log, silentLog } from '../../../src/base/log.ts';
 import { type AppliedEntry, Applier } from '../../../src/etcd/apply/applier.ts';
 import { loadState, type State } from '../../../src/etcd/apply/state.ts';
 import { SimpleTokens } from '../../../src/etcd/auth/simple-token.ts';
@@ -31,6 +32,7 @@ export function confChangeEntry(index: number, change: ConfChangeInit): Entry {
 export type StateMachineOptions = {
   readonly quotaBytes?: number;
   readonly memberId?: bigint;
+  readonly log?: Log;
   readonly listCache?: BlockCacheBounds;
   /** Without a clock, compactions do not pause between batches. */
   readonly clock?: Clock;
@@ -94,9 +96,10 @@ export class StateMachine {
   }
 
   #newApplier(): Applier {
-    const { quotaBytes, memberId = 1n, answerBytesMax } = this.#options;
+    const { quotaBytes, memberId = 1n, answerBytesMax, log = silentLog } = this.#options;
     return new Applier(this.state, {
       memberId,
+      log,
       quotaBytes,
       ...(answerBytesMax !== undefined && { answerBytesMax }),
     });
