@@ -73,7 +73,12 @@ const problems: readonly (readonly [what: string, ClusterView, readonly RegExp[]
     ),
     [/^there is no leader/],
   ],
-  ['the quota is reached', cluster({ alarms: ['NOSPACE'] }), [/^the database of m1 has reached/]],
+  [
+    'the quota is reached',
+    cluster({ alarms: ['NOSPACE'], status: status(1n, { dbSize: 2048 * mib }) }),
+    [/^the database of m1 has reached/],
+  ],
+  ['the volume is full', cluster({ alarms: ['NOSPACE'] }), [/^m1 has raised NOSPACE well below/]],
   [
     'a store differs',
     cluster({}, { alarms: ['CORRUPT'] }),

@@ -99,7 +99,18 @@ function corrupt(view: ClusterView): Finding {
 }
 
 function noSpace(members: readonly MemberView[]): Finding {
-  const names = members.filter(({ alarms }) => alarms.includes('NOSPACE')).map(nameOf);
+  const alarmed = members.filter(({ alarms }) => alarms.includes('NOSPACE'));
+  const names = alarmed.map(nameOf);
+  const isWithinQuota = ({ status }: MemberView): boolean =>
+    status !== undefined && status.dbSize < status.dbSizeQuota * nearlyFull;
+  if (alarmed.every(isWithinQuota)) {
+    return {
+      what: `${names.join(', ')} has raised NOSPACE well below its quota: writes are refused`,
+      next:
+        'unless you have just made room, the volume is nearly full: enlarge it, or delete what is ' +
+        'not needed and run "etcd-ts ctl compaction REVISION"; then "etcd-ts ctl alarm disarm"',
+    };
+  }
   return {
     what: `the database of ${names.join(', ')} has reached its quota: writes are refused`,
     next:
@@ -163,7 +174,10 @@ function memberNotes(view: ClusterView, member: MemberView): Finding[] {
   }
   if (dbSizeQuota > 0 && dbSize > dbSizeQuota * nearlyFull && !alarms.includes('NOSPACE')) {
     const percent = Math.round((dbSize * 100) / dbSizeQuota);
-    const next = 'compact and defragment it, or raise --quota-backend-bytes';
+    const next =
+      dbSizeInUse > dbSizeQuota * nearlyFull
+        ? 'compact and defragment it, or raise --quota-backend-bytes'
+        : 'that includes free pages, which only Go etcd counts; "etcd-ts ctl defrag" returns them';
     notes.push({ what: `the database of ${name} is at ${percent}% of its quota`, next });
   }
   if (dbSize - dbSizeInUse > Math.max(unusedBytesWorthwhile, dbSize / 2)) {
