@@ -30,22 +30,30 @@ export const collectorFlags = {
   youngGrowth: '--semi-space-growth-factor',
 } as const;
 
+/** Growing buffers are sampled every few milliseconds. The costly sizes need not be as recent. */
+const costlySizesMs = 15;
+
+type CostlySizes = Pick<MemorySample, 'anonymousBytes' | 'mappedBytes' | 'oldBytes'>;
+
 export class NodeMemory implements ControlledMemory {
   readonly #store = new StoreUnmapper(processMappings, systemClock);
   #isCollecting = false;
+  #costly: { readonly atMs: number; readonly sizes: CostlySizes } | undefined;
 
   sample(): MemorySample {
-    const status = readIfThere('/proc/self/status') ?? '';
+    const nowMs = systemClock.monotonicMs();
+    if (this.#costly === undefined || nowMs - this.#costly.atMs >= costlySizesMs)
+      this.#costly = { atMs: nowMs, sizes: readCostlySizes() };
+    const { anonymousBytes, mappedBytes, oldBytes } = this.#costly.sizes;
     const heap = getHeapStatistics();
-    const old = getHeapSpaceStatistics().filter((space) => !space.space_name.startsWith('new'));
     return {
-      nowMs: systemClock.monotonicMs(),
+      nowMs,
       activeMs: performance.eventLoopUtilization().active,
       limitBytes: this.limitBytes(),
-      anonymousBytes: bytesOf(/^RssAnon:\s+(\d+)/m, status),
-      mappedBytes: bytesOf(/^RssFile:\s+(\d+)/m, status),
+      anonymousBytes,
+      mappedBytes,
       heapBytes: heap.used_heap_size,
-      oldBytes: old.reduce((sum, space) => sum + space.space_used_size, 0),
+      oldBytes,
       bufferBytes: heap.external_memory,
       allocatedBytes: isReviewed ? heap.total_allocated_bytes : 0,
       isCollecting: this.#isCollecting,
@@ -54,7 +62,7 @@ export class NodeMemory implements ControlledMemory {
   }
 
   anonymousBytes(): number {
-    return this.sample().anonymousBytes;
+    return readCostlySizes().anonymousBytes;
   }
 
   limitBytes(): number | undefined {
@@ -62,6 +70,7 @@ export class NodeMemory implements ControlledMemory {
   }
 
   perform(action: MemoryAction): void {
+    if (action !== 'collect-young') this.#costly = undefined;
     switch (action) {
       case 'collect-young':
         return collector()({ type: 'minor' });
@@ -93,9 +102,22 @@ export class NodeMemory implements ControlledMemory {
   /** Measuring is the only way to start V8's concurrent marking; its result is of no use here. */
   #collectInBackground(): void {
     this.#isCollecting = true;
-    const done = (): void => void (this.#isCollecting = false);
+    const done = (): void => {
+      this.#isCollecting = false;
+      this.#costly = undefined;
+    };
     withoutWarnings(() => measureMemory({ execution: 'eager' })).then(done, done);
   }
+}
+
+function readCostlySizes(): CostlySizes {
+  const status = readIfThere('/proc/self/status') ?? '';
+  const old = getHeapSpaceStatistics().filter((space) => !space.space_name.startsWith('new'));
+  return {
+    anonymousBytes: bytesOf(/^RssAnon:\s+(\d+)/m, status),
+    mappedBytes: bytesOf(/^RssFile:\s+(\d+)/m, status),
+    oldBytes: old.reduce((sum, space) => sum + space.space_used_size, 0),
+  };
 }
 
 function bytesOf(kibField: RegExp, status: string): number {
