@@ -1,25 +1,27 @@
 #!/bin/bash
-# build.sh [PART…]: builds the lab's programs into $K8S_CACHE/bin: kube, runtime, dns and helm. A part
+# build.sh [PART…]: builds the lab's programs into $K8S_CACHE: kube, runtime, dns and helm. A part
 # is built again when its Go module in tools/ changes. The last three share one, so that Kubernetes'
 # client is compiled once for them. Without a PART it builds all, and installs the rest.
 set -euo pipefail
 . "$(dirname "$0")/env.sh"
 fail() { echo "lab: $*" >&2; exit 2; }
-mkdir -p "$BIN"
+mkdir -p "$BIN" "$KUBE_BIN"
 
-version_of() { go list -m -f '{{.Version}}' "$1"; }
-# With fewer collections the compiler is quicker.
-compile() { CGO_ENABLED=0 GOGC=400 go build -trimpath "$@"; }
+version_of() { go list -m -f '{{.Version}}' "$@"; }
+# With fewer collections and no debug information the compiler is quicker.
+compile() { CGO_ENABLED=0 GOGC=400 go build -trimpath -gcflags=all=-dwarf=false "$@"; }
 
 build_kube() {
   # Without a version of their own, apiserver and kubectl take themselves for v0.0.0-master.
-  local v=k8s.io/component-base/version version major minor name
-  version=$(version_of k8s.io/kubernetes)
+  local v=k8s.io/component-base/version version major minor name flags=("-modfile=$KUBE_MODULE.mod")
+  version=$(version_of "${flags[@]}" k8s.io/kubernetes)
   IFS=. read -r major minor _ <<<"${version#v}"
-  compile -o "$BIN/kube" -ldflags \
+  # Only the default version is benchmarked, so the others save the time of inlining.
+  [ "$KUBE_MODULE" = go ] || flags+=('-gcflags=all=-dwarf=false -l')
+  compile "${flags[@]}" -o "$KUBE_BIN/kube" -ldflags \
     "-s -w -X $v.gitVersion=$version -X $v.gitMajor=$major -X $v.gitMinor=$minor -X $v.gitTreeState=clean" .
   for name in kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl; do
-    ln -sf kube "$BIN/$name"
+    ln -sf kube "$KUBE_BIN/$name"
   done
 }
 build_runtime() {
@@ -34,13 +36,19 @@ build_helm() {
 }
 
 for part in ${*:-kube runtime dns helm}; do
-  if [ "$part" = kube ]; then cd "$HERE/tools/kube"; else cd "$HERE/tools/addons"; fi
-  stamp=$(find . -type f | sort | xargs cat | cksum) start=$SECONDS
-  [ "$(cat "$CACHE/$part.stamp" 2>/dev/null || true)" != "$stamp" ] || continue
+  if [ "$part" = kube ]; then
+    cd "$HERE/tools/kube"
+    stamp=$(cat main.go "$KUBE_MODULE".{mod,sum} | cksum) stamp_file=$KUBE_BIN/kube.stamp
+  else
+    cd "$HERE/tools/addons"
+    stamp=$(find . -type f | sort | xargs cat | cksum) stamp_file=$CACHE/$part.stamp
+  fi
+  start=$SECONDS
+  [ "$(cat "$stamp_file" 2>/dev/null || true)" != "$stamp" ] || continue
   command -v go >/dev/null || fail 'Kubernetes is built with Go: install Go 1.26'
   echo "lab: building $part (minutes, the first time)"
   "build_$part"
-  echo "$stamp" >"$CACHE/$part.stamp"
+  echo "$stamp" >"$stamp_file"
   echo "lab: built $part in $((SECONDS - start)) s"
 done
 [ $# = 0 ] || exit 0

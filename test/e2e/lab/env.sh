@@ -10,6 +10,14 @@ CACHE=${K8S_CACHE:-$HOME/.cache/etcd-ts-lab}             # programs and images; 
 STATE=${K8S_STATE:-${TMPDIR:-/tmp}/k8s-lab$LAB_SUFFIX}   # one cluster's files; removed by down.sh
 GO_ETCD=${ETCD_PEERS_DIR:-$HERE/../../../.cache/peers/bin}/etcd
 BIN=$CACHE/bin
+# go.mod pins the default version of Kubernetes. Each other one has a module file of its own.
+KUBE_MODULE=go KUBE_BIN=$BIN
+if [ -n "${K8S_VERSION:-}" ] && ! grep -qxF $'\t'"k8s.io/kubernetes v${K8S_VERSION#v}" "$HERE/tools/kube/go.mod"; then
+  KUBE_MODULE=${K8S_VERSION#v} KUBE_BIN=$CACHE/kubernetes-${K8S_VERSION#v}
+  if [ ! -e "$HERE/tools/kube/$KUBE_MODULE.mod" ]; then
+    echo "K8S_VERSION is one of: $(sed -n 's|^\tk8s.io/kubernetes v||p' "$HERE"/tools/kube/*.mod | xargs)" >&2; return 1
+  fi
+fi
 NETNS=kubelab$LAB_SUFFIX               # the network namespace of the control plane, node `lab`
 SWITCH=$NETNS-switch                   # that of the bridge which joins it and the workers
 LINK=${NETNS}0                         # the host's end of the only way in
@@ -17,7 +25,7 @@ HOST_IP=$NET.0.1 NODE_IP=$NET.0.2      # the two ends of that link
 GATEWAY_IP=$NET.1.254                  # the control plane on the switch
 LAB_CIDR=$NET.0.0/16 POD_CIDR=$NET.64.0/18 SERVICE_CIDR=$NET.128.0/18
 export KUBECONFIG=$STATE/admin.kubeconfig KUBECACHEDIR=$STATE/kubectl  # a cache elsewhere outlives the cluster and misleads the next
-export PATH=$BIN:$PATH:/usr/sbin:/sbin
+export PATH=$KUBE_BIN:$BIN:$PATH:/usr/sbin:/sbin
 
 has_workers() { [ -d "$STATE/nodes" ]; }
 workers() { ! has_workers || ls "$STATE/nodes"; }   # those with a disk, running or not

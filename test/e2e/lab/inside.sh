@@ -9,7 +9,8 @@ mount --make-rshared /
 for dir in /run /var/lib /var/log; do mount -t tmpfs lab $dir; done   # some paths there cannot be configured
 
 start() { # binary, arguments...
-  local program=$BIN/$1
+  local program
+  program=$(command -v "$1")
   [ "$1" != kube-apiserver ] || program=${K8S_APISERVER:-$program}
   # A binary that holds several programs runs the one that it is called by.
   (exec -a "$BIN/$1" "$program" "${@:2}") >>"$DISK/log/$1.log" 2>&1 &
