@@ -17,7 +17,7 @@ import { systemEnvironment } from './member/environment.ts';
 import { adaptBitnamiEnvironment, bitnamiFolder, withOwnerAdvice } from './member/image-compat.ts';
 import { MemoryController } from './member/memory-controller.ts';
 import { NodeMemory } from './member/process-memory.ts';
-import { founderPassword, type RootPassword } from './member/root-password.ts';
+import { initialRootPassword, type RootPassword } from './member/root-password.ts';
 import { serveRootResets } from './member/root-reset.ts';
 import { RunningMember } from './member/running-member.ts';
 
@@ -64,7 +64,7 @@ export async function runServer(argv: readonly string[]): Promise<number> {
     return 1;
   }
   if (fit.complaint !== undefined) log.warn(fit.complaint.message);
-  const forFounder = founderPassword(env, (path) => readFileSync(path, 'utf8'));
+  const forFounder = initialRootPassword(env, (path) => readFileSync(path, 'utf8'));
   return await serve(command.config, log, forFounder ?? rootPassword);
 }
 

@@ -4,7 +4,7 @@ import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { type TestContext, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { DataDir } from '../../src/etcd/bootstrap/data-dir.ts';
-import { keepEtcdOut } from '../../src/etcd/bootstrap/etcd-database.ts';
+import { writePlaceholderDatabase } from '../../src/etcd/bootstrap/etcd-database.ts';
 import { lockMember } from '../../src/etcd/db/stopped-member.ts';
 import { nodeDisk } from '../../src/etcd/io/node-disk.ts';
 import { runEtcdutl } from '../../src/etcdutl.ts';
@@ -106,7 +106,7 @@ async function stoppedMember(t: TestContext): Promise<{ world: DbWorld; dir: Dat
   const dir = new DataDir(world.path('m'), '');
   writeFileSync(world.path('s.db'), snapshot);
   await ours('snapshot', 'restore', world.path('s.db'), '--data-dir', dir.root);
-  await keepEtcdOut(nodeDisk, dir);
+  await writePlaceholderDatabase(nodeDisk, dir);
   return { world, dir };
 }
 

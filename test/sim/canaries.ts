@@ -20,7 +20,7 @@ export const canaries: Readonly<Record<string, readonly Edit[]>> = {
     ['mvcc/compaction.ts', 'previous.main > this.#from', 'true'],
     [
       'mvcc/compaction.ts',
-      'this.#doomed.add(main, sub, tombstone);',
+      'this.#obsolete.add(main, sub, tombstone);',
       'if (main === this.#from || this.#from === this.#to) $&',
     ],
   ],

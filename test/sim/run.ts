@@ -5,7 +5,7 @@ import { noProgress } from '../../src/base/progress.ts';
 import { checkTables } from '../../src/etcd/db/check-tables.ts';
 import { checkWal } from '../../src/etcd/db/check-wal.ts';
 import { Findings } from '../../src/etcd/db/findings.ts';
-import { readMarks } from '../../src/etcd/mvcc/compaction.ts';
+import { readRevisionMarks } from '../../src/etcd/mvcc/compaction.ts';
 import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
 import { Chores } from './chores.ts';
 import { Client } from './client.ts';
@@ -113,7 +113,7 @@ async function settle(cluster: Cluster, workload: Workload): Promise<void> {
     for (const { name, life } of cluster.nodes) {
       const { state } = life ?? {};
       if (state?.position().index !== oracle.index || state.loading) return `${name} is behind`;
-      const { scheduled, finished } = state.current.backend.read(readMarks);
+      const { scheduled, finished } = state.current.backend.read(readRevisionMarks);
       if (finished < scheduled) return `${name} has not finished its compaction`;
     }
     const waiting = workload.watched.find(({ prefix, revision }) =>

@@ -171,7 +171,7 @@ export class Applier {
    */
   readAhead(entries: readonly Entry[]): Promise<void> | undefined {
     const { ahead } = this.#state.store;
-    if (!ahead.isWorth) return undefined;
+    if (!ahead.isWorthwhile) return undefined;
     const { keys, valued, ranges, leases } = new KeysAhead(entries);
     return ahead.all(keys, valued, ranges, leases);
   }
@@ -445,7 +445,7 @@ function awaitedId(request: InternalRaftRequest, isAwaited: Batch['isAwaited']):
 function isLong(batch: Batch, request: InternalRaftRequest, { requestId }: AppliedEntry): boolean {
   const { context, entryKeysMax } = batch;
   if (request.put !== undefined || entryKeysMax === Number.POSITIVE_INFINITY) return false;
-  const keys = context.write.reachOf(request, entryKeysMax, requestId !== 0n);
+  const keys = context.write.estimateKeyVisits(request, entryKeysMax, requestId !== 0n);
   batch.keys += keys;
   return keys > entryKeysMax;
 }

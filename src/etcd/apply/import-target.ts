@@ -2,7 +2,7 @@ import { copyBytes } from '../../base/cursor.ts';
 import type { PointTxn, WriteTxn } from '../backend/backend.ts';
 import type { BulkLoad } from '../backend/bulk-load.ts';
 import { hashKey } from '../backend/pending-writes.ts';
-import { ValuePlace, viewOf } from '../backend/value-place.ts';
+import { ValueRef, viewOf } from '../backend/value-ref.ts';
 import { type IndexUpdate, isTombstoneRecord } from '../mvcc/index-record.ts';
 import { type KeyIndex, markTombstone } from '../mvcc/key-index.ts';
 import { shortKeyBytesMax } from '../mvcc/long-keys.ts';
@@ -80,7 +80,7 @@ export class BulkTarget implements ImportTarget {
   readonly txn: BulkLoad;
   /** Only long keys go through it. */
   readonly #index: KeyIndex;
-  readonly #record = new ValuePlace();
+  readonly #record = new ValueRef();
 
   constructor(load: BulkLoad, index: KeyIndex) {
     this.txn = load;

@@ -4,7 +4,7 @@ import type { Steps } from '../../base/steps.ts';
 import { atOnce } from '../../base/steps.ts';
 import { moveStorageVersion } from '../membership/storage-version.ts';
 import type { CompactionJob } from '../mvcc/compaction.ts';
-import type { Write } from '../mvcc/reach.ts';
+import type { Write } from '../mvcc/key-visit-estimator.ts';
 import type { InternalRaftRequest } from '../proto/generated/etcdserverpb.ts';
 import {
   AlarmRequest_AlarmAction as Action,

@@ -8,7 +8,7 @@ import { limits } from '../config/limits.ts';
 import { historyHeaderBytesMax, writeHistoryHeader } from '../mvcc/history-record.ts';
 import { IndexUpdate } from '../mvcc/index-record.ts';
 import { KeyIndex } from '../mvcc/key-index.ts';
-import { KeyValuePlaces } from '../mvcc/key-value.ts';
+import { KeyValueOffsets } from '../mvcc/key-value.ts';
 import { historyKey, parseEtcdRevisionKey, writeHistoryKey } from '../mvcc/revision.ts';
 import { type ImportTarget, SeenKeys, TxnTarget } from './import-target.ts';
 import { hasNames, sameBuckets } from './state-transfer.ts';
@@ -60,7 +60,7 @@ export class Importer {
   /** The last record's revision; `#main` is −1 before the first. */
   #main = -1;
   #sub = 0;
-  readonly #keyValue = new KeyValuePlaces();
+  readonly #keyValue = new KeyValueOffsets();
   readonly #state = new IndexUpdate();
   readonly #historyKey = historyKey(0, 0);
   readonly #header = Buffer.alloc(historyHeaderBytesMax);

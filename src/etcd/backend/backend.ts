@@ -2,7 +2,7 @@ import { emptyBytes } from '../../base/bytes.ts';
 import { type Cursor, IterableCursor } from '../../base/cursor.ts';
 import type { Mapping } from './file-mapping.ts';
 import type { Meta } from './lmdb-page.ts';
-import type { ValuePlace } from './value-place.ts';
+import type { ValueRef } from './value-ref.ts';
 
 /**
  * The storage interface for all state: ordered buckets of byte strings, with transactions.
@@ -65,7 +65,7 @@ export interface ReadTxn {
    * Like `get` without the copy: points `place` at the value, valid until the next call to any
    * backend. Returns false when the key is absent.
    */
-  find(bucket: Bucket, key: Uint8Array, place: ValuePlace): boolean;
+  find(bucket: Bucket, key: Uint8Array, place: ValueRef): boolean;
   /**
    * Entries with `from` ≤ key < `to` (to the end without `to`), in byte order or backwards. Iterate
    * at once: an iterator does not outlive its transaction. Keys and values are the caller's.
@@ -78,23 +78,28 @@ export interface ReadTxn {
   ): Iterable<Entry>;
   /** How many keys `range` would yield, without reading values. */
   count(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined): number;
-  /** Splits a long count, where that is possible: see `countSomeOf`. */
-  countSome?(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined, about: number): Counted;
+  /** Splits a long count, where that is possible: see `countPartially`. */
+  countSome?(
+    bucket: Bucket,
+    from: Uint8Array,
+    to: Uint8Array | undefined,
+    about: number,
+  ): PartialCount;
   /** A faster way to read whole buckets, where there is one: see `cursorsOf`. */
   cursors?(): Promise<OpenCursor>;
 }
 
 /** `next` is the key at which counting has stopped; undefined if the whole range was counted. */
-export type Counted = { readonly count: number; readonly next: Uint8Array | undefined };
+export type PartialCount = { readonly count: number; readonly next: Uint8Array | undefined };
 
-/** Counts until the range ends, or `about` so many keys. It may take the time of that many. */
-export function countSomeOf(
+/** Counts until the range ends, or up to roughly `about` keys, which also bounds its cost. */
+export function countPartially(
   txn: ReadTxn,
   bucket: Bucket,
   from: Uint8Array,
   to: Uint8Array | undefined,
   about: number,
-): Counted {
+): PartialCount {
   const some = Number.isFinite(about) ? txn.countSome?.(bucket, from, to, about) : undefined;
   return some ?? { count: txn.count(bucket, from, to), next: undefined };
 }
@@ -219,7 +224,7 @@ export interface Backend {
 }
 
 /** One change; `key` and `value` are larger buffers that contain it at the given offsets. */
-export type PlacedChange = {
+export type ChangeRef = {
   readonly bucket: Bucket;
   /** The key was greater than every key of the bucket. */
   readonly isAppend: boolean;
@@ -235,7 +240,7 @@ export type PlacedChange = {
 export interface Changes {
   readonly count: number;
   /** Visits the changes in order. The argument of `visit` is reused for the next change. */
-  forEach(visit: (change: PlacedChange) => void): void;
+  forEach(visit: (change: ChangeRef) => void): void;
 }
 
 /** A backend that can also commit off the event loop. */

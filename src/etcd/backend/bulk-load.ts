@@ -1,6 +1,6 @@
 import type { Disk } from '../io/disk.ts';
 import { type Bucket, buckets, type PointTxn } from './backend.ts';
-import { HeldIndex } from './held-index.ts';
+import { BulkLoadIndex } from './bulk-load-index.ts';
 import type { TreeRoot } from './lmdb-page.ts';
 import { NewStore } from './new-store.ts';
 import { ChunkPool, hashKey, PendingWrites } from './pending-writes.ts';
@@ -18,18 +18,18 @@ const heldBuckets = buckets.filter((bucket) => bucket !== 'history');
  */
 export class BulkLoad implements PointTxn {
   readonly history: TreeBuilder;
-  readonly index: HeldIndex;
+  readonly index: BulkLoadIndex;
   readonly #dir: string;
   readonly #store: NewStore;
   #held = new PendingWrites(new ChunkPool(0));
   #runs: SortedRuns | undefined;
 
   static async open(disk: Disk, dir: string, indexBytesMax: number): Promise<BulkLoad> {
-    const index = new HeldIndex(indexBytesMax);
+    const index = new BulkLoadIndex(indexBytesMax);
     return new BulkLoad(dir, await NewStore.open(disk, dir), index);
   }
 
-  private constructor(dir: string, store: NewStore, index: HeldIndex) {
+  private constructor(dir: string, store: NewStore, index: BulkLoadIndex) {
     this.index = index;
     this.#dir = dir;
     this.#store = store;

@@ -1,11 +1,5 @@
 import { emptyBytes } from '../../base/bytes.ts';
-import {
-  buckets,
-  type Changes,
-  derivedBuckets,
-  type PlacedChange,
-  type ReadTxn,
-} from './backend.ts';
+import { buckets, type ChangeRef, type Changes, derivedBuckets, type ReadTxn } from './backend.ts';
 import { ChunkPool, PendingWrites } from './pending-writes.ts';
 
 /*
@@ -22,7 +16,7 @@ import { ChunkPool, PendingWrites } from './pending-writes.ts';
  */
 export const partialKey = Buffer.from('partial');
 
-/** The last history key of the whole state, if this one is partial. Empty without a history. */
+/** If the store is partly committed: the last history key of its last complete state, or empty. */
 export function partialMark(txn: Pick<ReadTxn, 'get'>): Uint8Array | undefined {
   return txn.get('local', partialKey);
 }
@@ -40,7 +34,7 @@ const otherBuckets = buckets.filter((name) => name !== 'history' && !derivedBuck
 const markPool = new ChunkPool(1);
 
 /** Yields each part once the one before it is committed to `below`. */
-export function* partsOf(commit: Commit, below: ReadTxn): Iterable<Changes> {
+export function* splitCommit(commit: Commit, below: ReadTxn): Iterable<Changes> {
   const { history, keys, isWhole, partChangesMax } = commit;
   const count = [...history, ...keys].reduce((sum, writes) => sum + writes.count, 0);
   const isSplit = count > partChangesMax;
@@ -102,7 +96,7 @@ class Part implements Changes {
     if (from < to) this.#slices.push({ writes, ids, from, to });
   }
 
-  forEach(visit: (change: PlacedChange) => void): void {
+  forEach(visit: (change: ChangeRef) => void): void {
     for (const { writes, ids, from, to } of this.#slices) {
       for (let i = from; i < to; i++) {
         visit(writes.changeOf(ids === undefined ? i : (ids[i] as number)));

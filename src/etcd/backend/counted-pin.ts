@@ -1,5 +1,5 @@
 import type { FileCommit, OpenCursor, PinnedRead } from './backend.ts';
-import { countSomeOf, cursorsOf } from './backend.ts';
+import { countPartially, cursorsOf } from './backend.ts';
 
 /** A handle on a pin. Its owner counts the handles, and closes the pin itself. */
 export class CountedPin implements PinnedRead {
@@ -16,7 +16,8 @@ export class CountedPin implements PinnedRead {
   range: PinnedRead['range'] = (bucket, from, to, options) =>
     this.#pin.range(bucket, from, to, options);
   count: PinnedRead['count'] = (bucket, from, to) => this.#pin.count(bucket, from, to);
-  countSome: NonNullable<PinnedRead['countSome']> = (...range) => countSomeOf(this.#pin, ...range);
+  countSome: NonNullable<PinnedRead['countSome']> = (...range) =>
+    countPartially(this.#pin, ...range);
   cursors = (): Promise<OpenCursor> => cursorsOf(this.#pin);
   laterCommit = async (): Promise<FileCommit | undefined> => await this.#pin.laterCommit?.();
 

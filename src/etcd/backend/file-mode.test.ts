@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { type LogFields, silentLog } from '../../base/log.ts';
-import { keepToOwner } from './prepare-file.ts';
+import { restrictToOwner } from './prepare-file.ts';
 
 test('group and other permissions are removed and logged once', (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'file-mode-'));
@@ -23,8 +23,8 @@ test('group and other permissions are removed and logged once', (t) => {
   const said: (LogFields | undefined)[] = [];
   const log = { ...silentLog, info: (_msg: string, fields?: LogFields) => void said.push(fields) };
   const fd = openSync(path, 'r');
-  keepToOwner(fd, path, log);
-  keepToOwner(fd, path, log);
+  restrictToOwner(fd, path, log);
+  restrictToOwner(fd, path, log);
   closeSync(fd);
   assert.equal(statSync(path).mode & 0o777, 0o600);
   assert.deepEqual(said, [{ path, mode: '0644' }]);

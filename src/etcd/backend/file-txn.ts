@@ -19,7 +19,7 @@ import {
   valueStartAt,
 } from './lmdb-page.ts';
 import { pageBytes } from './prepare-file.ts';
-import { ValuePlace } from './value-place.ts';
+import { ValueRef } from './value-ref.ts';
 
 /** A checked page. It equals the file's for as long as the pin of its `reader` is open. */
 type Kept = { readonly page: HistoryPage; number: number; reader: FileTxn | undefined };
@@ -32,7 +32,7 @@ let nextKept = 0;
 
 /** The clock is asked once for this many reads of the file. */
 const readsPerCheck = 8;
-const scratchPlace = new ValuePlace();
+const scratchPlace = new ValueRef();
 let scratchFound = Buffer.alloc(0);
 
 /**
@@ -66,7 +66,7 @@ export class FileTxn implements PinnedRead {
   }
 
   /** Begins a slice, and spends its budget if a slow disk draws it out. */
-  endsWhenLate(budget: Budget): void {
+  beginTimedSlice(budget: Budget): void {
     this.#budget = budget;
     this.#lateMs = systemClock.monotonicMs() + limits.threads.sliceMs;
   }
@@ -75,7 +75,7 @@ export class FileTxn implements PinnedRead {
     return this.find(bucket, key, scratchPlace) ? scratchPlace.taken() : undefined;
   }
 
-  find(bucket: Bucket, key: Uint8Array, place: ValuePlace): boolean {
+  find(bucket: Bucket, key: Uint8Array, place: ValueRef): boolean {
     assert(bucket === 'history', 'a list looks up only versions');
     if (!this.#stepTo(key) && !this.#descendTo(key)) return false;
     const page = (this.#leaf as Kept).page.bytes;

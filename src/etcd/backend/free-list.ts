@@ -5,9 +5,9 @@
  *   transaction u64 → count u64 | { page i64, or −length i64 and the first page of a run }…
  *
  * The binding's time for a commit grows with the square of what it has loaded, so it may load only
- * `loadedSlotsMax`. Runs that are too short for the values being written can fill that window for
- * good, and neighbours in different records never join. The file would then grow beside free pages.
- * `sortFreeList` mends both. It writes an ordinary free list of the same pages.
+ * `loadedSlotsMax`. Runs that are too short for the values being written can fill that window
+ * permanently, and neighbours in different records never join. The file would then grow beside free
+ * pages. `sortFreeList` fixes both. It writes an ordinary free list of the same pages.
  */
 import { readSync, writeSync } from 'node:fs';
 import { assert } from '../../base/assert.ts';

@@ -1,8 +1,8 @@
-import type { PlacedChange } from './backend.ts';
+import type { ChangeRef } from './backend.ts';
 
 /** Keys by number. The result of `changeOf` may be reused by the next call. */
 export type NumberedKeys = {
-  changeOf(id: number): Pick<PlacedChange, 'key' | 'keyStart' | 'keyLength'>;
+  changeOf(id: number): Pick<ChangeRef, 'key' | 'keyStart' | 'keyLength'>;
   compareEntries(a: number, b: number): number;
 };
 

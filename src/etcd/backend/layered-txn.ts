@@ -1,12 +1,12 @@
 import { emptyBytes } from '../../base/bytes.ts';
 import {
   type Bucket,
-  type Counted,
-  countSomeOf,
+  countPartially,
   cursorsOf,
   type Entry,
   type FileCommit,
   type OpenCursor,
+  type PartialCount,
   type PinnedRead,
   type RangeOptions,
   type ReadTxn,
@@ -16,11 +16,11 @@ import type { LaneView } from './lane.ts';
 import { countMerged, MergedCursor, mergeRange } from './merged-range.ts';
 import { hashKey, type PendingWrites } from './pending-writes.ts';
 import type { Layer, ReadCache } from './read-cache.ts';
-import { ValuePlace } from './value-place.ts';
+import { ValueRef } from './value-ref.ts';
 
 type PinEnds = Pick<PinnedRead, 'laterCommit' | 'close'>;
 
-const scratchPlace = new ValuePlace();
+const scratchPlace = new ValueRef();
 
 /**
  * Layers over a store: the newest layer of the bucket's lane that has a key decides, then that
@@ -45,7 +45,7 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
     return this.find(bucket, key, scratchPlace) ? scratchPlace.taken() : undefined;
   }
 
-  find(bucket: Bucket, key: Uint8Array, place: ValuePlace): boolean {
+  find(bucket: Bucket, key: Uint8Array, place: ValueRef): boolean {
     const hash = hashKey(bucket, key);
     const { layers, cache } = this.#laneOf(bucket);
     for (const { writes } of layers) {
@@ -72,7 +72,7 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
     bucket: Bucket,
     key: Uint8Array,
     hash: number,
-    place: ValuePlace,
+    place: ValueRef,
   ): boolean {
     for (const { writes } of cache.consult()) {
       const id = writes.find(bucket, key, hash);
@@ -98,8 +98,13 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
     return this.countSome(bucket, from, to, Number.POSITIVE_INFINITY).count;
   }
 
-  countSome(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined, about: number): Counted {
-    const below = countSomeOf(this.#below, bucket, from, to, about);
+  countSome(
+    bucket: Bucket,
+    from: Uint8Array,
+    to: Uint8Array | undefined,
+    about: number,
+  ): PartialCount {
+    const below = countPartially(this.#below, bucket, from, to, about);
     const { count, next } = below;
     const pending = this.#pendingIn(bucket, from, next ?? to);
     if (pending.length === 0) return below;

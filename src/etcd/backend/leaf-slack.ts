@@ -8,9 +8,9 @@ import { buckets, type FileCommit } from './backend.ts';
 import { FileTables } from './file-cursor.ts';
 import { bodyBytes, childAt, keyCountOf, nodeAt, nodeBytes, type TreeRoot } from './lmdb-page.ts';
 import { pageBytes } from './prepare-file.ts';
-import { leafFillOf, roomOfNode } from './tree-builder.ts';
+import { leafFillOf, nodeBytesWithOffset } from './tree-builder.ts';
 
-/** The sample is about so many runs of neighbouring leaves, 2 MiB, whatever the store's size. */
+/** The sample is about this many runs of neighbouring leaves, 2 MiB, whatever the store's size. */
 const runsMax = 64;
 const runLeaves = 8;
 
@@ -70,7 +70,7 @@ function savedLeaves(leaves: readonly Buffer[], fill: number): number {
   let [fullLeaves, usedBytes, allBytes] = [0, 0, 0];
   for (const leaf of leaves) {
     for (let i = 0; i < keyCountOf(leaf); i++) {
-      const room = roomOfNode(nodeBytes(leaf, nodeAt(leaf, i), true));
+      const room = nodeBytesWithOffset(nodeBytes(leaf, nodeAt(leaf, i), true));
       if (usedBytes + room > leafBytesMax) [fullLeaves, usedBytes] = [fullLeaves + 1, 0];
       usedBytes += room;
       allBytes += room;

@@ -27,7 +27,7 @@ import { fileCursors } from './file-cursor.ts';
 import { FileGaps } from './file-gaps.ts';
 import { type Mapping, mappingOf } from './file-mapping.ts';
 import { FreeListSorter, loadedSlotsMax } from './free-list.ts';
-import { CommitInstructions, type WritingThread } from './lmdb-commit.ts';
+import { CommitInstructions, type WriterThread } from './lmdb-commit.ts';
 import {
   checkAddressSpace,
   checkBindingVersion,
@@ -44,11 +44,11 @@ import {
   checkpointName,
   dataName,
   fileMode,
-  keepToOwner,
   metaBytes,
   pageBytes,
   prepareFile,
   readMetaPages,
+  restrictToOwner,
 } from './prepare-file.ts';
 import type { FileBackend } from './replaceable-backend.ts';
 import { ScanAhead, scanStepBytes } from './scan-ahead.ts';
@@ -178,7 +178,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     this.#fd = openSync(path, 'r+');
     this.#gaps = new FileGaps(this.#fd, wholePages);
     this.#freeList = new FreeListSorter(this.#fd, () => oldestReader(this.#root));
-    keepToOwner(this.#fd, path, options.log);
+    restrictToOwner(this.#fd, path, options.log);
     // Pin before the first write transaction, while the state matches the checkpoint on disk.
     this.#checkpointPin = this.#pinLatest();
     this.#dbs = openBuckets(this.#root);
@@ -628,7 +628,7 @@ function pooledCopy(bytes: Buffer & { readonly isGlobal?: boolean }): Buffer {
   return copy;
 }
 
-function writingThread(root: RootDatabase<Uint8Array, Uint8Array>, dbs: Dbs): WritingThread {
+function writingThread(root: RootDatabase<Uint8Array, Uint8Array>, dbs: Dbs): WriterThread {
   const numbers = buckets.map((name) => (dbs[name] as unknown as Internals).db.dbi);
   return {
     addressOf: (memory) => nativeAddon.getAddress(memory),

@@ -1,4 +1,4 @@
-import type { Bucket, Changes, PlacedChange } from './backend.ts';
+import type { Bucket, ChangeRef, Changes } from './backend.ts';
 
 /*
  * The instruction format of the binding's writer thread. The binding's own `put` produces the same
@@ -24,7 +24,7 @@ const memoryBytesMin = 64 * 1024;
 const memoryBytesKept = 4 * 1024 * 1024;
 
 /** The binding's internal interface to its writer thread. */
-export type WritingThread = {
+export type WriterThread = {
   /** Returns the native address of the bytes, which is stable while they are referenced. */
   readonly addressOf: (memory: ArrayBufferLike) => number;
   /** `ended` gets 0 or lmdb's error number, in a later turn. */
@@ -34,7 +34,7 @@ export type WritingThread = {
 
 /** Encodes commits for the writer thread, one at a time because the buffer is reused. */
 export class CommitInstructions {
-  readonly #thread: WritingThread;
+  readonly #thread: WriterThread;
   #bytes = Buffer.alloc(0);
   #words = new Uint32Array(0);
   #doubles = new Float64Array(0);
@@ -43,7 +43,7 @@ export class CommitInstructions {
   #valueMemory: Buffer | undefined;
   #valueAddress = 0;
 
-  constructor(thread: WritingThread) {
+  constructor(thread: WriterThread) {
     this.#thread = thread;
   }
 
@@ -77,7 +77,7 @@ export class CommitInstructions {
     this.#address = this.#thread.addressOf(memory);
   }
 
-  #add(change: PlacedChange): void {
+  #add(change: ChangeRef): void {
     const { bucket, key, keyStart, keyLength, value } = change;
     const bytesMax = this.#at + overheadBytesMax + keyLength;
     if (bytesMax > this.#bytes.length) this.#grow(bytesMax);

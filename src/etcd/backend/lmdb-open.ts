@@ -24,7 +24,7 @@ import { fileMode, metaBytes, pageBytes } from './prepare-file.ts';
 /** docs/adr/0013-write-behind.md lists what to check before changing it. */
 export const bindingVersion = '3.5.6';
 
-/** More than one transaction adds to the file, and than the process needs beside a new map. */
+/** Headroom that covers one transaction's growth, and the process's other address space needs. */
 export const mapMarginBytes = 256 * 1024 * 1024;
 /** A larger quota is meant as none. */
 const mappedQuotaBytesMax = 64 * 1024 ** 3;

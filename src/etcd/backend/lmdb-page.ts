@@ -260,7 +260,7 @@ export function keyOrderProblem(
 }
 
 /** The key bounds for the child page of a branch element. */
-export function boundsBelow(page: Buffer, element: number, { from, to }: KeyBounds): KeyBounds {
+export function childBounds(page: Buffer, element: number, { from, to }: KeyBounds): KeyBounds {
   const isLast = element + 1 >= keyCountOf(page);
   return {
     from: element === 0 ? from : keyAt(page, nodeAt(page, element)),

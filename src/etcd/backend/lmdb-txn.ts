@@ -1,8 +1,8 @@
 import { emptyBytes } from '../../base/bytes.ts';
 import { ScratchBuffer } from '../../base/scratch-buffer.ts';
-import type { Bucket, Counted, Entry, PinnedRead, RangeOptions, WriteTxn } from './backend.ts';
+import type { Bucket, Entry, PartialCount, PinnedRead, RangeOptions, WriteTxn } from './backend.ts';
 import { assertKey } from './pending-writes.ts';
-import type { ValuePlace } from './value-place.ts';
+import type { ValueRef } from './value-ref.ts';
 
 /** The methods of the binding's table that are used here. */
 export type Db = {
@@ -67,7 +67,7 @@ export class LmdbTxn implements WriteTxn, PinnedRead {
     return this.#dbs[bucket].getBinary(key, this.#at);
   }
 
-  find(bucket: Bucket, key: Uint8Array, place: ValuePlace): boolean {
+  find(bucket: Bucket, key: Uint8Array, place: ValueRef): boolean {
     return place.borrowed(this.#dbs[bucket].getBinaryFast(key, this.#at));
   }
 
@@ -95,7 +95,12 @@ export class LmdbTxn implements WriteTxn, PinnedRead {
   }
 
   /** The binding skips to an offset without looking at the range's end, and cannot limit a count. */
-  countSome(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined, about: number): Counted {
+  countSome(
+    bucket: Bucket,
+    from: Uint8Array,
+    to: Uint8Array | undefined,
+    about: number,
+  ): PartialCount {
     const bounds = { ...this.#rangeOptions(from, to, { limit: 1 }), offset: about };
     for (const next of this.#dbs[bucket].getKeys(bounds)) return { count: about, next };
     return { count: this.count(bucket, from, to), next: undefined };

@@ -6,11 +6,11 @@ import {
   type Bucket,
   backendKeyBytesMax,
   buckets,
+  type ChangeRef,
   type Changes,
-  type PlacedChange,
 } from './backend.ts';
 import { sortByKey } from './key-sort.ts';
-import { type ValuePlace, viewOf } from './value-place.ts';
+import { type ValueRef, viewOf } from './value-ref.ts';
 
 /*
  * The newest change of each key, kept outside the JavaScript heap: with an object for every change
@@ -122,7 +122,7 @@ export class ChunkPool {
   }
 }
 
-class Place implements PlacedChange {
+class Place implements ChangeRef {
   bucket: Bucket = 'meta';
   isAppend = false;
   key: Buffer = noBytes;
@@ -300,7 +300,7 @@ export class PendingWrites implements Changes {
   }
 
   /** As `valueOf`; false when the key is deleted. */
-  placeOf(id: number, place: ValuePlace): boolean {
+  placeOf(id: number, place: ValueRef): boolean {
     const base = id * stride + Field.valueChunk;
     const length = this.#fields[base + 2] as number;
     if (length === deleted) return false;
@@ -308,12 +308,12 @@ export class PendingWrites implements Changes {
     return place.at(this.#chunks[this.#fields[base] as number] as Buffer, start, start + length);
   }
 
-  forEach(visit: (change: PlacedChange) => void): void {
+  forEach(visit: (change: ChangeRef) => void): void {
     for (let id = 0; id < this.#count; id++) visit(this.changeOf(id));
   }
 
   /** The result is reused by the next call. */
-  changeOf(id: number): PlacedChange {
+  changeOf(id: number): ChangeRef {
     const place = this.#place;
     const base = id * stride;
     const bucket = this.#fields[base + Field.bucket] as number;

@@ -128,7 +128,7 @@ export const fileMode = 0o600;
  * Removes group and other permissions from a file created by an earlier version. If that fails
  * (another user owns the file), the member logs a warning and continues.
  */
-export function keepToOwner(fd: number, path: string, log: Log): void {
+export function restrictToOwner(fd: number, path: string, log: Log): void {
   const mode = fstatSync(fd).mode & 0o777;
   if ((mode & ~fileMode) === 0) return;
   const fields = { path, mode: `0${mode.toString(8)}` };

@@ -4,9 +4,9 @@ const aheadBytesMax = 8 * 1024 * 1024;
 export const scanStepBytes = 1024 * 1024;
 
 /**
- * Has the part of a file that follows a run of reads loaded into the kernel's cache, so that the
- * reads themselves, which block the event loop, find it there. It loads no further ahead than the
- * run is long, so scattered reads waste nothing.
+ * Sequential readahead: prefetches what follows a run of reads into the page cache, because the
+ * reads themselves block the event loop. The window is never longer than the run so far, so
+ * scattered reads waste nothing.
  */
 export class ScanAhead {
   readonly #load: (position: number) => Promise<void>;

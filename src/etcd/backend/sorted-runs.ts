@@ -20,7 +20,9 @@ import {
 import { fileMode, pageBytes } from './prepare-file.ts';
 import { NewPages, TreeBuilder } from './tree-builder.ts';
 
-/** Takes entries in key order, as places in larger buffers. Without a value, the key is deleted. */
+/**
+ * Takes entries in key order, as offsets into larger buffers. Without a value, the key is deleted.
+ */
 export type AddEntry = (
   key: Uint8Array,
   keyStart: number,
@@ -40,11 +42,12 @@ const noTables = { depth: 0, branchPages: 0, leafPages: 0, overflowPages: 0, ent
 const scratchPage = Buffer.alloc(pageBytes);
 
 /**
- * The entries that a bulk load has no memory for. Each time its memory is full, it writes them as
- * one sorted run for each bucket, and at its end it merges the runs. So an entry is written twice
- * however many there are, where inserting it into a tree would rewrite a page for each.
+ * An external merge sort for a bulk load. Each time the load's memory is full, it spills its
+ * entries as one sorted run for each bucket, and at its end it merges the runs. So an entry is
+ * written twice however many there are, where inserting it into a tree would rewrite a page for
+ * each.
  *
- * The runs are trees in lmdb's format, in a file without a name: a crash leaves nothing.
+ * The runs are trees in lmdb's format, in an unlinked file: a crash leaves nothing.
  */
 export class SortedRuns {
   readonly #file: FileHandle;

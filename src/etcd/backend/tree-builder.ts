@@ -62,12 +62,12 @@ export class NewPages {
 }
 
 /** The room that a node takes in its page, with its offset. */
-export function roomOfNode(nodeBytes: number): number {
+export function nodeBytesWithOffset(nodeBytes: number): number {
   return 2 + nodeBytes + (nodeBytes & 1);
 }
 
 function roomFor(contentBytes: number): number {
-  return roomOfNode(nodeHeadBytes + contentBytes);
+  return nodeBytesWithOffset(nodeHeadBytes + contentBytes);
 }
 
 /** Up to this length, a loop over words is faster than a call into the runtime. */
@@ -171,7 +171,7 @@ export class TreeBuilder {
 
   /** Like `add` and faster, for a node of another leaf that holds its value itself. */
   copyNode(page: DataView, node: number, end: number): void {
-    const room = roomOfNode(end - node);
+    const room = nodeBytesWithOffset(end - node);
     if (this.#leaf.usedBytes + room > this.#leafBytesMax) this.#endLeaf();
     this.#leaf.copyNode(page, node, room - 2);
     this.#counts.entries += 1;

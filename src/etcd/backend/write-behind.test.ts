@@ -12,7 +12,7 @@ import { type Random, seededRandom } from '../../base/random.ts';
 import { limits } from '../config/limits.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import type { Bucket, Changes, ReadTxn, WriteTxn } from './backend.ts';
-import { countSomeOf } from './backend.ts';
+import { countPartially } from './backend.ts';
 import { partialMark } from './commit-parts.ts';
 import { LmdbBackend } from './lmdb-backend.ts';
 import { WriteBehindBackend } from './write-behind.ts';
@@ -398,7 +398,7 @@ void test('it equals a store without layers at every step, and a crash leaves a 
 function compareRanges(found: ReadTxn, expected: ReadTxn, random: Random): void {
   const [from, to] = [b(`k${random.below(30)}`), b(`k${random.below(30)}`)];
   assert.equal(found.count('index', from, to), expected.count('index', from, to));
-  const { count, next } = countSomeOf(found, 'index', from, to, 40);
+  const { count, next } = countPartially(found, 'index', from, to, 40);
   assert.equal(count, expected.count('index', from, next ?? to));
   const options = { reverse: random.below(2) === 0, limit: random.below(5) };
   const list = (txn: ReadTxn): string[] =>

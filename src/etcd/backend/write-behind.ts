@@ -13,7 +13,7 @@ import type {
   ReadTxn,
   WriteTxn,
 } from './backend.ts';
-import { partsOf } from './commit-parts.ts';
+import { splitCommit } from './commit-parts.ts';
 import { CountedPin } from './counted-pin.ts';
 import { Lane, type LaneView } from './lane.ts';
 import { LayeredTxn } from './layered-txn.ts';
@@ -331,7 +331,7 @@ export class WriteBehindBackend implements FileBackend {
     if (isWhole) this.#wholeCommits += 1;
     const partChangesMax = this.#partChangesMax;
     const commit = { history: writesOf(history), keys: writesOf(keys), isWhole, partChangesMax };
-    this.#committing = this.#below.commit(partsOf(commit, this.#below.latest), isWhole).then(
+    this.#committing = this.#below.commit(splitCommit(commit, this.#below.latest), isWhole).then(
       () => {
         this.#committing = undefined;
         this.#history.committed(history);

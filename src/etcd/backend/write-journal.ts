@@ -3,13 +3,13 @@ import {
   type Backend,
   type Bucket,
   buckets,
-  countSomeOf,
+  countPartially,
   type Entry,
   type RangeOptions,
   type ReadTxn,
   type WriteTxn,
 } from './backend.ts';
-import type { ValuePlace } from './value-place.ts';
+import type { ValueRef } from './value-ref.ts';
 
 /** The approximate overhead of a Set entry. */
 const entryBytes = 64;
@@ -142,7 +142,7 @@ class RecordingTxn implements WriteTxn {
     return this.#txn.get(bucket, key);
   }
 
-  find(bucket: Bucket, key: Uint8Array, place: ValuePlace): boolean {
+  find(bucket: Bucket, key: Uint8Array, place: ValueRef): boolean {
     return this.#txn.find(bucket, key, place);
   }
 
@@ -159,7 +159,7 @@ class RecordingTxn implements WriteTxn {
     return this.#txn.count(bucket, from, to);
   }
 
-  countSome: NonNullable<WriteTxn['countSome']> = (...range) => countSomeOf(this.#txn, ...range);
+  countSome: NonNullable<WriteTxn['countSome']> = (...range) => countPartially(this.#txn, ...range);
 
   put(bucket: Bucket, key: Uint8Array, value: Uint8Array): void {
     this.#journal.changed(bucket, key, value.length);

@@ -16,7 +16,7 @@ export type Boot = {
   /** True if a WAL already existed. */
   readonly isRestart: boolean;
   /** True if only the peers can tell whether this member ran before; see first-start-check.ts. */
-  readonly isUntried: boolean;
+  readonly hasSeenNoLeader: boolean;
   /** The first revision of the cluster being joined; see first-revision.ts. */
   readonly firstRevision?: number | undefined;
 };

@@ -9,7 +9,7 @@ import { seededRandom } from '../../base/random.ts';
 import type { Config } from '../config/config.ts';
 import { parseServerCommand } from '../config/server-command.ts';
 import { type Disk, readWholeFile } from '../io/disk.ts';
-import { plainPeers } from '../peer/peer-dialer.ts';
+import { plaintextDialer } from '../peer/peer-dialer.ts';
 import { encodeMetadata } from '../proto/generated/etcdserverpb.ts';
 import { type Entry, EntryType } from '../proto/generated/raftpb.ts';
 import { encodeSnapshot } from '../proto/generated/walpb.ts';
@@ -48,7 +48,16 @@ async function newDisk(): Promise<MemoryDisk> {
 }
 
 function start(disk: Disk, state = emptyState, config = configOf()): Promise<Boot> {
-  return boot({ config, dir, disk, state, dialer: plainPeers, clock, log: silentLog, walOptions });
+  return boot({
+    config,
+    dir,
+    disk,
+    state,
+    dialer: plaintextDialer,
+    clock,
+    log: silentLog,
+    walOptions,
+  });
 }
 
 const entriesOf = (term: number, from: number, to: number): Entry[] =>

@@ -13,12 +13,12 @@ import { skimMarkers } from '../wal/skim-markers.ts';
 import { type OpenedWal, Wal, type WalOptions } from '../wal/wal.ts';
 import type { Boot } from './boot-state.ts';
 import type { DataDir } from './data-dir.ts';
-import { withDiscoveredCluster, withDnsCluster } from './first-members.ts';
 import { emptyRevision } from './first-revision.ts';
-import { isUntried } from './first-start-check.ts';
+import { hasSeenNoLeader } from './first-start-check.ts';
 import { forceNewCluster } from './force-new-cluster.ts';
-import { checkFirstStart, checkVersions, joinIdentity, peerQuestions } from './join-cluster.ts';
-import { foundersIn, foundingLog, type Identity, newClusterIdentity } from './new-cluster.ts';
+import { withDiscoveredCluster, withDnsCluster } from './initial-members.ts';
+import { checkFirstStart, checkVersions, joinIdentity, peerQueries } from './join-cluster.ts';
+import { type Identity, initialLog, initialMembersIn, newClusterIdentity } from './new-cluster.ts';
 
 /** The log position of the state on disk; zeros for an empty state. */
 export type StatePosition = {
@@ -42,10 +42,11 @@ export type BootOptions = {
 /** Restarts from an existing WAL, founds a new cluster, or joins one. */
 export async function boot(options: BootOptions): Promise<Boot> {
   const { dir, disk, log } = options;
-  const ask = peerQuestions(options.dialer, options.clock);
+  const ask = peerQueries(options.dialer, options.clock);
   if (await Wal.exists(dir.wal, disk)) {
     const booted = await restart(options);
-    if (!options.config.forceNewCluster) return { ...booted, isUntried: isUntried(booted) };
+    if (!options.config.forceNewCluster)
+      return { ...booted, hasSeenNoLeader: hasSeenNoLeader(booted) };
     return await forceNewCluster(booted, options.state.confState, log);
   }
   if (options.state.index > 0) {
@@ -72,7 +73,7 @@ export async function boot(options: BootOptions): Promise<Boot> {
   const identity = newClusterIdentity(await withDiscoveredCluster({ ...options, config }, self));
   // Check before writing anything, so that a start with corrected flags finds no leftovers.
   await checkFirstStart({ ...identity, dataDir: dir.root, firstRevision: emptyRevision }, ask);
-  const { entries, hardState } = foundingLog(identity.members);
+  const { entries, hardState } = initialLog(identity.members);
   return await create(options, identity, entries, hardState);
 }
 
@@ -101,7 +102,7 @@ async function create(
     snapshotTerm: 0,
     entries,
     isRestart: false,
-    isUntried: entries.length > 0,
+    hasSeenNoLeader: entries.length > 0,
     firstRevision: identity.firstRevision,
   };
 }
@@ -123,9 +124,9 @@ async function restart(options: BootOptions): Promise<Boot> {
     wal: opened.wal,
     memberId,
     clusterId,
-    knownMembers: state.index === 0 ? foundersIn(opened.entries) : [],
+    knownMembers: state.index === 0 ? initialMembersIn(opened.entries) : [],
     isRestart: true,
-    isUntried: false,
+    hasSeenNoLeader: false,
   };
   if (isBehind(state, opened, marker)) return await behindState(options, opened, base);
   if (wasNotFounded(opened, state) && config.initialClusterState === 'new') {
@@ -244,7 +245,7 @@ async function finishFounding(config: Config, wal: Wal, base: BootBase): Promise
   if (identity.memberId !== base.memberId || identity.clusterId !== base.clusterId) {
     throw new Error('the empty log in the data directory belongs to another cluster or member');
   }
-  const { entries, hardState } = foundingLog(identity.members);
+  const { entries, hardState } = initialLog(identity.members);
   await wal.append(entries, hardState, true);
   const { members } = identity;
   return { ...base, knownMembers: members, hardState, snapshotIndex: 0, snapshotTerm: 0, entries };

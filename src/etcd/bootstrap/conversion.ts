@@ -16,8 +16,8 @@ import { WalCorruptError } from '../wal/replay.ts';
 import { segmentsAmong } from '../wal/segment.ts';
 import { Wal } from '../wal/wal.ts';
 import { type DataDir, stateFolderName } from './data-dir.ts';
-import { hasEtcdDatabase, keepEtcdOut } from './etcd-database.ts';
-import { checkKeptEtcd, noteKeptEtcd } from './kept-etcd.ts';
+import { checkEtcdBackupUnchanged, recordEtcdBackup } from './etcd-backup.ts';
+import { hasEtcdDatabase, writePlaceholderDatabase } from './etcd-database.ts';
 import { chooseStore } from './two-stores.ts';
 
 type ConversionOptions = {
@@ -50,7 +50,7 @@ export async function convertEtcd(options: ConversionOptions): Promise<void> {
   if (await hasEtcdDatabase(disk, dir)) {
     if (isUnderWay) await discard(options);
     if ((await dir.hasState(disk)) && (await chooseStore(options)) === 'state') {
-      return await checkKeptEtcd(options);
+      return await checkEtcdBackupUnchanged(options);
     }
     try {
       await fill(options);
@@ -66,11 +66,11 @@ export async function convertEtcd(options: ConversionOptions): Promise<void> {
     await disk.syncDir(join(dir.staging, 'member'));
     await disk.syncDir(join(dir.root, 'member'));
   }
-  await keepEtcdOut(disk, dir);
-  if (!(await dir.isBeingConverted(disk))) return await checkKeptEtcd(options);
+  await writePlaceholderDatabase(disk, dir);
+  if (!(await dir.isBeingConverted(disk))) return await checkEtcdBackupUnchanged(options);
   const taken = await converted(options);
-  const kept = await dir.freeKeptPath(disk);
-  await noteKeptEtcd(options, basename(kept), join(dir.staging, 'member'));
+  const kept = await dir.unusedEtcdBackupPath(disk);
+  await recordEtcdBackup(options, basename(kept), join(dir.staging, 'member'));
   await disk.rename(dir.staging, kept);
   await disk.syncDir(dir.root);
   tellWayBack(options, kept, taken);

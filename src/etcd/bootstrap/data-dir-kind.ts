@@ -1,7 +1,7 @@
 import type { Log } from '../../base/log.ts';
 import { newerFormatExitCode } from '../../version.ts';
 import type { Disk } from '../io/disk.ts';
-import { beforeRecoveryName, keptName, stagingName } from './data-dir.ts';
+import { beforeRecoveryName, etcdBackupName, stagingName } from './data-dir.ts';
 import { formatRefusal } from './newer-format.ts';
 
 /** A refusal to start, with its exit code: etcd's, where etcd has that refusal. */
@@ -37,5 +37,5 @@ export async function checkDataDirKind(disk: Disk, root: string, log: Log): Prom
 }
 
 function isOurs(name: string): boolean {
-  return [stagingName, keptName, beforeRecoveryName].some((ours) => name.startsWith(ours));
+  return [stagingName, etcdBackupName, beforeRecoveryName].some((ours) => name.startsWith(ours));
 }

@@ -14,7 +14,7 @@ import type { Disk, DiskLock } from '../io/disk.ts';
  *
  *   <data-dir>/member/snap/db                  Go etcd's database, before a conversion
  *   <data-dir>/before-etcd-ts/member/          the files of the Go etcd that was here before
- *   <data-dir>/member/before-etcd-ts.json      the record of those files: see kept-etcd.ts
+ *   <data-dir>/member/before-etcd-ts.json      the record of those files: see etcd-backup.ts
  *   <data-dir>/before-recovery-WORD/member/    the data before --force-new-cluster-once=WORD
  *
  * The newest state is current. A new one is built under `….tmp` and renamed once it
@@ -95,9 +95,9 @@ export class DataDir {
   }
 
   /** Picks an unused path for the files of the etcd being converted. */
-  async freeKeptPath(disk: Disk): Promise<string> {
+  async unusedEtcdBackupPath(disk: Disk): Promise<string> {
     for (let count = 1; ; count += 1) {
-      const path = join(this.root, count === 1 ? keptName : `${keptName}-${count}`);
+      const path = join(this.root, count === 1 ? etcdBackupName : `${etcdBackupName}-${count}`);
       if (!(await disk.exists(path))) return path;
     }
   }
@@ -140,12 +140,12 @@ export class DataDir {
 /** The name of `member` while `etcd-ts db` fills it. */
 export const stagingName = 'member.tmp';
 /** A sibling of `member`: a Go etcd data directory with the files from before the conversion. */
-export const keptName = 'before-etcd-ts';
+export const etcdBackupName = 'before-etcd-ts';
 /** A sibling of `member`: a copy of the data from before a forced new cluster (force-once.ts). */
 export const beforeRecoveryName = 'before-recovery';
 const outlineSuffix = '+outline';
 const stateName = /^[0-9a-f]{16}(-[0-9a-f]{8}|\+outline)?$/;
-const keptNames = new RegExp(`^${keptName}(-\\d+)?$`);
+const keptNames = new RegExp(`^${etcdBackupName}(-\\d+)?$`);
 const receivedName = /^[0-9a-f]{16}\.snap\.db$|\.part$/;
 
 export function stateFolderName(index: number): string {
@@ -162,7 +162,7 @@ export function isOutline(path: string): boolean {
   return path.endsWith(outlineSuffix);
 }
 
-/** Matches `keptName` and its variants: each conversion of a directory leaves one. */
-export function isKeptName(name: string): boolean {
+/** Matches `etcdBackupName` and its variants: each conversion of a directory leaves one. */
+export function isEtcdBackupName(name: string): boolean {
   return keptNames.test(name);
 }

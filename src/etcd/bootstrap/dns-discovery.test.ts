@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { silentLog } from '../../base/log.ts';
 import { parseServerCommand } from '../config/server-command.ts';
-import { dnsCluster, type NameService } from './dns-discovery.ts';
+import { type DnsResolver, dnsCluster } from './dns-discovery.ts';
 
 type Records = Readonly<Record<string, readonly (readonly [name: string, port: number])[]>>;
 
 /** Hosts `hN` are at 10.0.0.N. */
-function names(records: Records): NameService {
+function names(records: Records): DnsResolver {
   return {
     services: async (name) => {
       const found = records[name];

@@ -5,14 +5,14 @@ import type { Config } from '../config/config.ts';
 import { type NamedPeerUrls, parseInitialCluster } from '../config/urls.ts';
 
 /** The DNS lookups that discovery needs. */
-export type NameService = {
+export type DnsResolver = {
   /** Targets of a name's SRV records, in the order to use them. */
   services(name: string): Promise<readonly { readonly name: string; readonly port: number }[]>;
   address(host: string): Promise<string>;
 };
 
 /** Looks up SRV records on `servers`, if any. Addresses always come from the system resolver. */
-export function systemNames(servers: readonly string[]): NameService {
+export function systemResolver(servers: readonly string[]): DnsResolver {
   const resolver = new Resolver();
   if (servers.length > 0) resolver.setServers(servers);
   return {
@@ -34,7 +34,7 @@ export async function dnsCluster(
   config: Config,
   domain: string,
   serviceName: string,
-  names: NameService,
+  names: DnsResolver,
   log: Log,
 ): Promise<readonly NamedPeerUrls[]> {
   const suffix = serviceName === '' ? '' : `-${serviceName}`;
@@ -76,7 +76,7 @@ async function membersOf(
   scheme: 'http' | 'https',
   service: string,
   domain: string,
-  names: NameService,
+  names: DnsResolver,
 ): Promise<readonly string[]> {
   const own = new Map<string, string>();
   for (const url of config.initialAdvertisePeerUrls) {
@@ -85,7 +85,7 @@ async function membersOf(
   }
   const queried = (reason: string, cause?: unknown): Error =>
     new Error(`error querying DNS SRV records for _${service} ${reason}`, { cause });
-  let records: Awaited<ReturnType<NameService['services']>>;
+  let records: Awaited<ReturnType<DnsResolver['services']>>;
   try {
     records = await names.services(`_${service}._tcp.${domain}`);
   } catch (cause) {
@@ -114,7 +114,7 @@ async function membersOf(
   return members;
 }
 
-async function addressOf(host: string, port: number, names: NameService): Promise<string> {
+async function addressOf(host: string, port: number, names: DnsResolver): Promise<string> {
   return `${await names.address(host)} ${port}`;
 }
 

@@ -18,11 +18,11 @@ Files of the etcd that was here before, if any: ${root}/before-etcd-ts
 
 /** Whether Go etcd has a database here. */
 export async function hasEtcdDatabase(disk: Disk, { etcdDatabase }: DataDir): Promise<boolean> {
-  return (await disk.exists(etcdDatabase)) && !(await isNotice(disk, etcdDatabase));
+  return (await disk.exists(etcdDatabase)) && !(await isPlaceholderDatabase(disk, etcdDatabase));
 }
 
-/** Whether the file is that text, or a copy of it. */
-export async function isNotice(disk: Disk, path: string): Promise<boolean> {
+/** Whether the file is the placeholder, or a copy of it. */
+export async function isPlaceholderDatabase(disk: Disk, path: string): Promise<boolean> {
   const file = await disk.open(path, 'read');
   try {
     const notice = utf8Bytes(firstWords);
@@ -34,8 +34,8 @@ export async function isNotice(disk: Disk, path: string): Promise<boolean> {
   }
 }
 
-/** Writes the notice unless the file already exists. */
-export async function keepEtcdOut(disk: Disk, dir: DataDir): Promise<void> {
+/** Writes the placeholder unless the file already exists. */
+export async function writePlaceholderDatabase(disk: Disk, dir: DataDir): Promise<void> {
   if (await disk.exists(dir.etcdDatabase)) return;
   await disk.makeDir(dir.snap);
   await replaceFile(disk, dir.snap, 'db', utf8Bytes(noticeFor(dir)));

@@ -27,18 +27,18 @@ type NotingState = {
 };
 
 /** Records the first revision durably before peers are contacted: replay cannot restore it. */
-export async function noteFirstRevision(
+export async function recordFirstRevision(
   { backend, store }: NotingState,
-  { isUntried, firstRevision }: Pick<Boot, 'isUntried' | 'firstRevision'>,
+  { hasSeenNoLeader, firstRevision }: Pick<Boot, 'hasSeenNoLeader' | 'firstRevision'>,
 ): Promise<void> {
-  const revision = isUntried ? store.currentRevision : firstRevision;
+  const revision = hasSeenNoLeader ? store.currentRevision : firstRevision;
   if (revision === undefined || backend.read(readFirstRevision) === revision) return;
   backend.write((txn) => txn.put('local', key, utf8Bytes(String(revision))));
   await backend.checkpoint();
 }
 
 /** Copies the first revision to a new state, because a snapshot holds only etcd's buckets. */
-export function keepFirstRevision(from: Backend, to: Backend): void {
+export function copyFirstRevision(from: Backend, to: Backend): void {
   const text = from.read((txn) => txn.get('local', key));
   if (text !== undefined) to.write((txn) => txn.put('local', key, text));
 }

@@ -17,16 +17,21 @@ export type ClaimedIdentity = {
  * True if the log has never seen an elected leader, whose terms start at 2. That fits a new
  * founder, a restored snapshot and a wiped disk alike; only the peers can tell them apart.
  */
-export function isUntried(boot: Pick<Boot, 'hardState' | 'entries' | 'snapshotIndex'>): boolean {
+export function hasSeenNoLeader(
+  boot: Pick<Boot, 'hardState' | 'entries' | 'snapshotIndex'>,
+): boolean {
   return boot.hardState.term <= 1 && boot.entries.length + boot.snapshotIndex > 0;
 }
 
 /**
- * Returns why a member with an untried log must stay out, based on one peer's answer; undefined if
- * that peer has no record of it running before. Taking part could mean voting twice in a term,
- * forgetting acknowledged entries, or applying the log to a different state.
+ * Returns why a member whose log has seen no leader must not join, based on one peer's answer;
+ * undefined if that peer has no record of it running before. Taking part could mean voting twice in
+ * a term, forgetting acknowledged entries, or applying the log to a different state.
  */
-export function earlierRun(claimed: ClaimedIdentity, said: FetchedMembers): string | undefined {
+export function earlierRunRefusal(
+  claimed: ClaimedIdentity,
+  said: FetchedMembers,
+): string | undefined {
   const { memberId, members, dataDir } = claimed;
   const self = said.members.find(({ id }) => id === memberId);
   const id = formatId(memberId);
@@ -61,7 +66,7 @@ export function alreadyBootstrapped(memberId: bigint, dataDir: string): string {
 }
 
 /** The refusal for a data directory that belongs to a different cluster than its peers. */
-export function foreignCluster(claimed: ClaimedIdentity, others: readonly bigint[]): string {
+export function clusterIdMismatch(claimed: ClaimedIdentity, others: readonly bigint[]): string {
   const found = [...new Set(others.map(formatId))].join(', ');
   return (
     `the other members belong to cluster ${found}, this one to ${formatId(claimed.clusterId)} ` +
@@ -73,7 +78,7 @@ export function foreignCluster(claimed: ClaimedIdentity, others: readonly bigint
 }
 
 /** The refusal for a member whose peers have the same ids but started from different data. */
-export function otherBeginning(
+export function firstRevisionMismatch(
   { memberId, dataDir, firstRevision }: ClaimedIdentity,
   theirs: number | undefined,
 ): string {

@@ -9,7 +9,7 @@ import { seededRandom } from '../../base/random.ts';
 import type { Config } from '../config/config.ts';
 import { parseServerCommand } from '../config/server-command.ts';
 import type { Disk } from '../io/disk.ts';
-import { plainPeers } from '../peer/peer-dialer.ts';
+import { plaintextDialer } from '../peer/peer-dialer.ts';
 import {
   ConfChangeType,
   type ConfState,
@@ -48,7 +48,7 @@ function start(disk: Disk, force: boolean, state = empty): Promise<Boot> {
     dir: new DataDir('/data', ''),
     disk,
     state,
-    dialer: plainPeers,
+    dialer: plaintextDialer,
     clock: new ManualClock(),
     log: silentLog,
     walOptions: { segmentBytes: 64 * 1024 },

@@ -7,7 +7,7 @@ import { silentLog } from '../../base/log.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { Wal } from '../wal/wal.ts';
 import { DataDir } from './data-dir.ts';
-import { isToBeForced, noteForced } from './force-once.ts';
+import { recordForceToken, shouldForceNewCluster } from './force-once.ts';
 
 async function withDataDir(body: (dir: DataDir) => Promise<void>): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), 'force-once-'));
@@ -32,13 +32,13 @@ test('each word counts once, and every copy stays as it was', async () => {
       return readFileSync(join(dir.root, `before-recovery-${word}`, 'member', 'some'), 'utf8');
     };
     writeFileSync(file, 'first');
-    assert.equal(await isToBeForced(dir, 'a', silentLog), true);
+    assert.equal(await shouldForceNewCluster(dir, 'a', silentLog), true);
     // After a crash before the note, the start forces again and keeps the first copy.
     writeFileSync(file, 'changed');
-    assert.equal(await isToBeForced(dir, 'a', silentLog), true);
-    await noteForced(dir, 'a');
-    assert.equal(await isToBeForced(dir, 'a', silentLog), false);
-    assert.equal(await isToBeForced(dir, 'b', silentLog), true);
+    assert.equal(await shouldForceNewCluster(dir, 'a', silentLog), true);
+    await recordForceToken(dir, 'a');
+    assert.equal(await shouldForceNewCluster(dir, 'a', silentLog), false);
+    assert.equal(await shouldForceNewCluster(dir, 'b', silentLog), true);
     assert.deepEqual([kept('a'), kept('b')], ['first', 'changed']);
   });
 });
@@ -47,16 +47,16 @@ test('an unfinished copy is made again', async () => {
   await withDataDir(async (dir) => {
     await makeLog(dir);
     await nodeDisk.makeDir(join(dir.root, 'before-recovery-a.tmp', 'member', 'half'));
-    assert.equal(await isToBeForced(dir, 'a', silentLog), true);
+    assert.equal(await shouldForceNewCluster(dir, 'a', silentLog), true);
     assert.deepEqual(readdirSync(join(dir.root, 'before-recovery-a', 'member')), ['wal']);
   });
 });
 
 test('an empty directory is not forced, and a path is rejected as the word', async () => {
   await withDataDir(async (dir) => {
-    assert.equal(await isToBeForced(dir, 'a', silentLog), false);
+    assert.equal(await shouldForceNewCluster(dir, 'a', silentLog), false);
     assert.deepEqual(readdirSync(dir.root), ['member']);
     await makeLog(dir);
-    await assert.rejects(isToBeForced(dir, '../a', silentLog), /a word of letters/);
+    await assert.rejects(shouldForceNewCluster(dir, '../a', silentLog), /a word of letters/);
   });
 });

@@ -19,9 +19,13 @@ const wordPattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
  * leaves a partial copy (made again), a complete copy (kept), or a forced log without the note.
  * Forcing that again is harmless, because no member can have joined one that never served.
  */
-export async function isToBeForced(dir: DataDir, word: string, log: Log): Promise<boolean> {
+export async function shouldForceNewCluster(
+  dir: DataDir,
+  word: string,
+  log: Log,
+): Promise<boolean> {
   if (word === '') return false;
-  checkForceWord(word);
+  checkForceToken(word);
   if ((await forcedBy(dir)) === word || !(await Wal.exists(dir.wal, nodeDisk))) return false;
   const kept = join(dir.root, `${beforeRecoveryName}-${word}`);
   if (!(await nodeDisk.exists(kept))) await keepCopy(dir, kept);
@@ -29,7 +33,7 @@ export async function isToBeForced(dir: DataDir, word: string, log: Log): Promis
   return true;
 }
 
-export function checkForceWord(word: string): void {
+export function checkForceToken(word: string): void {
   if (word !== '' && !wordPattern.test(word)) {
     throw new Error(
       `--force-new-cluster-once=${word}: expected a word of letters, digits, ".", "_" and "-"`,
@@ -38,7 +42,7 @@ export function checkForceWord(word: string): void {
 }
 
 /** Records the word. Call it after the log is forced and before clients are served. */
-export async function noteForced(dir: DataDir, word: string): Promise<void> {
+export async function recordForceToken(dir: DataDir, word: string): Promise<void> {
   await replaceFile(nodeDisk, memberOf(dir), noteName, utf8Bytes(word));
 }
 

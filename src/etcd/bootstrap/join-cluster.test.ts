@@ -4,12 +4,7 @@ import { silentLog } from '../../base/log.ts';
 import type { Config } from '../config/config.ts';
 import { parseServerCommand } from '../config/server-command.ts';
 import type { Member } from '../membership/member.ts';
-import {
-  checkFirstStart,
-  checkVersions,
-  joinIdentity,
-  type PeerQuestions,
-} from './join-cluster.ts';
+import { checkFirstStart, checkVersions, joinIdentity, type PeerQueries } from './join-cluster.ts';
 import { newClusterIdentity } from './new-cluster.ts';
 
 const urlOf = (name: string): string => `http://${name}.test:2380`;
@@ -35,7 +30,7 @@ function peers(
   members: readonly Member[],
   unreachable: readonly string[] = [],
   clusterId = 77n,
-): PeerQuestions {
+): PeerQueries {
   const check = (url: string): void => {
     if (unreachable.some((name) => url === urlOf(name))) throw new Error('ECONNREFUSED');
   };
@@ -126,7 +121,7 @@ async function join(...rounds: readonly Said[]): Promise<string> {
   const members = [member('a', 1n), ...names.map((name, i) => member(name, BigInt(i + 2)))];
   let round = 0;
   const now = (): Said => rounds[Math.min(round, rounds.length - 1)] as Said;
-  const ask: PeerQuestions = {
+  const ask: PeerQueries = {
     ...peers([]),
     clusterVersion: async (url) => {
       const version = now().versions[names.findIndex((name) => url === urlOf(name))];

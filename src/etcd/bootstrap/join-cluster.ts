@@ -23,7 +23,7 @@ import type { Identity } from './new-cluster.ts';
 import { PeerVerdicts } from './peer-verdicts.ts';
 
 /** The requests that a joining member sends to existing members; see peer-client.ts. */
-export type PeerQuestions = {
+export type PeerQueries = {
   readonly members: (url: string, signal: AbortSignal) => Promise<FetchedMembers>;
   readonly clusterVersion: (url: string, signal: AbortSignal) => Promise<string>;
   readonly downgradeEnabled: (url: string, signal: AbortSignal) => Promise<boolean>;
@@ -32,7 +32,7 @@ export type PeerQuestions = {
   readonly pause: () => Promise<void>;
 };
 
-export function peerQuestions(dialer: PeerDialer, clock: Clock): PeerQuestions {
+export function peerQueries(dialer: PeerDialer, clock: Clock): PeerQueries {
   return {
     members: (url, signal) => fetchMembers(url, signal, dialer),
     clusterVersion: async (url, signal) => (await fetchVersion(url, signal, dialer)).cluster,
@@ -54,11 +54,7 @@ const CHECK_TIMEOUT_MS = 1_000;
  * Finds a joining member's id in the cluster's member list, where MemberAdd put it. Peers are asked
  * in turn, and the first answer decides.
  */
-export async function joinIdentity(
-  config: Config,
-  log: Log,
-  ask: PeerQuestions,
-): Promise<Identity> {
+export async function joinIdentity(config: Config, log: Log, ask: PeerQueries): Promise<Identity> {
   const others = peerUrlsOfOthers(config);
   const fetched = await firstAnswer(others, log, ask);
   const expected = config.initialCluster.map(({ peerUrls }) => urlSet(peerUrls)).sort();
@@ -104,9 +100,9 @@ function unequalAdvice(
 
 /**
  * Checks, before anything is written, that a founding member's disk was not wiped after the cluster
- * formed. Peers that do not answer now are asked again before it takes part (first-contact.ts).
+ * formed. Peers that do not answer now are asked again before it takes part (startup-gate.ts).
  */
-export async function checkFirstStart(claimed: ClaimedIdentity, ask: PeerQuestions): Promise<void> {
+export async function checkFirstStart(claimed: ClaimedIdentity, ask: PeerQueries): Promise<void> {
   const verdicts = new PeerVerdicts(claimed, true);
   const others = claimed.members.filter(({ id }) => id !== claimed.memberId);
   const questions = others.flatMap(({ id, peerUrls }) =>
@@ -129,7 +125,7 @@ export async function checkVersions(
   identity: Identity,
   ownVersion: string,
   log: Log,
-  ask: PeerQuestions,
+  ask: PeerQueries,
 ): Promise<void> {
   const others = identity.members.filter(({ id }) => id !== identity.memberId);
   for (let attempt = 1; ; attempt += 1) {
@@ -161,7 +157,7 @@ function incompatible(why: string): Error {
 async function clusterVersions(
   members: readonly Member[],
   log: Log,
-  ask: PeerQuestions,
+  ask: PeerQueries,
 ): Promise<readonly EtcdVersion[]> {
   const answers = await Promise.all(
     members.map((member) => askMember(member, log, ask, ask.clusterVersion)),
@@ -174,7 +170,7 @@ async function clusterVersions(
 async function isDowngrading(
   members: readonly Member[],
   log: Log,
-  ask: PeerQuestions,
+  ask: PeerQueries,
 ): Promise<boolean> {
   for (const member of members) {
     const answer = await askMember(member, log, ask, ask.downgradeEnabled);
@@ -186,7 +182,7 @@ async function isDowngrading(
 async function askMember<T>(
   member: Member,
   log: Log,
-  ask: PeerQuestions,
+  ask: PeerQueries,
   question: (url: string, signal: AbortSignal) => Promise<T>,
 ): Promise<T | undefined> {
   for (const url of member.peerUrls) {
@@ -223,7 +219,7 @@ function peerUrlsOfOthers(config: Config): readonly string[] {
 async function firstAnswer(
   urls: readonly string[],
   log: Log,
-  ask: PeerQuestions,
+  ask: PeerQueries,
 ): Promise<FetchedMembers> {
   const failures: string[] = [];
   for (const url of urls) {

@@ -1,6 +1,6 @@
 /**
  * Whether a logged learner is accepted depends on `--max-learners`, which the log does not hold. A
- * member notes a limit other than the default, so that `db` replays its log to the same members.
+ * member records a limit other than the default, so that `db` replays its log to the same members.
  */
 import { join } from 'node:path';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
@@ -10,12 +10,12 @@ import type { DataDir } from './data-dir.ts';
 
 const noteName = 'max-learners';
 
-export async function noteLearnersMax(dir: DataDir, disk: Disk, count: number): Promise<void> {
-  if ((await notedLearnersMax(dir, disk)) === count) return;
+export async function recordLearnersMax(dir: DataDir, disk: Disk, count: number): Promise<void> {
+  if ((await readLearnersMax(dir, disk)) === count) return;
   await replaceFile(disk, join(dir.root, 'member'), noteName, utf8Bytes(String(count)));
 }
 
-export async function notedLearnersMax({ root }: DataDir, disk: Disk): Promise<number> {
+export async function readLearnersMax({ root }: DataDir, disk: Disk): Promise<number> {
   const path = join(root, 'member', noteName);
   if (!(await disk.exists(path))) return limits.learnersMax;
   return Number(utf8Text(await readWholeFile(disk, path)));

@@ -39,14 +39,14 @@ export function newClusterIdentity(config: NewClusterSettings): Identity {
 }
 
 /** The log that all founding members begin with. */
-export function foundingLog(members: readonly Member[]): ReturnType<typeof bootstrapLog> {
+export function initialLog(members: readonly Member[]): ReturnType<typeof bootstrapLog> {
   return bootstrapLog(
     members.map((member) => ({ id: member.id, context: utf8Bytes(memberJson(member)) })),
   );
 }
 
 /** The founding members named at the start of a log; empty for a member that joined later. */
-export function foundersIn(entries: readonly Entry[]): readonly Member[] {
+export function initialMembersIn(entries: readonly Entry[]): readonly Member[] {
   return entries
     .filter(({ type, term }) => term === 1 && type === EntryType.EntryConfChange)
     .map(({ data }) => parseMemberJson(utf8Text(decodeConfChange(data).context)));

@@ -1,6 +1,7 @@
 /**
- * How a member's data began. A cluster that is restored, forced or started empty keeps its ids and
- * uses its revisions again, so only this tells a backup that another history has begun.
+ * Records how a member's data was created. A cluster that is restored, forced or started empty
+ * keeps its ids and uses its revisions again, so only this tells a backup that another history has
+ * begun.
  */
 import { join } from 'node:path';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';

@@ -4,7 +4,7 @@ import { startPeerMember } from '../../../test/support/network/peer-member.ts';
 import { freePort } from '../../../test/support/network/ports.ts';
 import { patienceMs } from '../../../test/support/until.ts';
 import type { Member } from '../membership/member.ts';
-import { plainPeers } from '../peer/peer-dialer.ts';
+import { plaintextDialer } from '../peer/peer-dialer.ts';
 import { requireOwnData } from './own-data.ts';
 
 const clusterId = 7n;
@@ -24,8 +24,8 @@ const member = (id: bigint, ...peerUrls: readonly string[]): Member => ({
 function start(name: string, advertised: string, at = url1): Promise<void> {
   const config = { name, dataDir: '/data', initialAdvertisePeerUrls: [advertised] };
   const members = [member(1n, at), member(2n, url2)];
-  const boot = { memberId: 1n, clusterId, isRestart: true, isUntried: false };
-  return requireOwnData(config, boot, members, plainPeers, {
+  const boot = { memberId: 1n, clusterId, isRestart: true, hasSeenNoLeader: false };
+  return requireOwnData(config, boot, members, plaintextDialer, {
     timeout: () => AbortSignal.timeout(patienceMs),
   });
 }
@@ -58,9 +58,9 @@ test('only a member that joins waits less than a second for its own URL', async 
   const members = [member(1n, url1), member(2n, url2)];
   const waits: number[] = [];
   const timeout = (ms: number): AbortSignal => AbortSignal.abort(waits.push(ms));
-  for (const kind of [{ isRestart: true }, { isUntried: true }, {}]) {
-    const boot = { memberId: 1n, clusterId, isRestart: false, isUntried: false, ...kind };
-    await requireOwnData(config, boot, members, plainPeers, { timeout });
+  for (const kind of [{ isRestart: true }, { hasSeenNoLeader: true }, {}]) {
+    const boot = { memberId: 1n, clusterId, isRestart: false, hasSeenNoLeader: false, ...kind };
+    await requireOwnData(config, boot, members, plaintextDialer, { timeout });
   }
   assert.deepEqual(waits, [1_000, 1_000, 250]);
 });

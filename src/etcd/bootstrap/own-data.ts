@@ -29,14 +29,15 @@ const ASK_TIMEOUT_MS = { joining: 250, otherwise: 1_000 } as const;
  */
 export async function requireOwnData(
   config: Pick<Config, 'name' | 'dataDir' | 'initialAdvertisePeerUrls'>,
-  boot: Pick<Boot, 'memberId' | 'clusterId' | 'isRestart' | 'isUntried'>,
+  boot: Pick<Boot, 'memberId' | 'clusterId' | 'isRestart' | 'hasSeenNoLeader'>,
   members: readonly Member[],
   dialer: PeerDialer,
   clock: Pick<Clock, 'timeout'>,
 ): Promise<void> {
   const { name, dataDir, initialAdvertisePeerUrls: advertisePeerUrls } = config;
-  const { memberId, clusterId, isRestart, isUntried } = boot;
-  const timeoutMs = isRestart || isUntried ? ASK_TIMEOUT_MS.otherwise : ASK_TIMEOUT_MS.joining;
+  const { memberId, clusterId, isRestart, hasSeenNoLeader } = boot;
+  const timeoutMs =
+    isRestart || hasSeenNoLeader ? ASK_TIMEOUT_MS.otherwise : ASK_TIMEOUT_MS.joining;
   const started = { name, dataDir, advertisePeerUrls, memberId, clusterId, members };
   const problem =
     ownerOfCopy(started) ?? (await runningTwin(started, dialer, () => clock.timeout(timeoutMs)));

@@ -15,7 +15,7 @@ const members = [1n, 2n, 3n].map(
   }),
 );
 
-/** Member 1 with an untried log, after the Go etcd founders 2 and 3 have answered. */
+/** Member 1, whose log has seen no leader, after the Go etcd founders 2 and 3 have answered. */
 function besideGoEtcd(): PeerVerdicts {
   const claimed = { memberId: 1n, clusterId: 7n, members, dataDir: '/data' };
   const verdicts = new PeerVerdicts(claimed, true);

@@ -4,15 +4,15 @@ import { MessageType } from '../proto/generated/raftpb.ts';
 import {
   alreadyBootstrapped,
   type ClaimedIdentity,
-  earlierRun,
-  foreignCluster,
-  otherBeginning,
+  clusterIdMismatch,
+  earlierRunRefusal,
+  firstRevisionMismatch,
 } from './first-start-check.ts';
 
 /**
  * A peer's answer. `isCurrent` means that it had a leader and had applied all committed entries.
  */
-export type Statement = FetchedMembers & { readonly isCurrent?: boolean };
+export type PeerReport = FetchedMembers & { readonly isCurrent?: boolean };
 
 /**
  * Combines the peers' answers about a starting member. One peer of its own cluster is enough to
@@ -20,14 +20,14 @@ export type Statement = FetchedMembers & { readonly isCurrent?: boolean };
  * this one, takes enough peers to leave it no quorum: one misconfigured member must not keep the
  * others from forming their cluster.
  *
- * A member with an untried log is accepted as new in two cases. Before any election, the logs of a
- * quorum, its own included, must show that none took place. Afterwards, a peer that follows a
- * leader must confirm it. Other peers may be out of date, and trusting them could lose entries that
- * this member had acknowledged.
+ * A member whose log has seen no leader is accepted as new in two cases. Before any election, the
+ * logs of a quorum, its own included, must show that none took place. Afterwards, a peer that
+ * follows a leader must confirm it. Other peers may be out of date, and trusting them could lose
+ * entries that this member had acknowledged.
  */
 export class PeerVerdicts {
   readonly #claimed: ClaimedIdentity;
-  readonly #isUntried: boolean;
+  readonly #hasSeenNoLeader: boolean;
   readonly #agreeing = new Set<bigint>();
   readonly #foreign = new Map<bigint, bigint>();
   /** Terms of the last log entries, by member; elected leaders have terms from 2 on. */
@@ -35,25 +35,25 @@ export class PeerVerdicts {
   #hasFormed = false;
   #isCleared = false;
 
-  constructor(claimed: ClaimedIdentity, isUntried: boolean) {
+  constructor(claimed: ClaimedIdentity, hasSeenNoLeader: boolean) {
     this.#claimed = claimed;
-    this.#isUntried = isUntried;
+    this.#hasSeenNoLeader = hasSeenNoLeader;
   }
 
   get isEnough(): boolean {
-    if (this.#isUntried && this.#hasFormed) return this.#isCleared;
+    if (this.#hasSeenNoLeader && this.#hasFormed) return this.#isCleared;
     const agreeing = [...this.#agreeing].filter((peer) => this.hasAgreed(peer));
     return agreeing.length >= this.#needed;
   }
 
   /** True if only a peer that follows a leader can settle the question. */
   get needsCurrent(): boolean {
-    return this.#isUntried && this.#hasFormed;
+    return this.#hasSeenNoLeader && this.#hasFormed;
   }
 
   hasAgreed(peer: bigint): boolean {
     if (!this.#agreeing.has(peer)) return false;
-    return !this.#isUntried || (!this.#hasFormed && this.#logTerms.has(peer));
+    return !this.#hasSeenNoLeader || (!this.#hasFormed && this.#logTerms.has(peer));
   }
 
   /** Learns log terms from raft messages, because Go etcd does not report them when asked. */
@@ -65,7 +65,7 @@ export class PeerVerdicts {
   }
 
   /** Records an answer. Returns the reason if the member must stop. */
-  heard(peer: bigint, said: Statement): string | undefined {
+  heard(peer: bigint, said: PeerReport): string | undefined {
     if (this.#isForeign(said)) {
       this.#foreign.set(peer, said.clusterId);
       const left = this.#claimed.members.length - 1 - this.#foreign.size;
@@ -75,30 +75,30 @@ export class PeerVerdicts {
     if (said.logTerm !== undefined) this.#noteLogTerm(peer, said.logTerm);
     // Members publish their client URLs through the log, which takes a leader.
     if (said.members.some(({ clientUrls }) => clientUrls.length > 0)) this.#hasFormed = true;
-    const problem = this.#isUntried ? this.#earlierRun(said) : undefined;
+    const problem = this.#hasSeenNoLeader ? this.#earlierRun(said) : undefined;
     if (problem !== undefined) return problem;
     this.#agreeing.add(peer);
     if (said.isCurrent === true) this.#isCleared = true;
     return undefined;
   }
 
-  #isForeign({ clusterId, firstRevision }: Statement): boolean {
+  #isForeign({ clusterId, firstRevision }: PeerReport): boolean {
     if (clusterId !== this.#claimed.clusterId) return true;
     const own = this.#claimed.firstRevision;
     return own !== undefined && firstRevision !== undefined && firstRevision !== own;
   }
 
-  #misfit(said: Statement): string {
+  #misfit(said: PeerReport): string {
     const { clusterId } = this.#claimed;
     const others = [...this.#foreign.values()].filter((id) => id !== clusterId);
-    if (others.length > 0) return foreignCluster(this.#claimed, others);
-    const problem = this.#isUntried ? earlierRun(this.#claimed, said) : undefined;
-    return problem ?? otherBeginning(this.#claimed, said.firstRevision);
+    if (others.length > 0) return clusterIdMismatch(this.#claimed, others);
+    const problem = this.#hasSeenNoLeader ? earlierRunRefusal(this.#claimed, said) : undefined;
+    return problem ?? firstRevisionMismatch(this.#claimed, said.firstRevision);
   }
 
-  #earlierRun(said: Statement): string | undefined {
+  #earlierRun(said: PeerReport): string | undefined {
     const { memberId, members, dataDir } = this.#claimed;
-    const problem = earlierRun(this.#claimed, said);
+    const problem = earlierRunRefusal(this.#claimed, said);
     if (problem !== undefined || !this.#hasFormed) return problem;
     // No leader can have been elected without this member's vote.
     return members.length - 1 <= this.#needed ? alreadyBootstrapped(memberId, dataDir) : undefined;

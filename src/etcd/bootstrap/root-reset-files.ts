@@ -16,7 +16,7 @@ type Messages = {
 const fileBytesMax = 4_096;
 
 /** The file appears whole or not at all. */
-export async function leaveResetFile<Kind extends keyof Messages>(
+export async function writeResetFile<Kind extends keyof Messages>(
   dataDir: string,
   kind: Kind,
   message: Messages[Kind],
@@ -31,7 +31,7 @@ export async function leaveResetFile<Kind extends keyof Messages>(
 }
 
 /** Reads and removes the file. Returns undefined if there is none, and throws if it is not ours. */
-export async function takeResetFile<Kind extends keyof Messages>(
+export async function consumeResetFile<Kind extends keyof Messages>(
   dataDir: string,
   kind: Kind,
 ): Promise<Messages[Kind] | undefined> {

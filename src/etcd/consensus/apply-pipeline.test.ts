@@ -11,7 +11,7 @@ import { unshared } from '../sharing/sharing.ts';
 import type { OpenState } from '../state/open-state.ts';
 import { untimed } from '../timing/timing.ts';
 import { ApplyPipeline } from './apply-pipeline.ts';
-import { type Caller, promised } from './caller.ts';
+import { type Caller, callAsPromise } from './caller.ts';
 import type { Answer } from './consensus.ts';
 import { Proposals } from './proposals.ts';
 
@@ -88,7 +88,7 @@ test('callers get their entry’s outcome, and entries without a caller are igno
     applied({ requestId: 3n, outcome: { kind: 'answer', body: emptyBytes, revision: 6 } }),
   ]);
   const wait = (id: bigint): Promise<Answer> =>
-    promised(undefined, (caller) => void proposals.wait(id, caller));
+    callAsPromise(undefined, (caller) => void proposals.wait(id, caller));
   const answered = wait(1n);
   const refused = wait(2n);
   assert.equal(pipeline.apply([]), 9);
@@ -134,7 +134,10 @@ test('a no-space error is returned only after the alarm is raised', async () => 
   const { pipeline, proposals, done } = setUp([
     applied({ requestId: 1n, alarmToRaise, outcome: { kind: 'error', error } }),
   ]);
-  const refused = promised(undefined, (caller: Caller<Answer>) => void proposals.wait(1n, caller));
+  const refused = callAsPromise(
+    undefined,
+    (caller: Caller<Answer>) => void proposals.wait(1n, caller),
+  );
   const told = refused.catch(() => void done.push('told'));
   assert.equal(pipeline.apply([]), 9);
   assert.deepEqual(done, ['alarm']);

@@ -20,7 +20,7 @@ export interface Caller<T> {
 }
 
 /** Adapts a `Caller` API to a promise. Rejects with Canceled if the signal is aborted first. */
-export function promised<T>(
+export function callAsPromise<T>(
   signal: AbortSignal | undefined,
   start: (caller: Caller<T>) => void,
 ): Promise<T> {

@@ -82,8 +82,8 @@ export interface Consensus {
    * Subscribes to changes of leader, term, role or learner state. Returns an unsubscribe function.
    */
   onChange(listener: () => void): () => void;
-  /** True if this member leads, has not paused, and has heard a quorum of late. */
-  leadsForCertain(nowMs: number): boolean;
+  /** True if this member leads, has not paused, and has recently heard from a quorum. */
+  hasLeaderLease(nowMs: number): boolean;
   /**
    * Confirms that this member leads. False if another member leads or no quorum answers in time.
    */

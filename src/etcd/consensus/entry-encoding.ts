@@ -16,7 +16,7 @@ export function encodeEntry(request: InternalRaftRequestInit, requestId: bigint)
 }
 
 /** Like `encodeEntry` for a request without a user, with no intermediate objects. */
-export function encodeDecoded(request: DecodedRequest, requestId: bigint): Uint8Array {
+export function encodeAnonymous(request: DecodedRequest, requestId: bigint): Uint8Array {
   scratchHeader.ID = requestId;
   scratchRequest.put = request.put;
   scratchRequest.txn = request.txn;

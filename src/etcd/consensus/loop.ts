@@ -18,7 +18,7 @@ import { isFromLeader } from '../raft/message.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { AppendWork, Ready, SoftState } from '../raft/ready.ts';
 import type { Wal } from '../wal/wal.ts';
-import { type Caller, promised } from './caller.ts';
+import { type Caller, callAsPromise } from './caller.ts';
 import type {
   Answer,
   Consensus,
@@ -26,16 +26,16 @@ import type {
   ForgetLeaderOutcome,
   ForgetLeaderRequest,
 } from './consensus.ts';
-import { encodeDecoded, encodeEntry } from './entry-encoding.ts';
+import { encodeAnonymous, encodeEntry } from './entry-encoding.ts';
 import { HeldProposals } from './held-proposals.ts';
-import { LeaderCertainty } from './leader-certainty.ts';
-import { LeaderWatch } from './leader-watch.ts';
+import { LeaderFailureDetector } from './leader-failure-detector.ts';
+import { LeaderLease } from './leader-lease.ts';
 import type { Proposal, Proposals } from './proposals.ts';
 import type { ReadIndexOptions } from './read-barrier.ts';
 import { ReadIndex } from './read-barrier.ts';
 import type { SnapshotExchange } from './snapshot-exchange.ts';
 import { StuckLeader } from './stuck-leader.ts';
-import { areTooMany } from './too-many-requests.ts';
+import { exceedsApplyBacklog } from './too-many-requests.ts';
 
 /** What the loop applies committed entries to; `ApplyPipeline` in a member. */
 export interface StateMachine {
@@ -104,7 +104,7 @@ export class ConsensusLoop implements Consensus {
   readonly #rounds: readonly ReadIndex[];
   /** For metrics: the number of late ticks while leading. */
   lateHeartbeats = 0;
-  readonly leaderWatch: LeaderWatch | undefined;
+  readonly failureDetector: LeaderFailureDetector | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #held: HeldProposals;
   readonly #stopping = new AbortController();
@@ -117,7 +117,7 @@ export class ConsensusLoop implements Consensus {
   #leaderHeardMs: number;
   /** When each follower last answered this leader. */
   readonly #answeredMs = new Map<bigint, number>();
-  readonly #certainty: LeaderCertainty;
+  readonly #leaderLease: LeaderLease;
   /** Cached between drives: every request reads it, and only a drive changes the membership. */
   #isLearner: boolean | undefined;
   #driveScheduled = false;
@@ -138,12 +138,12 @@ export class ConsensusLoop implements Consensus {
     this.clusterId = options.clusterId;
     const nowMs = options.clock.monotonicMs();
     this.#leaderHeardMs = nowMs;
-    this.#certainty = new LeaderCertainty(nowMs, options.heartbeatMs, options.electionTimeoutMs);
+    this.#leaderLease = new LeaderLease(nowMs, options.heartbeatMs, options.electionTimeoutMs);
     this.#stuck = new StuckLeader(options);
     this.#held = new HeldProposals(options.electionTimeoutMs);
-    this.leaderWatch =
+    this.failureDetector =
       options.fastFailover &&
-      new LeaderWatch({
+      new LeaderFailureDetector({
         ...options,
         ...options.fastFailover,
         handIn: (input) => this.#handIn(input),
@@ -217,7 +217,7 @@ export class ConsensusLoop implements Consensus {
     }
     this.#handIn(() => {
       const isTaken = this.#options.raft.step(message) === 'accepted';
-      this.leaderWatch?.heard(message);
+      this.failureDetector?.heard(message);
       if (isTaken || message.type !== MessageType.MsgProp) return;
       this.#held.hold(message, this.#options.clock.monotonicMs());
     });
@@ -271,7 +271,7 @@ export class ConsensusLoop implements Consensus {
   }
 
   propose(request: InternalRaftRequestInit, signal?: AbortSignal): Promise<Answer> {
-    return promised(signal, (caller) => this.proposeFor(request, caller));
+    return callAsPromise(signal, (caller) => this.proposeFor(request, caller));
   }
 
   proposeFor(
@@ -281,7 +281,7 @@ export class ConsensusLoop implements Consensus {
   ): void {
     this.#assertAccepting(request);
     const requestId = this.#options.proposals.nextRequestId();
-    const bytes = decoded ? encodeDecoded(decoded, requestId) : encodeEntry(request, requestId);
+    const bytes = decoded ? encodeAnonymous(decoded, requestId) : encodeEntry(request, requestId);
     const { proposals, requestBytesMax } = this.#options;
     if (bytes.length > requestBytesMax) throw proposals.tooLarge(request);
     this.#queued.push(proposals.wait(requestId, caller, request, bytes, decoded));
@@ -301,7 +301,7 @@ export class ConsensusLoop implements Consensus {
     }
     const requestId = this.#options.proposals.nextRequestId();
     const bytes = encodeEntry(request, requestId);
-    return promised(undefined, (caller) => {
+    return callAsPromise(undefined, (caller) => {
       const proposal = this.#options.proposals.wait(requestId, caller, request);
       const isAccepted = this.#options.raft.propose([bytes]) === 'accepted';
       this.#handedIn(proposal, isAccepted, 'NotLeader');
@@ -313,7 +313,7 @@ export class ConsensusLoop implements Consensus {
     signal?: AbortSignal,
   ): Promise<readonly Member[]> {
     this.#assertAccepting();
-    await promised<Answer>(signal, (caller) => {
+    await callAsPromise<Answer>(signal, (caller) => {
       const requestId = this.#options.proposals.nextRequestId();
       const proposal = this.#options.proposals.wait(requestId, caller);
       const result = this.#options.raft.proposeConfChange({ ...change, id: requestId });
@@ -329,7 +329,7 @@ export class ConsensusLoop implements Consensus {
   }
 
   readBarrier(signal?: AbortSignal): Promise<void> {
-    return promised(signal, (caller) => this.readBarrierFor(caller));
+    return callAsPromise(signal, (caller) => this.readBarrierFor(caller));
   }
 
   readBarrierFor(caller: Caller<void>): void {
@@ -378,7 +378,7 @@ export class ConsensusLoop implements Consensus {
       return { did: 'no-longer-so', campaigning: false };
     }
     // The caller's candidate may have the shorter log by now. A suspecting member then stands.
-    if (this.leaderWatch !== undefined) this.#options.raft.suspectLeader();
+    if (this.failureDetector !== undefined) this.#options.raft.suspectLeader();
     if (follows) this.#options.raft.forgetLeader();
     // Refused for a learner, and while a conf change is committed but not applied.
     if (request.campaign) this.#options.raft.campaign();
@@ -392,21 +392,21 @@ export class ConsensusLoop implements Consensus {
     return () => this.#listeners.delete(listener);
   }
 
-  leadsForCertain(nowMs: number): boolean {
-    return this.#options.raft.role === 'leader' && this.#certainty.isCertain(nowMs);
+  hasLeaderLease(nowMs: number): boolean {
+    return this.#options.raft.role === 'leader' && this.#leaderLease.isValid(nowMs);
   }
 
   async ensureLeadership(signal?: AbortSignal): Promise<boolean> {
     if (this.#options.raft.role !== 'leader') return false;
     const askedMs = this.#options.clock.monotonicMs();
-    if (this.leadsForCertain(askedMs)) return true;
+    if (this.hasLeaderLease(askedMs)) return true;
     try {
       // A renewal must not wait behind a long entry, which can outlast its lease.
-      await promised<void>(signal, (caller) => this.#join(this.#confirmations, caller));
+      await callAsPromise<void>(signal, (caller) => this.#join(this.#confirmations, caller));
     } catch {
       return false;
     }
-    this.#certainty.confirmed(askedMs);
+    this.#leaderLease.confirmed(askedMs);
     return this.#options.raft.role === 'leader';
   }
 
@@ -432,14 +432,14 @@ export class ConsensusLoop implements Consensus {
 
   #assertAccepting(request?: InternalRaftRequestInit): void {
     if (this.#refusing) throw new EtcdError('Stopped');
-    if (areTooMany(this.#options, request)) throw new EtcdError('RequestTooManyRequests');
+    if (exceedsApplyBacklog(this.#options, request)) throw new EtcdError('RequestTooManyRequests');
   }
 
   #tick(): void {
     const nowMs = this.#options.clock.monotonicMs();
-    const isLate = this.#certainty.ticked(nowMs, this.#options.raft.takeQuorumHeard());
+    const isLate = this.#leaderLease.ticked(nowMs, this.#options.raft.takeQuorumHeard());
     if (isLate && this.#options.raft.role === 'leader') this.lateHeartbeats += 1;
-    this.leaderWatch?.tick(nowMs);
+    this.failureDetector?.tick(nowMs);
     for (const rounds of this.#rounds) rounds.tick();
     this.#options.proposals.expire(this.#leaderSinceMs, this.#options.electionTimeoutMs);
     const lost = this.#options.proposals.failLost();
@@ -483,7 +483,7 @@ export class ConsensusLoop implements Consensus {
     this.#driving = true;
     try {
       this.#proposeQueued();
-      for (const rounds of this.#rounds) rounds.askGathered();
+      for (const rounds of this.#rounds) rounds.requestBatch();
       const { raft, machine } = this.#options;
       // One bounded batch per turn, so that heartbeats and reads go on while a member catches up.
       let hasApplied = false;
@@ -672,7 +672,7 @@ export class ConsensusLoop implements Consensus {
       this.#leaderSinceMs = this.#options.clock.monotonicMs();
       this.#leaderHeardMs = this.#leaderSinceMs;
       this.#answeredMs.clear();
-      this.#certainty.elected(this.#leaderSinceMs);
+      this.#leaderLease.elected(this.#leaderSinceMs);
       // etcd fails the waiting reads here; asking the new leader is as safe and spares the retry.
       for (const rounds of this.#rounds) rounds.askAgain();
     }

@@ -136,7 +136,7 @@ test('a leader that hears no quorum asks one before its successor’s grace for 
   for (let tick = 1; tick <= 19; tick += 1) {
     if (tick <= 10) await member.hear(MessageType.MsgHeartbeatResp);
     await member.tickAfter(heartbeatMs);
-    certain.push(member.loop.leadsForCertain(tick * heartbeatMs));
+    certain.push(member.loop.hasLeaderLease(tick * heartbeatMs));
   }
   assert.equal(member.loop.status().role, 'leader');
   assert.equal(certain.indexOf(false) + 1, 17);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { emptyBytes } from '../../base/bytes.ts';
-import { type Caller, promised } from './caller.ts';
+import { type Caller, callAsPromise } from './caller.ts';
 import type { Answer } from './consensus.ts';
 import { Proposals } from './proposals.ts';
 
@@ -19,7 +19,10 @@ function setUp(bounds: { pendingMax?: number; pendingBytesMax?: number } = {}) {
     pendingBytesMax: bounds.pendingBytesMax ?? 1_000,
   });
   const wait = (id: bigint, signal?: AbortSignal, bytes = 0): Promise<Answer> =>
-    promised(signal, (caller) => void proposals.wait(id, caller, undefined, new Uint8Array(bytes)));
+    callAsPromise(
+      signal,
+      (caller) => void proposals.wait(id, caller, undefined, new Uint8Array(bytes)),
+    );
   return { clock, proposals, wait };
 }
 
@@ -93,7 +96,7 @@ test('a request times out, and the error says if a leader failure was the cause'
 test('a new leader’s first entry fails only the requests sent to older leaders', async () => {
   const { proposals, clock } = setUp();
   const sentIn = (id: bigint, term?: number): Promise<Answer> =>
-    promised(undefined, (caller) => {
+    callAsPromise(undefined, (caller) => {
       proposals.wait(id, caller).sentInTerm = term;
     });
   const lost = sentIn(1n, 4);
@@ -118,7 +121,8 @@ test('the caller of an entry that is being applied does not time out, and those 
     pendingMax: 9,
     pendingBytesMax: 9,
   });
-  const waitFor = (id: bigint) => promised<Answer>(undefined, (to) => void proposals.wait(id, to));
+  const waitFor = (id: bigint) =>
+    callAsPromise<Answer>(undefined, (to) => void proposals.wait(id, to));
   const [long, next] = [waitFor(1n), waitFor(2n)];
   proposals.applying(1n);
   clock.advance(8_000);

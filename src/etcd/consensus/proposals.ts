@@ -15,7 +15,7 @@ import type { Caller, Cancelable } from './caller.ts';
 import type { Answer } from './consensus.ts';
 import { OwnEntries } from './own-entries.ts';
 import { SequentialIds } from './sequential-ids.ts';
-import { assertMayWait, type PendingBound } from './too-many-requests.ts';
+import { checkPendingLimits, type PendingLimits } from './too-many-requests.ts';
 
 /** Callers that wait for a late answer. A lost entry gives none, so the oldest is dropped. */
 const LATE_MAX = 10_000;
@@ -63,7 +63,7 @@ export class Proposal implements Cancelable, Link<Proposal>, TimedProposal {
   }
 }
 
-export type ProposalsOptions = PendingBound & {
+export type ProposalsOptions = PendingLimits & {
   readonly memberId: bigint;
   readonly clock: Clock;
   /** etcd's request timeout: 5 s + 2 × election timeout. */
@@ -125,7 +125,7 @@ export class Proposals {
     bytes: Uint8Array = emptyBytes,
     decoded?: DecodedRequest,
   ): Proposal {
-    assertMayWait(this.#options, this.#waiting.size, this.#waitingBytes, bytes.length);
+    checkPendingLimits(this.#options, this.#waiting.size, this.#waitingBytes, bytes.length);
     const startedMs = this.#options.clock.monotonicMs();
     // Only small requests are kept decoded: a large one would double its memory to save little.
     const request = bytes.length <= limits.decodedRequestBytesMax ? decoded : undefined;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { promised } from './caller.ts';
+import { callAsPromise } from './caller.ts';
 import { ReadIndex } from './read-barrier.ts';
 
 function setUp() {
@@ -26,14 +26,14 @@ function setUp() {
     return seen;
   };
   const join = (signal?: AbortSignal): Promise<void> =>
-    promised(signal, (caller) => reads.join(caller));
+    callAsPromise(signal, (caller) => reads.join(caller));
   return { clock, asked, reads, idOf, watch, join };
 }
 
 test('callers of one turn share one request', async () => {
   const { reads, asked, idOf, join } = setUp();
   const both = Promise.all([join(), join()]);
-  reads.askGathered();
+  reads.requestBatch();
   assert.equal(asked.length, 1);
   reads.confirmed(idOf(0), 10);
   reads.applied(10);
@@ -44,7 +44,7 @@ test('callers of one turn share one request', async () => {
 test('a barrier is passed only when its index has been applied here', async () => {
   const { reads, idOf, watch, join } = setUp();
   const seen = watch(join());
-  reads.askGathered();
+  reads.requestBatch();
   reads.confirmed(idOf(0), 10);
   reads.applied(9);
   await turns(1);
@@ -57,7 +57,7 @@ test('a barrier is passed only when its index has been applied here', async () =
 test('an answer to an earlier request does not release a later caller', async () => {
   const { reads, idOf, watch, join } = setUp();
   const early = watch(join());
-  reads.askGathered();
+  reads.requestBatch();
   const late = watch(join());
   reads.confirmed(idOf(0), 5);
   reads.applied(100);
@@ -68,7 +68,7 @@ test('an answer to an earlier request does not release a later caller', async ()
 test('an unanswered request is retried with a new id, and either answer counts', async () => {
   const { reads, asked, idOf, clock, join } = setUp();
   const barrier = join();
-  reads.askGathered();
+  reads.requestBatch();
   clock.advance(499);
   reads.tick();
   assert.equal(asked.length, 1);
@@ -84,7 +84,7 @@ test('an unanswered request is retried with a new id, and either answer counts',
 test('a new leader is asked at once', () => {
   const { reads, asked, join } = setUp();
   void join();
-  reads.askGathered();
+  reads.requestBatch();
   reads.askAgain();
   assert.equal(asked.length, 2);
 });
@@ -92,7 +92,7 @@ test('a new leader is asked at once', () => {
 test('callers fail on timeout, cancellation and stop', async () => {
   const { reads, clock, watch, join } = setUp();
   const late = watch(join());
-  reads.askGathered();
+  reads.requestBatch();
   const abort = new AbortController();
   const canceled = watch(join(abort.signal));
   abort.abort();
@@ -112,11 +112,11 @@ test('requests in flight are bounded, and later callers share the next one', () 
   const { reads, asked, idOf, join } = setUp();
   for (let i = 0; i < 40; i += 1) {
     void join();
-    reads.askGathered();
+    reads.requestBatch();
   }
   assert.equal(asked.length, 16);
   reads.confirmed(idOf(0), 1);
   reads.applied(1);
-  reads.askGathered();
+  reads.requestBatch();
   assert.equal(asked.length, 17);
 });

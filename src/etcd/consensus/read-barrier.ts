@@ -87,7 +87,7 @@ export class ReadIndex {
   }
 
   /** Sends the gathered round's request. Called once per turn, after proposals were stepped. */
-  askGathered(): void {
+  requestBatch(): void {
     const round = this.#gathering;
     if (round === undefined || !this.canAsk) return;
     this.#gathering = undefined;

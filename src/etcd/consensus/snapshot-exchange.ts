@@ -11,7 +11,7 @@ import type { WatchHub } from '../watch/watch-hub.ts';
 import { sumOfBytes } from './log-bytes.ts';
 import type { SnapshotPolicy } from './snapshot-policy.ts';
 
-/** The exchange's way back to raft and to the peer list; `ReplicatedLog` in a member. */
+/** The exchange's callbacks into raft and the peer list; `ReplicatedLog` in a member. */
 export interface ExchangeOwner {
   readonly loop: {
     step(message: Message): void;

@@ -14,9 +14,9 @@ type StuckParts = {
 };
 
 /**
- * Hands the leadership over when committed entries wait and nothing of them is applied for a whole
- * request timeout, as behind a store whose disk hangs. Heartbeats go on meanwhile, so no follower
- * would stand for election.
+ * Transfers leadership when applying committed entries makes no progress for a whole request
+ * timeout, for example because the store's disk hangs. Heartbeats continue meanwhile, so no
+ * follower would campaign.
  */
 export class StuckLeader {
   readonly #parts: StuckParts;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { areTooMany } from './too-many-requests.ts';
+import { exceedsApplyBacklog } from './too-many-requests.ts';
 
 const revoke = { leaseRevoke: { ID: 1n } };
 const put = { put: {} };
@@ -12,11 +12,11 @@ test('requests are rejected when more than 5,000 entries wait to be applied', ()
     prefersRevokes,
   });
   for (const request of [put, revoke, undefined]) {
-    assert.equal(areTooMany(load(5_100), request), false);
-    assert.equal(areTooMany(load(5_101), request), true);
+    assert.equal(exceedsApplyBacklog(load(5_100), request), false);
+    assert.equal(exceedsApplyBacklog(load(5_101), request), true);
   }
-  assert.equal(areTooMany(load(5_101, true), put), true);
-  assert.equal(areTooMany(load(5_101, true)), true);
-  assert.equal(areTooMany(load(10_100, true), revoke), false);
-  assert.equal(areTooMany(load(10_101, true), revoke), true);
+  assert.equal(exceedsApplyBacklog(load(5_101, true), put), true);
+  assert.equal(exceedsApplyBacklog(load(5_101, true)), true);
+  assert.equal(exceedsApplyBacklog(load(10_100, true), revoke), false);
+  assert.equal(exceedsApplyBacklog(load(10_101, true), revoke), true);
 });

@@ -13,21 +13,21 @@ type RequestLoad = {
  * True if apply lags so far behind commit that the request must be rejected. With `prefersRevokes`,
  * lease revocations get twice the limit, because they free space.
  */
-export function areTooMany(load: RequestLoad, request?: InternalRaftRequestInit): boolean {
+export function exceedsApplyBacklog(load: RequestLoad, request?: InternalRaftRequestInit): boolean {
   const waiting = load.raft.commitIndex - load.machine.appliedIndex;
   const isPreferred = load.prefersRevokes && request?.leaseRevoke !== undefined;
   return waiting > (isPreferred ? 2 : 1) * limits.commitApplyGapMax;
 }
 
 /** Limits on the number and total size of waiting requests. */
-export type PendingBound = { readonly pendingMax: number; readonly pendingBytesMax: number };
+export type PendingLimits = { readonly pendingMax: number; readonly pendingBytesMax: number };
 
 /**
  * Throws RequestTooManyRequests if one more request would exceed the limits. A single request may
  * always wait, since its size is limited elsewhere.
  */
-export function assertMayWait(
-  { pendingMax, pendingBytesMax }: PendingBound,
+export function checkPendingLimits(
+  { pendingMax, pendingBytesMax }: PendingLimits,
   waiting: number,
   waitingBytes: number,
   bytes: number,

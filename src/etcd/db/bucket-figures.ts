@@ -1,8 +1,8 @@
 import { crc32c } from '@node-rs/crc32';
 import { compareBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { bareMessage } from '../errors.ts';
-import { HashFeed } from '../mvcc/hash-feed.ts';
 import { keyOf } from '../mvcc/key-value.ts';
+import { KvHasher } from '../mvcc/kv-hasher.ts';
 import { type EtcdRevision, parseEtcdRevisionKey } from '../mvcc/revision.ts';
 import type { BboltSource } from '../snap/bbolt-writer.ts';
 import { DbRefusal } from './command.ts';
@@ -80,7 +80,7 @@ function hashPass(source: BboltSource, wanted: number, newest?: NewestRecords) {
   if (wanted > 0 && wanted < compactRevision) {
     throw new DbRefusal(bareMessage('Compacted'));
   }
-  const feed = new HashFeed();
+  const feed = new KvHasher();
   let current = Math.max(1, compactRevision);
   let keys = 0;
   let isAnyLive = false;

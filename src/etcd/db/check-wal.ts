@@ -3,7 +3,7 @@ import { decodeMetadata } from '../proto/generated/etcdserverpb.ts';
 import { decodeEntry, decodeHardState } from '../proto/generated/raftpb.ts';
 import { decodeSnapshot } from '../proto/generated/walpb.ts';
 import { formatId } from '../proto/ids.ts';
-import { lookBehind } from '../wal/lost-records.ts';
+import { inspectTail } from '../wal/lost-records.ts';
 import { RecordType } from '../wal/record.ts';
 import { type Segment, segmentsAmong } from '../wal/segment.ts';
 import { SegmentReader } from '../wal/segment-reader.ts';
@@ -61,7 +61,7 @@ async function readSegment(
       else if (step.kind === 'record') log.record(step.type, step.data, path, offset);
       else if (step.kind !== 'corrupt' && isLast) {
         const torn = step.kind === 'torn' ? step.reason : undefined;
-        const { loss } = await lookBehind(file, offset, fileBytes);
+        const { loss } = await inspectTail(file, offset, fileBytes);
         describeEnd(`at offset ${offset}: `, { file: path }, torn, loss, findings);
         return reader.crc;
       } else if (step.kind === 'end') return reader.crc;

@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { messageOf } from '../../base/error-text.ts';
-import { isNotice } from '../bootstrap/etcd-database.ts';
+import { isPlaceholderDatabase } from '../bootstrap/etcd-database.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { type BboltFile, openBbolt } from '../snap/bbolt-reader.ts';
 import { type BboltSource, planBbolt } from '../snap/bbolt-writer.ts';
@@ -77,7 +77,7 @@ async function memberOfNotice(path: string): Promise<string | undefined> {
   const isOwn =
     resolve(path) === join(dataDir, 'member', 'snap', 'db') &&
     (await nodeDisk.exists(join(dataDir, 'member', 'state')));
-  return isOwn && (await isNotice(nodeDisk, path)) ? dataDir : undefined;
+  return isOwn && (await isPlaceholderDatabase(nodeDisk, path)) ? dataDir : undefined;
 }
 
 /** Explains why a Go etcd's database may be incomplete; undefined if it is complete. */
@@ -139,7 +139,7 @@ export async function assertFile(path: string): Promise<void> {
     throw new DbRefusal(`open ${path}: no such file or directory`);
   }
   if (await isDirectory(path)) throw new DbRefusal(`read ${path}: is a directory`);
-  if (!(await isNotice(nodeDisk, path))) return;
+  if (!(await isPlaceholderDatabase(nodeDisk, path))) return;
   const dataDir = (await memberOfNotice(path)) ?? 'DATA_DIR';
   throw new DbRefusal(
     `${path} holds no data: it is the placeholder that etcd-ts leaves as member/snap/db, while the data ` +

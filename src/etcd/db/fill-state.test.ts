@@ -16,7 +16,7 @@ import { exportBuckets } from '../apply/state-transfer.ts';
 import { type Backend, backendKeyBytesMax, buckets, type Entry } from '../backend/backend.ts';
 import { BulkLoad } from '../backend/bulk-load.ts';
 import { dataName } from '../backend/prepare-file.ts';
-import { ValuePlace } from '../backend/value-place.ts';
+import { ValueRef } from '../backend/value-ref.ts';
 import type { Disk } from '../io/disk.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { etcdRevisionKey } from '../mvcc/revision.ts';
@@ -147,7 +147,7 @@ test('lmdb finds, changes and deletes the entries of loaded trees of any shape',
     await (await openState(dir)).close();
     const load = await BulkLoad.open(nodeDisk, dir, 2 ** 22);
     for (const [key, value] of entries) {
-      load.index.find(key, 0, key.length, new ValuePlace());
+      load.index.find(key, 0, key.length, new ValueRef());
       load.index.set(key, 0, key.length, value);
     }
     await load.finish(yieldToLoop);

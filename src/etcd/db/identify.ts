@@ -5,7 +5,7 @@ import { readApplied } from '../apply/applied-index.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { Membership } from '../membership/membership.ts';
-import { readMarks } from '../mvcc/compaction.ts';
+import { readRevisionMarks } from '../mvcc/compaction.ts';
 import { decodeMetadata } from '../proto/generated/etcdserverpb.ts';
 import { formatId } from '../proto/ids.ts';
 import { segmentsAmong } from '../wal/segment.ts';
@@ -48,7 +48,7 @@ async function identify(call: DbCall): Promise<MemberData> {
       const { metadata } = await readTail(wal, { term, index }, nodeDisk);
       const { ClusterID, NodeID } = decodeMetadata(metadata);
       const { voters, learners } = Membership.load(txn).confState();
-      const { last, scheduled, finished } = readMarks(txn);
+      const { last, scheduled, finished } = readRevisionMarks(txn);
       const lastSegment = segmentsAmong(await readdir(wal)).at(-1)?.name ?? '';
       return {
         clusterID: formatId(ClusterID),

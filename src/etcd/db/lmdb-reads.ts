@@ -1,8 +1,8 @@
 import { compareBytes } from '../../base/bytes.ts';
 import type { Bucket, Entry, RangeOptions, ReadTxn } from '../backend/backend.ts';
 import {
-  boundsBelow,
   childAt,
+  childBounds,
   headerBytes,
   isLeaf,
   type KeyBounds,
@@ -24,7 +24,7 @@ import {
   valueLengthAt,
   valueStartAt,
 } from '../backend/lmdb-page.ts';
-import type { ValuePlace } from '../backend/value-place.ts';
+import type { ValueRef } from '../backend/value-ref.ts';
 import { DamagedPage, type LmdbFile } from './lmdb-file.ts';
 
 /** lmdb's own bound for the depth of a tree. */
@@ -78,7 +78,7 @@ export class LmdbReads implements ReadTxn {
     return this.#guarded(bucket, () => this.#find(page, key));
   }
 
-  find(bucket: Bucket, key: Uint8Array, place: ValuePlace): boolean {
+  find(bucket: Bucket, key: Uint8Array, place: ValueRef): boolean {
     return place.owned(this.get(bucket, key));
   }
 
@@ -136,7 +136,7 @@ export class LmdbReads implements ReadTxn {
       const children: Below[] = [];
       const count = keyCountOf(page);
       for (let i = 0; i < count; i++) {
-        const bounds = boundsBelow(page, i, at);
+        const bounds = childBounds(page, i, at);
         if (bounds.to !== undefined && compareBytes(bounds.to, from) <= 0) continue;
         if (bounds.from !== undefined && to !== undefined && compareBytes(bounds.from, to) >= 0) {
           break;

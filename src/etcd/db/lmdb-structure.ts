@@ -1,8 +1,8 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { noProgress, type Progress } from '../../base/progress.ts';
 import {
-  boundsBelow,
   childAt,
+  childBounds,
   isLeaf,
   type KeyOrder,
   keyAt,
@@ -137,7 +137,7 @@ class StructureCheck {
       counts.branches += 1;
       for (let i = keyCountOf(page) - 1; i >= 0; i--) {
         const number = childAt(page, nodeAt(page, i));
-        stack.push({ number, depth: at.depth + 1, ...boundsBelow(page, i, at) });
+        stack.push({ number, depth: at.depth + 1, ...childBounds(page, i, at) });
       }
     }
     this.#entries += counts.entries;

@@ -1,6 +1,6 @@
 import { systemClock } from '../../base/clock.ts';
 import { encodeHash, PasswordHasher } from '../auth/password-hasher.ts';
-import { leaveResetFile, takeResetFile } from '../bootstrap/root-reset-files.ts';
+import { consumeResetFile, writeResetFile } from '../bootstrap/root-reset-files.ts';
 import { limits } from '../config/limits.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { type DbCommand, DbInUse, DbRefusal, ExitCode, operand } from './command.ts';
@@ -56,16 +56,16 @@ async function isInUse(dataDir: string): Promise<boolean> {
 
 async function askMember(dataDir: string, hashedPassword: string): Promise<void> {
   const expiresMs = systemClock.wallMs() + ANSWER_MS;
-  await leaveResetFile(dataDir, 'request', { hashedPassword, expiresMs });
+  await writeResetFile(dataDir, 'request', { hashedPassword, expiresMs });
   while (systemClock.wallMs() < expiresMs) {
     await systemClock.after(POLL_MS);
-    const answer = await takeResetFile(dataDir, 'answer');
+    const answer = await consumeResetFile(dataDir, 'answer');
     if (answer?.hashedPassword !== hashedPassword) continue;
     if (answer.error === undefined) return;
     throw new DbRefusal(answer.error);
   }
   throw new DbRefusal(
-    (await takeResetFile(dataDir, 'request')) === undefined
+    (await consumeResetFile(dataDir, 'request')) === undefined
       ? 'the member took the request and did not answer: see its log, and try again'
       : 'the member did not take the request: it is still starting, or runs 0.4.0 or older',
   );

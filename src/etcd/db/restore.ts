@@ -3,7 +3,7 @@ import { CopyingCursor, type PlacedCursor } from '../../base/cursor.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
 import type { BucketImport } from '../apply/state-import.ts';
 import type { LmdbBackend } from '../backend/lmdb-backend.ts';
-import { foundingLog, type Identity, newClusterIdentity } from '../bootstrap/new-cluster.ts';
+import { type Identity, initialLog, newClusterIdentity } from '../bootstrap/new-cluster.ts';
 import { newClusterProblem, resolveUrl } from '../config/bootstrap-checks.ts';
 import { limits } from '../config/limits.ts';
 import { parseInitialCluster, parseUrls } from '../config/urls.ts';
@@ -286,7 +286,7 @@ async function makeLog(dir: NewDataDir, identity: Identity): Promise<void> {
     segmentBytes: limits.walFirstSegmentBytes,
   });
   try {
-    const { entries, hardState } = foundingLog(members);
+    const { entries, hardState } = initialLog(members);
     await wal.append(entries, hardState, true);
     const confState = confStateOf(members);
     await wal.saveSnapshot({ index: entries.length, term: 1, confState });

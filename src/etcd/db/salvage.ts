@@ -12,7 +12,7 @@ import {
 import { partialKey, partialMark } from '../backend/commit-parts.ts';
 import type { Meta } from '../backend/lmdb-page.ts';
 import { limits } from '../config/limits.ts';
-import { forgoSweep, mayHoldOrphans } from '../mvcc/compaction.ts';
+import { mayHoldOrphans, skipOrphanSweep } from '../mvcc/compaction.ts';
 import { isTombstone, keyValueOf } from '../mvcc/history-record.ts';
 import { etcdRevisionKey, historyKeyBytes, mainOf, subOf } from '../mvcc/revision.ts';
 import { parseHistoryRecord } from './check-keys.ts';
@@ -138,7 +138,7 @@ class Salvage {
     if (rebuilds) await this.#rebuild();
     this.#backend.write((txn) => {
       txn.delete('local', partialKey);
-      if ('index' in this.#lostEntries || 'index_long' in this.#lostEntries) forgoSweep(txn);
+      if ('index' in this.#lostEntries || 'index_long' in this.#lostEntries) skipOrphanSweep(txn);
     });
     await this.#backend.checkpoint();
     return {

@@ -11,7 +11,7 @@ import { readCheckpoint } from '../backend/checkpoint-file.ts';
 import { LmdbBackend, openLmdbToRead } from '../backend/lmdb-backend.ts';
 import { checkpointName, dataName, metaBytes } from '../backend/prepare-file.ts';
 import { DataDir, isOutline } from '../bootstrap/data-dir.ts';
-import { notedLearnersMax } from '../bootstrap/learner-limit.ts';
+import { readLearnersMax } from '../bootstrap/learner-limit.ts';
 import { formatRefusal } from '../bootstrap/newer-format.ts';
 import type { Disk, DiskLock } from '../io/disk.ts';
 import { DiskLockedError } from '../io/disk.ts';
@@ -124,7 +124,7 @@ async function inCopy<T>(
       const tail = await readTail(dir.wal, readApplied(backend.latest), disk);
       await replayLog(backend, tail, {
         leaseTtlSecondsMin: leaseTtlSecondsMin(electionTimeoutMsDefault),
-        learnersMax: await notedLearnersMax(dir, disk),
+        learnersMax: await readLearnersMax(dir, disk),
       });
       return await use(exportBuckets(backend.latest), backend.latest);
     } finally {

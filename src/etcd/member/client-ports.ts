@@ -106,7 +106,7 @@ export class ClientPorts {
       const { endings } = connections;
       this.#muxes.push(await PortMux.listen(port.address, { ...sides, endings }, security, room));
     } catch (cause) {
-      throw cannotServe(port.text, cause);
+      throw listenError(port.text, cause);
     }
   }
 
@@ -128,7 +128,7 @@ export type UrlPort = {
   readonly urls: readonly MemberUrl[];
 };
 
-export function cannotServe(url: string, cause: unknown): Error {
+export function listenError(url: string, cause: unknown): Error {
   return new Error(`cannot serve ${url}`, { cause });
 }
 

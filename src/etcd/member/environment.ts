@@ -7,8 +7,8 @@ import { PasswordHasher, type PasswordHasherOptions } from '../auth/password-has
 import { convertEtcd } from '../bootstrap/conversion.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';
 import { checkDataDirKind } from '../bootstrap/data-dir-kind.ts';
-import { checkForceWord, isToBeForced } from '../bootstrap/force-once.ts';
-import { noteLearnersMax } from '../bootstrap/learner-limit.ts';
+import { checkForceToken, shouldForceNewCluster } from '../bootstrap/force-once.ts';
+import { recordLearnersMax } from '../bootstrap/learner-limit.ts';
 import type { Config } from '../config/config.ts';
 import type { DiskLock } from '../io/disk.ts';
 import { HttpPeerTransport, type HttpPeerTransportOptions } from '../peer/http-transport.ts';
@@ -93,7 +93,7 @@ async function claim(config: Config, log: Log): Promise<Claim> {
   await checkDataDirKind(disk, dir.root, log);
   await dir.refuseUnfinished(disk);
   await preflightPorts(config, dir, disk);
-  checkForceWord(config.forceNewClusterOnce);
+  checkForceToken(config.forceNewClusterOnce);
   await checkSecurity(config, log);
   await openAuth(config.auth, systemEnvironment);
   const lock = await dir.lock(disk);
@@ -103,8 +103,12 @@ async function claim(config: Config, log: Log): Promise<Claim> {
     const { electionTimeoutMs, quotaBytes, holdsClusterVersion, learnersMax } = config;
     const conversion = { dir, disk, clock, log: log.child('takeover'), learnersMax };
     await convertEtcd({ ...conversion, electionTimeoutMs, quotaBytes, holdsClusterVersion });
-    await noteLearnersMax(dir, disk, learnersMax);
-    const isForced = await isToBeForced(dir, config.forceNewClusterOnce, log.child('boot'));
+    await recordLearnersMax(dir, disk, learnersMax);
+    const isForced = await shouldForceNewCluster(
+      dir,
+      config.forceNewClusterOnce,
+      log.child('boot'),
+    );
     return { dir, lock, security, isForced };
   } catch (error) {
     await lock.release();

@@ -7,7 +7,7 @@ import { AlarmRequest_AlarmAction, AlarmType } from '../proto/generated/etcdserv
 import { type GuardedMember, VolumeGuard } from '../storage/volume-guard.ts';
 import type { OpenedMember } from './open-member.ts';
 
-/** For so long after a start, a peer that is not connected is not taken for missing. */
+/** The grace period after startup, in which an unconnected peer does not count as down. */
 const connectingMs = 10_000;
 
 /** Connects the guard of the volumes to a member. Undefined if its volumes cannot be measured. */

@@ -3,7 +3,7 @@ import { EventEmitter, once } from 'node:events';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { silentLog } from '../../base/log.ts';
-import { advanceElection, type Participant, publish } from './joining.ts';
+import { advanceElectionTicks, type Participant, publish } from './joining.ts';
 
 test('a member that is alone stands for election until raft lets it lead', async () => {
   const clock = new ManualClock();
@@ -23,7 +23,7 @@ test('a member that is alone stands for election until raft lets it lead', async
     log: silentLog,
   } as unknown as Participant;
   let isOver = false;
-  const led = advanceElection(member).then(() => {
+  const led = advanceElectionTicks(member).then(() => {
     isOver = true;
   });
   for (let i = 0; i < 10 && !isOver; i += 1) {

@@ -27,7 +27,7 @@ const ALONE_TRIES = 100;
  * etcd's initial-election-tick-advance: a member that starts alone need not wait for a leader that
  * cannot exist; one whose peers answer would have heard from a leader within two ticks.
  */
-export async function advanceElection(member: Participant): Promise<void> {
+export async function advanceElectionTicks(member: Participant): Promise<void> {
   const { config, replicatedLog, peers, clock } = member;
   const { loop } = replicatedLog;
   const ticks = config.electionTimeoutTicks;
@@ -106,7 +106,7 @@ const HAND_OVER_TRIES = 2;
  * Transfers leadership to the connected voter with the longest log, or else to the next. If none
  * takes it, the others hold an election after this member has stopped.
  */
-export async function handOver(member: Participant): Promise<void> {
+export async function handOverLeadership(member: Participant): Promise<void> {
   const { config, replicatedLog, peers, clock, log } = member;
   const { loop } = replicatedLog;
   const voters = replicatedLog

@@ -3,7 +3,7 @@ import { servedEtcdVersion } from '../../version.ts';
 import type { Endings } from '../calls/endings.ts';
 import type { Config } from '../config/config.ts';
 import { type GateName, gateStage } from '../config/feature-gates.ts';
-import type { LeaderWatch } from '../consensus/leader-watch.ts';
+import type { LeaderFailureDetector } from '../consensus/leader-failure-detector.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
 import type { EtcdMetrics } from '../metrics/etcd-metrics.ts';
 import { AlarmType } from '../proto/generated/etcdserverpb.ts';
@@ -35,7 +35,7 @@ export function sampleBeforeScrapes(
   }
   metrics.beforeScrape(() => {
     sampleServer(metrics, state, replicatedLog);
-    if (loop.leaderWatch !== undefined) sampleLeaderWatch(metrics, loop.leaderWatch);
+    if (loop.failureDetector !== undefined) sampleFailureDetector(metrics, loop.failureDetector);
     sampleProcess(metrics);
     sampleStore(metrics, state, hub);
   });
@@ -66,7 +66,7 @@ export function sampleEndings({ server }: EtcdMetrics, { totals }: Endings): voi
   for (const [reason, total] of Object.entries(totals)) server.endings.inc({ reason }, total);
 }
 
-function sampleLeaderWatch({ server }: EtcdMetrics, watch: LeaderWatch): void {
+function sampleFailureDetector({ server }: EtcdMetrics, watch: LeaderFailureDetector): void {
   server.leaderSuspicions.reset();
   server.leadersForgotten.reset();
   for (const reason of ['refused', 'silent'] as const) {

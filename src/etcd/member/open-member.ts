@@ -4,8 +4,8 @@ import { quotaNotices } from '../alarm/quota.ts';
 import { boot } from '../bootstrap/boot.ts';
 import type { Boot } from '../bootstrap/boot-state.ts';
 import type { DataDir } from '../bootstrap/data-dir.ts';
-import { noteFirstRevision } from '../bootstrap/first-revision.ts';
-import { noteForced } from '../bootstrap/force-once.ts';
+import { recordFirstRevision } from '../bootstrap/first-revision.ts';
+import { recordForceToken } from '../bootstrap/force-once.ts';
 import { type Origin, openOrigin } from '../bootstrap/origin.ts';
 import { requireOwnData } from '../bootstrap/own-data.ts';
 import { Endings } from '../calls/endings.ts';
@@ -95,10 +95,10 @@ export async function openMember(
       metrics: walMetrics(metrics, storage),
     },
   });
-  if (isForced) await noteForced(dir, config.forceNewClusterOnce);
+  if (isForced) await recordForceToken(dir, config.forceNewClusterOnce);
   await requireOwnData(config, booted, membersOf(state, booted), security.dialer, clock);
   state.identify(booted.memberId);
-  await noteFirstRevision(state.current, booted);
+  await recordFirstRevision(state.current, booted);
   auth.simpleTokens.ignoreUpTo(booted.entries.at(-1)?.index ?? booted.snapshotIndex);
   const opened = { dir, lock, security, state, auth, boot: booted, origin, metrics, storage };
   return { config, log, environment, contention, ...opened };

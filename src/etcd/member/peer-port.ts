@@ -25,13 +25,13 @@ import { formatId } from '../proto/ids.ts';
 import type { ClusterService } from '../service/cluster.ts';
 import type { LeaseService } from '../service/lease.ts';
 import type { LiveState } from '../state/live-state.ts';
-import type { EntryGate } from './first-contact.ts';
 import type { OpenedMember } from './open-member.ts';
 import { peerListeners } from './security.ts';
+import type { StartupGate } from './startup-gate.ts';
 
 /** The running member as its peer port sees it. Its fields are read only once the port listens. */
 interface PortOwner {
-  readonly gate: EntryGate;
+  readonly gate: StartupGate;
   readonly version: VersionSource;
   readonly replicatedLog: ReplicatedLog;
   readonly services: { readonly cluster: ClusterService; readonly lease: LeaseService };
@@ -107,7 +107,7 @@ class MemberPeerHandlers implements PeerHandlers {
 
   peerDisconnected(id: bigint, evidence: DisconnectEvidence): void {
     this.#log.warn('lost the connection to a peer', { peer: formatId(id), evidence });
-    if (evidence === 'refused') this.#loop.leaderWatch?.refused(id);
+    if (evidence === 'refused') this.#loop.failureDetector?.refused(id);
   }
 
   async receiveSnapshot(message: Message, database: AsyncIterable<Uint8Array>): Promise<void> {

@@ -7,7 +7,7 @@ import { isLockedByAnother } from '../db/file-locks.ts';
 import type { Disk } from '../io/disk.ts';
 import type { ListenAddress } from '../transport/listen.ts';
 import { PortMux } from '../transport/port-mux.ts';
-import { cannotServe, clientPortsOf, portsOf } from './client-ports.ts';
+import { clientPortsOf, listenError, portsOf } from './client-ports.ts';
 
 /**
  * Opens and closes every port once before a first start writes anything. A wrong address, a busy
@@ -42,7 +42,7 @@ async function tryPorts(config: Config): Promise<void> {
       try {
         open.push(await listen(address, urls, clientTls));
       } catch (cause) {
-        throw cannotServe(text, cause);
+        throw listenError(text, cause);
       }
     }
   } finally {

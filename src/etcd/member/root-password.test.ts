@@ -9,7 +9,7 @@ import { freePort } from '../../../test/support/network/ports.ts';
 import { messageWithCauses } from '../../base/error-text.ts';
 import { type Log, silentLog } from '../../base/log.ts';
 import { type Environment, systemEnvironment } from './environment.ts';
-import { founderPassword, type RootPassword } from './root-password.ts';
+import { initialRootPassword, type RootPassword } from './root-password.ts';
 import { RunningMember } from './running-member.ts';
 
 /** Real members. Whatever `host` they believe to listen on, their ports are on loopback. */
@@ -115,7 +115,7 @@ test('a founder closes restored data before it opens its port, until its cluster
     const env = { ETCDTS_FOUNDER_ROOT_PASSWORD_FILE: 'file', ETCDTS_FOUNDER_STATE: state };
     return start(
       '127.0.0.1',
-      founderPassword(env, () => password),
+      initialRootPassword(env, () => password),
     );
   };
   const settled = await startIn('existing', 'secret');

@@ -21,7 +21,7 @@ const founderVariable = 'ETCDTS_FOUNDER_ROOT_PASSWORD_FILE';
  * keeps its variables, so the state says when the cluster has formed: a later start must not undo
  * `auth disable`.
  */
-export function founderPassword(
+export function initialRootPassword(
   env: Readonly<Record<string, string | undefined>>,
   read: (path: string) => string,
 ): RootPassword | undefined {

@@ -2,7 +2,7 @@
 import { messageOf } from '../../base/error-text.ts';
 import { rootName } from '../auth/auth-info.ts';
 import type { AuthStore } from '../auth/auth-store.ts';
-import { leaveResetFile, takeResetFile } from '../bootstrap/root-reset-files.ts';
+import { consumeResetFile, writeResetFile } from '../bootstrap/root-reset-files.ts';
 import { asRoot } from '../service/access.ts';
 import type { Participant } from './joining.ts';
 
@@ -24,14 +24,14 @@ export async function serveRootResets(member: Member): Promise<void> {
 /** The request is removed first, so a crash never repeats it. */
 async function answerRootReset(member: Member): Promise<void> {
   const { config, clock, log } = member;
-  const request = await takeResetFile(config.dataDir, 'request');
+  const request = await consumeResetFile(config.dataDir, 'request');
   if (request === undefined) return;
   const { hashedPassword, expiresMs } = request;
   if (!(clock.wallMs() < expiresMs)) throw new Error('the request has expired');
   const error = await changePassword(member, hashedPassword).then(() => undefined, messageOf);
   if (error === undefined) log.warn("reset root's password, as asked through the data directory");
   else log.warn("failed to reset root's password", { error });
-  await leaveResetFile(config.dataDir, 'answer', { hashedPassword, error });
+  await writeResetFile(config.dataDir, 'answer', { hashedPassword, error });
 }
 
 /** The entry is that of `etcdctl user passwd`, so every release and Go etcd apply it. */

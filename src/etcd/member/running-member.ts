@@ -14,17 +14,17 @@ import type { LiveState } from '../state/live-state.ts';
 import { type VolumeGuard, withSpaceAdvice } from '../storage/volume-guard.ts';
 import type { RequestTiming } from '../timing/timing.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
-import { checkAtStart, MemberDuties } from './duties.ts';
+import { BackgroundTasks, runInitialCorruptCheck } from './background-tasks.ts';
 import { type Environment, type OpenPorts, systemEnvironment } from './environment.ts';
-import { EntryGate, hearPeers } from './first-contact.ts';
 import { createVolumeGuard } from './guarded-member.ts';
-import { advanceElection, handOver, type Participant, publish } from './joining.ts';
+import { advanceElectionTicks, handOverLeadership, type Participant, publish } from './joining.ts';
 import { requestTiming, sampleBeforeScrapes } from './metrics.ts';
 import { type OpenedMember, openMember } from './open-member.ts';
 import { createPeerPort } from './peer-port.ts';
 import { checkQuotaAtStart } from './quota-at-start.ts';
 import { applyRootPassword, type RootPassword } from './root-password.ts';
 import { createHub, createServices, type MemberServices } from './services.ts';
+import { awaitPeerApproval, StartupGate } from './startup-gate.ts';
 
 export type MemberEnded =
   | { readonly kind: 'removed' }
@@ -43,7 +43,7 @@ export class RunningMember implements Participant {
   readonly config: Config;
   readonly log: Log;
   readonly clock: Clock;
-  readonly gate: EntryGate;
+  readonly gate: StartupGate;
   readonly version: VersionSource;
   readonly peers: PeerTransport;
   readonly replicatedLog: ReplicatedLog;
@@ -53,7 +53,7 @@ export class RunningMember implements Participant {
   readonly #beganEmpty: boolean;
   readonly #timing: RequestTiming;
   readonly #hub: WatchHub;
-  readonly #duties: MemberDuties;
+  readonly #backgroundTasks: BackgroundTasks;
   readonly #volume: VolumeGuard | undefined;
   #ports: OpenPorts | undefined;
   #stopping: Promise<void> | undefined;
@@ -73,7 +73,7 @@ export class RunningMember implements Participant {
   ): Promise<RunningMember> {
     try {
       const opened = await openMember(config, log, environment);
-      await checkAtStart(opened);
+      await runInitialCorruptCheck(opened);
       const member = new RunningMember(opened, rootPassword);
       await member.#run();
       return member;
@@ -104,7 +104,7 @@ export class RunningMember implements Participant {
     this.config = config;
     this.log = log;
     this.clock = clock;
-    this.gate = new EntryGate(boot.isUntried && replicatedLog.members().length > 1);
+    this.gate = new StartupGate(boot.hasSeenNoLeader && replicatedLog.members().length > 1);
     this.version = versionSource(state);
     this.peers = peers;
     this.replicatedLog = replicatedLog;
@@ -113,7 +113,7 @@ export class RunningMember implements Participant {
     this.#beganEmpty = state.position().index === 0;
     this.#timing = timing;
     this.#hub = hub;
-    this.#duties = new MemberDuties(opened, replicatedLog);
+    this.#backgroundTasks = new BackgroundTasks(opened, replicatedLog);
     this.#volume = createVolumeGuard(opened, replicatedLog, peers);
     this.services = createServices({
       config,
@@ -157,7 +157,7 @@ export class RunningMember implements Participant {
     if (this.#volume !== undefined) await this.#volume.start();
     await replicatedLog.start();
     if (!this.gate.isClosed) replicatedLog.loop.start();
-    this.#duties.start();
+    this.#backgroundTasks.start();
     sampleBeforeScrapes(this.#opened, replicatedLog, this.#hub);
     this.#ports = await environment.clientPorts({
       config,
@@ -182,7 +182,7 @@ export class RunningMember implements Participant {
     const { gate, clock, replicatedLog } = this;
     const { boot, state, dir, security } = this.#opened;
     const firstRevision = state.current.backend.read(readFirstRevision);
-    const heard = hearPeers({
+    const heard = awaitPeerApproval({
       claimed: { ...boot, firstRevision, members: replicatedLog.members(), dataDir: dir.root },
       gate,
       dialer: security.dialer,
@@ -198,7 +198,7 @@ export class RunningMember implements Participant {
       gate.open();
       replicatedLog.loop.start();
     }
-    if (this.config.initialElectionTickAdvance) void advanceElection(this);
+    if (this.config.initialElectionTickAdvance) void advanceElectionTicks(this);
     await this.#join();
   }
 
@@ -240,7 +240,7 @@ export class RunningMember implements Participant {
     const { storage, state, boot, lock } = this.#opened;
     if (how === 'hand-over') await this.#leave();
     else this.replicatedLog.loop.refuseRequests();
-    this.#duties.stop();
+    this.#backgroundTasks.stop();
     if (this.#volume !== undefined) await this.#volume.stop();
     await storage.stop();
     await this.#ports?.stop();
@@ -263,11 +263,11 @@ export class RunningMember implements Participant {
       const over = new AbortController();
       const delay = this.clock.after(delayMs, over.signal).catch(() => {});
       this.log.info('serving until the shutdown delay is over', { 'delay-ms': delayMs });
-      await handOver(this);
+      await handOverLeadership(this);
       await Promise.race([delay, this.stopped]);
       over.abort();
     }
-    await handOver(this);
+    await handOverLeadership(this);
   }
 
   /** Ends the member after the log or a peer reported its removal from the cluster. */

@@ -2,11 +2,11 @@ import { isBefore } from '../../base/bytes.ts';
 import { type Change, deltaOf } from './change.ts';
 import {
   BlockList,
+  copyKey,
   type EntryForm,
   isSameEnd,
+  type KeyChange,
   ListBlock,
-  type Noted,
-  ownKey,
 } from './list-block.ts';
 
 export type BlockCacheBounds = {
@@ -31,11 +31,11 @@ const keptShare = 3 / 4;
 const missedPerEviction = 2;
 
 /** The changes since a sliced read began; they are applied to the blocks it adds to the cache. */
-export class Fill {
-  readonly changes: Noted[] = [];
+export class CacheFill {
+  readonly changes: KeyChange[] = [];
   isTooMuch = false;
 
-  note(change: Noted): void {
+  note(change: KeyChange): void {
     if (this.changes.length < fillChangesMax) this.changes.push(change);
     else this.isTooMuch = true;
   }
@@ -54,7 +54,7 @@ export class BlockCache {
   readonly bounds: BlockCacheBounds;
   readonly #current = new BlockList();
   readonly #past = new Map<number, BlockList>();
-  readonly #fills = new Set<Fill>();
+  readonly #fills = new Set<CacheFill>();
   #lastReader = 0;
   #missedBytes = 0;
 
@@ -100,7 +100,7 @@ export class BlockCache {
         this.#current.sizeBytes += block.sizeBytes - sizeBytes;
       }
       if (this.#fills.size === 0) continue;
-      const noted = { ...change, key: ownKey(key) };
+      const noted = { ...change, key: copyKey(key) };
       for (const fill of this.#fills) fill.note(noted);
     }
   }
@@ -116,13 +116,13 @@ export class BlockCache {
     for (const old of this.#past.keys()) if (old < revision) this.#past.delete(old);
   }
 
-  openFill(): Fill {
-    const fill = new Fill();
+  openFill(): CacheFill {
+    const fill = new CacheFill();
     this.#fills.add(fill);
     return fill;
   }
 
-  closeFill(fill: Fill): void {
+  closeFill(fill: CacheFill): void {
     this.#fills.delete(fill);
   }
 
@@ -141,7 +141,7 @@ export class BlockCache {
   }
 
   /** Adds adjacent blocks. `fill` holds the changes since the state they were read from. */
-  putCurrent(blocks: readonly ListBlock[], fill: Fill | undefined): void {
+  putCurrent(blocks: readonly ListBlock[], fill: CacheFill | undefined): void {
     const [first, last] = [blocks[0], blocks.at(-1)];
     if (first === undefined || last === undefined || fill?.isTooMuch === true) return;
     for (const change of fill?.changes ?? []) {

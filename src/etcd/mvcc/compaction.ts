@@ -4,15 +4,15 @@ import type { Clock } from '../../base/clock.ts';
 import type { Pace } from '../../base/pace.ts';
 import type { Backend, ReadTxn, WriteTxn } from '../backend/backend.ts';
 import { KeyFilter } from '../backend/key-filter.ts';
-import { ValuePlace } from '../backend/value-place.ts';
+import { ValueRef } from '../backend/value-ref.ts';
 import { limits } from '../config/limits.ts';
-import { type DoomedRecord, DoomedRecords } from './doomed-records.ts';
-import { HashFeed } from './hash-feed.ts';
 import { findSpan, HashedSpans, type Span, spanRecordsMin } from './hashed-spans.ts';
 import { isTombstone, keyValueOf, readHistoryHeader } from './history-record.ts';
 import { IndexHead } from './index-record.ts';
 import type { KeyIndex } from './key-index.ts';
 import { keyOf } from './key-value.ts';
+import { KvHasher } from './kv-hasher.ts';
+import { type ObsoleteRecord, ObsoleteRecords } from './obsolete-records.ts';
 import type { ReadAhead } from './read-ahead.ts';
 import {
   etcdRevisionKey,
@@ -65,7 +65,7 @@ type CompactionContext = {
   readonly stepRecords: number;
   /** Those of the compaction that ended at this one's `from`, or none. */
   readonly spans: readonly Span[];
-  readonly ahead: Pick<ReadAhead, 'history' | 'records' | 'doomed'>;
+  readonly ahead: Pick<ReadAhead, 'history' | 'records' | 'obsolete'>;
   /** Resolves when the next step may run. False means stop; a restart resumes the job. */
   readonly nextStep: (rests: boolean) => Promise<boolean>;
   /** The store's current revision. */
@@ -97,7 +97,7 @@ export type CompactionEnd = {
  * tombstones before `to`. It reads the history up to `to`, and returns undefined if it is stopped.
  *
  * A record up to `from` is compared with the index, so whatever an earlier compaction left goes
- * now. A later one dooms its predecessor, which is cheaper; `from` must be late enough that no
+ * now. A later one marks its predecessor, which is cheaper; `from` must be late enough that no
  * record after it has been deleted. A sweep has `from` equal to `to`. A span that the previous
  * compaction has compared is skipped, unless a later record replaces one of its own. It is then
  * read for its hash, and only the replaced records are looked up.
@@ -122,7 +122,7 @@ export async function runCompaction(
 
 const scratchHead = new IndexHead();
 const scratchKey = historyKey(0, 0);
-const scratchPlace = new ValuePlace({ isOfScan: true });
+const scratchPlace = new ValueRef({ isOfScan: true });
 
 class Compaction {
   /** Versions, counted as etcd does. */
@@ -131,9 +131,9 @@ class Compaction {
   readonly #from: number;
   readonly #to: number;
   readonly #wantsHash: boolean;
-  readonly #feed = new HashFeed();
+  readonly #feed = new KvHasher();
   readonly #kept = new HashedSpans(this.#feed);
-  readonly #doomed = new DoomedRecords();
+  readonly #obsolete = new ObsoleteRecords();
   /** Before the revision `end`, only the records in this filter can have been replaced. */
   #replaced: { readonly end: number; readonly filter: KeyFilter } | undefined;
   #seenRevision: number;
@@ -162,7 +162,7 @@ class Compaction {
     const isDone =
       (await this.#scanOld()) &&
       (await this.#scan(this.#from + 1, this.#to + 1, this.#visitNew.bind(this))) &&
-      (await this.#deleteDoomed());
+      (await this.#deleteObsolete());
     if (!isDone) return undefined;
     backend.write((txn) => {
       const mark = etcdRevisionKey(this.#to, 0, false);
@@ -243,7 +243,7 @@ class Compaction {
       this.#credit -= step.records;
       this.#stepLeft -= next === undefined ? (spanRecordsMin + step.records) / stepRecords : 1;
       this.#stepLeft -= step.bytes / limits.compactionStepBytesMax;
-      if (this.#doomed.isFull && !(await this.#deleteDoomed())) return false;
+      if (this.#obsolete.isFull && !(await this.#deleteObsolete())) return false;
     }
     return true;
   }
@@ -268,7 +268,7 @@ class Compaction {
       if (this.#from < this.#to) return;
       this.#orphans += 1;
     }
-    this.#doomed.add(main, sub, tombstone);
+    this.#obsolete.add(main, sub, tombstone);
     this.deletedCount += 1;
   }
 
@@ -280,29 +280,29 @@ class Compaction {
   #visitNew(main: number, sub: number, record: Uint8Array): void {
     const { previous, previousIsTombstone, tombstone } = readHistoryHeader(record, main);
     if (this.#wantsHash) this.#feed.record(main, sub, tombstone, keyValueOf(record));
-    // An old predecessor, or a tombstone before `to`, was doomed when it was visited.
+    // An old predecessor, or a tombstone before `to`, was marked when it was visited.
     if (previous !== undefined && previous.main > this.#from) {
-      const isDoomed = previousIsTombstone && previous.main < this.#to;
-      if (!isDoomed) this.#doomed.add(previous.main, previous.sub, false);
+      const isObsolete = previousIsTombstone && previous.main < this.#to;
+      if (!isObsolete) this.#obsolete.add(previous.main, previous.sub, false);
       if (!previousIsTombstone) this.deletedCount += 1;
     }
     if (!tombstone || main >= this.#to) return;
-    this.#doomed.add(main, sub, true);
+    this.#obsolete.add(main, sub, true);
     this.deletedCount += 1;
   }
 
   /** Returns false if the job was stopped. */
-  async #deleteDoomed(): Promise<boolean> {
+  async #deleteObsolete(): Promise<boolean> {
     const { backend, index, batch, timed, stepRecords } = this.#context;
     const batchMax = batch?.recordsMax ?? Number.POSITIVE_INFINITY;
-    const doomed = this.#doomed.take();
-    while (this.#doomed.size > 0) {
+    const obsolete = this.#obsolete.take();
+    while (this.#obsolete.size > 0) {
       if (this.#batched >= batchMax) await this.#sleep();
       await this.#letPagesGo();
       if (!(await this.#nextStep())) return false;
-      const length = Math.min(stepRecords, batchMax - this.#batched, this.#doomed.size);
-      const records = Array.from({ length }, () => doomed.next().value as DoomedRecord);
-      await this.#context.ahead.doomed(records);
+      const length = Math.min(stepRecords, batchMax - this.#batched, this.#obsolete.size);
+      const records = Array.from({ length }, () => obsolete.next().value as ObsoleteRecord);
+      await this.#context.ahead.obsolete(records);
       const beganMs = timed?.clock.monotonicMs() ?? 0;
       backend.write((txn) => {
         index.gathering(txn, () => {
@@ -336,10 +336,10 @@ class Compaction {
     }
   }
 
-  #delete(txn: WriteTxn, doomed: DoomedRecord): void {
-    const { main, sub } = doomed;
+  #delete(txn: WriteTxn, obsolete: ObsoleteRecord): void {
+    const { main, sub } = obsolete;
     writeHistoryKey(scratchKey, main, sub);
-    if (doomed.isTombstone) this.#forgetKey(txn, doomed);
+    if (obsolete.isTombstone) this.#forgetKey(txn, obsolete);
     txn.delete('history', scratchKey);
     // Neighbours share a page; the factor keeps the pages of large transactions apart.
     const page = 1_024 * Math.floor(main / recordsPerPage) + Math.floor(sub / recordsPerPage);
@@ -348,7 +348,7 @@ class Compaction {
   }
 
   /** Removes the tombstone's key from the index, unless it has been written again. */
-  #forgetKey(txn: WriteTxn, { main, sub }: DoomedRecord): void {
+  #forgetKey(txn: WriteTxn, { main, sub }: ObsoleteRecord): void {
     const { index } = this.#context;
     const record = txn.get('history', scratchKey);
     assert(record !== undefined, 'a tombstone is deleted once');
@@ -390,7 +390,11 @@ function takeStep(
 }
 
 /** Reads the latest revision and those of the last scheduled and finished compactions. */
-export function readMarks(txn: ReadTxn): { last: number; scheduled: number; finished: number } {
+export function readRevisionMarks(txn: ReadTxn): {
+  last: number;
+  scheduled: number;
+  finished: number;
+} {
   const mark = (name: Uint8Array): number => {
     const value = txn.get('meta', name);
     return value === undefined ? -1 : parseEtcdRevisionKey(value).main;
@@ -405,7 +409,7 @@ export function readMarks(txn: ReadTxn): { last: number; scheduled: number; fini
   return { last, scheduled: mark(scheduledCompactKey), finished: mark(finishedCompactKey) };
 }
 
-/** True if a compaction that could miss versions may have run since the last that cannot. */
+/** True if a compaction since the last full sweep may have left obsolete versions behind. */
 export function mayHoldOrphans(txn: ReadTxn): boolean {
   const finished = txn.get('meta', finishedCompactKey);
   const scheduled = txn.get('meta', scheduledCompactKey) ?? finished;
@@ -413,8 +417,8 @@ export function mayHoldOrphans(txn: ReadTxn): boolean {
   return scheduled !== undefined && (swept === undefined || !equalBytes(swept, scheduled));
 }
 
-/** Keeps a sweep away from a store whose index is incomplete: it would delete live keys. */
-export function forgoSweep(txn: WriteTxn): void {
+/** Disables the orphan sweep for a store whose index is incomplete: it would delete live keys. */
+export function skipOrphanSweep(txn: WriteTxn): void {
   const scheduled = txn.get('meta', scheduledCompactKey) ?? txn.get('meta', finishedCompactKey);
   if (scheduled !== undefined) txn.put('local', sweptKey, scheduled);
 }

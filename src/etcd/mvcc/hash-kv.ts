@@ -1,8 +1,8 @@
 import type { PinnedRead, ReadTxn } from '../backend/backend.ts';
-import { HashFeed } from './hash-feed.ts';
 import { isTombstone, keyValueOf } from './history-record.ts';
 import type { KeyIndex } from './key-index.ts';
 import { keyOf } from './key-value.ts';
+import { KvHasher } from './kv-hasher.ts';
 import type { ReadAhead } from './read-ahead.ts';
 import { historyKey, mainOf, subOf } from './revision.ts';
 import { versionAt } from './version-walk.ts';
@@ -52,7 +52,7 @@ async function hashPass(
   yieldToLoop: () => Promise<void>,
   ahead: Pick<ReadAhead, 'records'>,
 ): Promise<{ hash: number; anyAlive: boolean }> {
-  const feed = new HashFeed();
+  const feed = new KvHasher();
   const aliveAt = onlyAlive ? revision : compactRevision;
   const end = historyKey(Math.max(revision + 1, 0), 0);
   let anyAlive = false;

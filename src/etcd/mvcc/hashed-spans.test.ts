@@ -7,8 +7,8 @@ import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes as b, emptyBytes } from '../../base/bytes.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
-import { HashFeed } from './hash-feed.ts';
 import { HashedSpans } from './hashed-spans.ts';
+import { KvHasher } from './kv-hasher.ts';
 import { historyKey } from './revision.ts';
 
 const seed = testSeed();
@@ -69,7 +69,7 @@ test('a compaction reads an unchanged record again only for the corruption check
 });
 
 test('spans stay few, and together have the hash of their records', () => {
-  const [direct, whole, joined] = [new HashFeed(), new HashFeed(), new HashFeed()];
+  const [direct, whole, joined] = [new KvHasher(), new KvHasher(), new KvHasher()];
   const kept = new HashedSpans(whole, 4);
   for (let main = 1; main < 500; main++) {
     const keyValue = Buffer.alloc(main % 100 === 0 ? 70_000 : main, main);

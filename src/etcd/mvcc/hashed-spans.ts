@@ -1,4 +1,4 @@
-import { HashFeed, type HashPart, joinHashes } from './hash-feed.ts';
+import { combineHashes, type HashPart, KvHasher } from './kv-hasher.ts';
 
 /** The live records from the previous span's `end` up to, but without, the revision `end`. */
 export type Span = HashPart & { readonly end: number; readonly records: number };
@@ -14,16 +14,16 @@ export const spanRecordsMin = 8;
  */
 export class HashedSpans {
   readonly spans: Span[] = [];
-  readonly #whole: HashFeed;
+  readonly #whole: KvHasher;
   readonly #spansMax: number;
   #spanRecords = spanRecordsMin;
   /** The open span. */
-  readonly #feed = new HashFeed('');
+  readonly #feed = new KvHasher('');
   #records = 0;
   #main = 0;
 
   /** Each span is also added to `whole`. */
-  constructor(whole: HashFeed, countMax = spansMax) {
+  constructor(whole: KvHasher, countMax = spansMax) {
     this.#whole = whole;
     this.#spansMax = countMax;
   }
@@ -60,7 +60,7 @@ export class HashedSpans {
       spans.push(span);
       return;
     }
-    const crc = joinHashes(last.crc, span);
+    const crc = combineHashes(last.crc, span);
     spans[spans.length - 1] = { crc, bytes: last.bytes + span.bytes, end: span.end, records };
   }
 }

@@ -1,7 +1,7 @@
 import { compareBytes, concatBytes, emptyBytes } from '../../base/bytes.ts';
-import type { Counted, Entry, PointTxn, RangeOptions, ReadTxn } from '../backend/backend.ts';
-import { countSomeOf } from '../backend/backend.ts';
-import type { ValuePlace } from '../backend/value-place.ts';
+import type { Entry, PartialCount, PointTxn, RangeOptions, ReadTxn } from '../backend/backend.ts';
+import { countPartially } from '../backend/backend.ts';
+import type { ValueRef } from '../backend/value-ref.ts';
 import { isTombstoneRecord } from './index-record.ts';
 import { LongKeys, shortKeyBytesMax } from './long-keys.ts';
 
@@ -26,7 +26,7 @@ export class KeyIndex {
   }
 
   /** Like `get`, without copying. */
-  find(txn: ReadTxn, key: Uint8Array, place: ValuePlace): boolean {
+  find(txn: ReadTxn, key: Uint8Array, place: ValueRef): boolean {
     if (key.length <= shortKeyBytesMax) return txn.find('index', key, place);
     return place.owned(this.get(txn, key));
   }
@@ -68,9 +68,9 @@ export class KeyIndex {
     from: Uint8Array,
     to: Uint8Array | undefined,
     about = Number.POSITIVE_INFINITY,
-  ): Counted {
+  ): PartialCount {
     const [start, end] = [shortStart(from), shortEnd(to)];
-    const { count: shorts, next } = countSomeOf(txn, 'index', start, end, about);
+    const { count: shorts, next } = countPartially(txn, 'index', start, end, about);
     let count = shorts - txn.count('graves', start, next ?? end);
     if (!this.#hasLongKeys) return { count, next };
     for (const [, record] of this.#longRange(txn, from, next ?? to))
@@ -83,7 +83,7 @@ export class KeyIndex {
   }
 }
 
-/** Notes that a short key was deleted, or lives again. */
+/** Records that a short key was deleted or recreated. */
 export function markTombstone(txn: PointTxn, key: Uint8Array, isDeleted: boolean): void {
   if (isDeleted) txn.put('graves', key, emptyBytes);
   else txn.delete('graves', key);

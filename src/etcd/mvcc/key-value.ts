@@ -87,8 +87,8 @@ export type KeyValueFields = {
 
 const scratchReader = new VarintReader();
 
-/** Reads a message that this or another etcd member wrote, where it lies. It can be reused. */
-export class KeyValuePlaces {
+/** Reads a message that this or another etcd member wrote, in place. It can be reused. */
+export class KeyValueOffsets {
   keyStart = 0;
   keyEnd = 0;
   valueStart = 0;
@@ -134,7 +134,7 @@ export class KeyValuePlaces {
   }
 }
 
-const scratchPlaces = new KeyValuePlaces();
+const scratchPlaces = new KeyValueOffsets();
 
 export function parseKeyValue(message: Uint8Array): KeyValueFields {
   scratchPlaces.read(message, 0, message.length);

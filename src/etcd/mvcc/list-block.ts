@@ -5,7 +5,7 @@ import type { EntryRun } from './entry-run.ts';
 export type EntryForm = 'full' | 'keys';
 
 /** A key change: its effect on the key count, and whether the value is larger than a block. */
-export type Noted = {
+export type KeyChange = {
   readonly key: Uint8Array;
   readonly revision: number;
   readonly delta: number;
@@ -62,7 +62,7 @@ export class ListBlock {
   }
 
   /** Records a change. Beyond `changesMax` keys, rereading the whole block is as cheap. */
-  note({ key, revision, delta, isLong }: Noted, changesMax: number): void {
+  note({ key, revision, delta, isLong }: KeyChange, changesMax: number): void {
     if (delta !== 0) this.sameKeysSince = revision;
     this.unchangedSince = revision;
     this.count += delta;
@@ -70,7 +70,7 @@ export class ListBlock {
     // A refresh is not sliced, so large values must go through the uncached path, which is.
     if (isLong) return this.dropEntries();
     if (this.changed.some((known) => equalBytes(known, key))) return;
-    if (this.changed.length < changesMax) this.changed.push(ownKey(key));
+    if (this.changed.length < changesMax) this.changed.push(copyKey(key));
     else this.dropEntries();
   }
 }
@@ -79,7 +79,7 @@ export class ListBlock {
  * Copies a key for the cache. Keys are views of requests, log entries or shared buffers, which the
  * cache must not keep alive.
  */
-export function ownKey(key: Uint8Array): Uint8Array {
+export function copyKey(key: Uint8Array): Uint8Array {
   return new Uint8Array(key);
 }
 

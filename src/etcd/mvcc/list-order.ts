@@ -13,7 +13,7 @@ import { SlicedSort } from './sliced-sort.ts';
 
 /** Sorts, filters and limits a list that was read in full. */
 
-export type Arranged = {
+export type SortedList = {
   readonly chunks: readonly Uint8Array[];
   readonly length: number;
   /** Whether the limit dropped any entries. */
@@ -25,12 +25,12 @@ const entriesPerKey = 8;
 const entriesPerCopy = 256;
 
 /** `allocating` is told the size of the copy before it is made, and may throw. */
-export function* arrange(
+export function* sortAndFilter(
   chunks: readonly Uint8Array[],
   query: RangeQuery,
   budget: Budget,
   allocating?: (bytes: number) => void,
-): Steps<Arranged> {
+): Steps<SortedList> {
   const limit = query.limit > 0 ? query.limit : Number.POSITIVE_INFINITY;
   const sort = new SlicedSort(isKeyOrder(query) ? () => 0 : comparatorFor(query), limit, budget);
   let passed = 0;

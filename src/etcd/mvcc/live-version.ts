@@ -1,6 +1,6 @@
 import { broken } from '../../base/assert.ts';
 import type { ReadTxn } from '../backend/backend.ts';
-import { ValuePlace } from '../backend/value-place.ts';
+import { ValueRef } from '../backend/value-ref.ts';
 import type { EntryWriter } from './entry-run.ts';
 import { keyValueOf, keyValueOffset } from './history-record.ts';
 import { IndexHead } from './index-record.ts';
@@ -10,8 +10,8 @@ import { historyKeyBytes, writeHistoryKey } from './revision.ts';
 import { versionAt } from './version-walk.ts';
 
 const scratchHead = new IndexHead();
-const scratchPlace = new ValuePlace();
-const scratchScanPlace = new ValuePlace({ isOfScan: true });
+const scratchPlace = new ValueRef();
+const scratchScanPlace = new ValueRef({ isOfScan: true });
 const scratchKey = Buffer.alloc(historyKeyBytes);
 
 export function readKeyValue(txn: ReadTxn, main: number, sub: number): Uint8Array {
@@ -22,7 +22,7 @@ export function readKeyValue(txn: ReadTxn, main: number, sub: number): Uint8Arra
 }
 
 /** Like `readKeyValue`, without copying. */
-export function findKeyValue(txn: ReadTxn, main: number, sub: number, place: ValuePlace): void {
+export function findKeyValue(txn: ReadTxn, main: number, sub: number, place: ValueRef): void {
   writeHistoryKey(scratchKey, main, sub);
   if (!txn.find('history', scratchKey, place)) throw missing(main, sub);
   place.skip(keyValueOffset(place.bytes, place.start));

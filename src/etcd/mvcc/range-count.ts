@@ -2,7 +2,7 @@ import { compareBytes, isBefore } from '../../base/bytes.ts';
 import type { Steps } from '../../base/steps.ts';
 import { keyValueOf, readHistoryHeader } from './history-record.ts';
 import { keyOf } from './key-value.ts';
-import { ListBlock, ownKey, span } from './list-block.ts';
+import { copyKey, ListBlock, span } from './list-block.ts';
 import { refresh } from './list-refresh.ts';
 import type { KeyRange, ReadPoint } from './read-point.ts';
 import { historyKey, mainOf } from './revision.ts';
@@ -37,8 +37,8 @@ function* countGap(point: ReadPoint, gap: KeyRange, revision: number): Steps<num
   const { lists } = point;
   // A small range is as fast to count again as to look up.
   if (lists === undefined || count < lists.cache.bounds.keysMin) return count;
-  const to = gap.to && ownKey(gap.to);
-  const block = new ListBlock(ownKey(gap.from), to, count, revision);
+  const to = gap.to && copyKey(gap.to);
+  const block = new ListBlock(copyKey(gap.from), to, count, revision);
   block.usedBy = lists.reader;
   if (revision === point.currentRevision) lists.cache.putCurrent([block], lists.fill);
   else lists.cache.putPast([block], revision);
@@ -80,7 +80,7 @@ function* splitAndCount(
 ): Steps<number> {
   const { sameKeysSince } = block;
   const part = (start: Uint8Array, end: Uint8Array | undefined, count: number): ListBlock => {
-    const made = new ListBlock(ownKey(start), end && ownKey(end), count, sameKeysSince);
+    const made = new ListBlock(copyKey(start), end && copyKey(end), count, sameKeysSince);
     made.usedBy = block.usedBy;
     return made;
   };

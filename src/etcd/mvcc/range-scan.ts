@@ -3,11 +3,11 @@ import type { Budget } from '../../base/steps.ts';
 import type { Entry, ReadTxn } from '../backend/backend.ts';
 import { answerTooLarge } from '../errors.ts';
 import { type EntryWriter, RunBuilder } from './entry-run.ts';
-import { type Lender, LentEntries } from './lent-entries.ts';
-import { type EntryForm, ListBlock, ownKey, span } from './list-block.ts';
+import { copyKey, type EntryForm, ListBlock, span } from './list-block.ts';
 import { refresh, runOf } from './list-refresh.ts';
 import { addLiveEntry, newestRevision } from './live-version.ts';
-import type { Enough, KeyRange, ReadPoint } from './read-point.ts';
+import { type BufferSource, PooledEntryWriter } from './pooled-entry-writer.ts';
+import type { KeyRange, ReadPoint, StopThreshold } from './read-point.ts';
 
 /** The run size for uncached reads, where it matters little. */
 const runBytesDefault = 32 * 1024;
@@ -25,7 +25,7 @@ export type ScanQuery = {
   readonly entriesMax: number;
   /** The scan fails once it has collected more than this. */
   readonly bytesMax: number;
-  readonly enough?: Enough | undefined;
+  readonly enough?: StopThreshold | undefined;
 };
 
 /** One slice of a gap, read by another scan. */
@@ -49,16 +49,16 @@ export class RangeScan {
   #at: Uint8Array | undefined;
   #keysRead = 0;
   #hasUsedCache = false;
-  readonly #uncached: LentEntries;
+  readonly #uncached: PooledEntryWriter;
   /** The rest of the gap in which the last slice ended, if it was read past the cache. */
   #gap: KeyRange | undefined;
 
-  constructor(point: ReadPoint, query: ScanQuery, lender?: Lender) {
-    this.#uncached = new LentEntries(this.chunks, lender);
+  constructor(point: ReadPoint, query: ScanQuery, pool?: BufferSource) {
+    this.#uncached = new PooledEntryWriter(this.chunks, pool);
     this.#point = point;
     const { from, to } = query.range;
-    this.#query = { ...query, range: { from, to: to && ownKey(to) } };
-    this.#at = ownKey(query.range.from);
+    this.#query = { ...query, range: { from, to: to && copyKey(to) } };
+    this.#at = copyKey(query.range.from);
   }
 
   /** The key to resume at; undefined at the end. */
@@ -169,7 +169,7 @@ export class RangeScan {
     this.#goTo(gap.to);
     for (const entry of index.range(txn, gap.from, gap.to, { isBorrowed: true })) {
       if (budget.isSpent || this.length === this.#query.entriesMax) {
-        this.#at = ownKey(entry[0]);
+        this.#at = copyKey(entry[0]);
         this.#gap = { from: this.#at, to: gap.to };
         break;
       }
@@ -192,12 +192,12 @@ export class RangeScan {
     for (const entry of index.range(txn, gap.from, gap.to, { isBorrowed: true })) {
       const key = entry[0];
       if (budget.isSpent || this.length === entriesMax) {
-        this.#at = ownKey(key);
+        this.#at = copyKey(key);
         blocks.push(this.#takeBlock(from, this.#at, newest));
         return blocks;
       }
       if (scratchBuilder.sizeBytes >= runBytes) {
-        const to = ownKey(key);
+        const to = copyKey(key);
         blocks.push(this.#takeBlock(from, to, newest));
         from = to;
         newest = goneBy;
@@ -243,8 +243,8 @@ export class RangeScan {
   #keep({ lists }: ReadPoint, blocks: readonly ListBlock[]): void {
     if (lists === undefined) return;
     const { cache, fill, reader } = lists;
-    const isWorth = this.#keysRead >= cache.bounds.keysMin || this.#hasUsedCache;
-    if (!isWorth) return;
+    const isWorthwhile = this.#keysRead >= cache.bounds.keysMin || this.#hasUsedCache;
+    if (!isWorthwhile) return;
     const { revision } = this.#query;
     let group: ListBlock[] = [];
     let isGroupCurrent = true;

@@ -5,7 +5,7 @@ import { requestEntry, StateMachine } from '../../../test/support/member/state-m
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Bucket, LoadedRange, PinnedRead, RangeToLoad, ReadTxn } from '../backend/backend.ts';
-import { countSomeOf } from '../backend/backend.ts';
+import { countPartially } from '../backend/backend.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
 import type { Change } from './change.ts';
 import type { RangeQuery } from './read-point.ts';
@@ -58,7 +58,7 @@ class SlowBackend extends MemoryBackend {
       range: txn.range.bind(txn),
       count: txn.count.bind(txn),
       countSome: (bucket, from, to, about) => {
-        const counted = countSomeOf(txn, bucket, from, to, about);
+        const counted = countPartially(txn, bucket, from, to, about);
         for (const [key] of txn.range(bucket, from, counted.next ?? to)) {
           if (!this.loaded.has(nameOf(bucket, key))) this.countedCold += 1;
         }

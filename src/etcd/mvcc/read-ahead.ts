@@ -3,12 +3,12 @@ import type { Clock } from '../../base/clock.ts';
 import type { Backend, Entry } from '../backend/backend.ts';
 import { attachedKeys, leaseIdBytes } from '../backend/lease-keys.ts';
 import { limits } from '../config/limits.ts';
-import type { DoomedRecord } from './doomed-records.ts';
 import { keyValueOf, readHistoryHeader } from './history-record.ts';
 import { IndexHead } from './index-record.ts';
 import type { KeyIndex } from './key-index.ts';
 import { keyOf } from './key-value.ts';
 import { shortKeyBytesMax } from './long-keys.ts';
+import type { ObsoleteRecord } from './obsolete-records.ts';
 import { countedPerKey } from './range-count.ts';
 import { type KeyRange, keyRange, type RangeQuery } from './read-point.ts';
 import { formOf } from './read-view.ts';
@@ -46,7 +46,7 @@ export class ReadAhead {
   }
 
   /** Whether the store is disk-bound. Otherwise prefetching only costs time. */
-  get isWorth(): boolean {
+  get isWorthwhile(): boolean {
     return this.#options.waitsForDisk?.() ?? false;
   }
 
@@ -98,7 +98,7 @@ export class ReadAhead {
    * The disk works on the following step while the caller reads this one.
    */
   async history(from: Uint8Array, to: Uint8Array): Promise<number> {
-    if (!this.isWorth) return Number.POSITIVE_INFINITY;
+    if (!this.isWorthwhile) return Number.POSITIVE_INFINITY;
     const step = { ...limits.slowHistoryStep, to };
     const loaded = await this.#backend.loadRange('history', { ...step, from }).catch(() => {});
     if (loaded?.next !== undefined)
@@ -116,14 +116,14 @@ export class ReadAhead {
 
   /** Prefetches the index records for the keys of these history records. */
   async #indexOf(records: readonly Entry[]): Promise<void> {
-    if (records.length === 0 || !this.isWorth) return;
+    if (records.length === 0 || !this.isWorthwhile) return;
     await hint(this.#loadIndex(records.map(([, record]) => keyOf(keyValueOf(record)))));
   }
 
   /** Prefetches what deleting these records touches: their pages, and a tombstone's index record. */
-  async doomed(records: readonly DoomedRecord[]): Promise<void> {
-    if (!this.isWorth) return;
-    const keyFor = ({ main, sub }: DoomedRecord): Uint8Array => historyKey(main, sub);
+  async obsolete(records: readonly ObsoleteRecord[]): Promise<void> {
+    if (!this.isWorthwhile) return;
+    const keyFor = ({ main, sub }: ObsoleteRecord): Uint8Array => historyKey(main, sub);
     const load = async (): Promise<void> => {
       await this.#backend.load('history', records.map(keyFor));
       const keys = records.filter((record) => record.isTombstone).map(keyFor);

@@ -3,7 +3,7 @@ import type { Budget } from '../../base/steps.ts';
 import type { ReadTxn } from '../backend/backend.ts';
 import { EtcdError } from '../errors.ts';
 import type { ResponseMemoryGuard } from '../sharing/memory-account.ts';
-import type { BlockCache, Fill } from './block-cache.ts';
+import type { BlockCache, CacheFill } from './block-cache.ts';
 import type { KeyIndex } from './key-index.ts';
 
 /** The fields of etcdserverpb.RangeRequest that decide the answer. */
@@ -24,21 +24,21 @@ export type RangeQuery = {
    * Lets a list in key order end before its limit. The result then has `more`, although the rest
    * may prove empty, and its `count` leaves the rest out.
    */
-  readonly enough?: Enough | undefined;
+  readonly enough?: StopThreshold | undefined;
 };
 
 /** A list that has both this many entries and this many bytes may end. */
-export type Enough = { readonly entries: number; readonly bytes: number };
+export type StopThreshold = { readonly entries: number; readonly bytes: number };
 
 /** One reader's handle on the list cache. */
-export type ListUse = {
+export type ListCacheHandle = {
   readonly cache: BlockCache;
   readonly reader: number;
   /** Set while the reader uses a pinned, possibly outdated state. */
-  fill: Fill | undefined;
+  fill: CacheFill | undefined;
 };
 
-/** What a read in slices and its prefetches tell each other. */
+/** The state that a sliced read shares with its prefetches. */
 export type ColdRead = {
   /** Whether the slice's budget is the number of keys that were prefetched for it. */
   isPrefetched: boolean;
@@ -56,7 +56,7 @@ export type ReadPoint = {
   readonly currentRevision: number;
   readonly compactRevision: number;
   /** Absent in a write transaction, whose changes the cache has not seen. */
-  readonly lists?: ListUse | undefined;
+  readonly lists?: ListCacheHandle | undefined;
   readonly memoryGuard?: ResponseMemoryGuard | undefined;
   readonly cold?: ColdRead;
 };

@@ -1,13 +1,13 @@
 import type { Steps } from '../../base/steps.ts';
 import { atOnce, Budget } from '../../base/steps.ts';
 import type { ReadTxn } from '../backend/backend.ts';
-import { ValuePlace } from '../backend/value-place.ts';
+import { ValueRef } from '../backend/value-ref.ts';
 import { RangeRequest_SortTarget } from '../proto/generated/etcdserverpb.ts';
 import { entryAt, entryOf } from './entry-run.ts';
 import { IndexHead } from './index-record.ts';
 import type { KeyIndex } from './key-index.ts';
 import type { EntryForm } from './list-block.ts';
-import { arrange, hasFilters, isKeyOrder } from './list-order.ts';
+import { hasFilters, isKeyOrder, sortAndFilter } from './list-order.ts';
 import { findKeyValue, liveKeyValue } from './live-version.ts';
 import { countAt } from './range-count.ts';
 import { RangeScan } from './range-scan.ts';
@@ -91,7 +91,7 @@ function readOne(point: ReadPoint, query: RangeQuery, revision: number): RangeRe
   point.budget.spend(0, entry.length);
   if (!hasFilters(query) && !(form === 'full' && query.keysOnly))
     return answer(point, [entry], 1, 1);
-  const { chunks, length } = atOnce(arrange([entry], query, new Budget()));
+  const { chunks, length } = atOnce(sortAndFilter([entry], query, new Budget()));
   return answer(point, chunks, length, 1);
 }
 
@@ -121,13 +121,18 @@ function* listResult(
   allocating(
     Math.min(scan.length, query.limit > 0 ? 3 * query.limit : UNBOUNDED) * SORTED_ENTRY_BYTES,
   );
-  const { chunks, length, isCut } = yield* arrange(scan.chunks, query, point.budget, allocating);
+  const { chunks, length, isCut } = yield* sortAndFilter(
+    scan.chunks,
+    query,
+    point.budget,
+    allocating,
+  );
   const more = limitsFirst(query) ? count > length : isCut;
   return { chunks, length, count, more, revision };
 }
 
 const scratchHead = new IndexHead();
-const scratchPlace = new ValuePlace();
+const scratchPlace = new ValueRef();
 
 /** Whether the query is the most common kind: the current value of one key. */
 export function isPointRead(query: RangeQuery): boolean {

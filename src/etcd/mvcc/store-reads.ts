@@ -55,7 +55,8 @@ export class StoreReads {
   read<T>(steps: () => ReadSteps<T>, job: Job): T | Promise<T> {
     const { ahead, sharing } = this.#parts;
     const attempt = (): T | Promise<T> => this.#attempt(steps, job);
-    if (!ahead.isWorth && sharing.scheduler.hasTime) return sharing.scheduler.now(job, attempt);
+    if (!ahead.isWorthwhile && sharing.scheduler.hasTime)
+      return sharing.scheduler.now(job, attempt);
     return this.#later(steps, job, attempt);
   }
 
@@ -128,7 +129,7 @@ export class StoreReads {
   }
 
   get #firstKeys(): number {
-    return this.#parts.ahead.isWorth ? limits.slowReadKeysMax : Number.POSITIVE_INFINITY;
+    return this.#parts.ahead.isWorthwhile ? limits.slowReadKeysMax : Number.POSITIVE_INFINITY;
   }
 
   /** Prefetches the start of the first range, and runs `slice` in the client's turn. */
@@ -138,7 +139,7 @@ export class StoreReads {
     slice: () => T | Promise<T>,
   ): Promise<T> {
     const { ahead, sharing } = this.#parts;
-    const first = ahead.isWorth ? steps().next() : undefined;
+    const first = ahead.isWorthwhile ? steps().next() : undefined;
     if (first?.done === false && typeof first.value !== 'number') await ahead.query(first.value);
     return await sharing.scheduler.slice(job, slice);
   }
@@ -231,7 +232,7 @@ export class StoreReads {
     try {
       while (build.growTo(read.bytes)) {
         if (read.isComplete) return undefined;
-        const gap = ahead.isWorth ? undefined : read.scan?.gap;
+        const gap = ahead.isWorthwhile ? undefined : read.scan?.gap;
         if (gap !== undefined && thread?.takes(gap) === true) {
           // Nothing may cut this wait short: the pin, and so the store, must outlast the slice.
           const part = await thread.read(gap);
@@ -239,7 +240,7 @@ export class StoreReads {
           if (part !== undefined) sharing.scheduler.now(job, () => read.scan?.addPart(part));
           continue;
         }
-        if (ahead.isWorth) await this.#prefetchedSlice(read, pin, job, steps);
+        if (ahead.isWorthwhile) await this.#prefetchedSlice(read, pin, job, steps);
         else await sharing.scheduler.slice(job, () => read.read(pin, Number.POSITIVE_INFINITY));
       }
       return new Outgrown(read.bytes);

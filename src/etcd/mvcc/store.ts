@@ -19,15 +19,15 @@ import {
   type CompactionJob,
   type CompactionMeter,
   mayHoldOrphans,
-  readMarks,
+  readRevisionMarks,
   runCompaction,
   scheduledCompactKey,
 } from './compaction.ts';
 import { type HashKvAnswer, type HashKvResult, hashKvOf } from './hash-kv.ts';
 import type { Span } from './hashed-spans.ts';
 import { KeyIndex } from './key-index.ts';
-import type { Write } from './reach.ts';
-import { Reach } from './reach.ts';
+import type { Write } from './key-visit-estimator.ts';
+import { KeyVisitEstimator } from './key-visit-estimator.ts';
 import { ReadAhead } from './read-ahead.ts';
 import type { RangeQuery } from './read-point.ts';
 import { isPointRead, type RangeResult, readKey, readRange } from './read-view.ts';
@@ -137,7 +137,7 @@ export class MvccStore {
     this.#mayHoldOrphans = backend.read(mayHoldOrphans);
     this.#lists = new BlockCache(options.listCache ?? limits.listCache);
     this.counts = options.counts ?? new StoreCounts();
-    const marks = backend.read(readMarks);
+    const marks = backend.read(readRevisionMarks);
     this.#index = backend.read((txn) => new KeyIndex(txn));
     this.ahead = new ReadAhead(backend, this.#index, options);
     this.#readBounds = options.readBounds ?? readBoundsDefault;
@@ -218,7 +218,7 @@ export class MvccStore {
   /** Like `range`, but a long read yields to the event loop; see `readInSlices`. */
   rangeInSlices(query: RangeQuery, job?: Job): RangeResult | Promise<RangeResult> {
     if (this.mayQueue(query)) return this.readInSlices(() => oneRange(query), job);
-    if (!this.ahead.isWorth) return this.range(query);
+    if (!this.ahead.isWorthwhile) return this.range(query);
     return this.ahead.key(query.key).then(() => {
       this.#checkOpen();
       return this.mayQueue(query) ? this.rangeInSlices(query, job) : this.range(query);
@@ -272,11 +272,11 @@ export class MvccStore {
     return await this.#reads.leaseKeys(lease, job);
   }
 
-  /** How many keys a write may visit in the current state; see `Reach`. */
-  reachOf(request: Write, keysMax: number, isAnswered: boolean): number {
+  /** How many keys a write may visit in the current state; see `KeyVisitEstimator`. */
+  estimateKeyVisits(request: Write, keysMax: number, isAnswered: boolean): number {
     if (this.isLoading) return 0;
     return this.#backend.read((txn) =>
-      new Reach(txn, this.#index, keysMax, isAnswered).of(request),
+      new KeyVisitEstimator(txn, this.#index, keysMax, isAnswered).of(request),
     );
   }
 
@@ -326,7 +326,7 @@ export class MvccStore {
 
   /** Prefetches for `changes` and resolves with the number covered; undefined if not needed. */
   changesAhead(from: number): Promise<number> | undefined {
-    return this.ahead.isWorth ? this.ahead.changes(historyKey(from, 0)) : undefined;
+    return this.ahead.isWorthwhile ? this.ahead.changes(historyKey(from, 0)) : undefined;
   }
 
   /**

@@ -16,7 +16,7 @@ import { KeyIndex } from './key-index.ts';
 import { RangeScan, type ScanPart, type ScanQuery } from './range-scan.ts';
 import type { ReadBounds } from './sliced-read.ts';
 
-type ListOrder = {
+type ListRequest = {
   readonly commit: FileCommit;
   readonly query: ScanQuery;
   readonly keysMax: number;
@@ -34,8 +34,8 @@ type ListReply = {
 
 const memoryOf = (bytes: Uint8Array): ArrayBuffer => bytes.buffer as ArrayBuffer;
 
-/** Reads slices of lists from the store's file. All orders of a seat name the same commit. */
-export const listTask: Task<ListOrder, ListReply> = {
+/** Reads slices of lists from the store's file. All requests of a slot name the same commit. */
+export const listTask: Task<ListRequest, ListReply> = {
   name: 'list',
   begin: () => {
     let txn: FileTxn | undefined;
@@ -47,7 +47,7 @@ export const listTask: Task<ListOrder, ListReply> = {
         const free = new FreeBuffers(lentBufferBytes, buffers.length);
         for (const buffer of buffers) free.give(Buffer.from(buffer));
         const budget = new Budget(keysMax, bytesMax);
-        txn.endsWhenLate(budget);
+        txn.beginTimedSlice(budget);
         const point = { txn, index, budget, currentRevision: query.revision, compactRevision: -1 };
         const part = new RangeScan(point, query, free).readPart();
         const lent = part.chunks.filter(endsLoan);
@@ -78,7 +78,7 @@ type ThreadListParts = {
 };
 
 /**
- * Has a thread read what one long read misses in the cache.
+ * Offloads the cache misses of one long read to a worker thread.
  *
  * A thread cannot see pending writes, so it reads a later commit than the pin. That has the same
  * versions at every revision of the pin, except those that a compaction has passed meanwhile.
@@ -86,7 +86,7 @@ type ThreadListParts = {
 export class ThreadList {
   readonly #parts: ThreadListParts;
   #slices = 0;
-  #seat: Seat<ListOrder, ListReply> | undefined;
+  #seat: Seat<ListRequest, ListReply> | undefined;
   #file: { readonly commit: FileCommit; readonly compactRevision: number } | undefined;
 
   constructor(parts: ThreadListParts) {

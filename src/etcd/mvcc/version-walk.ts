@@ -1,6 +1,6 @@
 import { broken } from '../../base/assert.ts';
 import type { ReadTxn } from '../backend/backend.ts';
-import { ValuePlace } from '../backend/value-place.ts';
+import { ValueRef } from '../backend/value-ref.ts';
 import { readHistoryHeader } from './history-record.ts';
 import { decodeTrees, IndexHead } from './index-record.ts';
 import { historyKey, type Revision } from './revision.ts';
@@ -9,7 +9,7 @@ export type Version = Revision & { readonly tombstone: boolean };
 
 const scratchHead = new IndexHead();
 /** A walk needs only the headers of the records on its way, so it neither copies nor caches them. */
-const scratchPlace = new ValuePlace({ isOfScan: true });
+const scratchPlace = new ValueRef({ isOfScan: true });
 
 /**
  * The newest version of a key at or before `revision`, from its index record; undefined when it had

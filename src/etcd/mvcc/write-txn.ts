@@ -3,7 +3,7 @@ import type { Steps } from '../../base/steps.ts';
 import { Budget } from '../../base/steps.ts';
 import type { WriteTxn } from '../backend/backend.ts';
 import { attachKey, detachKey } from '../backend/lease-keys.ts';
-import { ValuePlace } from '../backend/value-place.ts';
+import { ValueRef } from '../backend/value-ref.ts';
 import type { ResponseMemoryGuard } from '../sharing/memory-account.ts';
 import { type Change, Deletion, growthOf, Put } from './change.ts';
 import { historyHeaderBytesMax, writeHistoryHeader } from './history-record.ts';
@@ -16,9 +16,9 @@ import {
 } from './index-record.ts';
 import type { KeyIndex } from './key-index.ts';
 import { keyValueOverheadBytesMax, writeKeyOnly } from './key-value.ts';
+import type { Write } from './key-visit-estimator.ts';
+import { KeyVisitEstimator } from './key-visit-estimator.ts';
 import { readKeyValue } from './live-version.ts';
-import type { Write } from './reach.ts';
-import { Reach } from './reach.ts';
 import type { KeyRange, RangeQuery } from './read-point.ts';
 import { type RangeResult, readRange } from './read-view.ts';
 import { historyKeyBytes, type Revision, writeHistoryKey } from './revision.ts';
@@ -31,7 +31,7 @@ const noChanges: readonly Change[] = [];
 const scratchRecord = new ScratchBuffer();
 const scratchUpdate = new IndexUpdate();
 const scratchHead = new IndexHead();
-const scratchPlace = new ValuePlace();
+const scratchPlace = new ValueRef();
 const scratchKey = Buffer.alloc(historyKeyBytes);
 
 /**
@@ -102,8 +102,8 @@ export class MvccWriteTxn {
     return this.#spilledGrowth + growthOf(this.changes);
   }
 
-  reachOf(request: Write, keysMax: number, isAnswered: boolean): number {
-    return new Reach(this.txn, this.#index, keysMax, isAnswered).of(request);
+  estimateKeyVisits(request: Write, keysMax: number, isAnswered: boolean): number {
+    return new KeyVisitEstimator(this.txn, this.#index, keysMax, isAnswered).of(request);
   }
 
   /** The store's revision, including this request's changes. */

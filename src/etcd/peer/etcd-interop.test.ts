@@ -16,7 +16,7 @@ import { missingPeers, peerProgram } from '../../../test/support/processes/peers
 import { until } from '../../../test/support/until.ts';
 import type { Member } from '../membership/member.ts';
 import { type Entry, type Message, MessageType } from '../proto/generated/raftpb.ts';
-import { fetchDowngradeEnabled, fetchMembers, fetchVersion, hashKvOf } from './peer-client.ts';
+import { fetchDowngradeEnabled, fetchHashKv, fetchMembers, fetchVersion } from './peer-client.ts';
 
 const run = promisify(execFile);
 const skip = missingPeers('etcd', 'etcdctl');
@@ -160,12 +160,12 @@ test('Go etcd’s responses to peer requests are understood', { skip }, async (t
   );
   assert.match((await fetchVersion(etcd.peerUrl, inTime())).server, /^3\.\d+\.\d+$/);
   assert.equal(await fetchDowngradeEnabled(etcd.peerUrl, inTime()), false);
-  const hashed = await hashKvOf(etcd.peerUrl, 0, clusterId, inTime());
+  const hashed = await fetchHashKv(etcd.peerUrl, 0, clusterId, inTime());
   assert.equal(hashed.revision, 2);
   const shown = await ctl(etcd, 'endpoint', 'hashkv', '-w', 'json');
   assert.ok(shown.includes(String(hashed.hash)), `${shown} names ${hashed.hash}`);
-  const future = hashKvOf(etcd.peerUrl, 99, clusterId, inTime());
+  const future = fetchHashKv(etcd.peerUrl, 99, clusterId, inTime());
   await assert.rejects(future, { name: 'FutureRev' });
-  const elsewhere = hashKvOf(etcd.peerUrl, 0, 1n, inTime());
+  const elsewhere = fetchHashKv(etcd.peerUrl, 0, 1n, inTime());
   await assert.rejects(elsewhere, { name: 'ClusterIDMismatch' });
 });

@@ -19,9 +19,9 @@ import { RefusalLog } from '../transport/tls/refusal-log.ts';
 import { TlsAcceptor } from '../transport/tls/tls-acceptor.ts';
 import { EntryFrames } from './append-stream.ts';
 import type { PeerEndpointContext } from './endpoint.ts';
-import { readBody } from './http-answers.ts';
+import { readBody } from './http-responses.ts';
 import type { PeerDialer } from './peer-dialer.ts';
-import { handlePeerRequest, peerServerOptions, reportEnds } from './peer-handler.ts';
+import { handlePeerRequest, peerServerOptions, reportServerClose } from './peer-handler.ts';
 import { PeerLink } from './peer-link.ts';
 import { Pipeline } from './pipeline.ts';
 import type {
@@ -236,7 +236,7 @@ export class HttpPeerTransport implements PeerTransport {
       handlePeerRequest(request, response, context),
     );
     server.prependListener('connection', (socket: Socket) =>
-      reportEnds(socket, this.#options.endings),
+      reportServerClose(socket, this.#options.endings),
     );
     const listener = tls === undefined ? server : this.#secured(server, tls, isPlainToo);
     await listenOn(listener, address);

@@ -10,8 +10,8 @@ import {
   encodeLeaseInternalResponse,
 } from '../proto/generated/leasepb.ts';
 import type { PeerEndpointContext } from './endpoint.ts';
-import { answer, answerError, BodyTooLarge, readBody } from './http-answers.ts';
-import { bareWords } from './member-endpoints.ts';
+import { BodyTooLarge, readBody, sendError, sendResponse } from './http-responses.ts';
+import { unprefixedMessage } from './member-endpoints.ts';
 
 /** The lessor's error messages, which have no prefix. */
 const leaseNotFound = 'lease not found';
@@ -27,18 +27,18 @@ export async function serveLeaseRenewal(
   const body = await readLeaseRequest(request, response);
   if (body === undefined) return;
   const id = parse(() => decodeLeaseKeepAliveRequest(body).ID);
-  if (id === undefined) return answerError(response, 400, 'error unmarshalling request');
+  if (id === undefined) return sendError(response, 400, 'error unmarshalling request');
   try {
     const ttl = await context.handlers.renewLease(id);
     const encoded = encodeLeaseKeepAliveResponse({ ID: id, TTL: ttl });
-    answer(response, 200, 'application/protobuf', encoded);
+    sendResponse(response, 200, 'application/protobuf', encoded);
   } catch (error) {
     answerLeaseError(response, error, 400);
   }
 }
 
 /** POST /leases/internal: a follower asks for the remaining time of a lease. */
-export async function serveLeaseLookUp(
+export async function serveLeaseTimeToLive(
   request: IncomingMessage,
   response: ServerResponse,
   context: PeerEndpointContext,
@@ -46,14 +46,14 @@ export async function serveLeaseLookUp(
   const body = await readLeaseRequest(request, response);
   if (body === undefined) return;
   const asked = parse(() => decodeLeaseInternalRequest(body).LeaseTimeToLiveRequest);
-  if (asked === undefined) return answerError(response, 400, 'error unmarshalling request');
+  if (asked === undefined) return sendError(response, 400, 'error unmarshalling request');
   try {
     const found = await context.handlers.leaseTimeToLive(asked.ID, asked.keys);
     const encoded = encodeLeaseInternalResponse({
       // etcd 3.5 passes this answer on to its client, and panics if it has no header.
       LeaseTimeToLiveResponse: { ...found, header: found.header ?? {} },
     });
-    answer(response, 200, 'application/protobuf', encoded);
+    sendResponse(response, 200, 'application/protobuf', encoded);
   } catch (error) {
     // The lessor may be demoted during the lookup, and an error is better than a wrong TTL.
     answerLeaseError(response, error, 500);
@@ -65,25 +65,25 @@ async function readLeaseRequest(
   response: ServerResponse,
 ): Promise<Uint8Array | undefined> {
   if (request.method !== 'POST') {
-    answerError(response, 405, 'Method Not Allowed');
+    sendError(response, 405, 'Method Not Allowed');
     return undefined;
   }
   try {
     return await readBody(request, limits.peerSmallRequestBytesMax);
   } catch (error) {
     response.setHeader('Connection', 'close');
-    if (error instanceof BodyTooLarge) answerError(response, 413, 'request body too large');
-    else answerError(response, 400, 'error reading body');
+    if (error instanceof BodyTooLarge) sendError(response, 413, 'request body too large');
+    else sendError(response, 400, 'error reading body');
     return undefined;
   }
 }
 
 function answerLeaseError(response: ServerResponse, error: unknown, otherwise: number): void {
   const name = error instanceof EtcdError ? error.name : '';
-  if (name === 'LeaseNotFound') return answerError(response, 404, leaseNotFound);
-  if (name === 'NotPrimaryLessor') return answerError(response, otherwise, notPrimaryLessor);
-  if (name === 'TimeoutWaitAppliedIndex') return answerError(response, 408, applyTooSlow);
-  answerError(response, otherwise, bareWords(error));
+  if (name === 'LeaseNotFound') return sendError(response, 404, leaseNotFound);
+  if (name === 'NotPrimaryLessor') return sendError(response, otherwise, notPrimaryLessor);
+  if (name === 'TimeoutWaitAppliedIndex') return sendError(response, 408, applyTooSlow);
+  sendError(response, otherwise, unprefixedMessage(error));
 }
 
 function parse<T>(read: () => T): T | undefined {

@@ -6,7 +6,7 @@ import { EtcdError, type EtcdErrorName, etcdMessage } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
 import { formatId, parseBigJson, stringifyBigJson } from '../proto/ids.ts';
 import type { PeerEndpointContext } from './endpoint.ts';
-import { answer, answerError, answerMethodNotAllowed, readBody } from './http-answers.ts';
+import { readBody, sendError, sendMethodNotAllowed, sendResponse } from './http-responses.ts';
 import { firstRevisionHeader, header } from './peer-headers.ts';
 import type { PeerHashKv } from './transport.ts';
 
@@ -18,7 +18,7 @@ export async function serveMembers(
   response: ServerResponse,
   context: PeerEndpointContext,
 ): Promise<void> {
-  if (request.method !== 'GET') return answerMethodNotAllowed(response, 'GET');
+  if (request.method !== 'GET') return sendMethodNotAllowed(response, 'GET');
   const members = await context.handlers.members();
   setClusterId(response, context);
   // These headers are our extension. The first lets a copy of this member detect that it is one.
@@ -28,7 +28,7 @@ export async function serveMembers(
   for (const [name, value] of Object.entries(firstRevisionHeader(context.identity))) {
     if (value !== undefined) response.setHeader(name, value);
   }
-  answer(response, 200, 'application/json', membersJson(members));
+  sendResponse(response, 200, 'application/json', membersJson(members));
 }
 
 /** POST /members/promote/<decimal id>: a follower passes its client's request on to us. */
@@ -38,21 +38,21 @@ export async function servePromotion(
   response: ServerResponse,
   context: PeerEndpointContext,
 ): Promise<void> {
-  if (request.method !== 'POST') return answerMethodNotAllowed(response, 'POST');
+  if (request.method !== 'POST') return sendMethodNotAllowed(response, 'POST');
   setClusterId(response, context);
   const id = /^[0-9]{1,20}$/.test(idText) ? BigInt(idText) : undefined;
   if (id === undefined || id > uint64Max) {
-    return answerError(response, 404, `member ${idText} not found in cluster`);
+    return sendError(response, 404, `member ${idText} not found in cluster`);
   }
   try {
     const members = await context.handlers.promoteMember(id, request.headers.authorization);
-    answer(response, 200, 'application/json', membersJson(members));
+    sendResponse(response, 200, 'application/json', membersJson(members));
   } catch (error) {
     const refusal = promotionRefusal(error);
-    if (refusal !== undefined) return answerError(response, refusal.status, refusal.text);
+    if (refusal !== undefined) return sendError(response, refusal.status, refusal.text);
     context.log.warn('failed to promote a member', { id: formatId(id), error });
     const body = '{"message":"Internal Server Error"}';
-    answer(response, 500, 'application/json', body);
+    sendResponse(response, 500, 'application/json', body);
   }
 }
 
@@ -62,29 +62,29 @@ export async function serveHashKv(
   response: ServerResponse,
   context: PeerEndpointContext,
 ): Promise<void> {
-  if (request.method !== 'GET') return answerMethodNotAllowed(response, 'GET');
+  if (request.method !== 'GET') return sendMethodNotAllowed(response, 'GET');
   const clusterId = header(request.headers, 'x-etcd-cluster-id');
   if (clusterId !== '' && clusterId !== formatId(context.identity.clusterId)) {
-    return answerError(response, 412, 'cluster ID mismatch');
+    return sendError(response, 412, 'cluster ID mismatch');
   }
   let body: Uint8Array;
   try {
     body = await readBody(request, limits.peerSmallRequestBytesMax);
   } catch {
-    return answerError(response, 400, 'error reading body');
+    return sendError(response, 400, 'error reading body');
   }
   const revision = readRevision(body);
-  if (revision === undefined) return answerError(response, 400, 'error unmarshalling request');
+  if (revision === undefined) return sendError(response, 400, 'error unmarshalling request');
   const leaving = new AbortController();
   response.once('close', () => leaving.abort());
   let hashed: PeerHashKv;
   try {
     hashed = await context.handlers.hashKv(revision, leaving.signal);
   } catch (error) {
-    return answerError(response, 400, bareWords(error));
+    return sendError(response, 400, unprefixedMessage(error));
   }
   setClusterId(response, context);
-  answer(response, 200, 'application/json', hashKvJson(hashed));
+  sendResponse(response, 200, 'application/json', hashKvJson(hashed));
 }
 
 /** Serializes members as Go does: sorted by id, with numeric ids and without empty fields. */
@@ -101,7 +101,7 @@ export function membersJson(members: readonly Member[]): string {
 }
 
 /** An error's message without the prefix that etcd adds only for clients. */
-export function bareWords(error: unknown): string {
+export function unprefixedMessage(error: unknown): string {
   const words = messageOf(error);
   return words.replace(/^etcdserver: /, '');
 }

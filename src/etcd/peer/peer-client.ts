@@ -16,8 +16,8 @@ import {
   encodeLeaseInternalRequest,
 } from '../proto/generated/leasepb.ts';
 import { formatId, maybeParseId, parseBigJson } from '../proto/ids.ts';
-import { readBody } from './http-answers.ts';
-import { type PeerDialer, plainPeers } from './peer-dialer.ts';
+import { readBody } from './http-responses.ts';
+import { type PeerDialer, plaintextDialer } from './peer-dialer.ts';
 import { header } from './peer-headers.ts';
 import type { PeerHashKv } from './transport.ts';
 
@@ -38,7 +38,7 @@ export type FetchedMembers = {
 export async function fetchMembers(
   url: string,
   signal: AbortSignal,
-  dialer: PeerDialer = plainPeers,
+  dialer: PeerDialer = plaintextDialer,
 ): Promise<FetchedMembers> {
   const answer = await exchange(dialer, 'GET', url, '/members', signal);
   if (answer.status !== 200) throw unexpected('members', url, answer);
@@ -60,7 +60,7 @@ export type FetchedVersion = {
 export async function fetchVersion(
   url: string,
   signal: AbortSignal,
-  dialer: PeerDialer = plainPeers,
+  dialer: PeerDialer = plaintextDialer,
 ): Promise<FetchedVersion> {
   const answer = await exchange(dialer, 'GET', url, '/version', signal);
   if (answer.status !== 200) throw unexpected('version', url, answer);
@@ -76,7 +76,7 @@ export async function fetchVersion(
 export async function fetchDowngradeEnabled(
   url: string,
   signal: AbortSignal,
-  dialer: PeerDialer = plainPeers,
+  dialer: PeerDialer = plaintextDialer,
 ): Promise<boolean> {
   const answer = await exchange(dialer, 'GET', url, '/downgrade/enabled', signal);
   if (answer.status !== 200) throw unexpected('downgrade state', url, answer);
@@ -89,7 +89,7 @@ export async function promoteOnLeader(
   id: bigint,
   token: string | undefined,
   signal: AbortSignal,
-  dialer: PeerDialer = plainPeers,
+  dialer: PeerDialer = plaintextDialer,
 ): Promise<readonly Member[]> {
   const extra: Record<string, string> = token === undefined ? {} : { Authorization: token };
   const path = `/members/promote/${id}`;
@@ -114,7 +114,7 @@ export async function renewLeaseOnLeader(
   url: string,
   id: bigint,
   signal: AbortSignal,
-  dialer: PeerDialer = plainPeers,
+  dialer: PeerDialer = plaintextDialer,
 ): Promise<number> {
   const body = encodeLeaseKeepAliveRequest({ ID: id });
   const answer = await exchange(dialer, 'POST', url, '/leases', signal, body);
@@ -127,7 +127,7 @@ export async function leaseTimeToLiveOnLeader(
   id: bigint,
   keys: boolean,
   signal: AbortSignal,
-  dialer: PeerDialer = plainPeers,
+  dialer: PeerDialer = plaintextDialer,
 ): Promise<LeaseTimeToLiveResponse> {
   const body = encodeLeaseInternalRequest({ LeaseTimeToLiveRequest: { ID: id, keys } });
   const answer = await exchange(dialer, 'POST', url, '/leases/internal', signal, body);
@@ -138,12 +138,12 @@ export async function leaseTimeToLiveOnLeader(
 }
 
 /** Revision 0 asks for the newest. Throws Compacted, FutureRev or ClusterIDMismatch. */
-export async function hashKvOf(
+export async function fetchHashKv(
   url: string,
   revision: number,
   clusterId: bigint,
   signal: AbortSignal,
-  dialer: PeerDialer = plainPeers,
+  dialer: PeerDialer = plaintextDialer,
 ): Promise<PeerHashKv> {
   const body = Buffer.from(JSON.stringify(revision === 0 ? {} : { revision }));
   const extra = { 'X-Etcd-Cluster-ID': formatId(clusterId) };

@@ -19,7 +19,7 @@ import { tellRefusedDial } from '../transport/tls/dial-refusals.ts';
 import { OpenConnections } from '../transport/tls/open-connections.ts';
 import { allowListProblem } from '../transport/tls/peer-certificate.ts';
 import { RefusalLog } from '../transport/tls/refusal-log.ts';
-import { readBody } from './http-answers.ts';
+import { readBody } from './http-responses.ts';
 import { ProxyRoutes } from './proxy-routes.ts';
 
 /** Go closes idle connections at its deadline, so this side must close them earlier. */
@@ -212,4 +212,4 @@ function namesFiles({ certFile, keyFile, clientCertFile, trustedCaFile }: TlsSet
 }
 
 /** A dialer for plain HTTP only. */
-export const plainPeers = new PeerDialer();
+export const plaintextDialer = new PeerDialer();

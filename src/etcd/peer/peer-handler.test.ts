@@ -13,9 +13,9 @@ import { decodeLeaseInternalResponse } from '../proto/generated/leasepb.ts';
 import { encodeMessage, MessageType } from '../proto/generated/raftpb.ts';
 import {
   fetchDowngradeEnabled,
+  fetchHashKv,
   fetchMembers,
   fetchVersion,
-  hashKvOf,
   leaseTimeToLiveOnLeader,
   promoteOnLeader,
   renewLeaseOnLeader,
@@ -308,9 +308,9 @@ test('HashKV travels unchanged, zeros and all', async (t) => {
     raw.body,
     '{"header":{"revision":3},"hash":1827592406,"compact_revision":-1,"hash_revision":3}',
   );
-  assert.deepEqual(await hashKvOf(url, 2, 7n, inTime()), hashed);
+  assert.deepEqual(await fetchHashKv(url, 2, 7n, inTime()), hashed);
   assert.deepEqual(asked, [0, 2]);
-  await assert.rejects(hashKvOf(url, 2, 8n, inTime()), { name: 'ClusterIDMismatch' });
+  await assert.rejects(fetchHashKv(url, 2, 8n, inTime()), { name: 'ClusterIDMismatch' });
 });
 
 test('a HashKV is aborted when the requesting peer disconnects', async (t) => {
@@ -322,7 +322,7 @@ test('a HashKV is aborted when the requesting peer disconnects', async (t) => {
     },
   });
   const patience = new AbortController();
-  const answer = hashKvOf(url, 2, 7n, patience.signal);
+  const answer = fetchHashKv(url, 2, 7n, patience.signal);
   const signal = await asked.promise;
   assert.equal(signal.aborted, false);
   const left = once(signal, 'abort');
@@ -334,7 +334,7 @@ test('a HashKV is aborted when the requesting peer disconnects', async (t) => {
 for (const name of ['Compacted', 'FutureRev'] as const) {
   test(`HashKV of a revision that is ${name} fails the same on both sides`, async (t) => {
     const { url } = await member(t, { hashKv: failing(name) });
-    await assert.rejects(hashKvOf(url, 2, 7n, inTime()), { name });
+    await assert.rejects(fetchHashKv(url, 2, 7n, inTime()), { name });
   });
 }
 

@@ -5,8 +5,8 @@ import { limits } from '../config/limits.ts';
 import { formatId } from '../proto/ids.ts';
 import { connectionEnds } from '../transport/connection-ends.ts';
 import type { Endpoint, PeerEndpointContext } from './endpoint.ts';
-import { answer, answerError, answerMethodNotAllowed, answerNotFound } from './http-answers.ts';
-import { serveLeaseLookUp, serveLeaseRenewal } from './lease-endpoints.ts';
+import { sendError, sendMethodNotAllowed, sendNotFound, sendResponse } from './http-responses.ts';
+import { serveLeaseRenewal, serveLeaseTimeToLive } from './lease-endpoints.ts';
 import { serveHashKv, serveMembers, servePromotion } from './member-endpoints.ts';
 import { serveMessage, serveSnapshot, serveStream } from './raft-endpoints.ts';
 
@@ -22,7 +22,7 @@ const endpoints: ReadonlyMap<string, Endpoint> = new Map<string, Endpoint>([
   ['/version', serveVersion],
   ['/downgrade/enabled', serveDowngradeEnabled],
   ['/leases', serveLeaseRenewal],
-  ['/leases/internal', serveLeaseLookUp],
+  ['/leases/internal', serveLeaseTimeToLive],
 ]);
 
 /** Routes a peer's request. Every invalid request gets a response, unless the connection breaks. */
@@ -37,7 +37,7 @@ export function handlePeerRequest(
   void serve(path, request, response, context).catch((error: unknown) => {
     context.log.warn('failed to serve peer request', { path, error });
     if (response.headersSent || response.destroyed) response.destroy();
-    else answerError(response, 500, 'Internal Server Error');
+    else sendError(response, 500, 'Internal Server Error');
   });
 }
 
@@ -53,7 +53,7 @@ async function serve(
   if (path.startsWith(promotePrefix)) {
     return servePromotion(path.slice(promotePrefix.length), request, response, context);
   }
-  answerNotFound(response);
+  sendNotFound(response);
 }
 
 function serveVersion(
@@ -61,8 +61,8 @@ function serveVersion(
   response: ServerResponse,
   context: PeerEndpointContext,
 ): void {
-  if (request.method !== 'GET') return answerMethodNotAllowed(response, 'GET');
-  answer(response, 200, 'application/json', context.handlers.versionJson());
+  if (request.method !== 'GET') return sendMethodNotAllowed(response, 'GET');
+  sendResponse(response, 200, 'application/json', context.handlers.versionJson());
 }
 
 /** Answers the probe that peers use to measure round trips and compare clocks. */
@@ -72,7 +72,7 @@ function serveProbe(
   context: PeerEndpointContext,
 ): void {
   const now = new Date(context.clock.wallMs()).toISOString();
-  answer(response, 200, 'text/plain; charset=utf-8', `{"OK":true,"Now":"${now}"}\n`);
+  sendResponse(response, 200, 'text/plain; charset=utf-8', `{"OK":true,"Now":"${now}"}\n`);
 }
 
 async function serveDowngradeEnabled(
@@ -80,13 +80,13 @@ async function serveDowngradeEnabled(
   response: ServerResponse,
   context: PeerEndpointContext,
 ): Promise<void> {
-  if (request.method !== 'GET') return answerMethodNotAllowed(response, 'GET');
+  if (request.method !== 'GET') return sendMethodNotAllowed(response, 'GET');
   response.setHeader('X-Etcd-Cluster-Id', formatId(context.identity.clusterId));
   try {
     const enabled = await context.handlers.downgradeEnabled();
-    answer(response, 200, 'text/plain', String(enabled));
+    sendResponse(response, 200, 'text/plain', String(enabled));
   } catch (error) {
-    answerError(response, 500, `failed linearized read: ${(error as Error).message}`);
+    sendError(response, 500, `failed linearized read: ${(error as Error).message}`);
   }
 }
 
@@ -99,7 +99,7 @@ export const peerServerOptions = {
 } as const;
 
 /** Reports when Node's HTTP server closes this connection. It only listens. */
-export function reportEnds(socket: Socket, endings: Endings): void {
+export function reportServerClose(socket: Socket, endings: Endings): void {
   const { remote } = connectionEnds(socket);
   socket.on('timeout', () => endings.report('peer-idle', { remote }));
   socket.on('error', (error: NodeJS.ErrnoException) => {

@@ -3,7 +3,7 @@ import type { Log } from '../../base/log.ts';
 import type { PeerHash } from '../leader/corruption-checker.ts';
 import type { Member } from '../membership/member.ts';
 import { formatId } from '../proto/ids.ts';
-import { hashKvOf } from './peer-client.ts';
+import { fetchHashKv } from './peer-client.ts';
 import type { PeerDialer } from './peer-dialer.ts';
 
 type PeerHashesOptions = {
@@ -40,7 +40,7 @@ async function ask(
   for (const url of urls) {
     const signal = AbortSignal.any([stopping, clock.timeout(requestTimeoutMs)]);
     try {
-      const answer = await hashKvOf(url, revision, clusterId, signal, dialer);
+      const answer = await fetchHashKv(url, revision, clusterId, signal, dialer);
       return { answer, error: undefined };
     } catch (error) {
       failure = error;

@@ -5,8 +5,8 @@ import type { Endings } from '../calls/endings.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
 import { AppendStreamDecoder, AppendStreamEncoder, type EntryFrames } from './append-stream.ts';
+import { LocalCloseError } from './local-close-error.ts';
 import { MessageStreamDecoder, MessageStreamEncoder } from './message-stream.ts';
-import { OwnEnd } from './own-end.ts';
 import type { PeerDialer } from './peer-dialer.ts';
 import { rewritesLockKeysHeader } from './peer-headers.ts';
 import { Pipeline, type PostOptions } from './pipeline.ts';
@@ -141,7 +141,7 @@ export class PeerLink {
     if (this.#writers[kind].isAttached) {
       this.#noteEnd(
         `${kind} stream to peer`,
-        new OwnEnd('peer-replaced', 'the peer opened a new one'),
+        new LocalCloseError('peer-replaced', 'the peer opened a new one'),
       );
     }
     this.#writers[kind].attach(response);
@@ -317,7 +317,7 @@ export class PeerLink {
   }
 
   #noteEnd(what: string, error: Error): void {
-    if (!(error instanceof OwnEnd)) return;
+    if (!(error instanceof LocalCloseError)) return;
     const fields = { 'remote-peer-id': formatId(this.id), stream: what, error };
     this.#options.endings.report(error.reason, fields);
   }

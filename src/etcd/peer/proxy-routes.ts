@@ -20,9 +20,9 @@ const trialPauseMs = 1_000;
 const routesMax = 256;
 
 /**
- * Chooses the way to members that a proxy variable covers: directly if the member answers there,
- * otherwise through the proxy. A proxy gets no real request before it has delivered a trial,
- * because its own 403 would tell this member that it was removed from the cluster.
+ * Chooses the route to members that HTTP_PROXY or HTTPS_PROXY covers: directly if the member
+ * answers there, otherwise through the proxy. A proxy gets no real request until a probe through it
+ * has succeeded, because its own 403 would tell this member that it was removed from the cluster.
  */
 export class ProxyRoutes {
   readonly #routes = new Map<string, Route>();
@@ -77,7 +77,7 @@ export class ProxyRoutes {
   }
 }
 
-/** The proxy through which etcd would reach a peer URL, and the member's place behind it. */
+/** The proxy through which etcd would reach a peer URL, and the member's address. */
 export function peerProxy(peerUrl: string): (Proxy & { readonly to: HostPort }) | undefined {
   const url = URL.parse(peerUrl);
   if (url?.protocol !== 'http:' && url?.protocol !== 'https:') return undefined;

@@ -4,7 +4,7 @@ import { limits } from '../config/limits.ts';
 import { decodeMessage, type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { formatId, maybeParseId } from '../proto/ids.ts';
 import type { PeerEndpointContext } from './endpoint.ts';
-import { answerError, answerMethodNotAllowed, readBody } from './http-answers.ts';
+import { readBody, sendError, sendMethodNotAllowed } from './http-responses.ts';
 import { findIncompatibility, header, readSender, unchunkedHeader } from './peer-headers.ts';
 import { type IncomingSnapshot, isSnapshot, receiveSnapshotHead } from './snapshot-transfer.ts';
 
@@ -19,13 +19,13 @@ export async function serveMessage(
   try {
     body = await readBody(request, limits.peerPostBytesMax);
   } catch {
-    return answerError(response, 400, 'error reading raft message');
+    return sendError(response, 400, 'error reading raft message');
   }
   let message: Message;
   try {
     message = decodeMessage(body);
   } catch {
-    return answerError(response, 400, 'error unmarshalling raft message');
+    return sendError(response, 400, 'error unmarshalling raft message');
   }
   context.metrics.receivedBytes(message.from, body.length);
   // A MsgSnap is valid only together with its database.
@@ -34,7 +34,7 @@ export async function serveMessage(
     // Go answers and hangs up. 403 would make the sender believe it was removed and stop.
     context.metrics.receiveFailed(message.from);
     response.setHeader('Connection', 'close');
-    return answerError(response, 500, 'error processing raft message');
+    return sendError(response, 500, 'error processing raft message');
   }
   response.writeHead(204);
   response.end();
@@ -54,10 +54,10 @@ export async function serveSnapshot(
   try {
     incoming = await receiveSnapshotHead(request as AsyncIterable<Buffer>);
   } catch (error) {
-    return answerError(response, 400, `failed to decode raft message (${messageOf(error)})`);
+    return sendError(response, 400, `failed to decode raft message (${messageOf(error)})`);
   }
   const { message, database } = incoming;
-  if (!isSnapshot(message)) return answerError(response, 400, 'wrong raft message type');
+  if (!isSnapshot(message)) return sendError(response, 400, 'wrong raft message type');
   context.metrics.snapshotReceive(message.from, { kind: 'started' });
   const fields = {
     'remote-snapshot-sender-id': formatId(message.from),
@@ -69,7 +69,7 @@ export async function serveSnapshot(
   } catch (error) {
     context.metrics.snapshotReceive(message.from, { kind: 'failed' });
     context.log.warn('failed to receive database snapshot', { ...fields, error });
-    return answerError(response, 500, `failed to save KV snapshot (${messageOf(error)})`);
+    return sendError(response, 500, `failed to save KV snapshot (${messageOf(error)})`);
   }
   const seconds = (context.clock.monotonicMs() - startedMs) / 1_000;
   context.metrics.snapshotReceive(message.from, { kind: 'succeeded', seconds });
@@ -84,16 +84,16 @@ export function serveStream(
   response: ServerResponse,
   context: PeerEndpointContext,
 ): void {
-  if (request.method !== 'GET') return answerMethodNotAllowed(response, 'GET');
+  if (request.method !== 'GET') return sendMethodNotAllowed(response, 'GET');
   const { identity } = context;
   response.setHeader('X-Server-Version', identity.serverVersion);
   response.setHeader('X-Etcd-Cluster-Id', formatId(identity.clusterId));
   const incompatibility = findIncompatibility(request.headers, identity);
   if (incompatibility !== undefined) return refuse(request, response, context, incompatibility);
   const parts = /^\/raft\/stream\/(message|msgapp)\/([^/]*)$/.exec(path);
-  if (parts === null) return answerError(response, 404, 'invalid path');
+  if (parts === null) return sendError(response, 404, 'invalid path');
   const from = maybeParseId(parts[2] as string);
-  if (from === undefined) return answerError(response, 404, 'invalid from');
+  if (from === undefined) return sendError(response, 404, 'invalid from');
   if (context.isRemoved(from)) return refuse(request, response, context, 'removed member');
   if (!context.isPeer(from)) return refuseUnknown(from, request, response, context);
   if (header(request.headers, 'x-raft-to') !== formatId(identity.memberId)) {
@@ -145,7 +145,7 @@ function refuse(
     'remote-peer-cluster-id': header(headers, 'x-etcd-cluster-id'),
     'remote-peer-server-version': header(headers, 'x-server-version'),
   });
-  answerError(response, status, reason);
+  sendError(response, status, reason);
 }
 
 /** Checks method, version and cluster in Go's order, and remembers the sender. */
@@ -155,7 +155,7 @@ function admit(
   context: PeerEndpointContext,
 ): boolean {
   if (request.method !== 'POST') {
-    answerMethodNotAllowed(response, 'POST');
+    sendMethodNotAllowed(response, 'POST');
     return false;
   }
   response.setHeader('X-Etcd-Cluster-Id', formatId(context.identity.clusterId));

@@ -8,7 +8,7 @@ import {
   MessageType,
 } from '../proto/generated/raftpb.ts';
 import { ByteQueue, FrameError, FrameWriter } from './frames.ts';
-import { readBody } from './http-answers.ts';
+import { readBody } from './http-responses.ts';
 import { takeLength } from './message-stream.ts';
 import { identityHeaders } from './peer-headers.ts';
 import type { PostOptions } from './pipeline.ts';

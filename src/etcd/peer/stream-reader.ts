@@ -3,9 +3,9 @@ import type { Clock } from '../../base/clock.ts';
 import { limits } from '../config/limits.ts';
 import type { Message } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
-import { readBody } from './http-answers.ts';
+import { readBody } from './http-responses.ts';
+import { LocalCloseError } from './local-close-error.ts';
 import type { StreamDecoder } from './message-stream.ts';
-import { OwnEnd } from './own-end.ts';
 import type { PeerDialer } from './peer-dialer.ts';
 import { identityHeaders, rewritesLockKeysHeader, unchunkedHeader } from './peer-headers.ts';
 import type { PeerIdentity } from './transport.ts';
@@ -14,7 +14,7 @@ import type { UrlPicker } from './url-picker.ts';
 
 export type StreamReaderEvents = {
   established(): void;
-  /** An established stream ended. The error is an `OwnEnd` if this member ended it. */
+  /** An established stream ended. The error is an `LocalCloseError` if this member ended it. */
   broken(error: Error): void;
   dialFailed(error: Error): void;
   /** The peer says we were removed from the cluster. */
@@ -81,7 +81,7 @@ export class StreamReader {
     const { readTimeoutMs } = this.#options;
     if (this.#quietTicks <= ticksOf(readTimeoutMs)) return;
     const text = `nothing received for ${readTimeoutMs / 1_000}s`;
-    this.#body?.destroy(new OwnEnd('peer-read-timeout', text));
+    this.#body?.destroy(new LocalCloseError('peer-read-timeout', text));
   }
 
   async #run(): Promise<void> {
@@ -139,7 +139,9 @@ export class StreamReader {
       dialed.end();
       clock
         .after(dialTimeoutMs + readTimeoutMs, settled.signal)
-        .then(() => dialed.destroy(new OwnEnd('peer-no-answer', `no answer from ${url} in time`)))
+        .then(() =>
+          dialed.destroy(new LocalCloseError('peer-no-answer', `no answer from ${url} in time`)),
+        )
         .catch(() => {});
     }).finally(() => settled.abort());
   }
@@ -167,7 +169,7 @@ export class StreamReader {
           decoder.push(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length), collect);
         } catch (error) {
           waiting.length = 0;
-          body.destroy(new OwnEnd('peer-malformed', (error as Error).message));
+          body.destroy(new LocalCloseError('peer-malformed', (error as Error).message));
           return;
         }
         for (const message of waiting) this.#events.message(message);

@@ -74,7 +74,7 @@ test('a stream that takes no bytes is ended after 5 s, and does not blame the pe
   await pass(4.9, 0, 'silent');
   assert.deepEqual(broken, []);
   await pass(1, 0, 'silent');
-  assert.deepEqual(broken, ['OwnEnd: no bytes could be sent for 5s']);
+  assert.deepEqual(broken, ['LocalCloseError: no bytes could be sent for 5s']);
 });
 
 test('a peer that is heard gets the time to empty a full socket buffer, and no more', async () => {
@@ -83,7 +83,7 @@ test('a peer that is heard gets the time to empty a full socket buffer, and no m
   await pass(35, 0, 'heard');
   assert.deepEqual(broken, []);
   await pass(5, 0, 'heard');
-  assert.deepEqual(broken, ['OwnEnd: no bytes could be sent for 38s']);
+  assert.deepEqual(broken, ['LocalCloseError: no bytes could be sent for 38s']);
 });
 
 test('the empty appends of many heartbeats do not fill the queue behind a backlog', async () => {

@@ -4,13 +4,13 @@ import { memoryShare } from '../../base/memory-share.ts';
 import { limits } from '../config/limits.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { FrameWriter } from './frames.ts';
+import { LocalCloseError } from './local-close-error.ts';
 import type { StreamEncoder } from './message-stream.ts';
-import { OwnEnd } from './own-end.ts';
 import { linkTickMs, ticksOf } from './transport.ts';
-import { sliceBytes, unseenMs } from './upload.ts';
+import { sliceBytes, socketDrainMs } from './upload.ts';
 
 export type StreamWriterEvents = {
-  /** The connection has ended. The error is an `OwnEnd` if it took no bytes for too long. */
+  /** The connection has ended. The error is a `LocalCloseError` if sending had stalled. */
   broken(error: Error): void;
   sentBytes(bytes: number): void;
 };
@@ -98,11 +98,11 @@ export class StreamWriter {
       return this.flush();
     }
     this.#stuckTicks += 1;
-    if (this.#stuckTicks <= ticksOf(this.#timeoutMs + (isPeerHeard ? unseenMs() : 0))) return;
+    if (this.#stuckTicks <= ticksOf(this.#timeoutMs + (isPeerHeard ? socketDrainMs() : 0))) return;
     const seconds = Math.round(((this.#stuckTicks - 1) * linkTickMs) / 1_000);
     this.#break(
       response,
-      new OwnEnd('peer-write-timeout', `no bytes could be sent for ${seconds}s`),
+      new LocalCloseError('peer-write-timeout', `no bytes could be sent for ${seconds}s`),
     );
   }
 

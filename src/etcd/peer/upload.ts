@@ -2,7 +2,7 @@ import type { ClientRequest } from 'node:http';
 import type { Clock } from '../../base/clock.ts';
 import { drained } from '../../base/node-http.ts';
 import type { EndingReason } from '../calls/ending-reasons.ts';
-import { OwnEnd } from './own-end.ts';
+import { LocalCloseError } from './local-close-error.ts';
 
 /** Bytes are handed to a socket in slices, because Node reports only a finished write. */
 export const sliceBytes = 1024 * 1024;
@@ -11,8 +11,8 @@ const BUFFERED_BYTES_MAX = 4 * 1024 * 1024;
 /** 1 Mbit/s. */
 const SLOWEST_BYTES_PER_MS = 125;
 
-/** The time that the slowest link needs for what the kernel may still hold of `sentBytes`. */
-export function unseenMs(sentBytes = BUFFERED_BYTES_MAX): number {
+/** How long the slowest supported link needs to drain the socket's buffer after `sentBytes`. */
+export function socketDrainMs(sentBytes = BUFFERED_BYTES_MAX): number {
   return Math.ceil(Math.min(sentBytes, BUFFERED_BYTES_MAX) / SLOWEST_BYTES_PER_MS);
 }
 
@@ -48,10 +48,10 @@ export class Upload {
   /** Replaces the deadline. The timeout begins when the buffered bytes must have left. */
   expectProgress(timeoutMs: number): void {
     if (this.#isDone) return;
-    const waitMs = timeoutMs + unseenMs(this.#sentBytes);
+    const waitMs = timeoutMs + socketDrainMs(this.#sentBytes);
     const expire = (): void => {
       const text = `no progress for ${Math.round(waitMs / 1_000)}s after ${this.#sentBytes} bytes`;
-      this.#post.destroy(new OwnEnd(this.#reason, text));
+      this.#post.destroy(new LocalCloseError(this.#reason, text));
     };
     this.#timer?.abort();
     this.#timer = new AbortController();

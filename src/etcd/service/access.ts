@@ -9,7 +9,7 @@ import { type SimpleTokens, simpleTokenIndex } from '../auth/simple-token.ts';
 import type { Client } from '../calls/client.ts';
 import { clientOf } from '../calls/client.ts';
 import { limits } from '../config/limits.ts';
-import { type Caller, type Cancelable, promised } from '../consensus/caller.ts';
+import { type Caller, type Cancelable, callAsPromise } from '../consensus/caller.ts';
 import type { Answer, Consensus, DecodedRequest } from '../consensus/consensus.ts';
 import { EtcdError, isEtcdError } from '../errors.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
@@ -183,7 +183,7 @@ export class Access {
   }
 
   propose(request: InternalRaftRequestInit, call: ServiceCall): Promise<Answer> {
-    return promised(call.signal, (caller) => this.proposeFor(request, call, caller));
+    return callAsPromise(call.signal, (caller) => this.proposeFor(request, call, caller));
   }
 
   /** Proposes a request of the member's own, which needs no client's token. */

@@ -5,7 +5,7 @@ import { limits } from '../config/limits.ts';
 import type { Caller, Cancelable } from '../consensus/caller.ts';
 import type { Answer, DecodedRequest } from '../consensus/consensus.ts';
 import { EtcdError } from '../errors.ts';
-import type { Write } from '../mvcc/reach.ts';
+import type { Write } from '../mvcc/key-visit-estimator.ts';
 import type { MvccStore } from '../mvcc/store.ts';
 import type { RequestOp } from '../proto/generated/etcdserverpb.ts';
 import type { Release } from '../sharing/fair-gate.ts';
@@ -17,7 +17,7 @@ import type { Access, ServiceCall } from './access.ts';
 type CostlyWritesOptions = {
   readonly access: Access;
   readonly sharing: Sharing;
-  readonly store: () => Pick<MvccStore, 'reachOf'>;
+  readonly store: () => Pick<MvccStore, 'estimateKeyVisits'>;
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
 };
@@ -83,9 +83,9 @@ export class CostlyWrites {
     const store = this.#options.store();
     const weightOf = (keys: number): number =>
       keys > keysMax ? writesBytes : bytes + keys * bytesPerKey;
-    const withAnswer = store.reachOf(request, keysMax, true);
+    const withAnswer = store.estimateKeyVisits(request, keysMax, true);
     if (weightOf(withAnswer) <= costlyWriteBytes) return [undefined, 0];
-    const weight = weightOf(store.reachOf(request, keysMax, false));
+    const weight = weightOf(store.estimateKeyVisits(request, keysMax, false));
     if (weight > costlyWriteBytes) return [this.#writes, weight];
     return [withAnswer > keysMax ? this.#answers : undefined, 1];
   }

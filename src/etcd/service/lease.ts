@@ -9,7 +9,7 @@ import {
 } from '../auth/request-permission.ts';
 import type { Client } from '../calls/client.ts';
 import { limits } from '../config/limits.ts';
-import { promised } from '../consensus/caller.ts';
+import { callAsPromise } from '../consensus/caller.ts';
 import type { Answer, Consensus } from '../consensus/consensus.ts';
 import { SequentialIds } from '../consensus/sequential-ids.ts';
 import { EtcdError, isEtcdError } from '../errors.ts';
@@ -101,7 +101,7 @@ export class LeaseService {
 
   async revoke(request: LeaseRevokeRequest, call: ServiceCall): Promise<Answer> {
     const { writes } = this.#options;
-    return await promised(call.signal, (to) =>
+    return await callAsPromise(call.signal, (to) =>
       writes.proposeFor({ leaseRevoke: request }, 0, call, to),
     );
   }
@@ -114,7 +114,7 @@ export class LeaseService {
     const { access, consensus, lessor, clock, renewsFast } = this.#options;
     if (access.isEnabled || !renewsFast) return undefined;
     const nowMs = clock.monotonicMs();
-    if (!consensus.leadsForCertain(nowMs)) return undefined;
+    if (!consensus.hasLeaderLease(nowMs)) return undefined;
     const renewed = lessor().renew(id, nowMs);
     return typeof renewed === 'number' ? renewed : undefined;
   }

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { turns } from '../../../test/support/manual-clock.ts';
 import { RpcMember, testCall } from '../../../test/support/member/rpc-member.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { promised } from '../consensus/caller.ts';
+import { callAsPromise } from '../consensus/caller.ts';
 import { Proposals } from '../consensus/proposals.ts';
 import { methods } from '../proto/generated/descriptors.ts';
 import { callUnary, type UnaryRpc } from '../transport/rpc.ts';
@@ -33,7 +33,7 @@ async function slowMember(path: string) {
     );
   };
   consensus.propose = (request) =>
-    promised(undefined, (caller) => consensus.proposeFor(request, caller));
+    callAsPromise(undefined, (caller) => consensus.proposeFor(request, caller));
   /** Commits the entry at this place of the uncommitted ones. */
   const commit = async (at = 0): Promise<void> => {
     await log.splice(at, 1)[0]?.();

@@ -1,12 +1,12 @@
 import { hasSpace } from '../alarm/quota.ts';
 import { limits } from '../config/limits.ts';
 import type { Consensus } from '../consensus/consensus.ts';
-import { assertMayWait, type PendingBound } from '../consensus/too-many-requests.ts';
+import { checkPendingLimits, type PendingLimits } from '../consensus/too-many-requests.ts';
 import { EtcdError } from '../errors.ts';
 import { AlarmRequest_AlarmAction as Action, AlarmType } from '../proto/generated/etcdserverpb.ts';
 
 /** The same bound as for pending proposals. */
-const bound: PendingBound = {
+const bound: PendingLimits = {
   pendingMax: limits.pendingProposalsMax,
   pendingBytesMax: limits.pendingProposalBytesMax,
 };
@@ -60,7 +60,7 @@ export class SpaceGuard {
 
   /** A request's quota cost approximates the memory that it holds. */
   #enter(cost: number): void {
-    assertMayWait(bound, this.#waiting, this.#waitingCost, cost);
+    checkPendingLimits(bound, this.#waiting, this.#waitingCost, cost);
     this.#waiting += 1;
     this.#waitingCost += cost;
   }

@@ -13,7 +13,7 @@ import { noProgress } from '../../base/progress.ts';
 import { exportBuckets } from '../apply/state-transfer.ts';
 import { SimpleTokens } from '../auth/simple-token.ts';
 import { DataDir } from '../bootstrap/data-dir.ts';
-import { noteFirstRevision, readFirstRevision } from '../bootstrap/first-revision.ts';
+import { readFirstRevision, recordFirstRevision } from '../bootstrap/first-revision.ts';
 import { limits } from '../config/limits.ts';
 import { checkTables } from '../db/check-tables.ts';
 import { fillState } from '../db/fill-state.ts';
@@ -357,7 +357,7 @@ test('the cluster’s first revision outlives a received state', async (t) => {
   put(leader, 'a', 'of the leader');
   const place = newPlace(t);
   const follower = await place.open();
-  await noteFirstRevision(follower.current, { isUntried: false, firstRevision: 12 });
+  await recordFirstRevision(follower.current, { hasSeenNoLeader: false, firstRevision: 12 });
   await install(follower, await transfer(leader, place.dir));
   assert.equal(follower.current.backend.read(readFirstRevision), 12);
   await Promise.all([follower.close(), leader.close()]);

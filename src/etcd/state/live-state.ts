@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import type { BucketImport } from '../apply/state-import.ts';
 import type { Backend } from '../backend/backend.ts';
 import { indexOfState } from '../bootstrap/data-dir.ts';
-import { keepFirstRevision } from '../bootstrap/first-revision.ts';
+import { copyFirstRevision } from '../bootstrap/first-revision.ts';
 import type { Client } from '../calls/client.ts';
 import { EtcdError, LoadingError } from '../errors.ts';
 import type { Snapshot } from '../proto/generated/raftpb.ts';
@@ -187,7 +187,7 @@ export class LiveState {
     try {
       const options = { ...storeOptions(this.#settings, filling), signal: this.#closing.signal };
       await stores.fill(options, part(file), (backend) => {
-        keepFirstRevision(old.backend, backend);
+        copyFirstRevision(old.backend, backend);
         mend(backend);
       });
     } finally {

@@ -10,7 +10,7 @@ import {
 import { pageBytes } from '../backend/prepare-file.ts';
 import { limits } from '../config/limits.ts';
 import { bulkLoadBytesMax } from '../db/fill-state.ts';
-import { KeyValuePlaces } from '../mvcc/key-value.ts';
+import { KeyValueOffsets } from '../mvcc/key-value.ts';
 import { historyKeyBytes, parseEtcdRevisionKey } from '../mvcc/revision.ts';
 
 /** Typical sizes: a history record's pointers to older versions, and a key's index record. */
@@ -38,7 +38,7 @@ export async function estimateStoreBytes(
   const others = new Pages();
   /** A load that outgrows its memory may write a key's index record out for each version. */
   const spilled = new Pages();
-  const found = new KeyValuePlaces();
+  const found = new KeyValueOffsets();
   let stepBytes = 0;
   let heldBytes = 0;
   for (const bucket of ['key', ...sameBuckets]) {

@@ -182,9 +182,9 @@ export class VolumeGuard {
     try {
       const inUseBytes = member.inUseBytes();
       const unusedBytes = fileBytes - inUseBytes;
-      const isWorth = unusedBytes >= Math.max(reclaim.bytesMin, reclaim.shareMin * fileBytes);
+      const isWorthwhile = unusedBytes >= Math.max(reclaim.bytesMin, reclaim.shareMin * fileBytes);
       const isPressing = isOverQuota || freeBytes < 2 * copyBytes(inUseBytes);
-      if (!isWorth || !isPressing || freeBytes < copyBytes(inUseBytes)) return;
+      if (!isWorthwhile || !isPressing || freeBytes < copyBytes(inUseBytes)) return;
       this.#reclaimsAtMs = Number.POSITIVE_INFINITY;
       this.#log.info(
         'defragmenting, because the store grows beside free pages that it cannot use',

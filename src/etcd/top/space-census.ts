@@ -1,6 +1,6 @@
 import { afterKey, prefixEnd } from '../../base/bytes.ts';
 import type { ReadTxn } from '../backend/backend.ts';
-import { ValuePlace } from '../backend/value-place.ts';
+import { ValueRef } from '../backend/value-ref.ts';
 import { keptKey, shownKey } from '../calls/names.ts';
 import { isTombstone, keyValueOffset, readHistoryHeader } from '../mvcc/history-record.ts';
 import { IndexHead } from '../mvcc/index-record.ts';
@@ -14,7 +14,7 @@ import { prefixesOf, shownPrefix } from './prefixes.ts';
 type Row = { -readonly [Field in keyof SpaceUsage]: SpaceUsage[Field] };
 
 const scratchHead = new IndexHead();
-const scratchPlace = new ValuePlace();
+const scratchPlace = new ValueRef();
 
 /**
  * Measures keys and their versions in steps, in key order. The keys of a prefix come in one run, so

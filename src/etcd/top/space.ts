@@ -106,7 +106,7 @@ export class Space {
     while (!census.isComplete) {
       await pace.rest();
       if (clock.monotonicMs() - question.askedMs > watchedMs) return;
-      if (store().ahead.isWorth) await store().ahead.query(census, limits.slowGetKeysMax);
+      if (store().ahead.isWorthwhile) await store().ahead.query(census, limits.slowGetKeysMax);
       this.#step(census);
     }
     const endMs = clock.monotonicMs();

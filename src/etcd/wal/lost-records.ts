@@ -5,7 +5,7 @@ import { LENGTH_FIELD_BYTES, padField, RecordType } from './record.ts';
 import { readSyncedMark } from './synced-mark.ts';
 
 /** The contents of a segment after its last good record. */
-export type Behind = {
+export type TailInspection = {
   /** True if only preallocated zeros follow. */
   readonly isEmpty: boolean;
   /** Evidence that synced records were lost, in which case the tail must not be truncated. */
@@ -19,11 +19,11 @@ const STEP_BYTES = 512 * 1024;
  * records, because the sectors of one write reach the disk in any order. But a crash affects only
  * the write in progress, which was never acknowledged.
  */
-export async function lookBehind(
+export async function inspectTail(
   file: DiskFile,
   offset: number,
   fileBytes: number,
-): Promise<Behind> {
+): Promise<TailInspection> {
   const stepBytes = Math.min(STEP_BYTES, fileBytes - offset);
   const zeros = Buffer.alloc(stepBytes);
   const part = Buffer.alloc(stepBytes);

@@ -7,7 +7,7 @@ import {
   type HardState,
 } from '../proto/generated/raftpb.ts';
 import { decodeSnapshot, type Snapshot as WalSnapshot } from '../proto/generated/walpb.ts';
-import { lookBehind } from './lost-records.ts';
+import { inspectTail } from './lost-records.ts';
 import { RecordType } from './record.ts';
 import type { Segment } from './segment.ts';
 import { type Chunk, SegmentReader } from './segment-reader.ts';
@@ -43,7 +43,7 @@ export class WalLossError extends WalCorruptError {
 
 export type Position = { readonly index: number; readonly term: number };
 
-export type Replayed = {
+export type ReplayResult = {
   readonly metadata: Uint8Array;
   readonly hardState: HardState;
   /** The entries after the position, each index once. */
@@ -72,7 +72,7 @@ export type SegmentEnd = {
  * How the end of the last segment is treated. `markers` accepts whatever is there. `read` rejects a
  * log that lost records. `lossy` is for a log that was never synced, and tolerates loss.
  */
-export type Purpose = 'markers' | 'read' | 'lossy';
+export type ReplayMode = 'markers' | 'read' | 'lossy';
 
 /**
  * Gets the good records of the last segment as they were read. Any of them may exist only in the
@@ -113,9 +113,9 @@ export async function replaySegments(
   dir: string,
   segments: readonly Segment[],
   from: Position,
-  purpose: Purpose,
+  purpose: ReplayMode,
   sink?: ChunkSink,
-): Promise<Replayed> {
+): Promise<ReplayResult> {
   const replay = new Replay(from);
   let crc = 0;
   let offset = 0;
@@ -130,7 +130,7 @@ export async function replaySegments(
       const torn = await readSegment(reader, path, isLast, replay, isLast ? sink : undefined);
       ({ crc, offset } = reader);
       if (!isLast || purpose === 'markers') continue;
-      const { isEmpty, loss } = await lookBehind(file, offset, fileBytes);
+      const { isEmpty, loss } = await inspectTail(file, offset, fileBytes);
       if (loss !== undefined && purpose !== 'lossy') throw new WalLossError(path, offset, loss);
       const filledBytes = reader.endsOwn || purpose === 'lossy' ? fileBytes : 0;
       end = { torn, isEmptyBehind: isEmpty, filledBytes };
@@ -230,7 +230,7 @@ class Replay {
     }
   }
 
-  result(path: string, crc: number, offset: number, end: SegmentEnd): Replayed {
+  result(path: string, crc: number, offset: number, end: SegmentEnd): ReplayResult {
     if (this.#metadata === undefined) {
       throw new WalCorruptError(path, offset, 'no metadata record: the file lost its header');
     }

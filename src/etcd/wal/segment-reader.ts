@@ -1,8 +1,8 @@
 import { crc32c } from '@node-rs/crc32';
 import type { DiskFile } from '../io/disk.ts';
 import { decodeRecord } from '../proto/generated/walpb.ts';
-import { ChainCheck } from './chain-check.ts';
 import { ChunkReader } from './chunk-reader.ts';
+import { CrcChainVerifier } from './crc-chain-verifier.ts';
 import { LENGTH_FIELD_BYTES, padField, RecordType } from './record.ts';
 import { recordCrc } from './record-crc.ts';
 import { readSyncedMark } from './synced-mark.ts';
@@ -53,7 +53,7 @@ export class SegmentReader {
   #offset = 0;
   #endsOwn = false;
   #isInOwnSave = false;
-  readonly #chain = new ChainCheck();
+  readonly #chain = new CrcChainVerifier();
   /** Buffer position of `#field`. */
   #cursor = 0;
 

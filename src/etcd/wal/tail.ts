@@ -2,11 +2,11 @@ import type { Log } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
 import { copyFile } from '../io/copy-file.ts';
 import type { Disk, DiskFile } from '../io/disk.ts';
-import type { ChunkSink, Replayed } from './replay.ts';
+import type { ChunkSink, ReplayResult } from './replay.ts';
 import type { Chunk } from './segment-reader.ts';
 
 export type OpenedTail = {
-  readonly replayed: Replayed;
+  readonly replayed: ReplayResult;
   readonly file: DiskFile;
   /** Every block up to the size of a segment has been on the disk. */
   readonly isFilled: boolean;
@@ -32,7 +32,7 @@ export async function openTail(
   disk: Disk,
   dir: string,
   name: string,
-  replay: (sink: ChunkSink) => Promise<Replayed>,
+  replay: (sink: ChunkSink) => Promise<ReplayResult>,
   segmentBytes: number,
   log: Log,
 ): Promise<OpenedTail> {
@@ -61,11 +61,11 @@ export async function openTail(
   return { replayed, file, isFilled: true };
 }
 
-function isWhole({ end }: Replayed): boolean {
+function isWhole({ end }: ReplayResult): boolean {
   return end.torn === undefined && end.isEmptyBehind;
 }
 
-function canStay(replayed: Replayed, segmentBytes: number): boolean {
+function canStay(replayed: ReplayResult, segmentBytes: number): boolean {
   const { filledBytes } = replayed.end;
   const madeBytes = filledBytes === limits.walFormerSegmentBytes ? filledBytes : segmentBytes;
   // The last write may have gone beyond the size that the file was filled to.
@@ -75,7 +75,7 @@ function canStay(replayed: Replayed, segmentBytes: number): boolean {
 async function maybeRewriteAsRead(
   disk: Disk,
   path: string,
-  replay: (sink: ChunkSink) => Promise<Replayed>,
+  replay: (sink: ChunkSink) => Promise<ReplayResult>,
   segmentBytes: number,
 ): Promise<OpenedTail | undefined> {
   const file = await disk.open(path, 'write');

@@ -150,7 +150,7 @@ export class FakeConsensus implements Consensus {
     return () => this.listeners.delete(listener);
   }
 
-  leadsForCertain(): boolean {
+  hasLeaderLease(): boolean {
     return this.leads && this.current.role === 'leader' && !this.isUncertain;
   }
 

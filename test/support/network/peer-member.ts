@@ -2,7 +2,7 @@ import { type Clock, systemClock } from '../../../src/base/clock.ts';
 import { type Log, silentLog } from '../../../src/base/log.ts';
 import { Endings } from '../../../src/etcd/calls/endings.ts';
 import { HttpPeerTransport, type PeerListener } from '../../../src/etcd/peer/http-transport.ts';
-import { type PeerDialer, plainPeers } from '../../../src/etcd/peer/peer-dialer.ts';
+import { type PeerDialer, plaintextDialer } from '../../../src/etcd/peer/peer-dialer.ts';
 import type {
   DisconnectEvidence,
   PeerHandlers,
@@ -109,7 +109,7 @@ export async function startPeerMember(
       },
     },
     listen: [{ ...security, address: { kind: 'tcp', host: '127.0.0.1', port } }],
-    dialer: security.dialer ?? plainPeers,
+    dialer: security.dialer ?? plaintextDialer,
     dialTimeoutMs: 2_000,
   });
   await transport.start();

@@ -5,10 +5,10 @@ import { type Random, seededRandom } from '../../../src/base/random.ts';
 import {
   type Backend,
   backendKeyBytesMax,
-  countSomeOf,
+  countPartially,
   type ReadTxn,
 } from '../../../src/etcd/backend/backend.ts';
-import { ValuePlace } from '../../../src/etcd/backend/value-place.ts';
+import { ValueRef } from '../../../src/etcd/backend/value-ref.ts';
 
 const b = utf8Bytes;
 const wanted = ['again', '', 'absent', 'D'];
@@ -62,7 +62,7 @@ export function backendContract(name: string, open: () => Promise<Backend>): voi
       assert.equal(txn.count('meta', b(''), undefined), 4);
       assert.equal(txn.count('meta', b('x'), undefined), 0);
       for (const about of [1, 2, 3, 4, 5]) {
-        const { count, next } = countSomeOf(txn, 'meta', b('aa'), b('d'), about);
+        const { count, next } = countPartially(txn, 'meta', b('aa'), b('d'), about);
         assert.equal(count + (next ? txn.count('meta', next, b('d')) : 0), 2);
       }
     });
@@ -101,7 +101,7 @@ export function backendContract(name: string, open: () => Promise<Backend>): voi
   });
 
   claim('a value is found in place as it is read, also within its transaction', async (backend) => {
-    const place = new ValuePlace();
+    const place = new ValueRef();
     const found = (txn: ReadTxn, key: string): string => {
       if (!txn.find('meta', b(key), place)) return 'absent';
       const value = utf8Text(place.bytes.subarray(place.start, place.end));
@@ -278,7 +278,7 @@ function equalsMap(backend: Backend, random: Random): void {
       assert.equal(pairs(txn, from, to), expected.join(' '));
       assert.equal(pairs(txn, from, to, true, 3), expected.reverse().slice(0, 3).join(' '));
       assert.equal(txn.count('meta', b(from), b(to)), expected.length);
-      const { count, next } = countSomeOf(txn, 'meta', b(from), b(to), 2);
+      const { count, next } = countPartially(txn, 'meta', b(from), b(to), 2);
       assert.equal(count + (next ? txn.count('meta', next, b(to)) : 0), expected.length);
     });
   }

@@ -6,16 +6,16 @@ import {
   buckets,
   type Changes,
   type CommittingBackend,
-  type Counted,
   type Entry,
   type LoadedRange,
+  type PartialCount,
   type PinnedRead,
   type RangeOptions,
   type RangeToLoad,
   type ReadTxn,
   type WriteTxn,
 } from '../../../src/etcd/backend/backend.ts';
-import type { ValuePlace } from '../../../src/etcd/backend/value-place.ts';
+import type { ValueRef } from '../../../src/etcd/backend/value-ref.ts';
 
 /** Sorted by key. Never changed in place once it is shared with a pin or a checkpoint. */
 type Table = Entry[];
@@ -177,7 +177,7 @@ class MemoryTxn implements WriteTxn, PinnedRead {
       : undefined;
   }
 
-  find(bucket: Bucket, key: Uint8Array, place: ValuePlace): boolean {
+  find(bucket: Bucket, key: Uint8Array, place: ValueRef): boolean {
     return place.owned(this.get(bucket, key));
   }
 
@@ -203,7 +203,12 @@ class MemoryTxn implements WriteTxn, PinnedRead {
   }
 
   /** It comes up short, so that counts are split also among the few keys of a test. */
-  countSome(bucket: Bucket, from: Uint8Array, to: Uint8Array | undefined, about: number): Counted {
+  countSome(
+    bucket: Bucket,
+    from: Uint8Array,
+    to: Uint8Array | undefined,
+    about: number,
+  ): PartialCount {
     const skipped = Math.ceil(about / 16);
     const next = [...this.range(bucket, from, to, { limit: skipped + 1 })][skipped]?.[0];
     return { count: this.count(bucket, from, next ?? to), next };

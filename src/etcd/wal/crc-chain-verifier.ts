@@ -14,7 +14,7 @@ const ZERO_REGISTER = 0xffff_ffff;
  *
  *   CRC before ⊕ data │ its CRC │ zeros │ CRC before ⊕ data │ its CRC │ zeros │ …
  */
-export class ChainCheck {
+export class CrcChainVerifier {
   /** Start, end and CRC of each record's data. */
   #records = new Uint32Array(3 * 1024);
   #length = 0;

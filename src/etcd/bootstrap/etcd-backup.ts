@@ -8,7 +8,7 @@ import { type Entry, EntryType } from '../proto/generated/raftpb.ts';
 import { type RequestKind, requestKindOf } from '../proto/request-kind.ts';
 import { segmentsAmong } from '../wal/segment.ts';
 import { Wal } from '../wal/wal.ts';
-import { type DataDir, isKeptName } from './data-dir.ts';
+import { type DataDir, isEtcdBackupName } from './data-dir.ts';
 import { compareWithEtcd } from './two-stores.ts';
 
 /**
@@ -25,7 +25,7 @@ type Note = {
 type Parts = { readonly dir: DataDir; readonly disk: Disk; readonly log: Log };
 
 /** Records etcd's files before they are renamed to `name`. After a crash the step is repeated. */
-export async function noteKeptEtcd(parts: Parts, name: string, member: string): Promise<void> {
+export async function recordEtcdBackup(parts: Parts, name: string, member: string): Promise<void> {
   const { dir, disk } = parts;
   const term = await lastTerm(join(member, 'wal'), disk);
   await saveNote(dir, disk, name, { files: await filesOf(disk, member), term });
@@ -42,11 +42,11 @@ async function lastTerm(wal: string, disk: Disk): Promise<number> {
  * Throws if clients wrote to an etcd running on the kept files since the conversion: the user must
  * choose which data to keep. Copied files have new times but the same log, so they pass.
  */
-export async function checkKeptEtcd(parts: Parts): Promise<void> {
+export async function checkEtcdBackupUnchanged(parts: Parts): Promise<void> {
   const { dir, disk, log } = parts;
   if (!(await dir.hasState(disk))) return;
   for (const name of await disk.list(dir.root)) {
-    if (!isKeptName(name)) continue;
+    if (!isEtcdBackupName(name)) continue;
     const use = await useOf(parts, name).catch((error: unknown) => {
       // The kept files are not needed as long as the member has its own data.
       log.warn("etcd's old files cannot be read", { path: join(dir.root, name), error });
@@ -73,7 +73,7 @@ async function useOf(parts: Parts, name: string): Promise<'none' | 'older' | 'ne
   }
   // No record exists: an older version took the files over, or they were copied here by hand.
   const use = await compareWithEtcd(parts, join(member, 'snap', 'db'));
-  if (use === 'none') await noteKeptEtcd(parts, name, member);
+  if (use === 'none') await recordEtcdBackup(parts, name, member);
   return use;
 }
 

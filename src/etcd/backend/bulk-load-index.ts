@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { hashBytes } from '../../base/bytes.ts';
 import { comparePlaced, copyBytes } from '../../base/cursor.ts';
 import { type NumberedKeys, sortByKey } from './key-sort.ts';
-import type { ValuePlace } from './value-place.ts';
+import type { ValueRef } from './value-ref.ts';
 
 /*
  * The index of a bulk load. Its time goes into cache misses and page faults, so unlike
@@ -24,7 +24,7 @@ type Place = Record<'keyStart' | 'keyLength' | 'valueStart' | 'valueLength', num
   Record<'key' | 'value', Buffer>;
 
 /** Short values by key. A key is looked up with `find`, and then `set` gives it a value. */
-export class HeldIndex implements NumberedKeys {
+export class BulkLoadIndex implements NumberedKeys {
   readonly #bytes: Buffer;
   readonly #fields: DataView;
   /** At most half full. An empty slot is 0, so no entry starts there. */
@@ -51,7 +51,7 @@ export class HeldIndex implements NumberedKeys {
   }
 
   /** The value is valid until the next `set`. */
-  find(key: Uint8Array, start: number, end: number, value: ValuePlace): boolean {
+  find(key: Uint8Array, start: number, end: number, value: ValueRef): boolean {
     if (2 * this.#count >= this.#slots.length) this.#grow();
     const slots = this.#slots;
     const mask = slots.length - 1;

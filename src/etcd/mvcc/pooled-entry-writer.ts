@@ -5,13 +5,13 @@ const noBuffer = Buffer.alloc(0);
 /** A larger entry gets its own buffer, so that a borrowed one is at least three quarters full. */
 const entryBytesMax = lentBufferBytes / 4;
 
-export type Lender = { take(): Buffer; give(buffer: Buffer): void };
-const usualLender: Lender = { take: borrowBuffer, give: returnBuffer };
+export type BufferSource = { take(): Buffer; give(buffer: Buffer): void };
+const sharedPool: BufferSource = { take: borrowBuffer, give: returnBuffer };
 
 /** Writes the entries that the cache does not take straight into a response's chunks. */
-export class LentEntries extends EntryWriter {
+export class PooledEntryWriter extends EntryWriter {
   readonly #chunks: Uint8Array[];
-  readonly #lender: Lender;
+  readonly #pool: BufferSource;
   #buffer: Buffer = noBuffer;
   /** The entries in the buffer that are in no chunk yet. */
   #start = 0;
@@ -19,9 +19,9 @@ export class LentEntries extends EntryWriter {
   /** The positions of the buffer's chunks in the response. */
   #positions: number[] = [];
 
-  constructor(chunks: Uint8Array[], lender: Lender = usualLender) {
+  constructor(chunks: Uint8Array[], pool: BufferSource = sharedPool) {
     super();
-    this.#lender = lender;
+    this.#pool = pool;
     this.#chunks = chunks;
   }
 
@@ -43,7 +43,7 @@ export class LentEntries extends EntryWriter {
       lendUntil(chunks[last] as Uint8Array, this.#buffer);
     } else {
       for (const at of this.#positions) chunks[at] = Buffer.from(chunks[at] as Uint8Array);
-      this.#lender.give(this.#buffer);
+      this.#pool.give(this.#buffer);
     }
     this.#buffer = noBuffer;
     this.#positions = [];
@@ -60,7 +60,7 @@ export class LentEntries extends EntryWriter {
     }
     if (this.#end + entryBytes > this.#buffer.length) {
       this.finish();
-      this.#buffer = this.#lender.take();
+      this.#buffer = this.#pool.take();
     }
     this.target = this.#buffer;
     this.#end += entryBytes;

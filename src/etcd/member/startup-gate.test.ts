@@ -5,8 +5,8 @@ import { freePort } from '../../../test/support/network/ports.ts';
 import { systemClock } from '../../base/clock.ts';
 import { silentLog } from '../../base/log.ts';
 import type { Member } from '../membership/member.ts';
-import { plainPeers } from '../peer/peer-dialer.ts';
-import { EntryGate, hearPeers } from './first-contact.ts';
+import { plaintextDialer } from '../peer/peer-dialer.ts';
+import { awaitPeerApproval, StartupGate } from './startup-gate.ts';
 
 const ours = 7n;
 const clientUrls = ['http://127.0.0.1:2379'];
@@ -29,7 +29,11 @@ type Peer =
   | undefined;
 
 /** Starts member 1 among these peers. Resolves to `heard`, `waits`, or its reason to stop. */
-async function start(t: TestContext, peers: readonly Peer[], isUntried = true): Promise<string> {
+async function start(
+  t: TestContext,
+  peers: readonly Peer[],
+  hasSeenNoLeader = true,
+): Promise<string> {
   const members = [member(1n)];
   for (const [i, peer] of peers.entries()) {
     const id = BigInt(i + 2);
@@ -49,10 +53,10 @@ async function start(t: TestContext, peers: readonly Peer[], isUntried = true): 
   }
   let isOver = false;
   let questions = 0;
-  const outcome = hearPeers({
+  const outcome = awaitPeerApproval({
     claimed: { memberId: 1n, clusterId: ours, members, dataDir: '/data' },
-    gate: new EntryGate(isUntried),
-    dialer: plainPeers,
+    gate: new StartupGate(hasSeenNoLeader),
+    dialer: plaintextDialer,
     // Every peer has been asked a few times by then.
     isOver: () => {
       questions += 1;

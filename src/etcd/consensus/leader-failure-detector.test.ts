@@ -5,14 +5,14 @@ import { memberOf } from '../../../test/support/raft/raft-network.ts';
 import { silentLog } from '../../base/log.ts';
 import { MessageType } from '../proto/generated/raftpb.ts';
 import { buildMessage } from '../raft/message.ts';
-import { LeaderWatch } from './leader-watch.ts';
+import { LeaderFailureDetector } from './leader-failure-detector.ts';
 import { SuspicionTimeout } from './suspicion-timeout.ts';
 
 /** Member 1, which has just heard its leader, member 2. */
 function follower(askedMs = 250) {
   const clock = new ManualClock();
   const { raft } = memberOf({ voters: [1n, 2n, 3n] });
-  const watch = new LeaderWatch({
+  const watch = new LeaderFailureDetector({
     ...{ raft, clock, log: silentLog, heartbeatMs: 100, electionTimeoutMs: 1_000, cpus: 1 },
     handIn: (input) => input(),
     stopping: new AbortController().signal,

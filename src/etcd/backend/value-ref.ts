@@ -4,7 +4,7 @@ const noBytes = Buffer.alloc(0);
  * Locates a value inside a larger buffer, avoiding a copy or a view, either of which is a large
  * share of a small read's cost. One instance is reused for many reads.
  */
-export class ValuePlace {
+export class ValueRef {
   bytes: Buffer = noBytes;
   start = 0;
   end = 0;

@@ -2,22 +2,22 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { FrameError } from './frames.ts';
 
 /** An error the way Go's http package writes it; callers compare the text, newline included. */
-export function answerError(response: ServerResponse, status: number, text: string): void {
-  answer(response, status, 'text/plain; charset=utf-8', `${text}\n`, {
+export function sendError(response: ServerResponse, status: number, text: string): void {
+  sendResponse(response, status, 'text/plain; charset=utf-8', `${text}\n`, {
     'X-Content-Type-Options': 'nosniff',
   });
 }
 
-export function answerNotFound(response: ServerResponse): void {
-  answerError(response, 404, '404 page not found');
+export function sendNotFound(response: ServerResponse): void {
+  sendError(response, 404, '404 page not found');
 }
 
-export function answerMethodNotAllowed(response: ServerResponse, allowed: string): void {
+export function sendMethodNotAllowed(response: ServerResponse, allowed: string): void {
   response.setHeader('Allow', allowed);
-  answerError(response, 405, 'Method Not Allowed');
+  sendError(response, 405, 'Method Not Allowed');
 }
 
-export function answer(
+export function sendResponse(
   response: ServerResponse,
   status: number,
   contentType: string,

@@ -15,7 +15,7 @@ import { asRoot } from '../service/access.ts';
 import type { OpenedMember } from './open-member.ts';
 
 /** A member's background work. Most of it runs only while the member leads; see `leader/`. */
-export class MemberDuties {
+export class BackgroundTasks {
   readonly #all: readonly { start(): void; stop(): void }[];
   readonly #stopping = new AbortController();
 
@@ -141,7 +141,7 @@ function createCorruptionMonitor(
  * Runs the InitialCorruptCheck, if enabled, before a restarted member serves or votes. Throws if
  * its store differs from that of a reachable peer.
  */
-export async function checkAtStart(member: OpenedMember): Promise<void> {
+export async function runInitialCorruptCheck(member: OpenedMember): Promise<void> {
   const { config, boot, state } = member;
   if (!boot.isRestart || !config.gates.InitialCorruptCheck || state.loading !== undefined) return;
   const checker = checkerOf(member, {

@@ -1,4 +1,4 @@
-/** A leader that handled a tick within so many heartbeats is taken to be awake (etcd issue 15247). */
+/** A leader that handled a tick within this many heartbeats counts as active (etcd issue 15247). */
 const AWAKE_HEARTBEATS = 3;
 /** What is left of the election timeout for the time that an answer spends on its way. */
 const MARGIN_HEARTBEATS = 2;
@@ -8,7 +8,7 @@ const MARGIN_HEARTBEATS = 2;
  * by one election timeout, and ForgetLeader can elect it at once. So the old one must stop within
  * that time of its last contact with a quorum, although it takes up to twice as long to step down.
  */
-export class LeaderCertainty {
+export class LeaderLease {
   readonly #awakeMs: number;
   readonly #unheardMsMax: number;
   #tickMs: number;
@@ -29,7 +29,7 @@ export class LeaderCertainty {
   }
 
   /** The first tick after a pause may come before the messages that depose this leader. */
-  isCertain(nowMs: number): boolean {
+  isValid(nowMs: number): boolean {
     const isAwake = this.#pausedMs <= this.#confirmedMs && nowMs - this.#tickMs < this.#awakeMs;
     return isAwake && nowMs - this.#heardMs < this.#unheardMsMax;
   }

@@ -3,28 +3,28 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { Config } from '../config/config.ts';
 import { joinDiscovered } from './discovery.ts';
-import { dnsCluster, systemNames } from './dns-discovery.ts';
+import { dnsCluster, systemResolver } from './dns-discovery.ts';
 import type { Identity } from './new-cluster.ts';
 
-export type FirstMembersOptions = {
+export type InitialMembersOptions = {
   readonly config: Config;
   readonly clock: Clock;
   readonly log: Log;
 };
 
 /** Fills in the initial members from DNS, if SRV discovery is configured. */
-export async function withDnsCluster(options: FirstMembersOptions): Promise<Config> {
+export async function withDnsCluster(options: InitialMembersOptions): Promise<Config> {
   const { config, log } = options;
   if (config.discovery.kind !== 'dns') return config;
   const { domain, serviceName, servers } = config.discovery;
-  const names = systemNames(servers);
+  const names = systemResolver(servers);
   const initialCluster = await dnsCluster(config, domain, serviceName, names, log);
   return { ...config, initialCluster };
 }
 
 /** Fills in the initial members from the discovery service, once all have registered. */
 export async function withDiscoveredCluster(
-  { config, clock, log }: FirstMembersOptions,
+  { config, clock, log }: InitialMembersOptions,
   { memberId }: Identity,
 ): Promise<Config> {
   const { discovery } = config;

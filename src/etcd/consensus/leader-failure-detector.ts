@@ -9,7 +9,7 @@ import { SuspicionTimeout } from './suspicion-timeout.ts';
 /** `refused`: the leader's streams broke and its port is closed. `silent`: it sends nothing. */
 export type SuspicionReason = 'refused' | 'silent';
 
-type LeaderWatchOptions = {
+type FailureDetectorOptions = {
   readonly raft: Raft;
   readonly clock: Clock;
   readonly log: Log;
@@ -46,11 +46,11 @@ const OVERDUE_HEARTBEATS = 1.25;
  * Silence counts only against a leader whose heartbeats state the timeout that it needs. Go etcd
  * sends no heartbeats while it waits for its disk, and only the leader knows its CPU limit.
  */
-export class LeaderWatch {
+export class LeaderFailureDetector {
   /** For metrics: suspicions, and those of them that an election followed. */
   readonly suspected = { refused: 0, silent: 0 };
   readonly forgotten = { refused: 0, silent: 0 };
-  readonly #options: LeaderWatchOptions;
+  readonly #options: FailureDetectorOptions;
   readonly #timeout: SuspicionTimeout;
   #leader: Followed | undefined;
   /** The last leader that was replaced for its silence. */
@@ -60,7 +60,7 @@ export class LeaderWatch {
   #dueMs: number;
   #isChecking = false;
 
-  constructor(options: LeaderWatchOptions) {
+  constructor(options: FailureDetectorOptions) {
     this.#options = options;
     this.#timeout = new SuspicionTimeout(options.heartbeatMs, options.electionTimeoutMs);
     this.#dueMs = options.clock.monotonicMs() + options.heartbeatMs;

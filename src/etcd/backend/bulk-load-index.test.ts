@@ -2,16 +2,16 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testSeed } from '../../../test/support/seed.ts';
 import { seededRandom } from '../../base/random.ts';
-import { HeldIndex } from './held-index.ts';
-import { ValuePlace } from './value-place.ts';
+import { BulkLoadIndex } from './bulk-load-index.ts';
+import { ValueRef } from './value-ref.ts';
 
 test('a held index finds the last value of each key, and lists each key once', (t) => {
   const seed = testSeed();
   t.diagnostic(`SEED=${seed}`);
   const random = seededRandom(seed);
-  const index = new HeldIndex(2 ** 22);
+  const index = new BulkLoadIndex(2 ** 22);
   const expected = new Map<string, string>();
-  const place = new ValuePlace();
+  const place = new ValueRef();
   // The table grows twice, while values outgrow their room and shrink again.
   for (let i = 0; i < 12_000; i++) {
     const key = random.below(random.below(4) === 0 ? 50 : 50_000).toString(7);

@@ -22,7 +22,7 @@ const shifts: number[] = [];
 for (let shift = 1 << 23; shifts.length < 53; shift = multiply(shift, shift)) shifts.push(shift);
 
 /** The CRC of the bytes behind `crc`, followed by those of `next`. */
-export function joinHashes(crc: number, next: HashPart): number {
+export function combineHashes(crc: number, next: HashPart): number {
   let moved = crc;
   for (let bit = 0, rest = next.bytes; rest > 0; bit++, rest = Math.floor(rest / 2)) {
     if ((rest & 1) === 1) moved = multiply(moved, shifts[bit] as number);
@@ -34,7 +34,7 @@ export function joinHashes(crc: number, next: HashPart): number {
  * etcd's HashKV over records in revision order: CRC-32C of the bucket's name and then of each
  * record's key and value as they stand in etcd's bbolt bucket.
  */
-export class HashFeed {
+export class KvHasher {
   readonly #buffer = Buffer.allocUnsafe(bufferBytes);
   #used = 0;
   #crc = 0;
@@ -51,7 +51,7 @@ export class HashFeed {
   }
 
   append(part: HashPart): void {
-    this.#crc = joinHashes(this.sum(), part) >>> 0;
+    this.#crc = combineHashes(this.sum(), part) >>> 0;
     this.#bytes += part.bytes;
   }
 

@@ -22,7 +22,7 @@ const keysPerValue = 16;
  * Counts the keys that a request may visit, in both branches of a transaction, and stops just past
  * `keysMax`. It decides how a request is run, never what it does.
  */
-export class Reach {
+export class KeyVisitEstimator {
   readonly #txn: ReadTxn;
   readonly #index: KeyIndex;
   readonly #keysMax: number;

@@ -1,17 +1,17 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { ClaimedIdentity } from '../bootstrap/first-start-check.ts';
-import { PeerVerdicts, type Statement } from '../bootstrap/peer-verdicts.ts';
+import { type PeerReport, PeerVerdicts } from '../bootstrap/peer-verdicts.ts';
 import type { Member } from '../membership/member.ts';
 import { fetchDowngradeEnabled, fetchMembers } from '../peer/peer-client.ts';
 import type { PeerDialer } from '../peer/peer-dialer.ts';
 import type { Message } from '../proto/generated/raftpb.ts';
 
 /**
- * Keeps a member out of raft until `hearPeers` clears it. While the gate is closed, peer messages
- * are only inspected for their senders' log terms and then dropped.
+ * Keeps a member out of raft until `awaitPeerApproval` admits it. While the gate is closed, peer
+ * messages are only inspected for their senders' log terms and then dropped.
  */
-export class EntryGate {
+export class StartupGate {
   #isClosed: boolean;
   #listener: (message: Message) => void = () => {};
 
@@ -40,10 +40,10 @@ export class EntryGate {
 type FirstContactOptions = {
   readonly claimed: ClaimedIdentity;
   /**
-   * Closed for an untried log (first-start-check.ts): the peers must then confirm that the member
-   * is new.
+   * Closed for a log that has seen no leader (first-start-check.ts): the peers must then confirm
+   * that the member is new.
    */
-  readonly gate: EntryGate;
+  readonly gate: StartupGate;
   readonly dialer: PeerDialer;
   /** True when the answer no longer matters: the member is stopping or follows a leader. */
   readonly isOver: () => boolean;
@@ -62,7 +62,7 @@ const REMINDER_MS = 30_000;
  * Resolves when enough peers have answered without objecting to this member (peer-verdicts.ts), or
  * rejects with the objection. There is no timeout: a founder can do nothing alone anyway.
  */
-export async function hearPeers(options: FirstContactOptions): Promise<void> {
+export async function awaitPeerApproval(options: FirstContactOptions): Promise<void> {
   const { gate, clock } = options;
   const { memberId } = options.claimed;
   // Learners do not count towards a quorum.
@@ -133,7 +133,7 @@ async function askMember(
   { peerUrls }: Member,
   isCurrent: boolean,
   done: AbortSignal,
-): Promise<Statement | undefined> {
+): Promise<PeerReport | undefined> {
   for (const url of peerUrls) {
     try {
       const timeoutMs = isCurrent ? ASK_TIMEOUT_MS.current : ASK_TIMEOUT_MS.plain;

@@ -1,6 +1,6 @@
 import type { Revision } from './revision.ts';
 
-export type DoomedRecord = Revision & { readonly isTombstone: boolean };
+export type ObsoleteRecord = Revision & { readonly isTombstone: boolean };
 
 /** Revisions of one group are sorted together. */
 const groupMains = 1_024;
@@ -15,7 +15,7 @@ const subValues = 2 ** 33;
  * The records that a compaction will delete. They are found in any order and taken in revision
  * order, so that each page of the history is changed once. A record takes one number of memory.
  */
-export class DoomedRecords {
+export class ObsoleteRecords {
   size = 0;
   readonly #groups = new Map<number, number[]>();
 
@@ -35,7 +35,7 @@ export class DoomedRecords {
   }
 
   /** Yields and forgets all records. Nothing may be added meanwhile. */
-  *take(): Iterator<DoomedRecord, undefined> {
+  *take(): Iterator<ObsoleteRecord, undefined> {
     for (const number of Float64Array.from(this.#groups.keys()).sort()) {
       const group = new Float64Array(this.#groups.get(number) as number[]).sort();
       this.#groups.delete(number);

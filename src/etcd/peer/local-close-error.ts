@@ -1,8 +1,8 @@
 import type { EndingReason } from '../calls/ending-reasons.ts';
 
 /** This member ended the connection by its own choice. Other errors come from the network. */
-export class OwnEnd extends Error {
-  override readonly name = 'OwnEnd';
+export class LocalCloseError extends Error {
+  override readonly name = 'LocalCloseError';
   readonly reason: EndingReason;
 
   constructor(reason: EndingReason, message: string) {
