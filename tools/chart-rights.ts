@@ -29,7 +29,7 @@ export function takeoverRules(): readonly Rule[] {
 }
 
 /** Each right as `group/resource verb`. */
-export function rightsOf(rules = operatorRoles().flatMap((role) => role.rules)): Set<string> {
+export function permissionsOf(rules = operatorRoles().flatMap((role) => role.rules)): Set<string> {
   return new Set(
     rules.flatMap(({ apiGroups, resources, verbs }) =>
       apiGroups.flatMap((group) =>

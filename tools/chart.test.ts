@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { parse, parseAllDocuments } from 'yaml';
 import { repositoryRoot } from '../test/support/processes/peers.ts';
 import { assertGolden } from '../test/support/text/golden.ts';
-import { operatorRoles, rightsOf, takeoverRules } from './chart-rights.ts';
+import { operatorRoles, permissionsOf, takeoverRules } from './chart-rights.ts';
 
 const chart = join(repositoryRoot, 'charts/etcd-operator');
 const helm = helmProgram();
@@ -67,8 +67,8 @@ test('the chart for two namespaces asks for no right elsewhere', { skip }, () =>
 test('rbac.takeover adds the rights that the manual lists, and no others', { skip }, () => {
   const roles = operatorRoles(withoutCrd(render(['--set', 'rbac.takeover=true'])));
   assert.deepEqual(
-    rightsOf(roles.flatMap(({ rules }) => rules)),
-    new Set([...rightsOf(), ...rightsOf([...takeoverRules()])]),
+    permissionsOf(roles.flatMap(({ rules }) => rules)),
+    new Set([...permissionsOf(), ...permissionsOf([...takeoverRules()])]),
   );
 });
 

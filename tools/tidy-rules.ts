@@ -252,6 +252,6 @@ export const effectRules: readonly EffectRule[] = [
 ];
 
 /** Names that say nothing about what a file holds. */
-export const emptyNames = /(^|\/)(utils?|helpers?|common|misc|index|manager)(\.ts$|\/)/;
+export const vagueNames = /(^|\/)(utils?|helpers?|common|misc|index|manager)(\.ts$|\/)/;
 
 export const lineColumnsMax = 100;

@@ -8,12 +8,12 @@ import { dirname, join, normalize } from 'node:path';
 import { checkReferences } from './references.ts';
 import {
   effectRules,
-  emptyNames,
   type ImportRule,
   importRules,
   ioImporters,
   lineColumnsMax,
   rootModules,
+  vagueNames,
 } from './tidy-rules.ts';
 
 export type Import = {
@@ -172,7 +172,7 @@ function checkEffects(path: string, text: string): string[] {
 
 function checkShape(path: string, text: string): string[] {
   const complaints: string[] = [];
-  if (emptyNames.test(path)) complaints.push(`${path}: a name that says nothing`);
+  if (vagueNames.test(path)) complaints.push(`${path}: a name that says nothing`);
   if (!/^[a-z0-9.-]+$/.test(path.split('/').at(-1) ?? '')) {
     complaints.push(`${path}: file names are kebab-case`);
   }

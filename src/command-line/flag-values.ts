@@ -144,13 +144,13 @@ function parsing(name: string, text: string, why: string): string {
 }
 
 /** The value as Go's flags print it. */
-export function shownValue(flags: FlagValues, { name, type }: Flag): string {
+export function formatValue(flags: FlagValues, { name, type }: Flag): string {
   if (type === 'list') return `[${flags.list(name).join(',')}]`;
   return type === 'duration' ? formatGoDuration(flags.number(name)) : flags.text(name);
 }
 
 /** The default as shown in help; undefined if it should be omitted. */
-export function shownInitial({ type, initial = '' }: Flag): string | undefined {
+export function formatDefault({ type, initial = '' }: Flag): string | undefined {
   if (initial === '' || initial === 'false' || initial === '0') return undefined;
   if (type === 'text') return quoted(initial);
   if (type === 'list') return `[${initial}]`;

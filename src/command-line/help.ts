@@ -1,7 +1,7 @@
 /** Help texts: a command's description, usage, subcommands and flags. */
 
 import { type AnyCommand, flagsOf, type ParseError } from './command-line.ts';
-import { type Flag, shownInitial } from './flag-values.ts';
+import { type Flag, formatDefault } from './flag-values.ts';
 
 /** What `--help` prints. */
 export function helpText(path: readonly AnyCommand[]): string {
@@ -72,7 +72,7 @@ export function flagList(flags: readonly Flag[]): string {
   });
   const width = Math.max(...heads.map((head) => head.length));
   const lines = sorted.map((flag, i) => {
-    const initial = shownInitial(flag);
+    const initial = formatDefault(flag);
     const suffix = initial === undefined ? '' : ` (default ${initial})`;
     return `${(heads[i] ?? '').padEnd(width)}   ${flag.about ?? ''}${suffix}\n`;
   });

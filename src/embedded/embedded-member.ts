@@ -14,7 +14,7 @@ import { openLogOutputs } from '../etcd/logging/log-outputs.ts';
 import { RunningMember } from '../etcd/member/running-member.ts';
 import { claimFolder, removeLeftovers } from './temporary-folder.ts';
 
-export type MemberOrder = {
+export type WorkerOptions = {
   readonly dataDir: string;
   /** The directory is removed with the member, so it need not survive a power loss. */
   readonly isTemporary: boolean;
@@ -23,20 +23,20 @@ export type MemberOrder = {
   readonly isLogged: boolean;
 };
 
-export type Serves = {
+export type ReadyMessage = {
   readonly kind: 'serves';
   readonly endpoints: readonly string[];
   readonly shutdownDelayMs: number;
 };
 
-export type MemberWord =
-  | Serves
+export type WorkerMessage =
+  | ReadyMessage
   | { readonly kind: 'log'; readonly line: string }
   /** The thread is about to fail because a port that it chose was taken before it could bind it. */
   | { readonly kind: 'port-lost' };
 
-const order = workerData as MemberOrder;
-const say = (word: MemberWord): void => parentPort?.postMessage(word);
+const order = workerData as WorkerOptions;
+const say = (word: WorkerMessage): void => parentPort?.postMessage(word);
 
 if (order.isTemporary) {
   await claimFolder(nodeDisk, order.dataDir);

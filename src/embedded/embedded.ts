@@ -6,7 +6,7 @@ import { URL } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { oldNodeMessage } from '../old-node.ts';
 import type { startMember as Api, RunningMember } from './api.ts';
-import type { MemberOrder, MemberWord, Serves } from './embedded-member.ts';
+import type { ReadyMessage, WorkerMessage, WorkerOptions } from './embedded-member.ts';
 import { type CheckedOptions, checkOptions } from './options.ts';
 import { temporaryPrefix } from './temporary-folder.ts';
 
@@ -34,7 +34,7 @@ type Start =
 
 async function startThread(options: CheckedOptions): Promise<Start> {
   const folder = options.dataDir === undefined ? temporaryFolder() : undefined;
-  const order: MemberOrder = {
+  const order: WorkerOptions = {
     dataDir: options.dataDir ?? folder ?? '',
     isTemporary: folder !== undefined,
     port: options.port,
@@ -64,8 +64,8 @@ async function startThread(options: CheckedOptions): Promise<Start> {
     });
   });
   let isPortLost = false;
-  const serves = new Promise<Serves>((resolve) => {
-    worker.on('message', (word: MemberWord) => {
+  const serves = new Promise<ReadyMessage>((resolve) => {
+    worker.on('message', (word: WorkerMessage) => {
       if (word.kind === 'serves') resolve(word);
       else if (word.kind === 'port-lost') isPortLost = true;
       else options.log?.(word.line);

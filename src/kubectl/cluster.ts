@@ -15,22 +15,22 @@ import { hasStatus } from '../operator/kubernetes-client/kubernetes-client.ts';
 import { matching, type Resource, resources } from '../operator/kubernetes-client/resources.ts';
 import { clusterSelector, labelKeys } from '../operator/resources/labels.ts';
 import { podName } from '../operator/resources/names.ts';
-import type { Call } from './command.ts';
+import type { CommandContext } from './command.ts';
 
 /** An object as the API server has it. */
-export type Stored = KubernetesObject & { readonly spec?: Readonly<Record<string, unknown>> };
+export type StoredObject = KubernetesObject & { readonly spec?: Readonly<Record<string, unknown>> };
 
 export type Cluster = EtcdCluster & {
   readonly name: string;
   readonly status: EtcdClusterStatus;
-  readonly stored: Stored;
+  readonly stored: StoredObject;
 };
 
 /** `hint` follows the error for a name that no cluster has. */
-export async function findCluster(call: Call, hint = ''): Promise<Cluster> {
+export async function findCluster(call: CommandContext, hint = ''): Promise<Cluster> {
   const { api, namespace, clusterName } = call;
   const { items } = await api
-    .list<Stored>(resources.etcdCluster, namespace, '')
+    .list<StoredObject>(resources.etcdCluster, namespace, '')
     .catch((error: unknown) => {
       if (!hasStatus(error, 404)) throw error;
       throw new Error('this Kubernetes knows no EtcdClusters: install the operator');
@@ -49,11 +49,11 @@ export async function findCluster(call: Call, hint = ''): Promise<Cluster> {
 
 /** The object of that name, or without a name the only one. */
 export function chooseOne(
-  all: readonly Stored[],
+  all: readonly StoredObject[],
   name: string | undefined,
   owner: string,
   kind: string,
-): Stored {
+): StoredObject {
   const [found, another] = all.filter(
     ({ metadata }) => name === undefined || metadata?.name === name,
   );
@@ -66,7 +66,7 @@ export function chooseOne(
 }
 
 /** A spec that this version refuses counts as empty, so that the status can still be read. */
-export function clusterOf(stored: Stored): Cluster {
+export function clusterOf(stored: StoredObject): Cluster {
   let parsed = parseEtcdCluster(stored, 'stored');
   if (parsed.kind === 'refused') parsed = parseEtcdCluster({ ...stored, spec: {} }, 'stored');
   if (parsed.kind === 'refused') throw new Error(parsed.problems.join('; '));
@@ -75,11 +75,11 @@ export function clusterOf(stored: Stored): Cluster {
 }
 
 /** Refuses a hibernated cluster. */
-export async function findAwakeCluster(call: Call, hint = ''): Promise<Cluster> {
+export async function findAwakeCluster(call: CommandContext, hint = ''): Promise<Cluster> {
   const cluster = await findCluster(call, hint);
   if (cluster.spec.hibernate !== true) return cluster;
   throw new Error(
-    `${cluster.name} hibernates; to start it: ${typed(call, 'etcd wake', cluster.name)}`,
+    `${cluster.name} hibernates; to start it: ${kubectlCommand(call, 'etcd wake', cluster.name)}`,
   );
 }
 
@@ -94,13 +94,13 @@ export function findMember({ name, status: { members } }: Cluster, word: string)
 }
 
 /** Asks the operator for a change. A paused one would carry it out at a time that nobody expects. */
-export async function request(
-  call: Call,
+export async function requestChange(
+  call: CommandContext,
   { name, metadata }: Cluster,
   { annotations, spec }: { readonly annotations?: object; readonly spec?: object },
 ): Promise<void> {
   if (metadata.annotations[reconcileAnnotation] === 'disabled') {
-    const resume = typed(call, 'annotate etcdcluster', name, `${reconcileAnnotation}-`);
+    const resume = kubectlCommand(call, 'annotate etcdcluster', name, `${reconcileAnnotation}-`);
     throw new Error(`nothing was changed: ${name} is paused; to resume it: ${resume}`);
   }
   const patch = { metadata: { uid: metadata.uid, annotations }, spec };
@@ -108,7 +108,7 @@ export async function request(
 }
 
 /** Whether the cluster has its size and a leader, and every member that should run votes. */
-export function isWhole({ spec, status }: Cluster): boolean {
+export function isFullyAvailable({ spec, status }: Cluster): boolean {
   const fenced = status.fencedMembers ?? [];
   return (
     status.leaderID !== '' &&
@@ -120,7 +120,7 @@ export function isWhole({ spec, status }: Cluster): boolean {
 
 /** The members' pods, by the name of the member. */
 export async function podsOf(
-  { api, namespace }: Call,
+  { api, namespace }: CommandContext,
   cluster: Cluster,
 ): Promise<ReadonlyMap<string, V1Pod>> {
   const { items } = await api.list<V1Pod>(
@@ -137,13 +137,13 @@ export function isReady(pod: V1Pod | undefined): boolean {
 }
 
 /** The cluster's backups, schedules, users or roles, the oldest first. */
-export async function declaredFor(
-  call: Call,
+export async function listForCluster(
+  call: CommandContext,
   { name }: Cluster,
   resource: Resource,
-): Promise<readonly Stored[]> {
-  const { items } = await call.api.list<Stored>(resource, call.namespace, '');
-  const timeOf = ({ metadata }: Stored): string => String(metadata?.creationTimestamp);
+): Promise<readonly StoredObject[]> {
+  const { items } = await call.api.list<StoredObject>(resource, call.namespace, '');
+  const timeOf = ({ metadata }: StoredObject): string => String(metadata?.creationTimestamp);
   return items
     .filter(({ spec }) => spec?.['clusterRef'] === name)
     .sort((a, b) => timeOf(a).localeCompare(timeOf(b)));
@@ -151,7 +151,7 @@ export async function declaredFor(
 
 /** A Secret's decoded values; none if it does not exist. */
 export async function readSecret(
-  { api, namespace }: Call,
+  { api, namespace }: CommandContext,
   name: string,
 ): Promise<Readonly<Record<string, Buffer>>> {
   const secret = await api.get<V1Secret>(resources.secret, { namespace, name });
@@ -160,12 +160,12 @@ export async function readSecret(
 }
 
 /** A kubectl command to copy, which goes to the same Kubernetes and namespace as this one. */
-export function typed(call: Call, ...words: readonly string[]): string {
-  return ['kubectl', ...words, '-n', call.namespace, ...placeFlags(call)].join(' ');
+export function kubectlCommand(call: CommandContext, ...words: readonly string[]): string {
+  return ['kubectl', ...words, '-n', call.namespace, ...connectionFlags(call)].join(' ');
 }
 
 /** The flags of this call that choose the Kubernetes and the user. */
-export function placeFlags({ flags }: Pick<Call, 'flags'>): readonly string[] {
+export function connectionFlags({ flags }: Pick<CommandContext, 'flags'>): readonly string[] {
   const given = ['kubeconfig', 'context', 'as'].filter((name) => flags.isGiven(name));
   return given.map((name) => `--${name}=${inShell(flags.text(name))}`);
 }

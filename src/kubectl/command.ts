@@ -22,7 +22,7 @@ export type Terminal = Surroundings & {
   readonly isInteractive: boolean;
 };
 
-export type Call = Kubernetes &
+export type CommandContext = Kubernetes &
   Terminal & {
     /** The CLUSTER argument, if there is one. */
     readonly clusterName: string | undefined;
@@ -35,18 +35,18 @@ export interface Command extends CommandSyntax<Command> {
   /** How many arguments follow CLUSTER; with `passed`, all that the plugin does not know itself. */
   readonly takes?: number | 'passed';
   /** May resolve to an exit code. The message of an error is printed, and the exit code is 1. */
-  readonly run?: (call: Call) => Promise<number | void>;
+  readonly run?: (call: CommandContext) => Promise<number | void>;
 }
 
 /** Names and messages come from the cluster, so a terminal must not obey them. */
-export function say({ output }: Terminal, ...lines: readonly string[]): void {
+export function printLine({ output }: Terminal, ...lines: readonly string[]): void {
   output.lines(lines.map(printable));
 }
 
 export const yesFlag: Flag = { name: 'yes', short: 'y', type: 'bool', about: 'Do not ask' };
 
 /** Says what will be lost, and throws unless `name` is typed or `--yes` was given. */
-export function confirm(call: Call, name: string, loss: string): void {
+export function confirm(call: CommandContext, name: string, loss: string): void {
   const { output, input, flags, context, namespace } = call;
   output.complaint(printable(`In namespace ${namespace} of ${context}: ${loss}`));
   if (flags.isOn('yes')) return;

@@ -21,7 +21,7 @@ import {
   type ConfigView,
   exec,
   type Kubectl,
-  loginMs,
+  loginTimeoutMs,
   serve,
   viewConfig,
 } from './kubectl-process.ts';
@@ -119,7 +119,7 @@ async function startProxy(kubectl: Kubectl): Promise<ApiRoute> {
   const agent = Object.assign(new Agent(), { createConnection: () => connect(path) });
   const server = 'http://localhost';
   // The first request logs in, which may take longer than the timeout of a call.
-  const first = get(`${server}/version`, { agent, signal: AbortSignal.timeout(loginMs) });
+  const first = get(`${server}/version`, { agent, signal: AbortSignal.timeout(loginTimeoutMs) });
   const [response] = (await once(first, 'response')) as [IncomingMessage];
   const body = await text(response);
   if (response.statusCode === 500)

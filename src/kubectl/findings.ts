@@ -5,11 +5,11 @@ import type { Phase } from '../operator/api/cluster/takeover.ts';
 import { conditionIn } from '../operator/api/conditions.ts';
 import { type Condition, reconcileAnnotation } from '../operator/api/etcd-cluster.ts';
 import { statusOfDeclared } from '../operator/api/users/declared-access.ts';
-import { takeoverOf } from '../operator/features/takeover/carried-spec.ts';
+import { takeoverOf } from '../operator/features/takeover/inherited-spec.ts';
 import { lockOutWarning } from '../operator/features/users/feature.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
-import { type Cluster, declaredFor, typed } from './cluster.ts';
-import type { Call } from './command.ts';
+import { type Cluster, kubectlCommand, listForCluster } from './cluster.ts';
+import type { CommandContext } from './command.ts';
 import { type Finding, remedyFindings } from './remedies.ts';
 
 type Member = {
@@ -47,7 +47,7 @@ const accessLinesMax = 5;
 const formingMsMax = 60_000;
 
 export function findingsOf(
-  call: Call,
+  call: CommandContext,
   cluster: Cluster,
   members: readonly Member[],
   lacksSchedule: boolean,
@@ -58,13 +58,13 @@ export function findingsOf(
   if (['Planned', 'GivenBack'].includes(takeoverOf(cluster)?.phase ?? '')) return takeover;
   const findings = [...remedyFindings(call, cluster), ...takeover];
   if (status.phase === 'Paused') {
-    const next = typed(call, 'annotate etcdcluster', name, `${reconcileAnnotation}-`);
+    const next = kubectlCommand(call, 'annotate etcdcluster', name, `${reconcileAnnotation}-`);
     findings.unshift({ what: 'the operator is paused and repairs nothing', next });
   }
   if (isForming(call, cluster)) return findings;
   const rest =
     status.phase === 'Hibernated'
-      ? [{ what: 'all members are stopped', next: typed(call, 'etcd wake', name) }]
+      ? [{ what: 'all members are stopped', next: kubectlCommand(call, 'etcd wake', name) }]
       : [
           ...members.flatMap((member) => memberFindings(call, cluster, member)),
           ...status.warnings
@@ -95,15 +95,16 @@ function takeoverFindings(cluster: Cluster): readonly Finding[] {
   return isOut && !remedies ? [{ what: 'the takeover has no quorum', next }] : [];
 }
 
-function conditionFindings(call: Call, cluster: Cluster): readonly Finding[] {
+function conditionFindings(call: CommandContext, cluster: Cluster): readonly Finding[] {
   const { name, status } = cluster;
-  const recover = (...flags: readonly string[]) => typed(call, 'etcd recover', name, ...flags);
+  const recover = (...flags: readonly string[]) =>
+    kubectlCommand(call, 'etcd recover', name, ...flags);
   // Operators of 0.4.0 and earlier list no remedies.
   const nextByReason: Readonly<Record<string, string | undefined>> = {
     QuorumLost:
       status.recovery?.quorumLoss?.phase === 'WaitingForConfirmation' ? recover() : undefined,
     QuorumRecovered: recover('--acknowledge'),
-    AlarmNoSpace: typed(call, 'etcd top', name),
+    AlarmNoSpace: kubectlCommand(call, 'etcd top', name),
   };
   return troubles.flatMap(([type, bad]) => {
     // These two keep their alerts during a hibernation.
@@ -123,7 +124,11 @@ function conditionFindings(call: Call, cluster: Cluster): readonly Finding[] {
   });
 }
 
-function memberFindings(call: Call, cluster: Cluster, member: Member): readonly Finding[] {
+function memberFindings(
+  call: CommandContext,
+  cluster: Cluster,
+  member: Member,
+): readonly Finding[] {
   const { status } = cluster;
   const { name, pod, dbSizeInUse = 0, quota } = member;
   const { reason, state, cause } = status.members.find((recorded) => recorded.name === name) ?? {};
@@ -138,14 +143,16 @@ function memberFindings(call: Call, cluster: Cluster, member: Member): readonly 
       // A warning may add what becomes of the member.
       what: status.warnings.find((text) => text.startsWith(trouble)) ?? trouble,
       next:
-        status.fencedMembers?.includes(name) || !pod ? undefined : typed(call, 'describe pod', pod),
+        status.fencedMembers?.includes(name) || !pod
+          ? undefined
+          : kubectlCommand(call, 'describe pod', pod),
     });
   }
   const isFull = conditionIn(status, 'Available')?.reason === 'AlarmNoSpace';
   if (quota && dbSizeInUse > quota * nearlyFull && !isFull)
     findings.push({
       what: `the database of ${name} is near its quota`,
-      next: typed(call, 'etcd top', cluster.name),
+      next: kubectlCommand(call, 'etcd top', cluster.name),
     });
   return findings;
 }
@@ -165,7 +172,7 @@ function isAlarmWarning({ status }: Cluster, text: string): boolean {
   return alarm !== undefined && conditionIn(status, 'Available')?.message.includes(alarm) === true;
 }
 
-function isForming({ clock }: Call, { status }: Cluster): boolean {
+function isForming({ clock }: CommandContext, { status }: Cluster): boolean {
   const { reason, lastTransitionTime = '' } = conditionIn(status, 'Available') ?? {};
   const isYoung = clock.wallMs() - Date.parse(lastTransitionTime) < formingMsMax;
   return reason === 'NotFormed' && isYoung && conditionIn(status, 'Stalled')?.status !== 'True';
@@ -177,10 +184,13 @@ function isJoining({ status: { phase, members } }: Cluster, name: string): boole
 }
 
 /** The users and roles that etcd does not have as declared, while the cluster could take them. */
-export async function accessFindings(call: Call, cluster: Cluster): Promise<readonly Finding[]> {
+export async function accessFindings(
+  call: CommandContext,
+  cluster: Cluster,
+): Promise<readonly Finding[]> {
   if (conditionIn(cluster.status, 'Available')?.status !== 'True') return [];
   const kinds = [resources.etcdUser, resources.etcdRole];
-  const all = await Promise.all(kinds.map((kind) => declaredFor(call, cluster, kind)));
+  const all = await Promise.all(kinds.map((kind) => listForCluster(call, cluster, kind)));
   const findings = all.flat().flatMap((one) => {
     const ready = conditionIn(statusOfDeclared(one), 'Ready');
     const what = `${one.kind} ${one.metadata?.name}: ${ready?.message}`;
@@ -190,6 +200,6 @@ export async function accessFindings(call: Call, cluster: Cluster): Promise<read
   const what = `${findings.length - accessLinesMax} more users and roles are not ready`;
   return [
     ...findings.slice(0, accessLinesMax),
-    { what, next: typed(call, 'get etcdusers,etcdroles') },
+    { what, next: kubectlCommand(call, 'get etcdusers,etcdroles') },
   ];
 }

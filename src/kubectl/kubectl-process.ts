@@ -20,7 +20,7 @@ export type ConfigView = {
 };
 
 /** A credential plugin may wait this long for a person to log in. */
-export const loginMs = 600_000;
+export const loginTimeoutMs = 600_000;
 /** The node of a pod may be gone without a word. */
 const execMs = 90_000;
 
@@ -87,7 +87,7 @@ export function serve(
   lifeline.on('error', () => {}).resume();
   child.on('exit', () => lifeline.end('\n'));
   return new Promise((resolve, reject) => {
-    const limit = AbortSignal.timeout(loginMs);
+    const limit = AbortSignal.timeout(loginTimeoutMs);
     const giveUp = (): void => void lifeline.destroy();
     limit.addEventListener('abort', giveUp);
     out.on('data', (chunk) => {

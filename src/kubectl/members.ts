@@ -8,12 +8,12 @@ import { parseEndpoint } from '../client/endpoint.ts';
 import type { FoundCluster } from '../ctl/session/session.ts';
 import { rootUser } from '../operator/api/cluster/users.ts';
 import type { MemberStatus } from '../operator/api/etcd-cluster.ts';
-import { hasOldPassword } from '../operator/features/takeover/carried-spec.ts';
-import { rootSecret } from '../operator/features/users/wanted-access.ts';
+import { hasOldPassword } from '../operator/features/takeover/inherited-spec.ts';
+import { rootSecret } from '../operator/features/users/desired-access.ts';
 import { podHost, ports } from '../operator/resources/names.ts';
 import { serverSecretName, tlsFiles } from '../operator/resources/tls-names.ts';
 import { type Cluster, isReady, podsOf, readSecret } from './cluster.ts';
-import type { Call } from './command.ts';
+import type { CommandContext } from './command.ts';
 
 /** A long command reads the certificates again for a new connection, at most this often. */
 const REREAD_MS = 5_000;
@@ -26,7 +26,7 @@ export type Members = Omit<FoundCluster, 'endpoints'> & {
   readonly failures: ReadonlyMap<string, string>;
 };
 
-export async function reachMembers(call: Call, cluster: Cluster): Promise<Members> {
+export async function connectToMembers(call: CommandContext, cluster: Cluster): Promise<Members> {
   const [pods, tls, login] = await Promise.all([
     podsOf(call, cluster),
     tlsOf(call, cluster),
@@ -48,7 +48,7 @@ export async function reachMembers(call: Call, cluster: Cluster): Promise<Member
   return { tls, login, tunnels, running, failures };
 }
 
-async function tlsOf(call: Call, cluster: Cluster): Promise<ClientTls | undefined> {
+async function tlsOf(call: CommandContext, cluster: Cluster): Promise<ClientTls | undefined> {
   const { secret } = cluster.status.endpoints;
   if (secret === undefined) return undefined;
   let context = await readContext(call, cluster, secret);
@@ -62,7 +62,7 @@ async function tlsOf(call: Call, cluster: Cluster): Promise<ClientTls | undefine
   return { context, reload };
 }
 
-async function readContext(call: Call, cluster: Cluster, secret: string) {
+async function readContext(call: CommandContext, cluster: Cluster, secret: string) {
   let files = await readSecret(call, secret);
   // Not every provider gives clients a certificate. Backups use that of the members too.
   if (!(tlsFiles.key in files)) files = await readSecret(call, serverSecretName(cluster));
@@ -75,7 +75,7 @@ async function readContext(call: Call, cluster: Cluster, secret: string) {
   return grpcTlsContext({ authorities, certificate, key });
 }
 
-async function loginOf(call: Call, cluster: Cluster): Promise<Members['login']> {
+async function loginOf(call: CommandContext, cluster: Cluster): Promise<Members['login']> {
   if (cluster.spec.auth === undefined && !hasOldPassword(cluster)) return undefined;
   const { name, key } = rootSecret(cluster);
   const reload = async () => (await readSecret(call, name))[key]?.toString();
@@ -83,15 +83,15 @@ async function loginOf(call: Call, cluster: Cluster): Promise<Members['login']> 
   return password === undefined ? undefined : { user: rootUser, password, reload };
 }
 
-export type Ask = <Q, R>(method: Method<Q, R>, request: NoInfer<Q>) => Promise<R>;
+export type MemberRpc = <Q, R>(method: Method<Q, R>, request: NoInfer<Q>) => Promise<R>;
 
 /** Logs in at one member. Its connection lasts as long as the program; `limitMs` bounds each call. */
 export async function logIn(
-  { clock }: Call,
+  { clock }: CommandContext,
   members: Members,
   { name, url }: RunningMember,
   limitMs: number,
-): Promise<Ask> {
+): Promise<MemberRpc> {
   const connection = new Connection({
     ...{ ...members, endpoints: [url], token: undefined, dialTimeoutMs: limitMs },
     ...{ keepAliveMs: keepAliveMsMin, keepAliveTimeoutMs: limitMs },

@@ -5,7 +5,7 @@ import { readEtcdBackup } from '../operator/api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../operator/api/backup/etcd-backup-schedule.ts';
 import { conditionIn, isoSeconds } from '../operator/api/conditions.ts';
 import { replaceAnnotation } from '../operator/core/operations/remedy.ts';
-import { isUnderWay } from '../operator/core/template/last-good.ts';
+import { isRollingOut } from '../operator/core/template/last-good.ts';
 import { hasSettingsOf } from '../operator/features/backup/backup-status.ts';
 import { readCertificates } from '../operator/features/tls/certificate-text.ts';
 import { mountedSecrets, securedSurfaces } from '../operator/features/tls/secret-names.ts';
@@ -13,17 +13,17 @@ import { resources } from '../operator/kubernetes-client/resources.ts';
 import { tlsFiles } from '../operator/resources/tls-names.ts';
 import {
   type Cluster,
-  declaredFor,
+  connectionFlags,
   isReady,
-  placeFlags,
+  kubectlCommand,
+  listForCluster,
   podsOf,
   readSecret,
-  type Stored,
-  typed,
+  type StoredObject,
 } from './cluster.ts';
-import type { Call } from './command.ts';
+import type { CommandContext } from './command.ts';
 import { accessFindings, findingsOf } from './findings.ts';
-import { logIn, reachMembers } from './members.ts';
+import { connectToMembers, logIn } from './members.ts';
 import { productionGaps } from './production-gaps.ts';
 import type { Finding } from './remedies.ts';
 
@@ -33,7 +33,7 @@ const ANSWER_MS = 5_000;
 export type Overview = Awaited<ReturnType<typeof overviewOf>>;
 
 /** Tunnels to the members last as long as the program, so a repeated overview opens none. */
-export async function overviewOf(call: Call, cluster: Cluster, isRepeated = false) {
+export async function overviewOf(call: CommandContext, cluster: Cluster, isRepeated = false) {
   const { name, status, metadata, spec } = cluster;
   const unread = new Set<string>();
   const skip = (error: unknown): undefined => void unread.add(messageOf(error));
@@ -41,7 +41,7 @@ export async function overviewOf(call: Call, cluster: Cluster, isRepeated = fals
     membersOf(call, cluster, skip, isRepeated),
     certificatesOf(call, cluster).catch(skip),
     schedulesOf(call, cluster).catch(skip),
-    declaredFor(call, cluster, resources.etcdBackup).catch(skip),
+    listForCluster(call, cluster, resources.etcdBackup).catch(skip),
     accessFindings(call, cluster).catch(skip),
   ]);
   const auth = conditionIn(status, 'AuthReady');
@@ -53,7 +53,7 @@ export async function overviewOf(call: Call, cluster: Cluster, isRepeated = fals
     ...(step?.status === 'True' || step?.reason === 'WaitingForWindow'
       ? [`${step.reason}: ${step.message}`]
       : []),
-    ...(isUnderWay(update) && !update?.reason && update?.message !== step?.message
+    ...(isRollingOut(update) && !update?.reason && update?.message !== step?.message
       ? [`Update: ${update?.message}`]
       : []),
     ...(toMove > 0 ? [`Move to volumes of ${volumes}: ${toMove} of ${spec.size} to go`] : []),
@@ -91,7 +91,7 @@ const REPORT_MS = 60_000;
 
 /** A status has no heartbeat, so only what contradicts it shows that the operator is away. */
 function stalenessOf(
-  call: Call,
+  call: CommandContext,
   { status, metadata }: Cluster,
   members: Awaited<ReturnType<typeof membersOf>>,
 ): readonly Finding[] {
@@ -108,7 +108,7 @@ function stalenessOf(
   if (missed.length === 0) return [];
   const command = [
     'kubectl get pods -A -l app.kubernetes.io/name=etcd-operator',
-    ...placeFlags(call),
+    ...connectionFlags(call),
   ].join(' ');
   return [
     {
@@ -119,14 +119,14 @@ function stalenessOf(
 }
 
 async function membersOf(
-  call: Call,
+  call: CommandContext,
   cluster: Cluster,
   skip: (error: unknown) => undefined,
   isRepeated: boolean,
 ) {
   const [pods, reached] = await Promise.all([
     podsOf(call, cluster).catch(skip),
-    isRepeated ? undefined : reachMembers(call, cluster).catch(skip),
+    isRepeated ? undefined : connectToMembers(call, cluster).catch(skip),
   ]);
   // All log in first, so that the indexes are of one moment and their difference is the lag.
   const askers = await Promise.all(
@@ -181,7 +181,7 @@ async function membersOf(
   });
 }
 
-async function certificatesOf(call: Call, cluster: Cluster) {
+async function certificatesOf(call: CommandContext, cluster: Cluster) {
   const secrets = securedSurfaces(cluster).flatMap(([surface]) => mountedSecrets(cluster, surface));
   const reads = secrets.map(async ({ name: secret }) => {
     const files = await readSecret(call, secret);
@@ -199,13 +199,17 @@ async function certificatesOf(call: Call, cluster: Cluster) {
 }
 
 /** An EtcdBackup cannot change, so a corrected schedule does not help one that is pending. */
-async function backupsUnderWay(call: Call, cluster: Cluster, all: readonly Stored[]) {
+async function backupsUnderWay(
+  call: CommandContext,
+  cluster: Cluster,
+  all: readonly StoredObject[],
+) {
   const open = all
     .map(readEtcdBackup)
     .filter(({ status }) => status?.phase !== 'Completed' && status?.phase !== 'Failed');
   const kind = resources.etcdBackupSchedule;
   const schedules = open.some(({ schedule }) => schedule)
-    ? await declaredFor(call, cluster, kind)
+    ? await listForCluster(call, cluster, kind)
     : [];
   return open.map((backup) => {
     const {
@@ -216,15 +220,15 @@ async function backupsUnderWay(call: Call, cluster: Cluster, all: readonly Store
     if (phase !== 'Pending' || !schedule || hasSettingsOf(backup, readEtcdBackupSchedule(schedule)))
       return `EtcdBackup ${name} is ${phase}`;
     const [remove, again] = [
-      typed(call, 'delete etcdbackup', name),
-      typed(call, 'etcd backup', cluster.name),
+      kubectlCommand(call, 'delete etcdbackup', name),
+      kubectlCommand(call, 'etcd backup', cluster.name),
     ];
     return `EtcdBackup ${name} keeps the old settings of its schedule. To use the new ones: ${remove} && ${again}`;
   });
 }
 
-async function schedulesOf(call: Call, cluster: Cluster) {
-  const all = await declaredFor(call, cluster, resources.etcdBackupSchedule);
+async function schedulesOf(call: CommandContext, cluster: Cluster) {
+  const all = await listForCluster(call, cluster, resources.etcdBackupSchedule);
   return all.map((stored) => {
     const { metadata, status, schedule, timeZone, continuous, run } =
       readEtcdBackupSchedule(stored);

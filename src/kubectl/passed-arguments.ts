@@ -5,7 +5,10 @@ import { catalog, missingCommands } from '../ctl/catalog.ts';
  * Sorts the words of `ctl` or `top` into `COMMAND [CLUSTER] OWN-FLAGS -- OTHERS`, so that people
  * may leave the dashes out. All of the plugin's own flags take a value.
  */
-export function withDashes(own: readonly Flag[], argv: readonly string[]): readonly string[] {
+export function withArgumentSeparator(
+  own: readonly Flag[],
+  argv: readonly string[],
+): readonly string[] {
   const flags: string[] = [];
   const words: string[] = [];
   const spellings = own.flatMap(({ name, short }) => [

@@ -17,8 +17,8 @@ import { KubernetesError } from '../operator/kubernetes-client/kubernetes-client
 import { resources } from '../operator/kubernetes-client/resources.ts';
 import { founderHash } from '../operator/resources/founder-restore.ts';
 import { memberLabels } from '../operator/resources/labels.ts';
-import { type Stored, clusterOf as storedCluster } from './cluster.ts';
-import { withDashes } from './passed-arguments.ts';
+import { type StoredObject, clusterOf as storedCluster } from './cluster.ts';
+import { withArgumentSeparator } from './passed-arguments.ts';
 import { runPluginIn } from './plugin.ts';
 import { readKubeconfig } from './without-kubectl.ts';
 
@@ -52,7 +52,7 @@ function world(spec: object = {}, status: object = {}, annotations = {}) {
     status: { phase: 'Completed' },
   });
   const specOf = async (kind: keyof typeof resources = 'etcdCluster', name = 'main') =>
-    (await api.get<Stored>(resources[kind], { ...main, name }))?.spec;
+    (await api.get<StoredObject>(resources[kind], { ...main, name }))?.spec;
   const exec = mock.fn(async (_pod: string, _command: readonly string[], _input: string) => {});
   /** Resolves to the exit code and all output. With an `answer` there is a terminal. */
   const plugin = async (line: string, answer?: string): Promise<string> => {
@@ -93,7 +93,7 @@ test('reset-root stores the password first, tries each member, and can be repeat
   const { api, put, plugin, exec } = world({ auth: { enabled: true } });
   assert.match(await plugin('reset-root'), /^1 .*nothing was changed: no member of main runs/);
   assert.equal(api.writes.length, 0);
-  const cluster = storedCluster((await api.get<Stored>(resources.etcdCluster, main)) ?? {});
+  const cluster = storedCluster((await api.get<StoredObject>(resources.etcdCluster, main)) ?? {});
   for (const name of ['main-0', 'main-1'])
     put(
       'pod',
@@ -166,7 +166,7 @@ test('replace-ca names the CAs, waits for their removal and lists the Secrets to
   };
   const { api, plugin, put } = world({ tls: {} }, status);
   const asked = async () =>
-    (await api.get<Stored>(resources.etcdCluster, main))?.metadata?.annotations?.[
+    (await api.get<StoredObject>(resources.etcdCluster, main))?.metadata?.annotations?.[
       'etcd-ts.dev/replace-ca'
     ];
   const user = { observedGeneration: 1, conditions: [], connectionSecret: 'main-app-connection' };
@@ -183,7 +183,9 @@ test('replace-ca names the CAs, waits for their removal and lists the Secrets to
 
 test('status lists what a cluster lacks against the production example', async () => {
   const example = readFileSync(join(import.meta.dirname, '../../examples/production.yaml'), 'utf8');
-  const objects = [...parseAllDocuments(example)].map((one) => one.toJS() as Required<Stored>);
+  const objects = [...parseAllDocuments(example)].map(
+    (one) => one.toJS() as Required<StoredObject>,
+  );
   const specOf = (kind: string) => objects.find((one) => one.kind === kind)?.spec;
   const lacking = async (cluster: object, schedule: object): Promise<string> => {
     const { plugin, put } = world({ ...specOf('EtcdCluster'), ...cluster });
@@ -532,7 +534,10 @@ test("etcdctl's words need no dashes", () => {
     ['top auth --once', 'top auth -- --once'],
   ] as const) {
     assert.equal(
-      withDashes([{ name: 'namespace', short: 'n', type: 'text' }], typed.split(' ')).join(' '),
+      withArgumentSeparator(
+        [{ name: 'namespace', short: 'n', type: 'text' }],
+        typed.split(' '),
+      ).join(' '),
       sorted,
     );
   }

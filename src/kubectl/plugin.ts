@@ -26,7 +26,7 @@ import { resetRoot } from './commands/reset-root.ts';
 import { restart } from './commands/restart.ts';
 import { restore } from './commands/restore.ts';
 import { status } from './commands/status.ts';
-import { withDashes } from './passed-arguments.ts';
+import { withArgumentSeparator } from './passed-arguments.ts';
 
 const commands: readonly Command[] = [
   ...[status, top, ctl, report],
@@ -64,7 +64,10 @@ export async function runPluginIn(
   const words = argv[0] === 'help' ? [...argv.slice(1), '--help'] : argv;
   const { path } = readCommandLine(root, words);
   const { takes = 0, run, name, usage } = commands.find((one) => one === path[1]) ?? root;
-  const read = readCommandLine(root, takes === 'passed' ? withDashes(flagsOf(path), words) : words);
+  const read = readCommandLine(
+    root,
+    takes === 'passed' ? withArgumentSeparator(flagsOf(path), words) : words,
+  );
   if (read.kind === 'parse-error') {
     terminal.output.complaint(parseErrorText(read));
     return 1;

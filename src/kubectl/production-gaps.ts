@@ -1,8 +1,8 @@
 /** What a cluster lacks against examples/production.yaml. */
 
 import type { EtcdCluster } from '../operator/api/etcd-cluster.ts';
-import { compactsItself } from '../operator/features/maintenance/compaction.ts';
-import { withCarriedSpec } from '../operator/features/takeover/carried-spec.ts';
+import { hasAutoCompaction } from '../operator/features/maintenance/compaction.ts';
+import { withInheritedSpec } from '../operator/features/takeover/inherited-spec.ts';
 
 type Schedule = {
   readonly isSuspended: boolean;
@@ -12,7 +12,7 @@ type Schedule = {
 
 /** `schedules` is undefined if they cannot be read; nothing is said of backups then. */
 export function productionGaps(given: EtcdCluster, schedules: readonly Schedule[] | undefined) {
-  const cluster = withCarriedSpec(given);
+  const cluster = withInheritedSpec(given);
   const { spec, status } = cluster;
   const { requests, limits } = spec.podTemplate.spec.resources ?? {};
   const requested = { ...status?.defaultRequests, ...limits, ...requests };
@@ -35,7 +35,7 @@ export function productionGaps(given: EtcdCluster, schedules: readonly Schedule[
     [!spec.tls?.client?.clientCertAuth, 'client certificates', 'spec.tls.client.clientCertAuth'],
     [!spec.auth?.enabled, 'users', 'spec.auth.enabled'],
     [
-      !compactsItself(cluster),
+      !hasAutoCompaction(cluster),
       'compaction',
       'spec.maintenance.compaction, unless clients compact as kube-apiserver does',
     ],

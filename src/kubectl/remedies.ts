@@ -3,14 +3,14 @@
 import { acceptLossAnnotation, recoverAnnotation } from '../operator/api/cluster/recovery.ts';
 import { type RemedyStatus, sentenceOf } from '../operator/api/cluster/remedies.ts';
 import { replaceAnnotation } from '../operator/core/operations/remedy.ts';
-import { type Cluster, placeFlags, typed } from './cluster.ts';
-import type { Call } from './command.ts';
+import { type Cluster, connectionFlags, kubectlCommand } from './cluster.ts';
+import type { CommandContext } from './command.ts';
 
 /** `next` has one command a line, each after what it is for. */
 export type Finding = { readonly what: string; readonly next?: string | undefined };
 
 /** One for each problem. All remedies for a member are for one problem. */
-export function remedyFindings(call: Call, cluster: Cluster): readonly Finding[] {
+export function remedyFindings(call: CommandContext, cluster: Cluster): readonly Finding[] {
   const { remedies = [] } = cluster.status;
   const problemOf = ({ member, problem }: RemedyStatus) =>
     remedies.find((first) => member !== undefined && first.member === member)?.problem ?? problem;
@@ -32,18 +32,18 @@ export function findingLines({ what, next }: Finding): readonly string[] {
 
 /** Prefers the plugin's own commands, which ask before they lose data, and wait for the result. */
 function commandOf(
-  call: Call,
+  call: CommandContext,
   { name }: Cluster,
   { cause, command, member }: RemedyStatus,
 ): string {
-  if (command.includes(recoverAnnotation)) return typed(call, 'etcd recover', name);
+  if (command.includes(recoverAnnotation)) return kubectlCommand(call, 'etcd recover', name);
   if (command.includes(acceptLossAnnotation))
-    return typed(call, 'etcd recover', name, '--acknowledge');
+    return kubectlCommand(call, 'etcd recover', name, '--acknowledge');
   if (command.includes(replaceAnnotation) && member)
-    return typed(call, 'etcd replace', name, member);
-  if (cause === 'Hibernated') return typed(call, 'etcd wake', name);
+    return kubectlCommand(call, 'etcd replace', name, member);
+  if (cause === 'Hibernated') return kubectlCommand(call, 'etcd wake', name);
   // The operator knows no context, and `kubectl delete node` must not reach another Kubernetes.
   return command.replace(/(?<=^|&& )kubectl (etcd )?\S+/g, (verb) =>
-    [verb, ...placeFlags(call)].join(' '),
+    [verb, ...connectionFlags(call)].join(' '),
   );
 }

@@ -5,17 +5,17 @@ import { messageOf } from '../base/error-text.ts';
 import { httpGet } from '../base/net/http-get.ts';
 import { printable } from '../base/printable.ts';
 import { isoSeconds } from '../operator/api/conditions.ts';
-import { operatorSecret, rootSecret } from '../operator/features/users/wanted-access.ts';
+import { operatorSecret, rootSecret } from '../operator/features/users/desired-access.ts';
 import { nameOf } from '../operator/kubernetes-client/kubernetes-client.ts';
 import { matching, resources, type Selector } from '../operator/kubernetes-client/resources.ts';
 import { backupLabel, clusterSelector, labelKeys } from '../operator/resources/labels.ts';
 import { ports } from '../operator/resources/names.ts';
 import { etcdTsVersion } from '../version.ts';
-import { type Cluster, declaredFor, readSecret, type Stored } from './cluster.ts';
-import type { Call } from './command.ts';
+import { type Cluster, listForCluster, readSecret, type StoredObject } from './cluster.ts';
+import type { CommandContext } from './command.ts';
 import { overviewOf } from './overview.ts';
 import { ownContainers, Redaction } from './redaction.ts';
-import { screenOf } from './screen.ts';
+import { renderOverview } from './screen.ts';
 
 const FILE_BYTES_MAX = 8 << 20;
 const METRICS_MS = 10_000;
@@ -23,14 +23,14 @@ const logBounds = { tailLines: '5000', limitBytes: String(FILE_BYTES_MAX) };
 
 type Attempt = <T>(what: string, work: Promise<T>) => Promise<T | undefined>;
 
-export async function reportFiles(call: Call, cluster: Cluster) {
+export async function reportFiles(call: CommandContext, cluster: Cluster) {
   const failures: string[] = [];
   const attempt: Attempt = (what, work) =>
     work.catch((error: unknown) => void failures.push(`Left out ${what}: ${messageOf(error)}`));
   call.output.complaint('Reading objects and events');
   const objects = await objectsOf(call, cluster, attempt);
   const redaction = new Redaction();
-  const stripped = objects.map((one) => redaction.strip(one) as Stored);
+  const stripped = objects.map((one) => redaction.strip(one) as StoredObject);
   const names = new Set([
     rootSecret(cluster).name,
     operatorSecret(cluster).name,
@@ -57,7 +57,7 @@ export async function reportFiles(call: Call, cluster: Cluster) {
   };
   call.output.complaint('Reading status, metrics and logs');
   const screen = overviewOf(call, cluster).then((seen) =>
-    screenOf(redaction.scrub(seen), call.clock.wallMs()),
+    renderOverview(redaction.scrub(seen), call.clock.wallMs()),
   );
   await add('status.txt', screen.then(textOf));
   for (const pod of objects.filter(({ kind }) => kind === 'Pod') as unknown as V1Pod[]) {
@@ -97,13 +97,13 @@ function textOf(lines: readonly string[]): string {
 }
 
 async function objectsOf(
-  call: Call,
+  call: CommandContext,
   cluster: Cluster,
   attempt: Attempt,
-): Promise<readonly Stored[]> {
+): Promise<readonly StoredObject[]> {
   const { api, namespace } = call;
   const declared = (['etcdBackup', 'etcdBackupSchedule', 'etcdUser', 'etcdRole'] as const).map(
-    (kind) => attempt(resources[kind].plural, declaredFor(call, cluster, resources[kind])),
+    (kind) => attempt(resources[kind].plural, listForCluster(call, cluster, resources[kind])),
   );
   const list = (selector: Selector, ...kinds: readonly (keyof typeof resources)[]) =>
     kinds.map(
@@ -111,7 +111,7 @@ async function objectsOf(
         (
           await attempt(
             resources[kind].plural,
-            api.list<Stored>(resources[kind], namespace, selector),
+            api.list<StoredObject>(resources[kind], namespace, selector),
           )
         )?.items,
     );
@@ -150,7 +150,7 @@ function logQueries({ status }: V1Pod, containers: readonly (string | undefined)
     ]);
 }
 
-async function metricsOf({ forward, clock }: Call, pod: string): Promise<string> {
+async function metricsOf({ forward, clock }: CommandContext, pod: string): Promise<string> {
   let failure: string | undefined;
   const address = await forward(pod, ports.metrics, (why) => (failure = why));
   const [url, socket] = ['http://localhost/metrics', address.slice('unix:'.length)];
@@ -168,7 +168,10 @@ function operatorContainer({ spec }: V1Pod): string | undefined {
 }
 
 /** The lines about other clusters are not this report's to pass on. */
-async function operatorLog({ api, flags, namespace }: Call, { name }: Cluster): Promise<string> {
+async function operatorLog(
+  { api, flags, namespace }: CommandContext,
+  { name }: Cluster,
+): Promise<string> {
   const home = flags.text('operator-namespace');
   const { items } = await api.list<V1Pod>(
     resources.pod,

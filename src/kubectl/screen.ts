@@ -8,7 +8,7 @@ import { findingLines } from './remedies.ts';
 
 type Row = readonly (string | undefined)[];
 
-export function screenOf(overview: Overview, nowMs: number): readonly string[] {
+export function renderOverview(overview: Overview, nowMs: number): readonly string[] {
   const { namespace, name, phase, ready, members, certificates, findings } = overview;
   const revision = Math.max(0, ...members.map((one) => one.revision ?? 0));
   const facts = [
@@ -43,7 +43,10 @@ export function screenOf(overview: Overview, nowMs: number): readonly string[] {
 }
 
 /** The headline, and the sections of a screen that differ from those of the one before. */
-export function changesOf(before: readonly string[], now: readonly string[]): readonly string[] {
+export function changedSections(
+  before: readonly string[],
+  now: readonly string[],
+): readonly string[] {
   const [old, fresh] = [sectionsOf(before), sectionsOf(now)];
   const changed = [...new Set([...fresh.keys(), ...old.keys()])].flatMap((title) => {
     const lines = fresh.get(title) ?? section(title, ['none']);

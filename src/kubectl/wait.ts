@@ -6,8 +6,8 @@ import { conditionIn } from '../operator/api/conditions.ts';
 import type { Condition } from '../operator/api/etcd-cluster.ts';
 import { KubernetesError } from '../operator/kubernetes-client/kubernetes-client.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
-import { type Cluster, clusterOf, type Stored, typed } from './cluster.ts';
-import { type Call, say } from './command.ts';
+import { type Cluster, clusterOf, kubectlCommand, type StoredObject } from './cluster.ts';
+import { type CommandContext, printLine } from './command.ts';
 
 export const POLL_MS = 1_000;
 /** A stall must last this long, because the status may be older than the request. */
@@ -18,24 +18,24 @@ export const waitFlags: readonly Flag[] = [
   { name: 'timeout', type: 'duration', initial: '30m', about: 'How long to wait' },
 ];
 
-export type Progress = { readonly kind: 'done' | 'going' | 'failed'; readonly text: string };
+export type Progress = { readonly kind: 'done' | 'in-progress' | 'failed'; readonly text: string };
 
 export const done = (text: string): Progress => ({ kind: 'done', text });
 export const failed = (text: string): Progress => ({ kind: 'failed', text });
-export const going = (text: string): Progress => ({ kind: 'going', text });
+export const inProgress = (text: string): Progress => ({ kind: 'in-progress', text });
 
 export async function follow(
-  call: Call,
+  call: CommandContext,
   { name }: Cluster,
   look: () => Promise<Progress>,
 ): Promise<void> {
   const { clock, flags, output } = call;
-  const later = `to follow it: ${typed(call, 'etcd status', name)}`;
-  if (!flags.isOn('wait')) return say(call, `The operator has been asked; ${later}`);
+  const later = `to follow it: ${kubectlCommand(call, 'etcd status', name)}`;
+  if (!flags.isOn('wait')) return printLine(call, `The operator has been asked; ${later}`);
   const startedMs = clock.monotonicMs();
   for (let last = ''; ; await clock.after(POLL_MS)) {
-    const { kind, text } = await look().catch(outlast);
-    if (kind === 'done') return say(call, text);
+    const { kind, text } = await look().catch(tolerateTransientError);
+    if (kind === 'done') return printLine(call, text);
     if (kind === 'failed') throw new Error(text);
     const waitedMs = clock.monotonicMs() - startedMs;
     if (text !== last)
@@ -50,21 +50,21 @@ export async function follow(
 }
 
 /** A wait outlasts an API server that restarts or is busy, but not one that refuses. */
-export function outlast(error: unknown): Progress {
+export function tolerateTransientError(error: unknown): Progress {
   const isRefusal = error instanceof KubernetesError && error.status < 500 && error.status !== 429;
-  return (isRefusal ? failed : going)(messageOf(error));
+  return (isRefusal ? failed : inProgress)(messageOf(error));
 }
 
 /** Follows the status until `judge` has a verdict, or the cluster needs a person. */
 export function followCluster(
-  call: Call,
+  call: CommandContext,
   cluster: Cluster,
   judge: (now: Cluster) => Progress | false | Promise<Progress | false>,
   { isRepair = false } = {},
 ): Promise<void> {
   let movingMs = call.clock.monotonicMs();
   return follow(call, cluster, async () => {
-    const stored = await call.api.get<Stored>(resources.etcdCluster, cluster.metadata);
+    const stored = await call.api.get<StoredObject>(resources.etcdCluster, cluster.metadata);
     if (stored?.metadata?.uid !== cluster.metadata.uid)
       return failed(`${cluster.name} was deleted`);
     const now = clusterOf(stored);
@@ -72,7 +72,7 @@ export function followCluster(
     const isCurrent = status.observedGeneration === metadata.generation;
     const verdict = isCurrent && (await judge(now));
     if (verdict) return verdict;
-    const stall = isCurrent ? stallOf(now) : undefined;
+    const stall = isCurrent ? stalledCondition(now) : undefined;
     if (stall === undefined || !holdsUp(stall, now, isRepair)) movingMs = call.clock.monotonicMs();
     else if (call.clock.monotonicMs() - movingMs >= STALL_MS) {
       return failed(`the request remains in effect, but ${now.name} is stalled: ${stall.message}`);
@@ -82,7 +82,7 @@ export function followCluster(
       status.conditions.find(({ reason }) => reason === 'Waking') ??
       conditionIn(status, 'Progressing');
     const isIdle = !isCurrent || step === undefined || step.reason === 'ClusterStable';
-    return going(
+    return inProgress(
       isIdle
         ? 'waiting for the operator'
         : `${status.ready} ready, ${step.reason}: ${step.message}`,
@@ -101,6 +101,6 @@ function holdsUp({ reason }: Condition, { status }: Cluster, isRepair: boolean):
   return !(isRepair && isDamage);
 }
 
-export function stallOf({ status }: Cluster): Condition | undefined {
+export function stalledCondition({ status }: Cluster): Condition | undefined {
   return status.conditions.find((one) => one.type === 'Stalled' && one.status === 'True');
 }

@@ -1,12 +1,15 @@
 import { createServer, type Server } from 'node:http';
 import type { ListenAddress } from './config.ts';
 
-export type Endpoint = (asked: Asked) => Promise<EndpointAnswer | undefined>;
+export type Endpoint = (asked: EndpointRequest) => Promise<EndpointResponse | undefined>;
 
-export type Asked = { readonly accept: string | undefined; readonly query?: URLSearchParams };
+export type EndpointRequest = {
+  readonly accept: string | undefined;
+  readonly query?: URLSearchParams;
+};
 
 /** The response of an endpoint. */
-export type EndpointAnswer = {
+export type EndpointResponse = {
   readonly status: number;
   readonly contentType: string;
   readonly body: string;
@@ -15,7 +18,7 @@ export type EndpointAnswer = {
 
 export type EndpointTable = Readonly<Record<string, Endpoint>>;
 
-const notFound: EndpointAnswer = { status: 404, contentType: 'text/plain', body: 'not found\n' };
+const notFound: EndpointResponse = { status: 404, contentType: 'text/plain', body: 'not found\n' };
 
 /** Scrapes and probes are short; no client may hold a connection for longer. */
 const REQUEST_TIMEOUT_MS = 10_000;
@@ -34,7 +37,7 @@ export async function serveEndpoints(
     // Not every request target is a URL (`//`, `*`), and the table has plain paths only.
     const [path = ''] = (request.url ?? '').split('?', 1);
     const endpoint = Object.hasOwn(endpoints, path) ? endpoints[path] : undefined;
-    const answer = ({ status, contentType, body, headers }: EndpointAnswer): void => {
+    const answer = ({ status, contentType, body, headers }: EndpointResponse): void => {
       response.writeHead(status, { 'content-type': contentType, ...headers }).end(body);
     };
     if (endpoint === undefined) return answer(notFound);

@@ -17,7 +17,7 @@ import { hasStatus, KubernetesClient } from './kubernetes-client/kubernetes-clie
 import { type ObjectName, resources } from './kubernetes-client/resources.ts';
 import { OperatorMetrics } from './metrics.ts';
 import { operatorPage } from './page/operator-page.ts';
-import { RememberingRecorder } from './page/recent-events.ts';
+import { RecentEventRecorder } from './page/recent-events.ts';
 import { clusterDomainOf, kubectlAdvice, podAddresses } from './resources/pod-settings.ts';
 import { withPassFields } from './runner/pass-log.ts';
 
@@ -88,7 +88,7 @@ class Operator {
   /** A controller of its own, so that the one that acts begins with fresh caches. */
   #standby: Controller | undefined;
   readonly #metrics: OperatorMetrics;
-  readonly #events: RememberingRecorder;
+  readonly #events: RecentEventRecorder;
   readonly #crds: InstalledCrds;
   #isStandby = false;
 
@@ -112,7 +112,7 @@ class Operator {
     });
     this.#metrics = metrics;
     const eventLog = log.child('operator/events');
-    this.#events = new RememberingRecorder(client, this.#identity, clock, eventLog);
+    this.#events = new RecentEventRecorder(client, this.#identity, clock, eventLog);
     this.#crds = new InstalledCrds(client, log);
     const options: ControllerOptions = {
       client,
@@ -171,7 +171,11 @@ class Operator {
     this.#isStandby = true;
     const { namespace, name } = this.#ownLease;
     const elections = [
-      this.#electionFor(this.#ownLease, this.#identity, () => this.#standby?.seesBetter() ?? false),
+      this.#electionFor(
+        this.#ownLease,
+        this.#identity,
+        () => this.#standby?.standbyReachesMore() ?? false,
+      ),
     ];
     for (const lease of await this.#sharedLeases(signal)) {
       // All replicas hold a shared lease under one name, so a new leader need not wait for it.

@@ -4,7 +4,7 @@ import type { Parts, ReconcileResult } from './core/pass.ts';
 import { planPass } from './core/pass.ts';
 import { readiness } from './core/readiness.ts';
 import type { StepInput } from './core/step.ts';
-import { awaitHealth, standStill } from './core/waits.ts';
+import { awaitHealth, haltReconcile } from './core/waits.ts';
 import { refusedPods, reportRefusals } from './features/admission/feature.ts';
 import { recreateUnprovisioned } from './features/admission/unprovisioned-volumes.ts';
 import { backup } from './features/backup/feature.ts';
@@ -16,7 +16,11 @@ import { defragment } from './features/maintenance/defragmentation.ts';
 import { maintenance } from './features/maintenance/feature.ts';
 import { reclaimSpace } from './features/maintenance/reclaim-space.ts';
 import { refuseWindows } from './features/maintenance/windows.ts';
-import { awaitRecord, bootstrapMembers, settleFounders } from './features/membership/bootstrap.ts';
+import {
+  awaitRecordedClusterId,
+  bootstrapMembers,
+  switchFoundersToExisting,
+} from './features/membership/bootstrap.ts';
 import { membership } from './features/membership/feature.ts';
 import { replaceOnRequest } from './features/membership/replacement.ts';
 import { ensureDisruptionBudget, ensureServices } from './features/membership/services.ts';
@@ -30,20 +34,20 @@ import { ensureNetworkPolicy } from './features/network/network-policy.ts';
 import { network } from './features/network/service.ts';
 import { leaveCordonedNodes } from './features/placement/cordoned-nodes.ts';
 import { rebuildStranded } from './features/placement/dead-nodes.ts';
-import { handOverOnCordon, placement } from './features/placement/feature.ts';
+import { placement, transferLeaderOnCordon } from './features/placement/feature.ts';
 import { rebalance } from './features/placement/spread.ts';
 import { disarmAlarms } from './features/recovery/disarm-alarms.ts';
 import { awaitSurvivors, recovery } from './features/recovery/feature.ts';
 import { deleteExpiredVolume, rebuildFailed } from './features/recovery/rebuild-failed.ts';
 import { recoverQuorum } from './features/recovery/recover-quorum.ts';
-import { undecidedRestore } from './features/restore/choose-history.ts';
+import { ambiguousRestore } from './features/restore/choose-history.ts';
 import { restore } from './features/restore/feature.ts';
 import { restoreInPlace } from './features/restore/restore-in-place.ts';
 import { keepExpiringVolumes, revisionDrop } from './features/restore/revision-drop.ts';
 import { awaitTrial, tryRestore } from './features/restore/try-restore.ts';
 import { rollout } from './features/rollout/feature.ts';
 import { deleteLingeringPods, refusedDeletions } from './features/rollout/lingering-pods.ts';
-import { memoryLimits, restartLowered } from './features/rollout/lowered-memory.ts';
+import { memoryLimits, restartForLoweredMemory } from './features/rollout/lowered-memory.ts';
 import { holdRestarts, rollOut } from './features/rollout/roll-out.ts';
 import { acceptRestoredClaims, adoptVolumes } from './features/storage/adopt-volumes.ts';
 import { expandVolumes } from './features/storage/expand-volumes.ts';
@@ -57,15 +61,15 @@ import {
   refuseMove,
   volumeMoves,
 } from './features/storage/move-volumes.ts';
-import { applyRetention, retainAtStandstill } from './features/storage/retention.ts';
+import { applyRetention, applyRetentionWhileHalted } from './features/storage/retention.ts';
 import {
   awaitTakeover,
-  keepOldObjects,
   moveMembers,
-  releaseVersion,
+  reconcileOldObjects,
+  releaseClusterVersion,
   takeover,
 } from './features/takeover/feature.ts';
-import { failedJoin } from './features/takeover/troubles.ts';
+import { failedJoin } from './features/takeover/warnings.ts';
 import { tls } from './features/tls/feature.ts';
 import {
   awaitCertificates,
@@ -85,11 +89,11 @@ export const operatorParts: Parts = {
     // This one sums up what the others have said.
     readiness,
   ],
-  holds: [retainAtStandstill, keepOldObjects, standStill],
+  holds: [applyRetentionWhileHalted, reconcileOldObjects, haltReconcile],
   chores: [
     ...[forgetDeadLeader, applyRetention, keepExpiringVolumes, tryRestore, deliverCertificates],
     ...[ensureServices, ensureNetworkPolicy, ensureCertificates, ensureDisruptionBudget],
-    ...[resetReplicas, trackVolumes, holdRestarts, deleteLingeringPods, handOverOnCordon],
+    ...[resetReplicas, trackVolumes, holdRestarts, deleteLingeringPods, transferLeaderOnCordon],
     ...[backUpFirst, changeUsers, reclaimSpace, disarmAlarms],
     ...[acceptRestoredClaims, labelVolumes, expandVolumes, modifyVolumes],
     ...[deleteExpiredVolume, reportRefusals],
@@ -97,10 +101,17 @@ export const operatorParts: Parts = {
   requesters: [
     ...[hibernate, fence, restoreInPlace, recoverQuorum],
     ...[awaitCertificates, adoptVolumes, recreateUnprovisioned, restartBootstrap],
-    ...[bootstrapMembers, awaitRecord, settleFounders],
-    ...[awaitCanary, rollOut, restartLowered, recreateWorkloads, removeLeftovers, changePeerUrls],
+    ...[bootstrapMembers, awaitRecordedClusterId, switchFoundersToExisting],
+    ...[
+      awaitCanary,
+      rollOut,
+      restartForLoweredMemory,
+      recreateWorkloads,
+      removeLeftovers,
+      changePeerUrls,
+    ],
     ...[rebuildFailed, rebuildStranded, replaceOnRequest, leaveDeletedClaims, leaveCordonedNodes],
-    ...[moveMembers, releaseVersion, moveVolumes, rebalance, defragment],
+    ...[moveMembers, releaseClusterVersion, moveVolumes, rebalance, defragment],
     ...[
       awaitTrial,
       awaitSurvivors,
@@ -111,7 +122,7 @@ export const operatorParts: Parts = {
       awaitTakeover,
     ],
   ],
-  obstacles: [refusedDeletions, newerData, failedJoin, refusedPods, undecidedRestore],
+  obstacles: [refusedDeletions, newerData, failedJoin, refusedPods, ambiguousRestore],
 };
 
 /** Plans one pass. The same input gives the same result. */

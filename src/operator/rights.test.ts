@@ -13,7 +13,7 @@ import { KubeConfig, type KubernetesObject } from '@kubernetes/client-node';
 import { clusterOf, planOf } from '../../test/support/operator/operator-fixtures.ts';
 import { ownerRights } from '../../test/support/operator/owner-rights.ts';
 import { until } from '../../test/support/until.ts';
-import { rightsOf } from '../../tools/chart-rights.ts';
+import { permissionsOf } from '../../tools/chart-rights.ts';
 import { systemClock } from '../base/clock.ts';
 import { silentLog } from '../base/log.ts';
 import type { EtcdClusterStatus, MemberStatus } from './api/etcd-cluster.ts';
@@ -56,7 +56,7 @@ type Rights = Set<string>;
 
 test('the chart asks for exactly the rights that the operator uses', async (t) => {
   const used = await rightsUsed(t);
-  assert.deepEqual([...rightsOf()].sort(), [...used].sort());
+  assert.deepEqual([...permissionsOf()].sort(), [...used].sort());
 });
 
 async function rightsUsed(t: TestContext): Promise<Rights> {

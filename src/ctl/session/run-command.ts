@@ -2,7 +2,7 @@
 
 import { CallError } from '../../client/call-error.ts';
 import { type CommandLine, flagsOf, type ParseError } from '../../command-line/command-line.ts';
-import { type FlagValues, shownValue } from '../../command-line/flag-values.ts';
+import { type FlagValues, formatValue } from '../../command-line/flag-values.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Command } from './command.ts';
 import { applyEnvironment, globalFlags, variableOf } from './global-flags.ts';
@@ -68,7 +68,7 @@ const secretFlags: readonly string[] = ['password', 'auth-jwt-token', 'user'];
 
 function settingLines(flags: FlagValues): string[] {
   return globalFlags.map((flag) => {
-    const value = shownValue(flags, flag);
+    const value = formatValue(flags, flag);
     const isSecret = secretFlags.includes(flag.name) && value !== '';
     return `${variableOf(flag)}=${isSecret ? '(given)' : value}`;
   });

@@ -9,10 +9,10 @@ import {
   isClusterName,
 } from '../../operator/api/etcd-cluster.ts';
 import { isMap } from '../../operator/api/unknown-fields.ts';
-import { takeoverOf } from '../../operator/features/takeover/carried-spec.ts';
+import { takeoverOf } from '../../operator/features/takeover/inherited-spec.ts';
 import { resources } from '../../operator/kubernetes-client/resources.ts';
-import { type Cluster, clusterOf, type Stored } from '../cluster.ts';
-import type { Call, Command } from '../command.ts';
+import { type Cluster, clusterOf, type StoredObject } from '../cluster.ts';
+import type { Command, CommandContext } from '../command.ts';
 import { done, failed, followCluster, waitFlags } from '../wait.ts';
 
 /** The operator makes the plan, because it is the one that must reach the members. */
@@ -48,12 +48,12 @@ async function planningCluster({
   namespace,
   clusterName,
   args: [given = ''],
-}: Call): Promise<Cluster> {
+}: CommandContext): Promise<Cluster> {
   const source = given.replace(/^(sts|statefulsets?)(\.apps)?\//i, '');
   const metadata = { namespace, name: clusterName ?? `${source}-ts` };
   if (!isClusterName(metadata.name))
     throw new Error(`CLUSTER "${metadata.name}" must have ${clusterNameAdvice}`);
-  const present = await api.get<Stored>(resources.etcdCluster, metadata);
+  const present = await api.get<StoredObject>(resources.etcdCluster, metadata);
   if (present !== undefined) {
     const cluster = clusterOf(present);
     if (cluster.spec.bootstrap?.adopt?.statefulSetRef.name === source) return cluster;
@@ -69,7 +69,7 @@ async function planningCluster({
     bootstrap: { adopt: { statefulSetRef: { name: source } } },
   };
   return clusterOf(
-    await api.create<Stored>(resources.etcdCluster, {
+    await api.create<StoredObject>(resources.etcdCluster, {
       apiVersion,
       kind: clusterKind,
       // Without this annotation, applying the printed manifest gives a warning.
@@ -122,7 +122,7 @@ function merged(spec: Readonly<Record<string, unknown>>, carried: object = {}): 
 }
 
 /** The operator may not look into kube-system. CoreDNS has a Service of this name, but no Deployment. */
-async function hasKubeDns({ api }: Call): Promise<boolean> {
+async function hasKubeDns({ api }: CommandContext): Promise<boolean> {
   const at = { namespace: 'kube-system', name: 'kube-dns' };
   const found = await api.get<V1Deployment>(resources.deployment, at).catch(() => undefined);
   return (found?.spec?.replicas ?? 0) > 0;

@@ -2,9 +2,15 @@ import type { Flag } from '../../command-line/flag-values.ts';
 import { readEtcdBackup } from '../../operator/api/backup/etcd-backup.ts';
 import { conditionIn, isoSeconds } from '../../operator/api/conditions.ts';
 import { resources } from '../../operator/kubernetes-client/resources.ts';
-import { type Cluster, chooseOne, declaredFor, findAwakeCluster, type Stored } from '../cluster.ts';
-import { type Call, type Command, say } from '../command.ts';
-import { done, failed, follow, going, waitFlags } from '../wait.ts';
+import {
+  type Cluster,
+  chooseOne,
+  findAwakeCluster,
+  listForCluster,
+  type StoredObject,
+} from '../cluster.ts';
+import { type Command, type CommandContext, printLine } from '../command.ts';
+import { done, failed, follow, inProgress, waitFlags } from '../wait.ts';
 
 export const scheduleFlag: Flag = {
   name: 'schedule',
@@ -64,7 +70,7 @@ newest completed EtcdBackup, or with nothing but the place in --to. It deletes n
   async run(call) {
     const { api, namespace, flags } = call;
     const cluster = await findAwakeCluster(call);
-    const name = flags.text('name') || `${cluster.name}-${timeInName(call)}`;
+    const name = flags.text('name') || `${cluster.name}-${nameTimestamp(call)}`;
     const { retention: _, ...settings } = givenPlace(call) ?? (await usualSettings(call, cluster));
     const { apiVersion, kind } = resources.etcdBackup;
     const metadata = { namespace, name };
@@ -74,14 +80,14 @@ newest completed EtcdBackup, or with nothing but the place in --to. It deletes n
       metadata,
       spec: { ...settings, clusterRef: cluster.name },
     });
-    say(call, `EtcdBackup ${name} is created`);
+    printLine(call, `EtcdBackup ${name} is created`);
     await follow(call, cluster, async () => {
       const stored = await api.get(resources.etcdBackup, metadata);
       if (stored === undefined) return failed(`EtcdBackup ${name} was deleted`);
       const { status } = readEtcdBackup(stored);
       const message = conditionIn(status, 'Complete')?.message ?? 'waiting for the operator';
       if (status?.phase !== 'Completed')
-        return (status?.phase === 'Failed' ? failed : going)(message);
+        return (status?.phase === 'Failed' ? failed : inProgress)(message);
       const { revision, size, verified, location } = status;
       return done(
         `Saved revision ${revision} (${size}, ${verified ? '' : 'not '}verified) at ${location}`,
@@ -91,13 +97,13 @@ newest completed EtcdBackup, or with nothing but the place in --to. It deletes n
 };
 
 /** `20261228-040506`, in UTC. */
-export function timeInName({ clock }: Call): string {
+export function nameTimestamp({ clock }: CommandContext): string {
   return isoSeconds(clock.wallMs()).replace(/[-:Z]/g, '').replace('T', '-');
 }
 
-type Settings = NonNullable<Stored['spec']>;
+type Settings = NonNullable<StoredObject['spec']>;
 
-function givenPlace({ flags }: Call): Settings | undefined {
+function givenPlace({ flags }: CommandContext): Settings | undefined {
   const [, scheme = '', name, prefix] =
     /^(pvc|s3|azblob|gs):\/\/([^/]+)(?:\/(.*))?$/.exec(flags.text('to')) ?? [];
   const given = placeFlags.filter((flag) => flags.isGiven(flag.name));
@@ -119,11 +125,11 @@ function givenPlace({ flags }: Call): Settings | undefined {
   return { destination: { [kind]: place, prefix, secretRef: secret && { name: secret } } };
 }
 
-async function usualSettings(call: Call, cluster: Cluster): Promise<Settings> {
-  const schedules = await declaredFor(call, cluster, resources.etcdBackupSchedule);
+async function usualSettings(call: CommandContext, cluster: Cluster): Promise<Settings> {
+  const schedules = await listForCluster(call, cluster, resources.etcdBackupSchedule);
   if (schedules.length > 0 || call.flags.isGiven('schedule'))
     return chooseSchedule(call, cluster, schedules).spec?.['template'] as Settings;
-  const backups = await declaredFor(call, cluster, resources.etcdBackup);
+  const backups = await listForCluster(call, cluster, resources.etcdBackup);
   const newest = backups.findLast((one) => readEtcdBackup(one).status?.phase === 'Completed');
   if (newest?.spec !== undefined) return newest.spec;
   throw new Error(`${cluster.name} has no schedule and no earlier backup: give --to ${places}`);
@@ -131,10 +137,10 @@ async function usualSettings(call: Call, cluster: Cluster): Promise<Settings> {
 
 /** The schedule that `--schedule` names, or the only one. */
 export function chooseSchedule(
-  { flags }: Call,
+  { flags }: CommandContext,
   cluster: Cluster,
-  schedules: readonly Stored[],
-): Stored {
+  schedules: readonly StoredObject[],
+): StoredObject {
   const name = flags.isGiven('schedule') ? flags.text('schedule') : undefined;
   return chooseOne(schedules, name, `--schedule: ${cluster.name}`, 'EtcdBackupSchedule');
 }

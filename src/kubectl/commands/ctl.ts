@@ -2,10 +2,10 @@ import { printable } from '../../base/printable.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
 import { runCtlIn } from '../../ctl/ctl.ts';
 import { runTopIn } from '../../ctl/top/top.ts';
-import { rootSecret } from '../../operator/features/users/wanted-access.ts';
-import { findAwakeCluster, findMember, typed } from '../cluster.ts';
-import type { Call, Command } from '../command.ts';
-import { reachMembers } from '../members.ts';
+import { rootSecret } from '../../operator/features/users/desired-access.ts';
+import { findAwakeCluster, findMember, kubectlCommand } from '../cluster.ts';
+import type { Command, CommandContext } from '../command.ts';
+import { connectToMembers } from '../members.ts';
 
 const flags: readonly Flag[] = [{ name: 'member', type: 'text', about: 'Ask only this member' }];
 
@@ -38,16 +38,20 @@ takes the flags of "etcd-ts top", such as --once and -w json: "kubectl etcd top 
 const foreignVariable =
   /^ETCDCTL_(ENDPOINTS|DISCOVERY_.*|CACERT|CERT|KEY|INSECURE_.*|USER|PASSWORD|AUTH_JWT_TOKEN)$/;
 
-async function runClient(call: Call, client: typeof runCtlIn, hint = ''): Promise<number> {
+async function runClient(
+  call: CommandContext,
+  client: typeof runCtlIn,
+  hint = '',
+): Promise<number> {
   const { args, output, input } = call;
   const cluster = await findAwakeCluster(call, hint);
   const only = call.flags.isGiven('member')
     ? findMember(cluster, call.flags.text('member'))
     : undefined;
-  const members = await reachMembers(call, cluster);
+  const members = await connectToMembers(call, cluster);
   const hasOwnLogin = args.some((word) => /^--(user|auth-jwt-token)(=|$)/.test(word));
   if (cluster.spec.auth?.enabled && members.login === undefined && !hasOwnLogin) {
-    const reset = typed(call, 'etcd reset-root', cluster.name);
+    const reset = kubectlCommand(call, 'etcd reset-root', cluster.name);
     const what = `Secret ${rootSecret(cluster).name} is missing or has no password`;
     output.complaint(
       printable(`warning: ${what}, so root cannot log in. To set a new one: ${reset}`),
@@ -56,7 +60,7 @@ async function runClient(call: Call, client: typeof runCtlIn, hint = ''): Promis
   const running = members.running.filter(({ name }) => only === undefined || name === only.name);
   if (running.length === 0) {
     throw new Error(
-      `no pod of ${(only ?? cluster).name} runs; see ${typed(call, 'etcd status', cluster.name)}`,
+      `no pod of ${(only ?? cluster).name} runs; see ${kubectlCommand(call, 'etcd status', cluster.name)}`,
     );
   }
   // Requests go to members that can serve them, but `endpoint health` must not overlook the others.

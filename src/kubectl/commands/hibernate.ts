@@ -1,6 +1,6 @@
-import { findCluster, isWhole, request, typed } from '../cluster.ts';
+import { findCluster, isFullyAvailable, kubectlCommand, requestChange } from '../cluster.ts';
 import type { Command } from '../command.ts';
-import { done, followCluster, stallOf, waitFlags } from '../wait.ts';
+import { done, followCluster, stalledCondition, waitFlags } from '../wait.ts';
 
 export const hibernate: Command = {
   name: 'hibernate',
@@ -9,8 +9,8 @@ export const hibernate: Command = {
   flags: waitFlags,
   async run(call) {
     const cluster = await findCluster(call);
-    await request(call, cluster, { spec: { hibernate: true } });
-    const next = typed(call, 'etcd wake', cluster.name);
+    await requestChange(call, cluster, { spec: { hibernate: true } });
+    const next = kubectlCommand(call, 'etcd wake', cluster.name);
     const text = `${cluster.name} hibernates; to start it: ${next}`;
     await followCluster(call, cluster, ({ status }) => status.phase === 'Hibernated' && done(text));
   },
@@ -23,12 +23,12 @@ export const wake: Command = {
   flags: waitFlags,
   async run(call) {
     const cluster = await findCluster(call);
-    await request(call, cluster, { spec: { hibernate: null } });
+    await requestChange(call, cluster, { spec: { hibernate: null } });
     await followCluster(call, cluster, (now) => {
       // Members that could not start with a changed spec were rolled back.
-      const stall = stallOf(now);
+      const stall = stalledCondition(now);
       const but = stall ? `, but it is stalled (${stall.reason}): ${stall.message}` : '';
-      return isWhole(now) && done(`${now.name} is awake: ${now.status.ready} ready${but}`);
+      return isFullyAvailable(now) && done(`${now.name} is awake: ${now.status.ready} ready${but}`);
     });
   },
 };

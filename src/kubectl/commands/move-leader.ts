@@ -1,7 +1,7 @@
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import { findAwakeCluster, findMember, typed } from '../cluster.ts';
-import { type Command, say } from '../command.ts';
-import { logIn, reachMembers } from '../members.ts';
+import { findAwakeCluster, findMember, kubectlCommand } from '../cluster.ts';
+import { type Command, printLine } from '../command.ts';
+import { connectToMembers, logIn } from '../members.ts';
 
 /** etcd gives a transfer up after about seven seconds, and the old leader then goes on. */
 const CALL_MS = 20_000;
@@ -17,20 +17,20 @@ export const moveLeader: Command = {
     // The leader takes no writes while it waits for a member that cannot take over.
     if (phase !== 'Ready')
       throw new Error(`${name} cannot lead: ${reason || `its phase is ${phase}`}`);
-    const members = await reachMembers(call, cluster);
+    const members = await connectToMembers(call, cluster);
     const target = members.running.find((one) => one.name === name && one.isReady);
     if (target === undefined) throw new Error(`${name} cannot lead: its pod is not ready`);
     // The status may name an earlier leader.
     const askTarget = await logIn(call, members, target, CALL_MS);
     const leaderId = (await askTarget(methods.Maintenance.Status, {})).leader.toString(16);
     const leader = members.running.find(({ id }) => id === leaderId);
-    if (leader === target) return say(call, `${name} leads already`);
+    if (leader === target) return printLine(call, `${name} leads already`);
     if (leader === undefined)
       throw new Error(
-        `no pod leads ${cluster.name}; see ${typed(call, 'etcd status', cluster.name)}`,
+        `no pod leads ${cluster.name}; see ${kubectlCommand(call, 'etcd status', cluster.name)}`,
       );
     const askLeader = await logIn(call, members, leader, CALL_MS);
     await askLeader(methods.Maintenance.MoveLeader, { targetID: BigInt(`0x${target.id}`) });
-    say(call, `The leadership has moved from ${leader.name} to ${name}`);
+    printLine(call, `The leadership has moved from ${leader.name} to ${name}`);
   },
 };

@@ -4,11 +4,11 @@ import {
   type Cluster,
   findAwakeCluster,
   findCluster,
-  isWhole,
-  request,
-  typed,
+  isFullyAvailable,
+  kubectlCommand,
+  requestChange,
 } from '../cluster.ts';
-import { type Call, type Command, confirm, yesFlag } from '../command.ts';
+import { type Command, type CommandContext, confirm, yesFlag } from '../command.ts';
 import { findingLines, remedyFindings } from '../remedies.ts';
 import { done, failed, followCluster, waitFlags } from '../wait.ts';
 
@@ -30,7 +30,7 @@ export const recover: Command = {
   },
 };
 
-async function recoverQuorum(call: Call, cluster: Cluster): Promise<void> {
+async function recoverQuorum(call: CommandContext, cluster: Cluster): Promise<void> {
   const { name, spec, status } = cluster;
   const loss = status.recovery?.quorumLoss;
   const state = conditionIn(status, 'Available')?.message ?? 'it has no status';
@@ -52,8 +52,8 @@ async function recoverQuorum(call: Call, cluster: Cluster): Promise<void> {
       'there may have been none.',
   );
   // The code stands for what was just shown. The operator ignores it if the survivor has changed.
-  await request(call, cluster, { annotations: { [recoverAnnotation]: confirmation } });
-  const command = typed(call, 'etcd recover', name, '--acknowledge');
+  await requestChange(call, cluster, { annotations: { [recoverAnnotation]: confirmation } });
+  const command = kubectlCommand(call, 'etcd recover', name, '--acknowledge');
   const next = `Tell the data's owners, then: ${command}`;
   const judge = (now: Cluster) => {
     const { quorumLoss, dataLoss } = now.status.recovery ?? {};
@@ -65,7 +65,7 @@ async function recoverQuorum(call: Call, cluster: Cluster): Promise<void> {
     }
     const isRecovered = dataLoss?.confirmation === confirmation;
     return (
-      isWhole(now) &&
+      isFullyAvailable(now) &&
       done(
         isRecovered
           ? `${name} has recovered from ${source}. ${next}`
@@ -76,10 +76,12 @@ async function recoverQuorum(call: Call, cluster: Cluster): Promise<void> {
   await followCluster(call, cluster, judge, { isRepair: true });
 }
 
-async function acknowledge(call: Call, cluster: Cluster): Promise<void> {
+async function acknowledge(call: CommandContext, cluster: Cluster): Promise<void> {
   const loss = cluster.status.recovery?.dataLoss;
   if (loss === undefined) throw new Error(`${cluster.name} has had no recovery to acknowledge`);
-  await request(call, cluster, { annotations: { [acceptLossAnnotation]: loss.confirmation } });
+  await requestChange(call, cluster, {
+    annotations: { [acceptLossAnnotation]: loss.confirmation },
+  });
   const text = `The possible loss of writes after revision ${loss.revision} is acknowledged`;
   await followCluster(
     call,

@@ -3,13 +3,27 @@ import { conditionIn } from '../../operator/api/conditions.ts';
 import { readEtcdUser } from '../../operator/api/users/etcd-user.ts';
 import { readCertificates } from '../../operator/features/tls/certificate-text.ts';
 import { sourceSecrets } from '../../operator/features/tls/secret-names.ts';
-import { askedToReplace, caIds } from '../../operator/features/tls/trust-record.ts';
+import { caIds, caIdsToReplace } from '../../operator/features/tls/trust-record.ts';
 import { userCertificatesOf } from '../../operator/features/users/user-certificates.ts';
 import { resources } from '../../operator/kubernetes-client/resources.ts';
 import { clientSecretName, tlsFiles } from '../../operator/resources/tls-names.ts';
-import { type Cluster, declaredFor, findCluster, readSecret, request, typed } from '../cluster.ts';
-import { type Call, type Command, confirm, say, yesFlag } from '../command.ts';
-import { done, followCluster, going, type Progress, stallOf, waitFlags } from '../wait.ts';
+import {
+  type Cluster,
+  findCluster,
+  kubectlCommand,
+  listForCluster,
+  readSecret,
+  requestChange,
+} from '../cluster.ts';
+import { type Command, type CommandContext, confirm, printLine, yesFlag } from '../command.ts';
+import {
+  done,
+  followCluster,
+  inProgress,
+  type Progress,
+  stalledCondition,
+  waitFlags,
+} from '../wait.ts';
 
 const surfaces = ['client', 'peer'] as const;
 
@@ -36,22 +50,22 @@ export const replaceCa: Command = {
       `every certificate of the ${what} stops working for good.${effect}`,
     );
     // The operator may not have seen an earlier request yet.
-    const pending = askedToReplace(cluster).filter((id) => trustedBy(cluster).includes(id));
+    const pending = caIdsToReplace(cluster).filter((id) => trustedBy(cluster).includes(id));
     const value = [...new Set([...pending, ...ids])].join(',');
-    await request(call, cluster, { annotations: { [replaceCaAnnotation]: value } });
+    await requestChange(call, cluster, { annotations: { [replaceCaAnnotation]: value } });
     try {
       await followCluster(call, cluster, (now) => progressOf(now, ids, what));
     } finally {
       if (secrets.length > 0) {
         const heading =
           'After the replacement, applications must reload these Secrets, or restart:';
-        say(call, heading, ...secrets.map((name) => `  ${name}`));
+        printLine(call, heading, ...secrets.map((name) => `  ${name}`));
       }
     }
   },
 };
 
-function chosenSurfaces({ flags }: Call, { name, spec }: Cluster): readonly TlsSurface[] {
+function chosenSurfaces({ flags }: CommandContext, { name, spec }: Cluster): readonly TlsSurface[] {
   const named = surfaces.filter((surface) => flags.isOn(surface));
   const others = surfaces.filter((surface) => spec.tls?.[surface] && !flags.isGiven(surface));
   const chosen = named.length > 0 ? named : others;
@@ -61,7 +75,7 @@ function chosenSurfaces({ flags }: Call, { name, spec }: Cluster): readonly TlsS
 
 /** All of the operator's own CAs; of others, those that their source no longer has. */
 async function oldCas(
-  call: Call,
+  call: CommandContext,
   cluster: Cluster,
   surface: TlsSurface,
 ): Promise<readonly string[]> {
@@ -80,7 +94,7 @@ async function oldCas(
   const supplied = await Promise.all(names.map((secret) => casIn(call, secret)));
   const old = trusted.filter((id) => !supplied.flat().includes(id));
   if (old.length > 0) return old;
-  const reissue = typed(call, 'delete secret', ...names);
+  const reissue = kubectlCommand(call, 'delete secret', ...names);
   const remedy =
     source.kind === 'cert-manager'
       ? `Give issuer ${source.issuer.name} a CA with a new key, and run "${reissue}"`
@@ -91,7 +105,7 @@ async function oldCas(
   );
 }
 
-async function casIn(call: Call, secret: string): Promise<readonly string[]> {
+async function casIn(call: CommandContext, secret: string): Promise<readonly string[]> {
   const files = await readSecret(call, secret);
   const found = [tlsFiles.caBundle, tlsFiles.certificate].flatMap((file) =>
     readCertificates(files[file]?.toString() ?? ''),
@@ -101,8 +115,11 @@ async function casIn(call: Call, secret: string): Promise<readonly string[]> {
   return caIds(found);
 }
 
-async function applicationSecrets(call: Call, cluster: Cluster): Promise<readonly string[]> {
-  const users = (await declaredFor(call, cluster, resources.etcdUser)).map(readEtcdUser);
+async function applicationSecrets(
+  call: CommandContext,
+  cluster: Cluster,
+): Promise<readonly string[]> {
+  const users = (await listForCluster(call, cluster, resources.etcdUser)).map(readEtcdUser);
   return [
     clientSecretName(cluster),
     ...users.flatMap(({ status }) => status?.connectionSecret ?? []),
@@ -121,9 +138,11 @@ const harmless = ['Changing', 'Expiring', 'RenewalFailed'];
 
 function progressOf(cluster: Cluster, ids: readonly string[], what: string): Progress | false {
   const { status, reason = '', message = '' } = conditionIn(cluster.status, 'TLSReady') ?? {};
-  if (reason === 'ReplacingAuthority') return going(message);
-  if (status !== 'True' && !harmless.includes(reason)) return !stallOf(cluster) && going(message);
-  if (trustedBy(cluster).some((id) => ids.includes(id))) return going('waiting for the operator');
+  if (reason === 'ReplacingAuthority') return inProgress(message);
+  if (status !== 'True' && !harmless.includes(reason))
+    return !stalledCondition(cluster) && inProgress(message);
+  if (trustedBy(cluster).some((id) => ids.includes(id)))
+    return inProgress('waiting for the operator');
   const silent = cluster.status.members
     .filter(({ isHealthy }) => !isHealthy)
     .map(({ name }) => name);

@@ -1,5 +1,12 @@
 import { replaceAnnotation } from '../../operator/core/operations/remedy.ts';
-import { type Cluster, findAwakeCluster, findMember, isWhole, request, typed } from '../cluster.ts';
+import {
+  type Cluster,
+  findAwakeCluster,
+  findMember,
+  isFullyAvailable,
+  kubectlCommand,
+  requestChange,
+} from '../cluster.ts';
 import { type Command, confirm, yesFlag } from '../command.ts';
 import { done, failed, followCluster, waitFlags } from '../wait.ts';
 
@@ -17,7 +24,7 @@ successor has caught up, which needs room for one more pod. One that is down lea
     const { spec, status } = cluster;
     if (status.leaderID === '') {
       throw new Error(
-        `no member can be replaced without a quorum; see ${typed(call, 'etcd status', cluster.name)}`,
+        `no member can be replaced without a quorum; see ${kubectlCommand(call, 'etcd status', cluster.name)}`,
       );
     }
     if (id === '' || workload === undefined)
@@ -26,7 +33,12 @@ successor has caught up, which needs room for one more pod. One that is down lea
       throw new Error(`${name} is fenced: remove it from spec.fencedMembers first`);
     const other = status.members.find((one) => one.id !== id && one.id === askedId(cluster));
     if (other !== undefined) {
-      const withdraw = typed(call, 'annotate etcdcluster', cluster.name, `${replaceAnnotation}-`);
+      const withdraw = kubectlCommand(
+        call,
+        'annotate etcdcluster',
+        cluster.name,
+        `${replaceAnnotation}-`,
+      );
       throw new Error(`${other.name} is still being replaced; to withdraw that: ${withdraw}`);
     }
     const fate = spec.storageSpec.retentionPolicy.whenScaled === 'Retain' ? 'retained' : 'deleted';
@@ -35,14 +47,17 @@ successor has caught up, which needs room for one more pod. One that is down lea
       name,
       `${name} will leave ${cluster.name} for good, and ${volume || 'its volume'} will be ${fate}.`,
     );
-    await request(call, cluster, { annotations: { [replaceAnnotation]: id } });
+    await requestChange(call, cluster, { annotations: { [replaceAnnotation]: id } });
     await followCluster(call, cluster, (now) => {
       const { members } = now.status;
       if (members.some((one) => one.id === id))
         return askedId(now) !== id && failed('the request was withdrawn');
       const added = members.filter((one) => !status.members.some((old) => old.id === one.id));
       const successor = added.map((one) => one.name).join(', ') || 'another member';
-      return isWhole(now) && done(`${successor} has replaced ${name}: ${now.status.ready} ready`);
+      return (
+        isFullyAvailable(now) &&
+        done(`${successor} has replaced ${name}: ${now.status.ready} ready`)
+      );
     });
   },
 };

@@ -4,9 +4,9 @@ import { gzipSync } from 'node:zlib';
 import { pack } from 'tar-stream';
 import { humanBytes } from '../../base/human-bytes.ts';
 import { findCluster } from '../cluster.ts';
-import { type Command, say } from '../command.ts';
+import { type Command, printLine } from '../command.ts';
 import { reportFiles } from '../report-files.ts';
-import { timeInName } from './backup.ts';
+import { nameTimestamp } from './backup.ts';
 
 export const report: Command = {
   name: 'report',
@@ -28,7 +28,7 @@ export const report: Command = {
   ],
   async run(call) {
     const cluster = await findCluster(call);
-    const folder = `${cluster.name}-report-${timeInName(call)}`;
+    const folder = `${cluster.name}-report-${nameTimestamp(call)}`;
     const path = call.flags.text('file') || `${folder}.tar.gz`;
     const { files, gaps } = await reportFiles(call, cluster);
     const archive = pack();
@@ -36,6 +36,6 @@ export const report: Command = {
     archive.finalize();
     const bytes = gzipSync(await buffer(archive as unknown as AsyncIterable<Uint8Array>));
     await writeFile(path, bytes, { flag: 'wx', mode: 0o600 });
-    say(call, ...gaps, `Wrote ${path}: ${files.size} files, ${humanBytes(bytes.length)}`);
+    printLine(call, ...gaps, `Wrote ${path}: ${files.size} files, ${humanBytes(bytes.length)}`);
   },
 };

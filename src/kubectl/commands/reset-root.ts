@@ -3,15 +3,15 @@ import { messageOf } from '../../base/error-text.ts';
 import { systemRandom } from '../../base/random.ts';
 import { rootUser } from '../../operator/api/cluster/users.ts';
 import { conditionIn } from '../../operator/api/conditions.ts';
+import { rootSecret } from '../../operator/features/users/desired-access.ts';
 import { passwordSecret } from '../../operator/features/users/password-secret.ts';
 import { passwordText } from '../../operator/features/users/password-text.ts';
-import { rootSecret } from '../../operator/features/users/wanted-access.ts';
 import { hasStatus } from '../../operator/kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../operator/kubernetes-client/resources.ts';
 import { dataDirectory } from '../../operator/resources/names.ts';
-import { type Cluster, findAwakeCluster, isReady, podsOf, typed } from '../cluster.ts';
-import { type Call, type Command, say } from '../command.ts';
-import { done, followCluster, going, waitFlags } from '../wait.ts';
+import { type Cluster, findAwakeCluster, isReady, kubectlCommand, podsOf } from '../cluster.ts';
+import { type Command, type CommandContext, printLine } from '../command.ts';
+import { done, followCluster, inProgress, waitFlags } from '../wait.ts';
 
 /**
  * The right to `exec` in a member's pod is the proof of authority, so neither a field nor an
@@ -27,36 +27,36 @@ export const resetRoot: Command = {
     const cluster = await findAwakeCluster(call);
     const pods = await servingPods(call, cluster);
     await resetThrough(call, pods, await ensurePassword(call, cluster));
-    say(call, `root's password is now the one in Secret ${rootSecret(cluster).name}`);
+    printLine(call, `root's password is now the one in Secret ${rootSecret(cluster).name}`);
     if (cluster.status.phase === 'Paused') return;
     await followCluster(call, cluster, ({ status }) => {
       const auth = conditionIn(status, 'AuthReady');
       if (auth === undefined || auth.status === 'True') return done('etcd accepts the operator');
-      return auth.reason === 'OperatorRefused' && going('waiting for the operator to log in');
+      return auth.reason === 'OperatorRefused' && inProgress('waiting for the operator to log in');
     });
   },
 };
 
 /** Ready pods if there are any. Under an alarm none is ready, and yet a password can change. */
-async function servingPods(call: Call, cluster: Cluster): Promise<readonly string[]> {
+async function servingPods(call: CommandContext, cluster: Cluster): Promise<readonly string[]> {
   const all = [...(await podsOf(call, cluster)).values()];
   const running = all.filter(({ status }) => status?.phase === 'Running');
   if (running.length === 0) {
-    const see = typed(call, 'etcd status', cluster.name);
+    const see = kubectlCommand(call, 'etcd status', cluster.name);
     throw new Error(`nothing was changed: no member of ${cluster.name} runs; see ${see}`);
   }
   const best = running.some(isReady) ? running.filter(isReady) : running;
   return best.map(({ metadata }) => metadata?.name ?? '');
 }
 
-async function ensurePassword(call: Call, cluster: Cluster): Promise<string> {
+async function ensurePassword(call: CommandContext, cluster: Cluster): Promise<string> {
   const { api, namespace } = call;
   const secret = rootSecret(cluster);
   const read = () => api.get<V1Secret>(resources.secret, { namespace, name: secret.name });
   if ((await read()) === undefined) {
     const made = passwordSecret(cluster, { user: rootUser, secret }, systemRandom);
     await api.create(resources.secret, made).then(
-      () => say(call, `Created Secret ${secret.name} with a new password`),
+      () => printLine(call, `Created Secret ${secret.name} with a new password`),
       (error: unknown) => {
         if (!hasStatus(error, 409)) throw error;
       },
@@ -68,7 +68,11 @@ async function ensurePassword(call: Call, cluster: Cluster): Promise<string> {
 }
 
 /** The password goes through standard input, because the API server logs a command's arguments. */
-async function resetThrough(call: Call, pods: readonly string[], password: string): Promise<void> {
+async function resetThrough(
+  call: CommandContext,
+  pods: readonly string[],
+  password: string,
+): Promise<void> {
   const command = ['etcd-ts', 'db', 'reset-root', dataDirectory, '--root-password-file=-'];
   const failures: string[] = [];
   for (const pod of pods) {

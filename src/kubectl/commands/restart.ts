@@ -1,6 +1,6 @@
 import { annotationKeys } from '../../operator/resources/labels.ts';
-import { findAwakeCluster, isReady, isWhole, podsOf, request } from '../cluster.ts';
-import { type Command, say } from '../command.ts';
+import { findAwakeCluster, isFullyAvailable, isReady, podsOf, requestChange } from '../cluster.ts';
+import { type Command, printLine } from '../command.ts';
 import { done, followCluster, waitFlags } from '../wait.ts';
 
 export const restart: Command = {
@@ -12,11 +12,11 @@ export const restart: Command = {
     const cluster = await findAwakeCluster(call);
     const key = annotationKeys.restartedAt;
     const time = new Date(call.clock.wallMs()).toISOString();
-    await request(call, cluster, { annotations: { [key]: time } });
+    await requestChange(call, cluster, { annotations: { [key]: time } });
     if (cluster.spec.size < 3)
-      say(call, 'With fewer than three members, writes wait during a restart.');
+      printLine(call, 'With fewer than three members, writes wait during a restart.');
     await followCluster(call, cluster, async (now) => {
-      if (!isWhole(now)) return false;
+      if (!isFullyAvailable(now)) return false;
       // An annotation makes no new generation, so only the pods show that it has been acted on.
       const asked = now.metadata.annotations[key] ?? time;
       const pods = [...(await podsOf(call, now)).values()];

@@ -14,9 +14,9 @@ import {
   snapshotOf,
 } from '../../operator/core/stored-histories.ts';
 import { resources } from '../../operator/kubernetes-client/resources.ts';
-import { destinationKey } from '../../operator/resources/backup-place.ts';
-import { type Cluster, chooseOne, declaredFor, type Stored } from '../cluster.ts';
-import type { Call } from '../command.ts';
+import { destinationKey } from '../../operator/resources/destination-access.ts';
+import { type Cluster, chooseOne, listForCluster, type StoredObject } from '../cluster.ts';
+import type { CommandContext } from '../command.ts';
 import { chooseSchedule } from './backup.ts';
 
 export type ChosenSource = {
@@ -31,7 +31,7 @@ export type ChosenSource = {
 
 type Point = { readonly toTime?: string; readonly toRevision?: number; readonly latest?: true };
 
-export async function chooseSource(call: Call, cluster: Cluster): Promise<ChosenSource> {
+export async function chooseSource(call: CommandContext, cluster: Cluster): Promise<ChosenSource> {
   const { flags, api, namespace } = call;
   const toTime = flags.isGiven('to-time') ? flags.text('to-time') : undefined;
   const toRevision = flags.isGiven('to-revision') ? flags.number('to-revision') : undefined;
@@ -41,8 +41,8 @@ export async function chooseSource(call: Call, cluster: Cluster): Promise<Chosen
   if (Object.keys(point).length + Number(flags.isGiven('backup')) !== 1) {
     throw new Error(`give one of --backup, --to-time, --to-revision and --latest${hint}`);
   }
-  const schedules = await declaredFor(call, cluster, resources.etcdBackupSchedule);
-  const { items: backups } = await api.list<Stored>(resources.etcdBackup, namespace, '');
+  const schedules = await listForCluster(call, cluster, resources.etcdBackupSchedule);
+  const { items: backups } = await api.list<StoredObject>(resources.etcdBackup, namespace, '');
   const found = {
     backups: backups.map(readEtcdBackup),
     schedules: schedules.map(readEtcdBackupSchedule),
@@ -58,7 +58,11 @@ export async function chooseSource(call: Call, cluster: Cluster): Promise<Chosen
   return fromSchedule(call, cluster, chooseSchedule(call, cluster, schedules), point, found);
 }
 
-function fromBackup({ flags }: Call, stored: Stored, found: ObservedBackups): ChosenSource {
+function fromBackup(
+  { flags }: CommandContext,
+  stored: StoredObject,
+  found: ObservedBackups,
+): ChosenSource {
   const backup = readEtcdBackup(stored);
   const { metadata, status, clusterRef, run } = backup;
   const { name } = metadata;
@@ -86,9 +90,9 @@ function fromBackup({ flags }: Call, stored: Stored, found: ObservedBackups): Ch
 }
 
 function fromSchedule(
-  { flags }: Call,
+  { flags }: CommandContext,
   cluster: Cluster,
-  stored: Stored,
+  stored: StoredObject,
   point: Point,
   found: ObservedBackups,
 ): ChosenSource {
@@ -127,7 +131,11 @@ function fromSchedule(
     : `${toTime ?? `revision ${toRevision}`}${range ? boundsOf(range, point) : ''} of ${name}`;
   const others = all.filter((one) => one !== history);
   return {
-    source: { destination: (template as Stored['spec'])?.['destination'], ...point, ...asked },
+    source: {
+      destination: (template as StoredObject['spec'])?.['destination'],
+      ...point,
+      ...asked,
+    },
     text,
     notes: furtherThan(others, reached, true),
     isEncrypted: run.encryption !== undefined,

@@ -2,10 +2,17 @@ import { restoreFields } from '../../operator/api/cluster/restore.ts';
 import { given } from '../../operator/api/schema.ts';
 import { textsOf, validate } from '../../operator/api/validate.ts';
 import { replacingPatch } from '../../operator/kubernetes-client/replacing-patch.ts';
-import { isBorrowing } from '../../operator/resources/founder-restore.ts';
-import { type Cluster, findAwakeCluster, isWhole, request } from '../cluster.ts';
-import { type Call, type Command, confirm, yesFlag } from '../command.ts';
-import { done, failed, followCluster, type Progress, stallOf, waitFlags } from '../wait.ts';
+import { hasRestoreSettings } from '../../operator/resources/founder-restore.ts';
+import { type Cluster, findAwakeCluster, isFullyAvailable, requestChange } from '../cluster.ts';
+import { type Command, type CommandContext, confirm, yesFlag } from '../command.ts';
+import {
+  done,
+  failed,
+  followCluster,
+  type Progress,
+  stalledCondition,
+  waitFlags,
+} from '../wait.ts';
 import { scheduleFlag } from './backup.ts';
 import { chooseSource } from './restore-source.ts';
 
@@ -60,30 +67,36 @@ further. A trial restore runs before any member stops, and the old volumes are k
     const loss = `${name} will stop and go back to ${text}, without any later write. ${old}.`;
     confirm(call, name, [loss, ...notes].join(' '));
     // No field of an earlier restore may stay.
-    await request(call, cluster, {
+    await requestChange(call, cluster, {
       spec: { restore: replacingPatch(stored.spec?.['restore'], wanted) },
     });
     await followCluster(call, cluster, (now) => judge(call, now, replaces), { isRepair: true });
   },
 };
 
-async function judge(call: Call, now: Cluster, replaces: string): Promise<Progress | false> {
+async function judge(
+  call: CommandContext,
+  now: Cluster,
+  replaces: string,
+): Promise<Progress | false> {
   const { clusterID, restored, restoring, ready } = now.status;
   if (clusterID !== replaces) {
     const { revision, warning } = restored?.clusterID === clusterID ? restored : {};
     const point = revision === undefined ? '' : ` to revision ${revision}`;
     // The first member is restarted once more, without what it needed to read the backup.
-    const isSettled = !now.status.members.some(({ templateHash }) => isBorrowing(templateHash));
+    const isSettled = !now.status.members.some(({ templateHash }) =>
+      hasRestoreSettings(templateHash),
+    );
     return (
       isSettled &&
-      isWhole(now) &&
+      isFullyAvailable(now) &&
       done(`${now.name} is restored${point}: ${ready} ready${warning ? `. ${warning}` : ''}`)
     );
   }
   if (now.stored.spec?.['restore'] === undefined) return failed('the request was withdrawn');
-  const stall = stallOf(now);
+  const stall = stalledCondition(now);
   if (stall?.reason !== 'Restoring' || restoring !== undefined) return false;
   // A request that stayed could pass a later trial, and stop the cluster without warning.
-  await request(call, now, { spec: { restore: null } });
+  await requestChange(call, now, { spec: { restore: null } });
   return failed(`${stall.message}\nThe request is withdrawn.`);
 }

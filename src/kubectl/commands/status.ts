@@ -2,11 +2,11 @@ import { stringify } from 'yaml';
 import { printable, printableJson } from '../../base/printable.ts';
 import { isoSeconds } from '../../operator/api/conditions.ts';
 import { resources } from '../../operator/kubernetes-client/resources.ts';
-import { type Cluster, clusterOf, findCluster, type Stored } from '../cluster.ts';
-import { type Call, type Command, say } from '../command.ts';
+import { type Cluster, clusterOf, findCluster, type StoredObject } from '../cluster.ts';
+import { type Command, type CommandContext, printLine } from '../command.ts';
 import { overviewOf } from '../overview.ts';
-import { changesOf, screenOf } from '../screen.ts';
-import { outlast, POLL_MS } from '../wait.ts';
+import { changedSections, renderOverview } from '../screen.ts';
+import { POLL_MS, tolerateTransientError } from '../wait.ts';
 
 export const status: Command = {
   name: 'status',
@@ -28,11 +28,16 @@ export const status: Command = {
 type Screen = readonly string[];
 
 /** Returns the whole screen. As text, it prints only what differs from `before`. */
-async function show(call: Call, cluster: Cluster, form: string, before: Screen): Promise<Screen> {
+async function show(
+  call: CommandContext,
+  cluster: Cluster,
+  form: string,
+  before: Screen,
+): Promise<Screen> {
   const overview = await overviewOf(call, cluster, call.flags.isOn('watch'));
   if (form === '') {
-    const screen = screenOf(overview, call.clock.wallMs());
-    say(call, ...changesOf(before, screen));
+    const screen = renderOverview(overview, call.clock.wallMs());
+    printLine(call, ...changedSections(before, screen));
     return screen;
   }
   const text = form === 'json' ? JSON.stringify(overview, null, 2) : stringify(overview).trimEnd();
@@ -41,20 +46,25 @@ async function show(call: Call, cluster: Cluster, form: string, before: Screen):
 }
 
 /** Ends with the cluster. Between two changes it reads only the EtcdCluster. */
-async function watch(call: Call, first: Cluster, form: string, shown: Screen): Promise<void> {
+async function watch(
+  call: CommandContext,
+  first: Cluster,
+  form: string,
+  shown: Screen,
+): Promise<void> {
   for (let last = newsOf(first), screen = shown; ; ) {
     await call.clock.after(POLL_MS);
     try {
-      const stored = await call.api.get<Stored>(resources.etcdCluster, first.metadata);
+      const stored = await call.api.get<StoredObject>(resources.etcdCluster, first.metadata);
       if (stored?.metadata?.uid !== first.metadata.uid)
         return call.output.complaint(`${first.name} was deleted`);
       const now = clusterOf(stored);
       if (newsOf(now) === last) continue;
       last = newsOf(now);
-      if (form !== 'json') say(call, '', `--- # ${isoSeconds(call.clock.wallMs())}`);
+      if (form !== 'json') printLine(call, '', `--- # ${isoSeconds(call.clock.wallMs())}`);
       screen = await show(call, now, form, screen);
     } catch (error) {
-      const { kind, text } = outlast(error);
+      const { kind, text } = tolerateTransientError(error);
       if (kind === 'failed') throw error;
       if (text !== last) call.output.complaint(printable(text));
       last = text;

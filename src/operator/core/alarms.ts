@@ -48,7 +48,7 @@ export function alarmsIn(errors: readonly string[]) {
 }
 
 /** Why etcd refuses writes although it has a leader; undefined when it does not. */
-export function refusalOf(state: ClusterState): Cause | undefined {
+export function writeBlockingAlarm(state: ClusterState): Cause | undefined {
   const alarms = alarmsOf(state);
   const raisedBy = (wanted: string): string =>
     alarms.flatMap(({ memberName, alarm }) => (alarm === wanted ? [memberName] : [])).join(', ');

@@ -4,7 +4,7 @@ import { contentHash } from '../resources/content-hash.ts';
 import { annotationKeys } from '../resources/labels.ts';
 import { type Action, type EmitEvent, event } from './action.ts';
 import type { ObservedObject } from './observed.ts';
-import { isResting } from './refusals.ts';
+import { isBackingOff } from './refusals.ts';
 import type { Decision } from './step.ts';
 import { act, type PlanInput } from './step.ts';
 
@@ -30,7 +30,7 @@ export function planObjects(
     const annotations = { ...object.metadata?.annotations, [annotationKeys.hash]: hash };
     const metadata = Object.assign({}, object.metadata, { annotations });
     const apply = { kind: 'apply-object', object: { ...object, metadata }, hash } as const;
-    return state.hasFormed && isResting(input, apply) ? [] : [apply, why];
+    return state.hasFormed && isBackingOff(input, apply) ? [] : [apply, why];
   });
   return act('ApplyingServices', actions);
 }

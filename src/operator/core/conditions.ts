@@ -1,6 +1,6 @@
 import type { Cause, Verdict } from '../api/conditions.ts';
-import { refusalOf } from './alarms.ts';
-import { troublesOf, unhealthyOf } from './member-reason.ts';
+import { writeBlockingAlarm } from './alarms.ts';
+import { describeMemberProblems, describeUnhealthy } from './member-reason.ts';
 import { type ClusterState, hasQuorum, voters } from './state.ts';
 import type { PlanInput, StepOutcome } from './step.ts';
 import { describeOutcome } from './step.ts';
@@ -24,7 +24,7 @@ export function conditionsOf(input: PlanInput, outcome: StepOutcome): readonly V
 /** Why the cluster takes no writes; undefined if it does. */
 function outageOf(state: ClusterState): Cause | undefined {
   if (!state.hasFormed) {
-    const why = troublesOf(state).join('; ');
+    const why = describeMemberProblems(state).join('; ');
     return { reason: 'NotFormed', message: `the cluster is being formed${why && `, but ${why}`}` };
   }
   if (state.isElecting) return { reason: 'Electing', message: 'the members are electing a leader' };
@@ -32,10 +32,12 @@ function outageOf(state: ClusterState): Cause | undefined {
     const what = 'the operator cannot reach the members, although their pods are ready';
     return {
       reason: 'MembersUnreachable',
-      message: [what, ...unhealthyOf(state.members)].join('; '),
+      message: [what, ...describeUnhealthy(state.members)].join('; '),
     };
   }
-  return hasQuorum(state) ? refusalOf(state) : { reason: 'QuorumLost', message: quorumLost(state) };
+  return hasQuorum(state)
+    ? writeBlockingAlarm(state)
+    : { reason: 'QuorumLost', message: quorumLost(state) };
 }
 
 function quorumLost({ members, tls }: ClusterState): string {
@@ -45,7 +47,7 @@ function quorumLost({ members, tls }: ClusterState): string {
       'EtcdCluster and apply it again'
     );
   }
-  const why = unhealthyOf(members.filter(({ identity, old }) => identity ?? old));
+  const why = describeUnhealthy(members.filter(({ identity, old }) => identity ?? old));
   return ['no quorum of members answers', ...(tls.advice === '' ? [] : [tls.advice]), ...why].join(
     '; ',
   );
@@ -66,12 +68,12 @@ function degraded(
   if (!state.hasFormed && outage) return { status: 'Unknown', ...outage };
   const cause = outcome.then === 'fail' ? outcome : outage;
   if (cause !== undefined) return { status: 'True', reason: cause.reason, message: cause.message };
-  const ill = unhealthyOf(voters(state));
+  const ill = describeUnhealthy(voters(state));
   if (ill.length > 0)
     return { status: 'True', reason: 'MembersUnhealthy', message: ill.join('; ') };
   const { length } = voters(state);
   if (length < cluster.spec.size) {
-    const joining = unhealthyOf(state.members.filter(({ isLearner }) => isLearner));
+    const joining = describeUnhealthy(state.members.filter(({ isLearner }) => isLearner));
     const message = [`${length} of ${cluster.spec.size} members vote`, ...joining].join('; ');
     return { status: 'True', reason: 'MembersMissing', message };
   }

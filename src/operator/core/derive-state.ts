@@ -1,14 +1,15 @@
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { memberName } from '../resources/names.ts';
+import { activeRestore, bootstrapSource, formedClusterId } from './active-restore.ts';
 import { identityOf } from './identity.ts';
 import { reconcileLimits } from './limits.ts';
 import { livenessOf } from './liveness.ts';
-import { healthOf, lossOf, needsNode } from './member-health.ts';
+import { dataLossOf, healthOf, isUnschedulable } from './member-health.ts';
 import { plainUrl } from './member-plan.ts';
 import { type Membership, membershipOf } from './membership.ts';
-import { withoutDoomedCluster } from './memory-founders.ts';
-import { lossWithNode, nodeTroubleOf } from './node-trouble.ts';
+import { withoutAbortedBootstrap } from './memory-founders.ts';
+import { nodeProblemOf, volumeLostWithNode } from './node-problem.ts';
 import type { ObservedVolume } from './observed/storage.ts';
 import {
   isLoginRefused,
@@ -21,17 +22,16 @@ import {
   type ObservedWorkload,
   reportsIn,
 } from './observed.ts';
-import { firstData, formedId, openRestore } from './open-restore.ts';
-import { standingOf } from './standing.ts';
-import type { ClusterState, JudgedMember, MemberState } from './state.ts';
+import type { AssessedMember, ClusterState, MemberState } from './state.ts';
 import { isInMemory, isServing, quorumOf } from './state.ts';
 import type { StepInput } from './step.ts';
-import { isUpdated, templateHash, wantedTemplate } from './template/template.ts';
+import { desiredTemplate, isUpdated, templateHash } from './template/template.ts';
 import { tlsStateOf } from './template/tls-stages.ts';
+import { votingStatusOf } from './voting-status.ts';
 
 /** Joins the observations by member.  */
 export function stateOf(seen: StepInput): ClusterState {
-  const input = withoutDoomedCluster(seen);
+  const input = withoutAbortedBootstrap(seen);
   const { cluster, observed, nowMs } = input;
   const reports = reportsIn(observed);
   const membership = membershipOf(reports);
@@ -40,12 +40,12 @@ export function stateOf(seen: StepInput): ClusterState {
   const leaderIndex = Math.max(0, ...reports.map(({ raftIndex }) => raftIndex));
   const hasFormed = leaderId !== 0n || hasFormedBefore(input);
   const tls = tlsStateOf(input, list, hasFormed);
-  const template = wantedTemplate(input, tls);
+  const template = desiredTemplate(input, tls);
   const wanted = { template, templateHash: templateHash(cluster, template) };
   const around = { hasList: list !== undefined, term, leaderId, leaderIndex, nowMs };
   const isLed = list !== undefined && leaderId !== 0n;
   const electing = !isLed && isElecting(input, membership);
-  const judged = [...memberNames(input, list)].map(([name, listed]): JudgedMember => {
+  const judged = [...memberNames(input, list)].map(([name, listed]): AssessedMember => {
     const isIts = ({ memberName }: { readonly memberName: string }) => memberName === name;
     const view = observed.views.find(isIts);
     const report = view?.kind === 'reported' ? view.report : undefined;
@@ -58,16 +58,16 @@ export function stateOf(seen: StepInput): ClusterState {
     const facts = { listed, workload, volume, instance, report, old };
     const identity = identityOf(input, name);
     const loss = identity
-      ? (lossOf(facts, cluster.spec.storageSpec.medium) ?? lossWithNode(input, facts))
+      ? (dataLossOf(facts, cluster.spec.storageSpec.medium) ?? volumeLostWithNode(input, facts))
       : old?.loss;
-    const nodeTrouble = nodeTroubleOf(input, facts);
+    const nodeProblem = nodeProblemOf(input, facts);
     const unreachable = whyNoReport(view, observed.nodes && instance?.nodeName);
     const member = Object.assign(facts, {
       name,
       identity,
       unreachable,
       loss,
-      nodeTrouble,
+      nodeProblem,
       isRemoved: list !== undefined && listed === undefined,
       logEnd: logEndOf(observed, instance) ?? report?.logEnd,
       isLeader: listed !== undefined && leaderId !== 0n && listed.id === leaderId,
@@ -78,7 +78,7 @@ export function stateOf(seen: StepInput): ClusterState {
     return Object.assign(known, { liveness: livenessOf(input, known, isLed || electing) });
   });
   const all = { membership, tls, leaderId, members: judged.sort(byOrdinal) };
-  const members = judged.map((one) => Object.assign(one, standingOf(input, one, all)));
+  const members = judged.map((one) => Object.assign(one, votingStatusOf(input, one, all)));
   const restored = observed.instances.find((one) => one.restored !== undefined)?.restored;
   return {
     ...{ hasFormed, membership, list, members, term, leaderIndex, tls },
@@ -109,7 +109,7 @@ function volumeOf(
 
 /** The scheduler refuses every pod until its new claim is bound, which is no trouble at first. */
 function withGrace(instance: ObservedInstance | undefined, nowMs: number) {
-  if (instance === undefined || !needsNode(instance)) return instance;
+  if (instance === undefined || !isUnschedulable(instance)) return instance;
   if (nowMs - (instance.waitingSinceMs ?? 0) >= reconcileLimits.bindingMsMax) return instance;
   return { ...instance, container: { state: 'waiting', reason: 'Pending' }, message: '' } as const;
 }
@@ -130,14 +130,14 @@ function whyNoReport(view: MemberView | undefined, node: string | undefined): st
 
 function hasFormedBefore({ cluster, observed }: StepInput): boolean {
   const { workloads, volumes } = observed;
-  if (formedId(cluster) !== '') return true;
+  if (formedClusterId(cluster) !== '') return true;
   if (workloads.some(({ bootstrap }) => bootstrap.initialClusterState === 'existing')) return true;
   // A restore forms a new cluster even if volumes of removed members remain.
-  if (openRestore(cluster) !== undefined) return false;
+  if (activeRestore(cluster) !== undefined) return false;
   // Founders start with one entry each, and only a leader commits more. It may have gone unseen.
   const founders = workloads[0]?.bootstrap.initialCluster.length ?? Infinity;
   const wasLed = reportsIn(observed).some(({ raftIndex }) => raftIndex > founders);
-  if (wasLed && !isInMemory(cluster) && firstData(cluster) === undefined) return true;
+  if (wasLed && !isInMemory(cluster) && bootstrapSource(cluster) === undefined) return true;
   // A bootstrap says NotFormed before it makes a claim. Claims without that have outlived a status.
   const isForming =
     cluster.status && (conditionIn(cluster.status, 'Degraded')?.status ?? 'Unknown') === 'Unknown';
@@ -153,7 +153,7 @@ function clusterIds(
   reports: readonly MemberReport[],
   restoredId: string,
 ): Pick<ClusterState, 'clusterId' | 'clusterIdConflict'> {
-  const recorded = formedId(cluster);
+  const recorded = formedClusterId(cluster);
   const ids = new Set(reports.map(({ clusterId }) => clusterId).filter((id) => id !== 0n));
   // A member that requires a login hides its cluster id, but the restore has reported it.
   if (ids.size === 0 && recorded === '' && restoredId !== '') ids.add(BigInt(`0x${restoredId}`));
@@ -214,7 +214,7 @@ function newestInstance(
   return [...instances].sort((a, b) => rank(b) - rank(a))[0];
 }
 
-function byOrdinal(a: JudgedMember, b: JudgedMember): number {
+function byOrdinal(a: AssessedMember, b: AssessedMember): number {
   const difference = (a.identity?.ordinal ?? Infinity) - (b.identity?.ordinal ?? Infinity);
   return Number.isFinite(difference) && difference !== 0 ? difference : a.name < b.name ? -1 : 1;
 }

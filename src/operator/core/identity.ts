@@ -1,8 +1,8 @@
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { maybeOrdinal } from '../resources/names.ts';
+import { activeRestore } from './active-restore.ts';
 import { plainUrl } from './member-plan.ts';
 import type { Observed } from './observed.ts';
-import { openRestore } from './open-restore.ts';
 import type { MemberIdentity } from './state.ts';
 import type { StepInput } from './step.ts';
 
@@ -18,7 +18,7 @@ export function identityOf(
 ): MemberIdentity | undefined {
   const { cluster, observed, settings } = input;
   const workload = observed.workloads.find(({ memberName }) => memberName === name);
-  const recorded = recordOf(cluster, name);
+  const recorded = recordedMember(cluster, name);
   const ordinal = workload?.ordinal ?? maybeOrdinal(cluster, name);
   const address =
     workload?.address ??
@@ -35,8 +35,8 @@ export function identityOf(
 }
 
 /** During a restore the status describes the old cluster, whose members had the same names. */
-export function recordOf(cluster: EtcdCluster, name: string) {
-  const members = openRestore(cluster) === undefined ? cluster.status?.members : undefined;
+export function recordedMember(cluster: EtcdCluster, name: string) {
+  const members = activeRestore(cluster) === undefined ? cluster.status?.members : undefined;
   const { peerURL, clientURL, workload, volume } = members?.find((one) => one.name === name) ?? {};
   if (!peerURL || !clientURL || !workload) return undefined;
   return { peerUrl: peerURL, clientUrl: clientURL, workloadName: workload, volumeName: volume };

@@ -4,20 +4,20 @@ import { strategyByDefault } from '../api/cluster/upgrades.ts';
 import type { MemberStatus } from '../api/etcd-cluster.ts';
 import { reconcileLimits } from './limits.ts';
 import {
+  cannotPullImage,
   hasData,
+  isDiskFull,
+  isOutOfMemory,
   isStuck,
-  lacksImage,
-  lacksMemory,
-  lacksSpace,
-  needsNode,
+  isUnschedulable,
 } from './member-health.ts';
 import type { ObservedInstance } from './observed.ts';
-import type { JudgedMember, Liveness, MemberState } from './state.ts';
+import type { AssessedMember, Liveness, MemberState } from './state.ts';
 import { isServing } from './state.ts';
 import type { StepInput } from './step.ts';
 import { isUnproven } from './template/last-good.ts';
 
-type Unjudged = Omit<JudgedMember, 'liveness'>;
+type Unjudged = Omit<AssessedMember, 'liveness'>;
 type Symptom = Omit<Liveness, 'sinceMs'>;
 
 /** `isLed` is true if the cluster has a quorum or is electing a leader. */
@@ -35,10 +35,10 @@ export function livenessOf(input: StepInput, member: Unjudged, isLed: boolean): 
 }
 
 function symptomOf({ observed }: StepInput, member: Unjudged): Symptom {
-  const { health, loss, instance, report, workload, volume, identity, nodeTrouble } = member;
+  const { health, loss, instance, report, workload, volume, identity, nodeProblem } = member;
   if (health.isHealthy) return { state: 'Healthy' };
   if (loss !== undefined) return { state: 'Lost', cause: hasData(member) ? 'Data' : 'Volume' };
-  if (nodeTrouble) return { state: 'Down', cause: 'Node' };
+  if (nodeProblem) return { state: 'Down', cause: 'Node' };
   const isRefused = workload
     ? workload.refusal !== undefined
     : identity && observed.refusedWrites?.some(({ what }) => what.endsWith(` ${member.name}`));
@@ -55,15 +55,15 @@ function symptomOf({ observed }: StepInput, member: Unjudged): Symptom {
 
 function failureOf(instance: ObservedInstance): Liveness['cause'] {
   const { container, restartCount } = instance;
-  if (lacksImage(instance)) return 'Image';
-  if (needsNode(instance)) return 'Scheduling';
+  if (cannotPullImage(instance)) return 'Image';
+  if (isUnschedulable(instance)) return 'Scheduling';
   // `etcd-ts up` has no back-off state, and counts planned restarts, which end with 0.
   const crashes =
     container.state === 'terminated'
       ? container.exitCode !== 0 && restartCount >= reconcileLimits.restartsMax
       : container.state === 'waiting' && container.reason === 'CrashLoopBackOff';
-  if (crashes && lacksSpace(instance)) return 'Volume';
-  if (crashes) return lacksMemory(instance) ? 'Memory' : 'Crash';
+  if (crashes && isDiskFull(instance)) return 'Volume';
+  if (crashes) return isOutOfMemory(instance) ? 'Memory' : 'Crash';
   return isStuck(instance) ? 'Pod' : undefined;
 }
 
@@ -71,7 +71,7 @@ function failureOf(instance: ObservedInstance): Liveness['cause'] {
 function hasFailedUpdate(input: StepInput, member: Unjudged, isLed: boolean): boolean {
   const { failedMember, phase } = input.cluster.status?.update ?? {};
   // A rollback that a new spec has ended may have brought its member up already.
-  const isOver = phase === 'RolledBack' && input.askedUpdate?.isHeld !== true;
+  const isOver = phase === 'RolledBack' && input.requestedUpdate?.isHeld !== true;
   const isIdle = member.report === undefined || member.isLearner || !isLed;
   return failedMember === member.name && !isOver && isIdle && isUnproven(input, member);
 }
@@ -109,19 +109,19 @@ function sinceOf(
 }
 
 /** Whether another template may end the member's trouble. */
-export function needsTemplate({
+export function mayNeedNewTemplate({
   liveness: { state, cause },
   instance,
   old,
-}: JudgedMember): boolean {
+}: AssessedMember): boolean {
   if (old || state === 'Lost' || cause === undefined || cause === 'Network') return false;
   if (cause !== 'Node' && cause !== 'Volume') return true;
-  return instance?.isBeingDeleted === false && needsNode(instance);
+  return instance?.isBeingDeleted === false && isUnschedulable(instance);
 }
 
 /** Whether it stays down until it gets one, so that a restart costs no vote. */
-export function cannotStart(member: JudgedMember): boolean {
-  return member.liveness.state === 'Down' && needsTemplate(member);
+export function cannotStart(member: AssessedMember): boolean {
+  return member.liveness.state === 'Down' && mayNeedNewTemplate(member);
 }
 
 /** Whether it has served nothing for longer than a restart or a probe takes. */

@@ -4,7 +4,7 @@ import { type MemberOptions, startMs } from '../../../test/support/operator/oper
 import { Passes } from '../../../test/support/operator/reconcile-rows.ts';
 import { readEtcdBackup } from '../api/backup/etcd-backup.ts';
 import { conditionIn } from '../api/conditions.ts';
-import type { LeftVolume } from './observed/placement.ts';
+import type { DeletedClaim } from './observed/placement.ts';
 import type { ReconcileResult } from './pass.ts';
 
 const destination = { pvc: { claimName: 'backups' } };
@@ -99,8 +99,8 @@ test('a requested restore ends the stall', () => {
 test('retained volumes come before any backup, and a recreated claim is waited for', () => {
   const { passes } = struck(lost);
   const claimName = 'data-main-0-0';
-  const after = (left: LeftVolume) => {
-    passes.more = { ...passes.more, leftVolumes: [left] };
+  const after = (left: DeletedClaim) => {
+    passes.more = { ...passes.more, deletedClaims: [left] };
     return passes.after(1);
   };
   const retained = after({ kind: 'retained', claimName, volumeName: 'pv-1' });

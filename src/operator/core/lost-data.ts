@@ -2,8 +2,8 @@
 
 import type { Suggestion } from '../api/cluster/remedies.ts';
 import { advised, type Cause } from '../api/conditions.ts';
-import { findsNoData } from './member-health.ts';
-import { formedId, wantedRestore } from './open-restore.ts';
+import { formedClusterId, requestedRestore } from './active-restore.ts';
+import { exitsWithoutData } from './member-health.ts';
 import { restoreSuggestions } from './restore-advice.ts';
 import { hasQuorum, type MemberState } from './state.ts';
 import type { PlanInput } from './step.ts';
@@ -14,8 +14,9 @@ export const needsRestore = 'NeedsRestore';
 export function lossOfAllData(input: PlanInput): Cause | undefined {
   const { cluster, observed, state, nowMs } = input;
   const { spec, status } = cluster;
-  const id = formedId(cluster);
-  if (id === '' || hasQuorum(state) || wantedRestore(cluster) || spec.hibernate) return undefined;
+  const id = formedClusterId(cluster);
+  if (id === '' || hasQuorum(state) || requestedRestore(cluster) || spec.hibernate)
+    return undefined;
   // The old members of a takeover have volumes too, and that feature names the way to them.
   if (status?.takeover && status.takeover.phase !== 'Finished') return undefined;
   const hasOtherVolumes =
@@ -27,12 +28,12 @@ export function lossOfAllData(input: PlanInput): Cause | undefined {
   );
   if (hasOtherVolumes || hasForeignMember) return undefined;
   if (!state.members.every((member) => isWithoutData(member, nowMs))) return undefined;
-  const { leftVolumes = [] } = observed;
-  const isTried = state.members.every((member) => findsNoData(member, nowMs));
-  if (leftVolumes.some(({ kind }) => kind === 'recreated') && !isTried) return undefined;
+  const { deletedClaims = [] } = observed;
+  const isTried = state.members.every((member) => exitsWithoutData(member, nowMs));
+  if (deletedClaims.some(({ kind }) => kind === 'recreated') && !isTried) return undefined;
   const restores = restoreSuggestions(input);
   const steps = restores.length > 0 ? restores : [withoutBackupObject(input)];
-  const retained = leftVolumes.filter((one) => one.kind === 'retained');
+  const retained = deletedClaims.filter((one) => one.kind === 'retained');
   if (retained.length === 0) {
     const message = 'no member has usable data, and only a restore brings the cluster back';
     return advised({ reason: needsRestore, message }, ...steps);
@@ -51,14 +52,14 @@ export function lossOfAllData(input: PlanInput): Cause | undefined {
 
 /** A pod keeps its deleted claim, and the data on it, for as long as it runs. */
 function isWithoutData(member: MemberState, nowMs: number): boolean {
-  const { loss, report, volume, workload, instance, nodeTrouble } = member;
-  if (findsNoData(member, nowMs)) return true;
+  const { loss, report, volume, workload, instance, nodeProblem } = member;
+  if (exitsWithoutData(member, nowMs)) return true;
   const holdsClaim =
     volume?.state === 'deleting' &&
     volume.id === workload?.volumeId &&
     instance?.container.state === 'running' &&
     !instance.isBeingDeleted &&
-    !nodeTrouble;
+    !nodeProblem;
   return loss !== undefined && report === undefined && !holdsClaim;
 }
 

@@ -20,7 +20,7 @@ export type MemberFacts = {
  * one disk and must never return on an empty one, which lacks its votes and acknowledged entries. A
  * learner that never started holds nothing yet and may begin on a new disk.
  */
-export function lossOf(facts: MemberFacts, medium: '' | 'Memory'): string | undefined {
+export function dataLossOf(facts: MemberFacts, medium: '' | 'Memory'): string | undefined {
   if (isVolumeGone(facts, medium)) return 'its volume is lost';
   if (endsWith(facts, emptyDiskMessages)) return 'its volume is unexpectedly empty';
   if (endsWith(facts, damageMessages)) return 'its data cannot be read';
@@ -35,7 +35,7 @@ export function hasData(facts: MemberFacts): boolean {
 
 function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean {
   const { listed, workload, volume } = facts;
-  if (isOnLeavingVolume(facts)) return false;
+  if (isOnTerminatingClaim(facts)) return false;
   const isGone = volume === undefined || volume.state === 'lost' || volume.state === 'deleting';
   if (workload !== undefined) {
     if (workload.volumeId === '') return false;
@@ -52,7 +52,7 @@ function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean {
  * Whether the member's claim is deleted but still held by its pod. Until the pod ends, the member
  * serves with all its data and may have the last copy, so one missed answer is no loss.
  */
-export function isOnLeavingVolume({ instance, report, volume, workload }: MemberFacts): boolean {
+export function isOnTerminatingClaim({ instance, report, volume, workload }: MemberFacts): boolean {
   if (volume?.state !== 'deleting' || (report === undefined && !instance?.isReady)) return false;
   return instance?.isBeingDeleted === false && volume.id === workload?.volumeId;
 }
@@ -77,7 +77,7 @@ function endsWith(
  * Whether the server keeps exiting because its disk is empty or unreadable, also while it finds no
  * peer to ask. A process that has only just started again is judged by its last run.
  */
-export function findsNoData({ instance, report }: MemberFacts, nowMs: number): boolean {
+export function exitsWithoutData({ instance, report }: MemberFacts, nowMs: number): boolean {
   if (instance === undefined || report !== undefined) return false;
   const { container, restartCount, lastOutput } = instance;
   if (restartCount < reconcileLimits.emptyStartsMin) return false;
@@ -90,12 +90,12 @@ export function findsNoData({ instance, report }: MemberFacts, nowMs: number): b
 }
 
 /** The server ends with 0 only when it is told to stop, or learns that it is no longer a member. */
-export function endsAsAsked({ lastEnd }: ObservedInstance): boolean {
+export function exitsCleanly({ lastEnd }: ObservedInstance): boolean {
   return lastEnd.endsWith('(exit code 0)');
 }
 
-export function endsAsRemoved(instance: ObservedInstance, nowMs: number): boolean {
-  return endsAgainAndAgain(instance, nowMs) && endsAsAsked(instance);
+export function exitsAsRemoved(instance: ObservedInstance, nowMs: number): boolean {
+  return isCrashLooping(instance, nowMs) && exitsCleanly(instance);
 }
 
 /**
@@ -130,7 +130,7 @@ type Trouble = {
   readonly loss: string | undefined;
   readonly old?: object | undefined;
   readonly unreachable: string;
-  readonly nodeTrouble: { readonly why: string } | undefined;
+  readonly nodeProblem: { readonly why: string } | undefined;
 };
 
 /** `hasList`: a quorum has confirmed a member list. */
@@ -145,9 +145,9 @@ type Around = Readonly<
  */
 export function healthOf(facts: MemberFacts & Trouble, around: Around): Health {
   const { listed, instance, report, workload } = facts;
-  const cause = facts.loss ?? facts.nodeTrouble?.why;
+  const cause = facts.loss ?? facts.nodeProblem?.why;
   if (cause !== undefined) return unhealthy(cause);
-  const obstacle = instance?.isBeingDeleted === false ? obstacleOf(instance) : undefined;
+  const obstacle = instance?.isBeingDeleted === false ? notRunningReason(instance) : undefined;
   // Without a quorum no member is listed, so the member's own problem is the better reason.
   if (listed === undefined) {
     const own =
@@ -191,7 +191,10 @@ export function awaitsRestart(instance: ObservedInstance, workload: ObservedWork
 }
 
 /** Whether the workload's controller has seen a change that restarts this pod, and has not deleted it. */
-export function isOfOldRevision(instance: ObservedInstance, workload: ObservedWorkload): boolean {
+export function hasOutdatedRevision(
+  instance: ObservedInstance,
+  workload: ObservedWorkload,
+): boolean {
   if (instance.isBeingDeleted || workload.isBeingDeleted || !workload.revision) return false;
   return instance.revision !== workload.revision;
 }
@@ -207,11 +210,11 @@ function stoppingReason({ endsByMs, nodeName }: ObservedInstance, nowMs: number)
 }
 
 /** Why the process is not running, as kubelet or the server reports it; undefined if it runs. */
-export function obstacleOf(instance: ObservedInstance): string | undefined {
+export function notRunningReason(instance: ObservedInstance): string | undefined {
   const { container, message, heldBy } = instance;
   if (container.state === 'running') return undefined;
   if (heldBy !== undefined) return `waiting: ${heldBy}`;
-  const end = whyEnded(instance);
+  const end = lastExitReason(instance);
   if (container.state === 'waiting') {
     // Between two starts kubelet only says how long it waits.
     const why = end === '' ? shortened(message, messageMax) : end;
@@ -225,9 +228,13 @@ export function obstacleOf(instance: ObservedInstance): string | undefined {
 }
 
 /** Why the process last exited: kubelet's reason, or the process's last log line. */
-export function whyEnded({ lastEnd, lastOutput, restoringSinceMs }: ObservedInstance): string {
+export function lastExitReason({
+  lastEnd,
+  lastOutput,
+  restoringSinceMs,
+}: ObservedInstance): string {
   if (restoringSinceMs !== undefined && !lastEnd.startsWith('OOMKilled')) {
-    return wholeError(lastOutput) || lastEnd;
+    return fullRestoreError(lastOutput) || lastEnd;
   }
   if (lastEnd.startsWith('OOMKilled')) {
     return `OOMKilled: ${memoryAdvice}`;
@@ -242,11 +249,11 @@ export function whyEnded({ lastEnd, lastOutput, restoringSinceMs }: ObservedInst
 /** Node.js sizes its heap by the limit, and may give up before the kernel does. */
 const heapPattern = /JavaScript heap out of memory|OOMErrorHandler/;
 
-export function lacksMemory({ lastEnd, lastOutput }: ObservedInstance): boolean {
+export function isOutOfMemory({ lastEnd, lastOutput }: ObservedInstance): boolean {
   return lastEnd.startsWith('OOMKilled') || heapPattern.test(withoutRequests(lastOutput));
 }
 
-export function lacksSpace({ lastOutput }: ObservedInstance): boolean {
+export function isDiskFull({ lastOutput }: ObservedInstance): boolean {
   return withoutRequests(lastOutput).includes(noSpaceCode);
 }
 
@@ -259,7 +266,7 @@ const messageMax = 300;
  * The last error of a restore on one line, with the candidates that a refusal lists below it. The
  * text is the end of a log, which kubelet and `etcd-ts up` cut at 2 KiB.
  */
-export function wholeError(log: string): string {
+export function fullRestoreError(log: string): string {
   const lines = log.split('\n').map((line) => printable(line).trim().replace(/ {2,}/g, ' '));
   const from = Math.max(
     0,
@@ -303,7 +310,7 @@ function printable(text: string): string {
  * Detects repeated crashes. The restart count includes those of long ago, but kubelet's pause
  * before the next start grows only with crashes in a row.
  */
-export function endsAgainAndAgain(instance: ObservedInstance, nowMs: number): boolean {
+export function isCrashLooping(instance: ObservedInstance, nowMs: number): boolean {
   const { container, restartCount, endedMs = nowMs } = instance;
   if (container.state !== 'waiting' || container.reason !== 'CrashLoopBackOff') return false;
   const { crashRestartsMin, backOffMsMin } = reconcileLimits;
@@ -315,11 +322,11 @@ export function isStuck({ container }: ObservedInstance): boolean {
   return container.state === 'waiting' && lastingReasons.has(container.reason);
 }
 
-export function needsNode({ container }: ObservedInstance): boolean {
+export function isUnschedulable({ container }: ObservedInstance): boolean {
   return container.state === 'waiting' && container.reason === 'Unschedulable';
 }
 
-export function lacksImage({ container }: ObservedInstance): boolean {
+export function cannotPullImage({ container }: ObservedInstance): boolean {
   return container.state === 'waiting' && pullReasons.includes(container.reason);
 }
 
@@ -366,7 +373,10 @@ function unhealthy(reason: string): Health {
 }
 
 /** Whether a process that is being deleted should have ended by now. */
-export function isOverdue({ endsByMs = Infinity }: ObservedInstance, nowMs: number): boolean {
+export function isStuckTerminating(
+  { endsByMs = Infinity }: ObservedInstance,
+  nowMs: number,
+): boolean {
   return nowMs > endsByMs;
 }
 
@@ -378,5 +388,5 @@ export function mayHaveServed(instance: ObservedInstance): boolean {
 /** A pod on a dead node never ends. Once it is overdue and silent, it is not waited for. */
 export function isRunning({ workload, instance, report }: MemberFacts, nowMs: number): boolean {
   if (workload !== undefined) return true;
-  return instance !== undefined && (report !== undefined || !isOverdue(instance, nowMs));
+  return instance !== undefined && (report !== undefined || !isStuckTerminating(instance, nowMs));
 }

@@ -4,6 +4,7 @@ import { bytesOf } from '../api/quantity.ts';
 import { memberVolumePlan } from '../resources/claim.ts';
 import { founderHash } from '../resources/founder-restore.ts';
 import { claimName, memberName } from '../resources/names.ts';
+import { bootstrapSource } from './active-restore.ts';
 import { identityOf } from './identity.ts';
 import { reconcileLimits } from './limits.ts';
 import {
@@ -14,7 +15,6 @@ import {
   type VolumePlan,
 } from './member-plan.ts';
 import type { ObservedWorkload } from './observed.ts';
-import { firstData } from './open-restore.ts';
 import { type MemberIdentity } from './state.ts';
 import type { PlanInput, StepInput } from './step.ts';
 import { keptImage } from './template/data-format.ts';
@@ -32,7 +32,7 @@ export function memberPlan(
   const initial = bootstrap.initialCluster.find((one) => one.name === name)?.peerUrl ?? peerUrl;
   const isFounder = bootstrap.initialClusterState === 'new';
   const { auth } = cluster.spec;
-  const restore = isFounder ? firstData(cluster) : undefined;
+  const restore = isFounder ? bootstrapSource(cluster) : undefined;
   const kept = keptImage(input, name);
   return {
     ...{ name, bootstrap, volumeId, ...identity, ...state.template },

@@ -1,32 +1,34 @@
-import { obstacleOf, whyEnded } from './member-health.ts';
+import { lastExitReason, notRunningReason } from './member-health.ts';
 import type { ClusterState, MemberState } from './state.ts';
 
 /**
  * Why a member is unhealthy; '' if it is healthy. A process that cannot run takes precedence,
  * because without a quorum the only other reason would be that the member is not listed.
  */
-export function reasonOf(member: MemberState): string {
+export function unhealthyReason(member: MemberState): string {
   const { health, instance, loss, report, volume, workload } = member;
   if (health.isHealthy) return '';
-  if (member.nodeTrouble) return health.reason;
+  if (member.nodeProblem) return health.reason;
   const refusal = workload?.refusal ?? volume?.refusal;
   if (refusal !== undefined && !loss) return refusal;
   if (instance === undefined || instance.isBeingDeleted || loss) return health.reason;
-  const obstacle = obstacleOf(instance);
+  const obstacle = notRunningReason(instance);
   if (obstacle !== undefined) return obstacle;
   // A crashing process runs briefly between failures; its last failure is still the reason.
   const isRetrying = report === undefined && !instance.isReady && instance.lastEnd !== '';
-  return isRetrying ? `restarting after: ${whyEnded(instance)}` : health.reason;
+  return isRetrying ? `restarting after: ${lastExitReason(instance)}` : health.reason;
 }
 
 /** `name: reason` of each that is unhealthy. */
-export function unhealthyOf(members: readonly MemberState[]): readonly string[] {
-  return members.flatMap((one) => (one.health.isHealthy ? [] : `${one.name}: ${reasonOf(one)}`));
+export function describeUnhealthy(members: readonly MemberState[]): readonly string[] {
+  return members.flatMap((one) =>
+    one.health.isHealthy ? [] : `${one.name}: ${unhealthyReason(one)}`,
+  );
 }
 
 /** The same for those with a trouble of their own, which a missing quorum does not explain. */
-export function troublesOf({ members }: ClusterState): readonly string[] {
-  return unhealthyOf(
+export function describeMemberProblems({ members }: ClusterState): readonly string[] {
+  return describeUnhealthy(
     members.filter(
       ({ liveness, instance, report }) =>
         (liveness.cause ?? 'Network') !== 'Network' ||

@@ -1,6 +1,6 @@
+import { formedClusterId } from './active-restore.ts';
 import { awaitsRestart } from './member-health.ts';
 import type { ObservedWorkload } from './observed.ts';
-import { formedId } from './open-restore.ts';
 import { isInMemory, quorumOf } from './state.ts';
 import type { StepInput } from './step.ts';
 
@@ -10,10 +10,10 @@ import type { StepInput } from './step.ts';
  * Such a cluster is not recorded, and the bootstrap starts over. That loses nothing, because the
  * client Service selects no pod until the cluster has formed.
  */
-export function withoutDoomedCluster(input: StepInput): StepInput {
+export function withoutAbortedBootstrap(input: StepInput): StepInput {
   const { cluster, observed } = input;
   const { workloads, instances, views } = observed;
-  if (!isInMemory(cluster) || formedId(cluster) !== '') return input;
+  if (!isInMemory(cluster) || formedClusterId(cluster) !== '') return input;
   if (workloads.some(({ bootstrap }) => bootstrap.initialClusterState === 'existing')) return input;
   const keepsPod = (workload: ObservedWorkload): boolean => {
     // `etcd-ts up` records no volume for a member in memory.

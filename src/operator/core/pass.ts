@@ -5,16 +5,16 @@ import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { Action } from './action.ts';
 import { stateOf } from './derive-state.ts';
 import { reconcileLimits } from './limits.ts';
-import type { Ruling } from './operations/arbiter.ts';
-import { arbitrate, suspended } from './operations/arbiter.ts';
+import type { ArbiterResult } from './operations/arbiter.ts';
+import { arbitrate, withoutDeadline } from './operations/arbiter.ts';
 import type { Requester } from './operations/request.ts';
 import { operationsIn } from './operations/request.ts';
-import { vetted } from './refusals.ts';
+import { withKnownRefusals } from './refusals.ts';
 import type { ClusterState } from './state.ts';
-import { standstillOf } from './state.ts';
-import { reportOn } from './status.ts';
+import { haltReasonOf } from './state.ts';
+import { computeStatus } from './status.ts';
 import type { Chore, Feature, PlanInput, StepInput, StepOutcome } from './step.ts';
-import { meets, proceed } from './step.ts';
+import { meetsPreconditions, proceed } from './step.ts';
 
 export type Parts = {
   readonly features: readonly Feature[];
@@ -47,7 +47,12 @@ export function planPass(seen: StepInput, parts: Parts): ReconcileResult {
     ...outcomes.flatMap((outcome) => ('remedies' in outcome && outcome.remedies) || []),
     ...(ruling.remedies ?? []),
   ];
-  const { status, events } = reportOn(input, { ...ruling, remedies }, work.flat(), parts.features);
+  const { status, events } = computeStatus(
+    input,
+    { ...ruling, remedies },
+    work.flat(),
+    parts.features,
+  );
   const batches = [...work, events].filter(({ length }) => length > 0);
   // A passed trial opens a restore only once it is in the status.
   const isUrgent =
@@ -70,15 +75,15 @@ export function planInputOf(seen: StepInput, { features }: Parts): PlanInput {
   return { ...prepared, state: stateOf(prepared) };
 }
 
-type Planned = Ruling & { readonly outcomes: readonly StepOutcome[] };
+type Planned = ArbiterResult & { readonly outcomes: readonly StepOutcome[] };
 
 function held(input: PlanInput, { holds }: Parts): Planned | undefined {
   const { status } = input.cluster;
   for (const hold of holds) {
-    const outcome = vetted(input, hold(input));
+    const outcome = withKnownRefusals(input, hold(input));
     if (outcome.then === 'continue') continue;
-    const queue = operationsIn(status).map(suspended);
-    const record = standstillOf(input.cluster)
+    const queue = operationsIn(status).map(withoutDeadline);
+    const record = haltReasonOf(input.cluster)
       ? { queuedOperations: queue.length > 0 ? queue : undefined }
       : outcome.then === 'act' && {
           operation: status?.operation,
@@ -92,8 +97,8 @@ function held(input: PlanInput, { holds }: Parts): Planned | undefined {
 function working(input: PlanInput, { chores, requesters, obstacles }: Parts): Planned {
   const planned = (goesFirst: true | undefined) =>
     chores
-      .filter((one) => one.goesFirst === goesFirst && meets(input, ...one.needs))
-      .map(({ plan }) => vetted(input, plan(input)));
+      .filter((one) => one.goesFirst === goesFirst && meetsPreconditions(input, ...one.needs))
+      .map(({ plan }) => withKnownRefusals(input, plan(input)));
   const [first, rest] = [planned(true), planned(undefined)];
   const ruling = arbitrate(
     input,

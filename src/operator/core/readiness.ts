@@ -3,15 +3,15 @@ import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { event } from './action.ts';
 import { reconcileLimits } from './limits.ts';
 import {
-  cannotRun,
-  lastingTrouble,
+  cannotRunReason,
+  persistentFailure,
   remediesOf,
   urgentRemedies,
   withRestoreOutage,
 } from './operations/remedy.ts';
-import { standstillOf } from './state.ts';
+import { haltReasonOf } from './state.ts';
 import type { Feature, PlanInput, StepOutcome } from './step.ts';
-import { isUnderWay } from './template/last-good.ts';
+import { isRollingOut } from './template/last-good.ts';
 
 /** Sums the other conditions up as Ready, Reconciling and Stalled. */
 export const readiness: Feature = {
@@ -20,15 +20,15 @@ export const readiness: Feature = {
     const isRefused = outcome.then === 'fail' && outcome.reason !== soFar.update?.reason;
     const before = conditionIn(input.cluster.status, 'Progressing');
     const isNews = isRefused && before?.message !== outcome.message;
-    const [standing, found] = withLockout(standingOf(input, outcome, soFar), soFar);
-    const outage = standing === 'Stalled' ? withRestoreOutage(input, found) : undefined;
+    const [kstatus, found] = withLockout(kstatusOf(input, outcome, soFar), soFar);
+    const outage = kstatus === 'Stalled' ? withRestoreOutage(input, found) : undefined;
     const cause = outage ?? found;
     const wasLate = conditionIn(input.cluster.status, 'Stalled')?.reason === late;
-    const own = outage?.remedies ?? (cause.reason === cannotRun ? cause.remedies : undefined);
+    const own = outage?.remedies ?? (cause.reason === cannotRunReason ? cause.remedies : undefined);
     const refusal = own ?? (isRefused ? remediesOf(input, outcome) : []);
-    const isUnadvised = standing === 'Stalled' && !soFar.remedies && refusal.length === 0;
+    const isUnadvised = kstatus === 'Stalled' && !soFar.remedies && refusal.length === 0;
     return {
-      conditions: standingVerdicts(standing, cause),
+      conditions: standingVerdicts(kstatus, cause),
       remedies: [
         ...refusal,
         ...(isUnadvised ? remediesOf(input, { ...cause, remedies: undefined }) : []),
@@ -54,12 +54,12 @@ const warnings = ['Expiring', 'RenewalFailed'];
 
 /** Only a person can end a lockout, and it may be the cause of any other stall but a lost quorum. */
 function withLockout(
-  [standing, cause]: [Standing | undefined, Cause],
+  [kstatus, cause]: [Standing | undefined, Cause],
   status: EtcdClusterStatus,
 ): [Standing | undefined, Cause] {
   const auth = conditionIn(status, 'AuthReady');
-  if (auth?.reason !== 'OperatorRefused' || status.phase === 'QuorumLost') return [standing, cause];
-  if (standing !== 'Stalled' || cause.reason === auth.reason) return ['Stalled', auth];
+  if (auth?.reason !== 'OperatorRefused' || status.phase === 'QuorumLost') return [kstatus, cause];
+  if (kstatus !== 'Stalled' || cause.reason === auth.reason) return ['Stalled', auth];
   return ['Stalled', { reason: cause.reason, message: `${auth.message}; also, ${cause.message}` }];
 }
 
@@ -79,7 +79,7 @@ function needsPerson({ spec: { tls } }: EtcdCluster, { reason }: Cause): boolean
 /** Operations that only wait for a member. The others may still replace it, or roll it back. */
 const waiting = ['Repair', 'Bootstrap', 'Scale'];
 
-function standingOf(
+function kstatusOf(
   input: PlanInput,
   outcome: StepOutcome,
   status: EtcdClusterStatus,
@@ -104,7 +104,7 @@ function standingOf(
     return ['Stalled', { reason, message: overdue ? `${overdue}. Also, ${message}` : message }];
   if (overdue !== undefined) return ['Stalled', { reason: late, message: overdue }];
   const isWaiting = outcome.then === 'wait' && waiting.includes(status.operation?.kind ?? '');
-  const trouble = isWaiting && !isUnderWay(status.update) ? lastingTrouble(input) : undefined;
+  const trouble = isWaiting && !isRollingOut(status.update) ? persistentFailure(input) : undefined;
   if (trouble !== undefined) return ['Stalled', trouble];
   const before = conditionIn(cluster.status, 'Ready');
   const wasReady =
@@ -122,7 +122,7 @@ function standingOf(
     unless('AuthReady', 'True');
   if (cause === undefined)
     return ['Ready', { reason: 'ClusterReady', message: 'the cluster serves as specified' }];
-  if (standstillOf(cluster) === 'Paused') return [undefined, cause];
+  if (haltReasonOf(cluster) === 'Paused') return [undefined, cause];
   // No operation has a deadline for a full store or a missing Secret. A fence is meant to last.
   const isIdle = outcome.then === 'continue' && before?.reason === cause.reason;
   const isLate = nowMs - Date.parse(cause.lastTransitionTime) >= reconcileLimits.phaseMsMax;

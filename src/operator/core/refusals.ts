@@ -9,7 +9,10 @@ import type { Decision, PlanInput, StepInput, StepOutcome } from './step.ts';
 import { fail } from './step.ts';
 
 /** Writes are tried again in every pass, in case the obstacle has gone. */
-export function vetted({ cluster, observed, state }: PlanInput, outcome: StepOutcome): StepOutcome {
+export function withKnownRefusals(
+  { cluster, observed, state }: PlanInput,
+  outcome: StepOutcome,
+): StepOutcome {
   if (outcome.then !== 'act') return outcome;
   const { actions } = outcome;
   const places = actions.flatMap(placesOf);
@@ -51,7 +54,7 @@ export function writesRefused(
 }
 
 /** Whether the write was refused just now. It is then left alone, so that it holds nothing up. */
-export function isResting({ observed, nowMs }: StepInput, action: PlatformAction): boolean {
+export function isBackingOff({ observed, nowMs }: StepInput, action: PlatformAction): boolean {
   return recentRefusals(observed.refusedWrites, nowMs).some(
     ({ what }) => what === describeAction(action),
   );

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { readNode } from './observed/placement.ts';
 import type { ObservedInstance } from './observed.ts';
-import { repels } from './scheduling.ts';
+import { hasAntiAffinityConflict } from './scheduling.ts';
 import type { StepInput } from './step.ts';
 
 const topologyKey = 'kubernetes.io/hostname';
@@ -20,7 +20,11 @@ function repelsWith(scope: object, nextTrack = 'blue'): boolean {
   const workloads = [{ memberName: 'main-0', template: onTrack('blue').spec }];
   const observed = { nodes: new Map([['a', node]]), workloads };
   const input = { cluster: onTrack(nextTrack), observed } as unknown as StepInput;
-  return repels(input, { memberName: 'main-0', nodeName: 'a' } as ObservedInstance, node);
+  return hasAntiAffinityConflict(
+    input,
+    { memberName: 'main-0', nodeName: 'a' } as ObservedInstance,
+    node,
+  );
 }
 
 for (const [scope, isRepelled] of [

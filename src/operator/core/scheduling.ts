@@ -43,12 +43,16 @@ const nextPodRules = oncePer(({ cluster, observed }: StepInput) => {
 
 /** Whether a member's pod may be scheduled there. Capacity and pod affinities are not known. */
 export function isEligible(input: StepInput, node: ObservedNode): boolean {
-  return node.silentSinceMs === undefined && !isLeaving(input, node) && isSelected(input, node);
+  return (
+    node.silentSinceMs === undefined && !isCordonedOrTainted(input, node) && isSelected(input, node)
+  );
 }
 
 /** Whether the node is cordoned, or has another taint that members do not tolerate, as autoscalers set. */
-export function isLeaving(input: StepInput, node: ObservedNode): boolean {
-  return node.taints.some(({ key }) => key === cordonKey) || barringTaints(input, node).length > 0;
+export function isCordonedOrTainted(input: StepInput, node: ObservedNode): boolean {
+  return (
+    node.taints.some(({ key }) => key === cordonKey) || untoleratedTaints(input, node).length > 0
+  );
 }
 
 function isSelected(input: StepInput, node: ObservedNode): boolean {
@@ -57,7 +61,7 @@ function isSelected(input: StepInput, node: ObservedNode): boolean {
 }
 
 /** The node's taints that a member's next pod does not tolerate. */
-export function barringTaints(
+export function untoleratedTaints(
   input: StepInput,
   { taints }: Pick<ObservedNode, 'taints'>,
 ): ObservedNode['taints'] {
@@ -74,7 +78,7 @@ function tolerates(tolerations: readonly V1Toleration[], taint: ObservedNode['ta
 }
 
 /** Why a member's present node would not take its next pod. */
-export type NoNode = { readonly nodeName: string } & (
+export type SchedulingBlocker = { readonly nodeName: string } & (
   | { readonly cause: 'Template' | 'Cordon' }
   | { readonly cause: 'Taint'; readonly key: string }
 );
@@ -83,26 +87,30 @@ export type NoNode = { readonly nodeName: string } & (
  * Says why a member that may vote would stay down after a restart: no node that reaches its volume
  * takes its next pod. Nodes and volumes that the operator may not read hold nothing up.
  */
-export function noNodeFor(input: StepInput, member: MemberState): NoNode | undefined {
+export function reschedulingBlocker(
+  input: StepInput,
+  member: MemberState,
+): SchedulingBlocker | undefined {
   const { cluster, observed } = input;
-  const { instance, volume, votes, nodeTrouble } = member;
+  const { instance, volume, votes, nodeProblem } = member;
   const present = observed.nodes?.get(instance?.nodeName ?? '');
   if (votes === 'no' || instance === undefined || present === undefined) return undefined;
   // The taint of a silent node is not for a person to remove, and that node has its own remedy.
-  if (nodeTrouble && votes !== 'yes') return undefined;
+  if (nodeProblem && votes !== 'yes') return undefined;
   const others = observed.instances.filter(({ memberName }) => memberName !== member.name);
   const suitsTemplate = (node: ObservedNode): boolean =>
-    isSelected(input, node) && !others.some((pod) => repels(input, pod, node, cluster.spec));
+    isSelected(input, node) &&
+    !others.some((pod) => hasAntiAffinityConflict(input, pod, node, cluster.spec));
   const terms = observed.volumeAffinities?.get(volume?.id ?? '') ?? [];
   const takesPod = (node: ObservedNode): boolean =>
     matches(node, terms) &&
-    barringTaints(input, node).length === 0 &&
+    untoleratedTaints(input, node).length === 0 &&
     suitsTemplate(node) &&
-    !others.some((pod) => repels(input, pod, node));
+    !others.some((pod) => hasAntiAffinityConflict(input, pod, node));
   if (takesPod(present) || [...(observed.nodes?.values() ?? [])].some(takesPod)) return undefined;
   const nodeName = present.name;
   // A taint that the present pod tolerates bars the next one only because the template has changed.
-  const keys = barringTaints(input, present)
+  const keys = untoleratedTaints(input, present)
     .filter((taint) => !tolerates(instance.tolerations ?? [], taint))
     .map(({ key }) => key);
   const [key] = keys;
@@ -113,7 +121,7 @@ export function noNodeFor(input: StepInput, member: MemberState): NoNode | undef
 }
 
 /** Whether a required anti-affinity, the pod's or that of `template`, keeps others off `node`. */
-export function repels(
+export function hasAntiAffinityConflict(
   { cluster, observed }: StepInput,
   { memberName, nodeName }: ObservedInstance,
   node: ObservedNode,

@@ -14,7 +14,7 @@ export type Liveness = {
   readonly sinceMs: number;
 };
 
-export type NodeTrouble = {
+export type NodeProblem = {
   readonly why: string;
   /** Its silent node, or the last to fall silent of those that reach its volume. */
   readonly node: ObservedNode | undefined;
@@ -61,21 +61,21 @@ export type ClusterState = {
   readonly tls: TlsState;
 };
 
-export type Answer = 'yes' | 'no' | 'unknown';
+export type Tristate = 'yes' | 'no' | 'unknown';
 
-/** See standing.ts. */
-export type Standing = {
+/** See voting-status.ts. */
+export type VotingStatus = {
   /** Its entry in the membership. Unlike `listed`, that may be a local one. */
   readonly entry: ListedMember | undefined;
   /** Whether it takes part in elections and commits now. */
-  readonly votes: Answer;
+  readonly votes: Tristate;
   /** Whether it has a copy of the data that the cluster could go on with. */
-  readonly hasData: Answer;
+  readonly hasData: Tristate;
 };
 
-export type MemberState = JudgedMember & Standing;
+export type MemberState = AssessedMember & VotingStatus;
 
-export type JudgedMember = MemberFacts & {
+export type AssessedMember = MemberFacts & {
   readonly name: string;
   /** Undefined for a foreign member. */
   readonly identity: MemberIdentity | undefined;
@@ -93,7 +93,7 @@ export type JudgedMember = MemberFacts & {
   /** How the member permanently lost its data, if it has. */
   readonly loss: string | undefined;
   /** Why it waits for a node, which is then the reason of its health. */
-  readonly nodeTrouble: NodeTrouble | undefined;
+  readonly nodeProblem: NodeProblem | undefined;
   readonly health: Health;
   readonly liveness: Liveness;
 };
@@ -125,7 +125,7 @@ export function quorumOf(voterCount: number): number {
 }
 
 /** Members that can carry a membership change out, the leader first. */
-export function via(state: ClusterState): readonly string[] {
+export function membersToCall(state: ClusterState): readonly string[] {
   const able = voters(state).filter(({ report }) => report?.memberList?.isConfirmed === true);
   return [...able].sort((a, b) => Number(b.isLeader) - Number(a.isLeader)).map(({ name }) => name);
 }
@@ -160,7 +160,7 @@ export function withReason({ name, health }: MemberState): string {
 }
 
 /** Why the operator changes nothing, if that is so. */
-export function standstillOf({ metadata }: EtcdCluster): 'Deleting' | 'Paused' | undefined {
+export function haltReasonOf({ metadata }: EtcdCluster): 'Deleting' | 'Paused' | undefined {
   if (metadata.isBeingDeleted) return 'Deleting';
   return metadata.annotations[reconcileAnnotation] === 'disabled' ? 'Paused' : undefined;
 }

@@ -15,7 +15,7 @@ import { operatorParts } from '../reconcile.ts';
 import type { FailoverRecord } from './observed/failover.ts';
 import type { Observed } from './observed.ts';
 import { planInputOf } from './pass.ts';
-import { reportOn } from './status.ts';
+import { computeStatus } from './status.ts';
 import type { StepInput, StepOutcome } from './step.ts';
 
 const formed = { status: { clusterID: 'c1' } } as const;
@@ -396,5 +396,5 @@ test('a pod whose new claim is not bound yet raises a warning only after 30 s, a
 
 function reported(input: StepInput, outcome: StepOutcome) {
   const planned = planInputOf(input, operatorParts);
-  return reportOn(planned, { outcome, events: [] }, [], operatorParts.features).status;
+  return computeStatus(planned, { outcome, events: [] }, [], operatorParts.features).status;
 }

@@ -18,12 +18,12 @@ import {
 import { given } from '../api/schema.ts';
 import { clusterSelectorText } from '../resources/labels.ts';
 import { type Action, event } from './action.ts';
-import { alarmsOf, refusalOf } from './alarms.ts';
+import { formedClusterId } from './active-restore.ts';
+import { alarmsOf, writeBlockingAlarm } from './alarms.ts';
 import { conditionsOf } from './conditions.ts';
 import { reconcileLimits } from './limits.ts';
-import { formedId } from './open-restore.ts';
-import type { Ruling } from './operations/arbiter.ts';
-import { hasQuorum, type MemberState, standstillOf, voters } from './state.ts';
+import type { ArbiterResult } from './operations/arbiter.ts';
+import { haltReasonOf, hasQuorum, type MemberState, voters } from './state.ts';
 import type { Feature, PlanInput, Report, StepOutcome } from './step.ts';
 
 /**
@@ -31,9 +31,9 @@ import type { Feature, PlanInput, Report, StepOutcome } from './step.ts';
  * Only records that cannot be observed, such as transition times and the cluster id, are carried
  * over.
  */
-export function reportOn(
+export function computeStatus(
   input: PlanInput,
-  { outcome, events: told, remedies: known = [], ...record }: Ruling,
+  { outcome, events: told, remedies: known = [], ...record }: ArbiterResult,
   actions: readonly Action[],
   features: readonly Feature[],
 ) {
@@ -138,12 +138,13 @@ export function blockedStatus(
 
 function phaseOf(input: PlanInput, outcome: StepOutcome): ClusterPhase {
   const { cluster, state } = input;
-  const standstill = standstillOf(cluster);
+  const standstill = haltReasonOf(cluster);
   if (standstill !== undefined) return standstill;
   if (!state.hasFormed) return 'Creating';
-  if (state.isElecting || state.isUnseen) return formedId(cluster) === '' ? 'Creating' : 'Degraded';
+  if (state.isElecting || state.isUnseen)
+    return formedClusterId(cluster) === '' ? 'Creating' : 'Degraded';
   if (!hasQuorum(state)) return 'QuorumLost';
-  if (refusalOf(state) !== undefined || outcome.then === 'fail') return 'Degraded';
+  if (writeBlockingAlarm(state) !== undefined || outcome.then === 'fail') return 'Degraded';
   if (outcome.then === 'continue') return 'Healthy';
   const isIll = voters(state).some((one) => !one.health.isHealthy && !isStarting(input, one));
   const isMeant = outcome.reason === 'RollingOut' || outcome.reason === 'ChangingTls';

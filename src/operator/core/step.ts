@@ -3,11 +3,11 @@ import type { Cause, Verdict } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { Action } from './action.ts';
 import { describeAction } from './action.ts';
+import { formedClusterId } from './active-restore.ts';
 import { reconcileLimits } from './limits.ts';
 import type { DefaultRequests, MemberAddress } from './member-plan.ts';
-import type { AskedUpdate } from './observed/upgrades.ts';
+import type { RequestedUpdate } from './observed/upgrades.ts';
 import type { Observed } from './observed.ts';
-import { formedId } from './open-restore.ts';
 import { type ClusterState, hasQuorum, isInMemory } from './state.ts';
 
 /** What the core and the features agree on: inputs, steps, outcomes and reports. */
@@ -19,7 +19,7 @@ export type StepInput = {
   readonly nowMs: number;
   readonly settings: ReconcileSettings;
   /** Added by the upgrades feature, once a template has run well. */
-  readonly askedUpdate?: AskedUpdate;
+  readonly requestedUpdate?: RequestedUpdate;
 };
 
 /** The input with the state that is derived from it, once for all steps. */
@@ -131,7 +131,9 @@ const needs = {
   unformed: ({ state }) => !state.hasFormed,
   /** A quorum of one cluster has just confirmed the member list, and the status has its id. */
   quorum: ({ cluster, state }) =>
-    hasQuorum(state) && !state.clusterIdConflict && (formedId(cluster) !== '' || !state.clusterId),
+    hasQuorum(state) &&
+    !state.clusterIdConflict &&
+    (formedClusterId(cluster) !== '' || !state.clusterId),
   noQuorum: ({ state }) => !hasQuorum(state) && state.clusterIdConflict === undefined,
   /** etcd accepts the operator's privileged calls. */
   login: ({ state }) => !state.isLoginRefused,
@@ -139,14 +141,14 @@ const needs = {
   memory: ({ cluster }) => isInMemory(cluster),
 } satisfies Record<string, (input: PlanInput) => boolean>;
 
-export type Need = keyof typeof needs;
+export type Precondition = keyof typeof needs;
 
-export function meets(input: PlanInput, ...wanted: readonly Need[]): boolean {
+export function meetsPreconditions(input: PlanInput, ...wanted: readonly Precondition[]): boolean {
   return wanted.every((need) => needs[need](input));
 }
 
 type ChoreOptions = {
-  readonly needs: readonly Need[];
+  readonly needs: readonly Precondition[];
   /** Whether operations rely on it, so that none acts in a pass in which it does. */
   readonly goesFirst?: true;
 };

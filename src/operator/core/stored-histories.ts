@@ -7,7 +7,7 @@ import type { HistorySummary } from '../../base/history-summary.ts';
 import type { BackupDestination } from '../api/backup/backup-destination.ts';
 import type { EtcdBackup } from '../api/backup/etcd-backup.ts';
 import type { EtcdBackupSchedule } from '../api/backup/etcd-backup-schedule.ts';
-import { destinationKey } from '../resources/backup-place.ts';
+import { destinationKey } from '../resources/destination-access.ts';
 import type { ObservedBackups } from './observed/backup.ts';
 
 type Report = readonly HistorySummary[];

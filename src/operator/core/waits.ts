@@ -1,9 +1,9 @@
 import { reconcileAnnotation } from '../api/etcd-cluster.ts';
 import { reconcileLimits } from './limits.ts';
-import { troublesOf } from './member-reason.ts';
+import { describeMemberProblems } from './member-reason.ts';
 import type { Requester } from './operations/request.ts';
-import { about, requester } from './operations/request.ts';
-import { hasQuorum, standstillOf, withReason } from './state.ts';
+import { memberSubject, requester } from './operations/request.ts';
+import { haltReasonOf, hasQuorum, withReason } from './state.ts';
 import type { StepOutcome } from './step.ts';
 import { blockedBy, fail, type PlanInput, proceed, waitFor } from './step.ts';
 
@@ -13,8 +13,8 @@ import { blockedBy, fail, type PlanInput, proceed, waitFor } from './step.ts';
  * Kubernetes collects a deleted cluster's children through owner references, volumes according to
  * their policy, so there is no finalizer. The status of a paused cluster is still updated.
  */
-export function standStill({ cluster }: PlanInput): StepOutcome {
-  const reason = standstillOf(cluster);
+export function haltReconcile({ cluster }: PlanInput): StepOutcome {
+  const reason = haltReasonOf(cluster);
   if (reason === undefined) return proceed;
   const message =
     reason === 'Paused'
@@ -37,7 +37,7 @@ export const awaitQuorum = requester({ ...waiting, cause: 'Quorum', needs: [] },
   const what = state.isElecting
     ? 'the members are electing a leader'
     : 'no quorum of members answers';
-  const parts = [what, state.tls.advice, ...absentOf(input), ...troublesOf(state)];
+  const parts = [what, state.tls.advice, ...absentOf(input), ...describeMemberProblems(state)];
   return blockedBy('WaitingForQuorum', parts.filter((text) => text !== '').join('; '));
 });
 
@@ -46,7 +46,7 @@ export const awaitHealth: Requester = (input) =>
   input.state.members
     .filter(({ listed, health }) => listed !== undefined && !health.isHealthy)
     .map((member) => ({
-      ...{ ...waiting, cause: 'Health', ...about(member) },
+      ...{ ...waiting, cause: 'Health', ...memberSubject(member) },
       outcome: blockedBy('WaitingForHealth', withReason(member)),
     }));
 

@@ -5,9 +5,9 @@ import { heapBytes } from '../kubernetes-client/heap-bytes.ts';
 import { oncePer } from '../resources/memoize.ts';
 
 /** A cache, or a list under way. It must forget all that it has of the namespace. */
-export type Holder = { readonly evict: (namespace: string) => void };
+export type EvictableCache = { readonly evict: (namespace: string) => void };
 
-type Account = { bytes: number; readonly held: Map<Holder, number> };
+type Account = { bytes: number; readonly held: Map<EvictableCache, number> };
 
 /** The entries in the indexes and the work queue, and a cluster's runner. */
 const OVERHEAD_BYTES = { object: 1_024, cluster: 32 * 1_024 };
@@ -35,7 +35,7 @@ export class CacheBudget {
   }
 
   /** Negative bytes are given back. Nodes have no namespace, and are not counted. */
-  charge(holder: Holder, namespace: string, bytes: number): void {
+  charge(holder: EvictableCache, namespace: string, bytes: number): void {
     if (namespace === '') return;
     const account: Account = this.#accounts.get(namespace) ?? { bytes: 0, held: new Map() };
     const held = (account.held.get(holder) ?? 0) + bytes;
@@ -47,7 +47,7 @@ export class CacheBudget {
     else this.#accounts.delete(namespace);
   }
 
-  release(holder: Holder, namespace: string): void {
+  release(holder: EvictableCache, namespace: string): void {
     this.charge(holder, namespace, -(this.#accounts.get(namespace)?.held.get(holder) ?? 0));
   }
 

@@ -7,7 +7,7 @@ import { parseEtcdCluster } from '../api/parse.ts';
 import { readEtcdRole } from '../api/users/etcd-role.ts';
 import { readEtcdUser } from '../api/users/etcd-user.ts';
 import { type ObservedNode, readNode } from '../core/observed/placement.ts';
-import { memberImage, presentImage } from '../core/template/image.ts';
+import { currentImage, memberImage } from '../core/template/image.ts';
 import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
 import {
   havingLabel,
@@ -62,7 +62,7 @@ export class ClusterCaches implements WriteCache {
       this.#informers.set(resource, new Informer(what, client, clock, log, onChange));
     };
     watch(resources.etcdCluster, '', (change) => {
-      if (isMoreThanStatus(change)) this.#onChange(keyOf(change.after ?? change.before));
+      if (hasNonStatusChange(change)) this.#onChange(keyOf(change.after ?? change.before));
     });
     for (const one of children)
       watch(one, havingLabel(labelKeys.cluster), (change) => this.#childChanged(change));
@@ -125,7 +125,7 @@ export class ClusterCaches implements WriteCache {
   /** The image that the members run, or will run once created. */
   imageOf(cluster: EtcdCluster, defaultImage: string): string {
     const workloads = this.objectsOf(cluster).statefulSets.map(readWorkload);
-    return memberImage(cluster, defaultImage, presentImage(workloads));
+    return memberImage(cluster, defaultImage, currentImage(workloads));
   }
 
   keys(): readonly string[] {
@@ -200,7 +200,7 @@ export class ClusterCaches implements WriteCache {
 
   #declaredChanged({ before, after }: Change): void {
     const object = after ?? before;
-    if (object === undefined || !isMoreThanStatus({ before, after })) return;
+    if (object === undefined || !hasNonStatusChange({ before, after })) return;
     this.#onChange(`${object.metadata?.namespace ?? ''}/${readEtcdUser(object).clusterRef}`);
   }
 
@@ -228,7 +228,7 @@ const dispensable = new Set<Resource>([
 ]);
 
 /** Our own status writes must not wake us up. */
-export function isMoreThanStatus({ before, after }: Change): boolean {
+export function hasNonStatusChange({ before, after }: Change): boolean {
   if (before === undefined || after === undefined) return true;
   const facts = ({ metadata }: KubernetesObject): string =>
     JSON.stringify([

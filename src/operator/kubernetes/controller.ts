@@ -13,8 +13,7 @@ import { AccessReconciler } from '../features/users/io/access-reconciler.ts';
 import { inNamespace, type ObjectClient } from '../kubernetes-client/namespaced-client.ts';
 import { type Resource, resources } from '../kubernetes-client/resources.ts';
 import type { OperatorMetrics } from '../metrics.ts';
-import { OBSTACLE_MS, Runner, type RunnerOptions } from '../runner/runner.ts';
-import { isUnseen, seesBetter } from './better-view.ts';
+import { BLOCKED_RETRY_MS, Runner, type RunnerOptions } from '../runner/runner.ts';
 import { CacheBudget } from './cache-budget.ts';
 import { ClusterCaches, parseStored } from './cluster-caches.ts';
 import { CopyLimit } from './copy-limit.ts';
@@ -22,7 +21,8 @@ import type { EventRecorder } from './event-recorder.ts';
 import type { ListWatchClient } from './informers.ts';
 import type { InstalledCrds } from './installed-crds.ts';
 import { cachingWrites, type KubernetesParts, KubernetesPlatform } from './kubernetes-platform.ts';
-import { namespaceTooLarge, objectsTooLarge, refusedManifest, unreadable } from './obstacles.ts';
+import { invalidManifest, listForbidden, namespaceTooLarge, objectsTooLarge } from './obstacles.ts';
+import { hasUnreachableMembers, standbyReachesMore } from './standby-reachability.ts';
 import { queueOptions, WorkQueue } from './work-queue.ts';
 
 export type ControllerOptions = Pick<RunnerOptions, 'connect'> & {
@@ -119,16 +119,18 @@ export class Controller {
   }
 
   /** Whether this standby reaches the members, and the replica that writes their status does not. */
-  seesBetter(): boolean {
+  standbyReachesMore(): boolean {
     const views = [...this.#caches.keys()].flatMap((key) => {
       const cluster = this.#caches.parsed(key);
       if (cluster === undefined) return [];
-      const connections = isUnseen(cluster) ? this.#runners.get(key)?.connections : undefined;
+      const connections = hasUnreachableMembers(cluster)
+        ? this.#runners.get(key)?.connections
+        : undefined;
       // Members report only changes, so an open stream does not show that they can be reached.
       connections?.pingAll();
       return { cluster, streams: connections?.streams() ?? [] };
     });
-    return this.isSynced && seesBetter(views, this.#options.clock.wallMs());
+    return this.isSynced && standbyReachesMore(views, this.#options.clock.wallMs());
   }
 
   phases(): readonly string[] {
@@ -171,22 +173,23 @@ export class Controller {
     if (manifest === undefined) {
       this.#forget(key);
       // A list that lacks this cluster does not wake it, and its users would never be released.
-      return isKnown ? undefined : OBSTACLE_MS.passing;
+      return isKnown ? undefined : BLOCKED_RETRY_MS.passing;
     }
     const tooLarge = objectsTooLarge(this.#caches.trimmedOf(key));
     const parsed = parseStored(manifest);
     if (isStandby) {
-      if (parsed.kind === 'refused' || unknown.length > 0 || tooLarge) return OBSTACLE_MS.lasting;
+      if (parsed.kind === 'refused' || unknown.length > 0 || tooLarge)
+        return BLOCKED_RETRY_MS.lasting;
       return await this.#runnerOf(key, parsed.cluster).standBy(parsed.cluster);
     }
     if (parsed.kind === 'refused') return await this.#refuse(key, manifest, parsed.problems);
-    if (unknown.some(({ isRefused }) => !isRefused)) return OBSTACLE_MS.passing;
+    if (unknown.some(({ isRefused }) => !isRefused)) return BLOCKED_RETRY_MS.passing;
     const cluster = withWarning(parsed.cluster, this.#options.crds?.warning);
     const runner = this.#runnerOf(key, cluster);
     if (tooLarge) return await runner.block(cluster, tooLarge);
     const kinds = unknown.map(({ plural }) => plural);
     return await (kinds.length > 0
-      ? runner.block(cluster, unreadable(namespace, kinds))
+      ? runner.block(cluster, listForbidden(namespace, kinds))
       : runner.pass(cluster));
   }
 
@@ -242,7 +245,7 @@ export class Controller {
     this.#options.log.error('an EtcdCluster is not valid', { cluster: key, problems });
     const bare = parseEtcdCluster({ ...manifest, spec: { fastFailover: { enabled: false } } });
     if (bare.kind === 'refused') return;
-    await this.#runnerOf(key, bare.cluster).block(bare.cluster, refusedManifest(problems));
+    await this.#runnerOf(key, bare.cluster).block(bare.cluster, invalidManifest(problems));
   }
 
   #runnerOf(key: string, cluster: EtcdCluster): Runner {

@@ -18,7 +18,7 @@ import {
 } from '../kubernetes-client/resources.ts';
 import { memberVolumeClaim, memberVolumePlan } from '../resources/claim.ts';
 import { freshVolumeGate, ownerReference } from '../resources/labels.ts';
-import { memberStatefulSet, settlingPatch } from '../resources/member-stateful-set.ts';
+import { memberStatefulSet, steadyStatePatch } from '../resources/member-stateful-set.ts';
 import { KubernetesActions, type ObjectWriter, type WriteCache } from './kubernetes-actions.ts';
 import { ObjectCache } from './object-cache.ts';
 
@@ -315,7 +315,7 @@ test('a founder of the first release has its argument replaced, and nothing else
     },
   };
   const path = '/spec/template/spec/containers/1/args/1';
-  assert.deepEqual(settlingPatch(statefulSet), [
+  assert.deepEqual(steadyStatePatch(statefulSet), [
     { op: 'test', path: '/metadata/uid', value: 'w' },
     { op: 'replace', path: '/metadata/resourceVersion', value: '1' },
     { op: 'replace', path: '/spec/updateStrategy', value: { type: 'OnDelete' } },

@@ -34,7 +34,11 @@ import {
   memberLabels,
   ownerReference,
 } from '../resources/labels.ts';
-import { commandHash, memberStatefulSet, settlingPatch } from '../resources/member-stateful-set.ts';
+import {
+  commandHash,
+  memberStatefulSet,
+  steadyStatePatch,
+} from '../resources/member-stateful-set.ts';
 import { containerName, podName } from '../resources/names.ts';
 import type { Revocable } from '../runner/platform.ts';
 import { readInstance } from './read-objects.ts';
@@ -304,7 +308,7 @@ export class KubernetesActions {
   async #settleMember(name: ObjectName, uid: string): Promise<void> {
     const known = this.#cache.known(resources.statefulSet, name) as V1StatefulSet | undefined;
     if (known?.metadata?.uid !== uid) return;
-    const patch = settlingPatch(known);
+    const patch = steadyStatePatch(known);
     if (patch.length > 0) {
       const written = await this.#writer.jsonPatch(resources.statefulSet, name, patch);
       this.#cache.written(resources.statefulSet, written);

@@ -7,7 +7,7 @@ import {
   reconcileAnnotation,
 } from '../api/etcd-cluster.ts';
 import type { Action, PlatformAction } from '../core/action.ts';
-import { standstillOf } from '../core/state.ts';
+import { haltReasonOf } from '../core/state.ts';
 import type { Obstacle } from '../core/status.ts';
 import type { ReconcileSettings } from '../core/step.ts';
 import { dependsOnPolicies } from '../core/template/default-requests.ts';
@@ -20,7 +20,7 @@ import type { MonitoringWriter } from '../features/monitoring/io/monitoring-writ
 import { adoptRestored } from '../features/ownership/io/adopt-restored.ts';
 import { claimStrayVolumes } from '../features/ownership/io/claim-stray-volumes.ts';
 import { VolumeAffinities } from '../features/placement/io/volume-affinities.ts';
-import { LeftVolumes } from '../features/recovery/io/left-volumes.ts';
+import { DeletedClaims } from '../features/recovery/io/deleted-claims.ts';
 import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
 import { type NamespacedClient } from '../kubernetes-client/namespaced-client.ts';
 import { resources } from '../kubernetes-client/resources.ts';
@@ -38,7 +38,7 @@ import type { CopyLimit } from './copy-limit.ts';
 import { KubernetesActions } from './kubernetes-actions.ts';
 import { findMissing } from './live-objects.ts';
 import { memberTargets, observeObjects } from './observe-kubernetes.ts';
-import { leftInTheWay } from './obstacles.ts';
+import { blockedByLeftovers } from './obstacles.ts';
 import { OtherWriters, secondOperator } from './other-writers.ts';
 import { isWorthWriting, type StoredStatus, writeStatus } from './status-writer.ts';
 
@@ -62,7 +62,7 @@ export class KubernetesPlatform implements Platform {
   readonly #parts: KubernetesParts;
   readonly #actions: KubernetesActions;
   readonly #affinities: VolumeAffinities;
-  readonly #leftVolumes: LeftVolumes;
+  readonly #deletedClaims: DeletedClaims;
   readonly #refusals: RefusedWrites;
   readonly #monitoring: MonitoringWriter | undefined;
   readonly #otherWriters = new OtherWriters();
@@ -75,7 +75,7 @@ export class KubernetesPlatform implements Platform {
     this.#monitoring = monitoring;
     this.#actions = new KubernetesActions(parts.client, parts.caches);
     this.#affinities = new VolumeAffinities(parts.client, parts.clock);
-    this.#leftVolumes = new LeftVolumes(parts.client, parts.clock);
+    this.#deletedClaims = new DeletedClaims(parts.client, parts.clock);
     this.#refusals = new RefusedWrites(parts.clock);
     this.objects = cachingWrites(parts);
   }
@@ -98,7 +98,7 @@ export class KubernetesPlatform implements Platform {
   async observe(cluster: EtcdCluster): Promise<PlatformObserved | Obstacle> {
     const { client, caches, backups, settings, clock } = this.#parts;
     const volumeAffinities = await this.#affinities.read(caches.objectsOf(cluster).volumeClaims);
-    if (standstillOf(cluster) === undefined && this.mayAct(cluster)) {
+    if (haltReasonOf(cluster) === undefined && this.mayAct(cluster)) {
       const mayAct = (): boolean => this.mayAct(cluster);
       const onRelabelled = (message: string) =>
         this.record(cluster, { type: 'Warning', reason: 'LabelsRestored', message });
@@ -118,13 +118,13 @@ export class KubernetesPlatform implements Platform {
       const found = caches.objectsOf(cluster);
       const reader = { client, cluster, image: settings.defaultImage, nowMs: clock.wallMs() };
       const obstacle =
-        leftInTheWay(cluster, found) ??
+        blockedByLeftovers(cluster, found) ??
         (await claimStrayVolumes(reader, [...found.statefulSets, ...found.volumeClaims]));
       if (obstacle !== undefined) return obstacle;
     }
     // Taken first: a later one could lack objects that have not been looked up.
     const snapshot = this.snapshot(cluster, []);
-    const leftVolumes = await this.#leftVolumes.read(cluster, caches.objectsOf(cluster));
+    const deletedClaims = await this.#deletedClaims.read(cluster, caches.objectsOf(cluster));
     const explained = await withRefusals(client, cluster.metadata.namespace, snapshot);
     const refusedWrites = this.#refusals.of(cluster);
     const governedResources = dependsOnPolicies({ cluster, observed: explained })
@@ -139,7 +139,7 @@ export class KubernetesPlatform implements Platform {
       ...snapshot,
       ...explained,
       volumeAffinities,
-      leftVolumes,
+      deletedClaims,
       refusedWrites,
       governedResources,
       isCopyHeldBack: this.#parts.copies?.holdsBack(this.#key),
@@ -154,7 +154,7 @@ export class KubernetesPlatform implements Platform {
     if (evicted.includes(resources.etcdCluster)) return false;
     const annotations = this.#parts.caches.cluster(this.#key)?.metadata?.annotations;
     const isNewlyPaused =
-      annotations?.[reconcileAnnotation] === 'disabled' && !standstillOf(cluster);
+      annotations?.[reconcileAnnotation] === 'disabled' && !haltReasonOf(cluster);
     return !isNewlyPaused && this.#parts.mayAct();
   }
 

@@ -1,6 +1,6 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
-import { recordOf } from '../core/identity.ts';
+import { recordedMember } from '../core/identity.ts';
 import { isInMemory } from '../core/state.ts';
 import { type ObjectName, type Resource, resources } from '../kubernetes-client/resources.ts';
 import {
@@ -40,14 +40,15 @@ export async function findMissing(
 
 /** The objects that members should have but the caches lack; normally empty. */
 function missingOf(cluster: EtcdCluster, found: ClusterObjects): readonly Missing[] {
-  const workloadOf = (member: string): string => recordOf(cluster, member)?.workloadName ?? member;
+  const workloadOf = (member: string): string =>
+    recordedMember(cluster, member)?.workloadName ?? member;
   // After a restore a claim's name has a suffix, and the status forgets a claim that is gone.
   const claimOf = (member: string): string =>
     found.statefulSets
       .find((one) => belongsTo(cluster, one) && memberOf(one).includes(member))
       ?.spec?.template.spec?.volumes?.find(({ name }) => name === dataVolumeName)
       ?.persistentVolumeClaim?.claimName ||
-    recordOf(cluster, member)?.volumeName ||
+    recordedMember(cluster, member)?.volumeName ||
     claimName(member);
   const kinds = [
     { resource: resources.statefulSet, of: workloadOf, ours: found.statefulSets },
@@ -66,7 +67,9 @@ function missingOf(cluster: EtcdCluster, found: ClusterObjects): readonly Missin
   const expected = new Set(kinds.flatMap(({ members }) => [...members]));
   for (const { name } of cluster.status?.members ?? []) expected.add(name);
   return [...expected]
-    .filter((member) => (recordOf(cluster, member) ?? maybeOrdinal(cluster, member)) !== undefined)
+    .filter(
+      (member) => (recordedMember(cluster, member) ?? maybeOrdinal(cluster, member)) !== undefined,
+    )
     .flatMap((member) =>
       kinds
         .filter(({ members }) => !members.has(member))

@@ -17,9 +17,9 @@ import { memberStatefulSet } from '../resources/member-stateful-set.ts';
 import {
   type ClusterObjects,
   clientEndpoint,
+  leftoversOf,
   memberTargets,
   observeObjects,
-  remainsOf,
 } from './observe-kubernetes.ts';
 
 const cluster = clusterOf({});
@@ -105,9 +105,9 @@ test("a new cluster waits for an earlier one's remains, but not for volumes that
   const going = claim(earlier, 'main-1');
   going.metadata = { ...going.metadata, deletionTimestamp: new Date(0) };
   const found = objects({ statefulSets: [owned], volumeClaims: [retained, going] });
-  const { leaving, orphaned } = remainsOf(cluster, found);
+  const { leaving, orphaned } = leftoversOf(cluster, found);
   assert.deepEqual([leaving, orphaned], [[titleOf(owned), titleOf(going)], []]);
-  assert.deepEqual(remainsOf(earlier, found).leaving, []);
+  assert.deepEqual(leftoversOf(earlier, found).leaving, []);
 });
 
 test('workloads whose cluster was deleted without them stay, with their pods', () => {
@@ -117,7 +117,7 @@ test('workloads whose cluster was deleted without them stay, with their pods', (
   const itsPod = pod(earlier, 'main-0');
   const owner = { apiVersion: 'apps/v1', kind: 'StatefulSet', name: 'main-0', uid: 'w' };
   itsPod.metadata = { ...itsPod.metadata, ownerReferences: [owner] };
-  const remains = remainsOf(cluster, objects({ statefulSets: [orphan], pods: [itsPod] }));
+  const remains = leftoversOf(cluster, objects({ statefulSets: [orphan], pods: [itsPod] }));
   const orphansOf = [earlier.metadata.uid];
   assert.deepEqual(remains, { leaving: [], orphaned: [titleOf(orphan)], orphansOf });
 });

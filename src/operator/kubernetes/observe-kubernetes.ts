@@ -81,7 +81,7 @@ function isRestartAsked({ metadata, spec }: V1StatefulSet, pods: readonly V1Pod[
 }
 
 /** Leftovers of an earlier cluster of the same name, as `Kind name`. */
-export type Remains = {
+export type Leftovers = {
   /** Objects that Kubernetes is deleting, whose names will soon be free. */
   readonly leaving: readonly string[];
   /**
@@ -94,7 +94,7 @@ export type Remains = {
 };
 
 /** Ignores volumes without an owner, which were kept deliberately and block nothing. */
-export function remainsOf(cluster: EtcdCluster, found: ClusterObjects): Remains {
+export function leftoversOf(cluster: EtcdCluster, found: ClusterObjects): Leftovers {
   const isEarlier = (object: KubernetesObject): boolean =>
     !belongsTo(cluster, object) && hasClusterLabel(cluster, object);
   const isOrphan = ({ metadata }: KubernetesObject): boolean =>

@@ -3,13 +3,13 @@ import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { Obstacle } from '../core/status.ts';
 import type { Resource } from '../kubernetes-client/resources.ts';
 import { belongsTo, labelKeys } from '../resources/labels.ts';
-import { type ClusterObjects, type Remains, remainsOf } from './observe-kubernetes.ts';
+import { type ClusterObjects, type Leftovers, leftoversOf } from './observe-kubernetes.ts';
 
 /** The most names in one message, which must fit into an event. */
 const NAMED_MAX = 8;
 
 /** The obstacle when some kinds are forbidden in the namespace, so members cannot be observed. */
-export function unreadable(namespace: string, kinds: readonly string[]): Obstacle {
+export function listForbidden(namespace: string, kinds: readonly string[]): Obstacle {
   const message =
     `the operator may not list ${kinds.join(', ')} in namespace ${namespace}: ` +
     "bind the chart's role to its service account there (watchNamespaces)";
@@ -49,22 +49,25 @@ export function objectsTooLarge(causes: readonly string[]): Obstacle | undefined
 }
 
 /** The obstacle for an invalid manifest that predates the CRD's rules. Members keep running. */
-export function refusedManifest(problems: readonly string[]): Obstacle {
+export function invalidManifest(problems: readonly string[]): Obstacle {
   const message = `nothing is changed until the manifest is valid: ${problems.join('; ')}`;
   return { reason: 'InvalidManifest', message, isPassing: false };
 }
 
 /** Leftovers of an earlier cluster of this name block this one until it has its own objects. */
-export function leftInTheWay(cluster: EtcdCluster, found: ClusterObjects): Obstacle | undefined {
+export function blockedByLeftovers(
+  cluster: EtcdCluster,
+  found: ClusterObjects,
+): Obstacle | undefined {
   const hasFormed = (cluster.status?.clusterID ?? '') !== '';
   const hasWorkload = found.statefulSets.some((one) => belongsTo(cluster, one));
-  return hasFormed || hasWorkload ? undefined : inTheWay(cluster, remainsOf(cluster, found));
+  return hasFormed || hasWorkload ? undefined : inTheWay(cluster, leftoversOf(cluster, found));
 }
 
 /** Returns undefined if nothing is in the way. */
 function inTheWay(
   { metadata: { namespace, name } }: EtcdCluster,
-  { leaving, orphaned, orphansOf }: Remains,
+  { leaving, orphaned, orphansOf }: Leftovers,
 ): Obstacle | undefined {
   if (orphaned.length > 0) {
     const [uid = ''] = orphansOf;

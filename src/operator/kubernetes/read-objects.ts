@@ -13,7 +13,7 @@ import { given } from '../api/schema.ts';
 import { type ReplacedVolume, readRestored } from '../core/observed/restore.ts';
 import type { KeptVolume, ObservedVolume } from '../core/observed/storage.ts';
 import type { ObservedInstance, ObservedWorkload } from '../core/observed.ts';
-import { withClaimLocation } from '../resources/backup-place.ts';
+import { withClaimLocation } from '../resources/destination-access.ts';
 import { restoreContainerName } from '../resources/founder-restore.ts';
 import { annotationKeys, belongsTo, freshVolumeGate, labelKeys } from '../resources/labels.ts';
 import {

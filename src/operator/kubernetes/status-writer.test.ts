@@ -8,7 +8,12 @@ import {
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { KubernetesError } from '../kubernetes-client/kubernetes-client.ts';
 import { reconcile } from '../reconcile.ts';
-import { FIGURES_MS, isWorthWriting, type StatusClient, writeStatus } from './status-writer.ts';
+import {
+  isWorthWriting,
+  STATS_INTERVAL_MS,
+  type StatusClient,
+  writeStatus,
+} from './status-writer.ts';
 
 const cluster = clusterOf({});
 const observed = observedOf(cluster, { 'main-0': {}, 'main-1': {}, 'main-2': {} });
@@ -30,8 +35,8 @@ test('undefined fields do not count as a difference', () => {
 
 test('changed figures are written later, other changes at once', () => {
   const busier = withRevision(status, 51);
-  assert.equal(isWorthWriting(status, busier, FIGURES_MS - 1), false);
-  assert.equal(isWorthWriting(status, busier, FIGURES_MS), true);
+  assert.equal(isWorthWriting(status, busier, STATS_INTERVAL_MS - 1), false);
+  assert.equal(isWorthWriting(status, busier, STATS_INTERVAL_MS), true);
   assert.equal(isWorthWriting(status, { ...busier, phase: 'Degraded' }, 0), true);
 });
 

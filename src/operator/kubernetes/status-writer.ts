@@ -9,7 +9,7 @@ export type StoredStatus = KubernetesObject & { readonly status?: unknown };
 export type StatusClient = ApiVerbs<'mergePatch'>;
 
 /** The minimum interval between status writes that only update revisions and sizes. */
-export const FIGURES_MS = 10_000;
+export const STATS_INTERVAL_MS = 10_000;
 
 /**
  * Whether to write the status: immediately for a meaningful change, occasionally if only figures
@@ -22,7 +22,11 @@ export function isWorthWriting(
   sinceLastWriteMs: number,
 ): boolean {
   if (stored === undefined) return true;
-  const figures = sinceLastWriteMs < FIGURES_MS && { revision: 0, dbSize: 0, dbSizeInUse: 0 };
+  const figures = sinceLastWriteMs < STATS_INTERVAL_MS && {
+    revision: 0,
+    dbSize: 0,
+    dbSizeInUse: 0,
+  };
   const ignored = { raftIndex: 0, raftAppliedIndex: 0, ...figures };
   const hashOf = (status: EtcdClusterStatus): string =>
     contentHash({

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { basename } from 'node:path';
 import { MemberClient } from '../member-client/member-client.ts';
-import { type Place, probesOf } from './loopback-addresses.ts';
+import { type MemberUrls, probesOf } from './loopback-addresses.ts';
 import { maybeRunningProcess, recordFileOf } from './process-record.ts';
 
 /** The LISTEN state in /proc/net/tcp. */
@@ -15,7 +15,7 @@ const COMMAND_LENGTH_MAX = 100;
  */
 export async function addressConflict(
   dir: string,
-  places: readonly Place[],
+  places: readonly MemberUrls[],
 ): Promise<string | undefined> {
   for (const place of places) {
     // The member's process from an earlier run will release its ports first.

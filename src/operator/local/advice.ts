@@ -4,7 +4,7 @@ import { conditionIn } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { Advice } from '../core/step.ts';
 import type { LostQuorum } from '../features/recovery/lost-quorum.ts';
-import { rootSecret } from '../features/users/wanted-access.ts';
+import { rootSecret } from '../features/users/desired-access.ts';
 
 /**
  * Lists the shell steps that recover the cluster; `command` starts the survivor manually. The other
@@ -29,7 +29,7 @@ export function quorumAdvice(quorum: LostQuorum, dir: string, command: readonly 
 }
 
 /** Lists the result of a restore and the status's warnings, for the output of `etcd-ts up`. */
-export function statusNews({
+export function statusNotices({
   restored,
   warnings,
 }: Pick<EtcdClusterStatus, 'restored' | 'warnings'>): readonly string[] {
@@ -49,7 +49,7 @@ export function progressOf(status: EtcdClusterStatus): string | undefined {
   return `${kind}${member ? ` of ${member}` : ''}: ${message}`;
 }
 
-export type SecurityNews = {
+export type SecurityNotice = {
   readonly type: string;
   readonly text: string;
   /** Whether the user has to act. */
@@ -57,10 +57,10 @@ export type SecurityNews = {
 };
 
 /** Describes the state of TLS and authentication for the output of `etcd-ts up`. */
-export function securityNews({
+export function securityNotices({
   conditions,
   clusterID,
-}: Pick<EtcdClusterStatus, 'conditions' | 'clusterID'>): readonly SecurityNews[] {
+}: Pick<EtcdClusterStatus, 'conditions' | 'clusterID'>): readonly SecurityNotice[] {
   return conditions.flatMap(({ type, status, reason, message }) => {
     if (type !== 'TLSReady' && type !== 'AuthReady') return [];
     // Events report changes in progress, and an unformed cluster has nothing to fix yet.

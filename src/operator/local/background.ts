@@ -2,8 +2,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { printable, printableLines } from '../../base/printable.ts';
-import type { FirstAnswer } from './first-answer.ts';
 import { lastOutput, sizeOf } from './last-output.ts';
+import type { StartupResult } from './startup-check.ts';
 import { downCommand, type UpOptions, upArguments } from './up-arguments.ts';
 
 /** Receives the output of a background run. */
@@ -59,7 +59,7 @@ function spawnUp(options: UpOptions, output: number): ChildProcess {
 type Ended = { readonly kind: 'ended'; readonly isAsked: boolean };
 
 /** Waits for the child's startup result. Ctrl-C during the wait stops the child. */
-async function firstAnswer(child: ChildProcess): Promise<FirstAnswer | Ended> {
+async function firstAnswer(child: ChildProcess): Promise<StartupResult | Ended> {
   let isAsked = false;
   const stop = (): void => {
     isAsked = true;
@@ -70,8 +70,8 @@ async function firstAnswer(child: ChildProcess): Promise<FirstAnswer | Ended> {
     const end = (): void => resolve({ kind: 'ended', isAsked });
     child.once('error', end).once('exit', end);
   });
-  const told = new Promise<FirstAnswer>((resolve) => {
-    child.once('message', (message) => resolve(message as FirstAnswer));
+  const told = new Promise<StartupResult>((resolve) => {
+    child.once('message', (message) => resolve(message as StartupResult));
   });
   const answer = await Promise.race([told, ended]);
   if (answer.kind === 'fails' && answer.isOver) await ended;
@@ -80,7 +80,7 @@ async function firstAnswer(child: ChildProcess): Promise<FirstAnswer | Ended> {
 }
 
 function servingText(
-  { ready, clients, command, problems = [] }: FirstAnswer & { readonly kind: 'serves' },
+  { ready, clients, command, problems = [] }: StartupResult & { readonly kind: 'serves' },
   { dir }: UpOptions,
   pid: number | undefined,
 ): string {
@@ -94,7 +94,7 @@ function servingText(
 }
 
 function failingText(
-  { cause, isOver }: FirstAnswer & { readonly kind: 'fails' },
+  { cause, isOver }: StartupResult & { readonly kind: 'fails' },
   pid: number | undefined,
 ): string {
   const state = isOver ? 'it is stopped' : `process ${pid} keeps trying`;

@@ -4,7 +4,7 @@ import { rootUser } from '../api/cluster/users.ts';
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { type MemberPlan, securedUrl } from '../core/member-plan.ts';
-import { rootSecret } from '../features/users/wanted-access.ts';
+import { rootSecret } from '../features/users/desired-access.ts';
 import { clientSecretName, tlsFiles } from '../resources/tls-names.ts';
 
 /** The endpoints and credential files for a local client. */

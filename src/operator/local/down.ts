@@ -6,7 +6,7 @@ import { printable } from '../../base/printable.ts';
 import { isRunning, type ProcessIdentity } from '../../base/process-identity.ts';
 import { readOnlyFlags } from '../../command-line/read-flags.ts';
 import { maybeLock, ownerOf } from './directory-lock.ts';
-import { endProcess, maybeRecorded } from './process-record.ts';
+import { maybeRecorded, stopProcess } from './process-record.ts';
 import type { RunFacts } from './status-file.ts';
 import { dirFlag } from './up-arguments.ts';
 
@@ -107,5 +107,5 @@ async function stopLeftovers(dir: string): Promise<Outcome> {
 }
 
 function hasEnded(running: ProcessIdentity): Promise<boolean> {
-  return endProcess(running, 'SIGTERM', STOP_MS_MAX, systemClock);
+  return stopProcess(running, 'SIGTERM', STOP_MS_MAX, systemClock);
 }

@@ -4,7 +4,7 @@ import type { RestoreSource } from '../api/cluster/restore.ts';
 import type { RestoredStatus } from '../api/etcd-cluster.ts';
 import type { MemberPlan } from '../core/member-plan.ts';
 import { readRestored } from '../core/observed/restore.ts';
-import { backupPlace } from '../resources/backup-place.ts';
+import { destinationAccess } from '../resources/destination-access.ts';
 import { restoreFlags, sourceArguments } from '../resources/founder-restore.ts';
 
 /** The `etcd-ts` arguments that restore a founder's data; undefined if it starts empty. */
@@ -27,7 +27,7 @@ export function backupArguments(source: RestoreSource): readonly string[] {
   const { place } = source;
   if ('path' in place) return sourceArguments(place.path.replace(/\/*$/, '/'), source);
   if ('backupRef' in place) throw new Error(`there is no EtcdBackup ${place.backupRef} here`);
-  const { location, flags } = backupPlace(place);
+  const { location, flags } = destinationAccess(place);
   return [...sourceArguments(location, source), ...flags];
 }
 

@@ -8,12 +8,12 @@ import { typedProgram } from '../../base/typed-program.ts';
 import { isoSeconds } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { PlatformAction } from '../core/action.ts';
+import { bootstrapSource, formedClusterId } from '../core/active-restore.ts';
 import { type MemberPlan, templateIn, type VolumePlan } from '../core/member-plan.ts';
 import type { MemberView, ObservedWorkload } from '../core/observed.ts';
-import { firstData, formedId } from '../core/open-restore.ts';
 import { secretOf } from '../features/tls/io/secret-of.ts';
+import { rootSecret } from '../features/users/desired-access.ts';
 import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
-import { rootSecret } from '../features/users/wanted-access.ts';
 import { founderVariables } from '../resources/founder-password.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
 import { maybeOrdinal } from '../resources/names.ts';
@@ -35,13 +35,13 @@ import { restoreArguments, restoredIn } from './local-backup.ts';
 import { LocalSecrets } from './local-secrets.ts';
 import { LocalTrial } from './local-trial.ts';
 import { LocalVolumes } from './local-volumes.ts';
-import { loopbackUrls, type Place, probesOf } from './loopback-addresses.ts';
+import { loopbackUrls, type MemberUrls, probesOf } from './loopback-addresses.ts';
 import { recordFileOf } from './process-record.ts';
 import {
   type LocalState,
   type LocalWorkload,
-  lastingText,
   mismatchOf,
+  persistedStatusText,
   readState,
   writeState,
 } from './state-file.ts';
@@ -210,7 +210,7 @@ export class LocalCluster implements Platform {
   async writeStatus(_: EtcdCluster, computed: EtcdClusterStatus): Promise<boolean> {
     const status = this.#firstQuorum.shown(computed, this.#hasFailed, this.#options.clock.wallMs());
     this.#state = { ...this.#state, status };
-    const lasting = lastingText(status);
+    const lasting = persistedStatusText(status);
     if (lasting !== this.#savedStatus) this.#save({ status });
     this.#savedStatus = lasting;
     return true;
@@ -327,7 +327,7 @@ export class LocalCluster implements Platform {
     await this.#assertFree({ name, ...loopbackUrls(this.#options.basePort, ordinal) });
   }
 
-  async #assertFree(place: Place): Promise<void> {
+  async #assertFree(place: MemberUrls): Promise<void> {
     const conflict = await addressConflict(this.#options.dir, [place]);
     if (conflict !== undefined) throw new Error(conflict);
   }
@@ -342,7 +342,7 @@ export class LocalCluster implements Platform {
 
   /** A founding member may start on data placed there for it; a joining or restored one may not. */
   #ensureVolume({ memberName, replaces }: VolumePlan): void {
-    const isGiven = !this.#hasFormed && firstData(this.#cluster) === undefined;
+    const isGiven = !this.#hasFormed && bootstrapSource(this.#cluster) === undefined;
     const aside = this.#volumes.ensure(memberName, isGiven ? 'as-found' : 'empty', replaces);
     if (aside === undefined) return;
     this.#options.onEvent(
@@ -424,7 +424,7 @@ export class LocalCluster implements Platform {
   }
 
   get #hasFormed(): boolean {
-    return formedId(this.#cluster) !== '';
+    return formedClusterId(this.#cluster) !== '';
   }
 
   get #cluster(): EtcdCluster {

@@ -14,7 +14,7 @@ import type { KubernetesObject, V1Secret } from '@kubernetes/client-node';
 import { KubernetesError } from '../kubernetes-client/kubernetes-client.ts';
 import type { ObjectName, Resource } from '../kubernetes-client/resources.ts';
 import { labelKeys } from '../resources/labels.ts';
-import { entryOf, replaceFile, syncFolder } from './folder-files.ts';
+import { replaceFile, safeJoin, syncFolder } from './folder-files.ts';
 
 /** Holds a Secret's annotations; hidden, because only the operator reads it. */
 const NOTES_FILE = '.annotations.json';
@@ -33,7 +33,7 @@ export class LocalSecrets {
   }
 
   folderOf(name: string): string {
-    return entryOf(this.#folder, name);
+    return safeJoin(this.#folder, name);
   }
 
   get<T extends KubernetesObject>(_: Resource, { name }: ObjectName): Promise<T | undefined> {
@@ -72,7 +72,7 @@ export class LocalSecrets {
     mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
     const version = mkdtempSync(join(this.#folder, `.${name}@`));
     for (const [key, text] of Object.entries(data)) {
-      replaceFile(entryOf(version, key), Buffer.from(text, 'base64').toString('utf8'));
+      replaceFile(safeJoin(version, key), Buffer.from(text, 'base64').toString('utf8'));
     }
     replaceFile(join(version, NOTES_FILE), JSON.stringify(metadata?.annotations ?? {}));
     symlinkSync(basename(version), `${version}.link`);

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { restoreTimeoutSeconds } from '../api/cluster/restore.ts';
 import type { TrialAction } from '../core/action.ts';
-import { wholeError } from '../core/member-health.ts';
+import { fullRestoreError } from '../core/member-health.ts';
 import type { ObservedTrial } from '../core/observed/restore.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
 import { backupArguments } from './local-backup.ts';
-import { endRecordedProcess, removeProcessRecord, writeProcessRecord } from './process-record.ts';
+import { removeProcessRecord, stopRecordedProcess, writeProcessRecord } from './process-record.ts';
 
 /** How much of a failed process's output is reported. */
 const OUTPUT_MAX = 2_048;
@@ -82,7 +82,9 @@ export class LocalTrial {
       const late = child.killed ? `not done within spec.restore.timeout (${seconds} s)` : '';
       ended(
         code === 0,
-        late || wholeError(output).replace(/^Error: /, '') || `it ended with ${signal ?? code}`,
+        late ||
+          fullRestoreError(output).replace(/^Error: /, '') ||
+          `it ended with ${signal ?? code}`,
       );
     });
   }
@@ -91,7 +93,7 @@ export class LocalTrial {
   async end(): Promise<void> {
     this.#child = undefined;
     this.#observed = undefined;
-    await endRecordedProcess(this.#recordFile, this.#options.clock);
+    await stopRecordedProcess(this.#recordFile, this.#options.clock);
     this.#removeFolder();
   }
 

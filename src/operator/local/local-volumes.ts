@@ -13,7 +13,7 @@ import { dirname, join } from 'node:path';
 import { inShell } from '../../base/in-shell.ts';
 import type { ReplacedVolume } from '../core/observed/restore.ts';
 import type { ObservedVolume } from '../core/observed/storage.ts';
-import { entryOf, replaceFile, syncFolder } from './folder-files.ts';
+import { replaceFile, safeJoin, syncFolder } from './folder-files.ts';
 
 /** Marks a directory as a volume, so it is written last and deleted first. */
 const ID_FILE = 'volume-id';
@@ -128,7 +128,7 @@ export class LocalVolumes {
   }
 
   #folderOf(memberName: string): string {
-    return entryOf(this.#dir, memberName);
+    return safeJoin(this.#dir, memberName);
   }
 
   #idOf(memberName: string): string | undefined {

@@ -15,13 +15,13 @@ export function loopbackAddresses(basePort: number): MemberAddresses {
 }
 
 /** The addresses of an existing or planned member. */
-export type Place = Pick<MemberPlan, 'name' | 'clientUrl' | 'peerUrl'> & {
+export type MemberUrls = Pick<MemberPlan, 'name' | 'clientUrl' | 'peerUrl'> & {
   /** If undefined, no port uses TLS. */
   readonly tls?: object | undefined;
 };
 
 /** With TLS, probes have a port of their own. As in a pod, it is plain and exposes no keys. */
-export function probesOf({ clientUrl, tls }: Place): string {
+export function probesOf({ clientUrl, tls }: MemberUrls): string {
   if (tls === undefined) return clientUrl;
   return `http://127.0.0.1:${Number(/\d+$/.exec(clientUrl)?.[0]) + 2}`;
 }

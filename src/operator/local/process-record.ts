@@ -46,17 +46,17 @@ export const TERM_GRACE_MS = 8_000;
 const POLL_MS = 20;
 
 /** Stops the recorded process and removes the record. */
-export async function endRecordedProcess(recordFile: string, clock: Clock): Promise<void> {
+export async function stopRecordedProcess(recordFile: string, clock: Clock): Promise<void> {
   const recorded = maybeRecorded(recordFile);
   if (recorded !== undefined && maybeRunningProcess(recordFile) !== undefined) {
-    const hasEnded = await endProcess(recorded, 'SIGTERM', TERM_GRACE_MS, clock);
-    if (!hasEnded) await endProcess(recorded, 'SIGKILL', Infinity, clock);
+    const hasEnded = await stopProcess(recorded, 'SIGTERM', TERM_GRACE_MS, clock);
+    if (!hasEnded) await stopProcess(recorded, 'SIGKILL', Infinity, clock);
   }
   removeProcessRecord(recordFile);
 }
 
 /** Resolves to whether the process has ended in time. It polls, because there is no exit event. */
-export async function endProcess(
+export async function stopProcess(
   running: ProcessIdentity,
   signal: 'SIGTERM' | 'SIGKILL',
   waitMs: number,

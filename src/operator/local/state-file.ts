@@ -62,7 +62,7 @@ const movingFigures: ReadonlySet<string> = new Set([
 ]);
 
 /** Serializes the part of a status that is worth persisting. */
-export function lastingText(status: EtcdClusterStatus): string {
+export function persistedStatusText(status: EtcdClusterStatus): string {
   return JSON.stringify(status, (key, value: unknown) =>
     movingFigures.has(key) ? undefined : value,
   );

@@ -2,13 +2,13 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import { whyEnded } from '../core/member-health.ts';
+import { lastExitReason } from '../core/member-health.ts';
 import type { ObservedInstance } from '../core/observed.ts';
 import { lastOutput, sizeOf } from './last-output.ts';
 import {
-  endRecordedProcess,
   maybeRunningProcess,
   removeProcessRecord,
+  stopRecordedProcess,
   TERM_GRACE_MS,
   writeProcessRecord,
 } from './process-record.ts';
@@ -216,7 +216,7 @@ export class Supervisor {
     this.#failures += 1;
     const { memberName, logFile } = this.#plan;
     const pid = this.#instance;
-    const why = [ended.reason, whyEnded({ ...this.observed(), lastEnd: '' })].filter(
+    const why = [ended.reason, lastExitReason({ ...this.observed(), lastEnd: '' })].filter(
       (words) => words !== '',
     );
     const message = `${memberName} (pid ${pid}) ended: ${why.join(': ')}; its log is ${logFile}`;
@@ -234,7 +234,7 @@ export class Supervisor {
   async #replace(leftover: number): Promise<void> {
     const { clock, onEvent } = this.#options;
     onEvent(`${this.#plan.memberName}: stopping process ${leftover} of an earlier run`);
-    await endRecordedProcess(this.#plan.recordFile, clock);
+    await stopRecordedProcess(this.#plan.recordFile, clock);
     if (this.#wanted) this.#start();
   }
 

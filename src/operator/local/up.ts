@@ -12,17 +12,17 @@ import type { ClusterState } from '../core/state.ts';
 import { lostQuorumOf } from '../features/recovery/lost-quorum.ts';
 import { inPass, withPassFields } from '../runner/pass-log.ts';
 import { ActionError, Runner } from '../runner/runner.ts';
-import { localAdvice, quorumAdvice, securityNews, statusNews } from './advice.ts';
+import { localAdvice, quorumAdvice, securityNotices, statusNotices } from './advice.ts';
 import { runInBackground } from './background.ts';
 import { clientCommand } from './client-access.ts';
 import { acquireDirectory } from './directory-lock.ts';
 import { createDisplay, type Display } from './display.ts';
 import { environmentProblem } from './environment-check.ts';
-import { FirstAnswerJudge } from './first-answer.ts';
 import { StateDamagedError } from './folder-files.ts';
 import { LocalCluster } from './local-cluster.ts';
 import { loopbackAddresses } from './loopback-addresses.ts';
 import { type Manifest, readManifest } from './manifest-file.ts';
+import { StartupCheck } from './startup-check.ts';
 import { type RunState, StatusFile } from './status-file.ts';
 import { parseUpArguments, type UpOptions, upCommand, upUsage } from './up-arguments.ts';
 
@@ -80,7 +80,7 @@ class Up {
   readonly #command: string;
   readonly #remarks: readonly string[];
   /** Set until the parent of a background run has received the startup result. */
-  #judge: FirstAnswerJudge | undefined;
+  #judge: StartupCheck | undefined;
   #cluster: EtcdCluster;
   #declared: Manifest['declared'];
   #manifestMtimeMs = 0;
@@ -106,7 +106,7 @@ class Up {
     this.#remarks = remarks;
     this.#display = createDisplay(process.stdout);
     const isAwaited = process.send !== undefined;
-    if (isAwaited) this.#judge = new FirstAnswerJudge(systemClock.wallMs());
+    if (isAwaited) this.#judge = new StartupCheck(systemClock.wallMs());
     this.#command = upCommand({ ...options, isDetached: isAwaited }, process.cwd());
     this.#statusFile = new StatusFile(join(options.dir, 'status.json'), {
       cluster: cluster.metadata.name,
@@ -239,10 +239,10 @@ class Up {
     this.#writeStatus('running');
     this.#display.show(status, (name) => this.#local.pidOf(name));
     this.#answerFirst(status, state);
-    for (const { type, text } of securityNews(status)) this.#tell(type, text);
+    for (const { type, text } of securityNotices(status)) this.#tell(type, text);
     if (status.phase === 'Healthy') this.#tell('use', `to use it: ${this.#clientCommand(status)}`);
     // The manifest's own warnings are printed as it is read.
-    const news = [...new Set([...refused, ...statusNews(status)])];
+    const news = [...new Set([...refused, ...statusNotices(status)])];
     this.#tell('news', ...news.filter((one) => !this.#cluster.warnings.includes(one)));
     if (status.phase === 'QuorumLost') this.#adviseOnQuorum(state);
   }
@@ -256,7 +256,7 @@ class Up {
 
   /** What the user has to fix in TLS, authentication, users and roles. */
   #accessProblems(status: EtcdClusterStatus): readonly string[] {
-    const unsafe = securityNews(status).filter(({ isProblem }) => isProblem);
+    const unsafe = securityNotices(status).filter(({ isProblem }) => isProblem);
     return [...unsafe.map(({ text }) => text), ...this.#local.users.problems];
   }
 

@@ -1,7 +1,7 @@
 import { type ChildProcess, execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { SaveBackup } from '../core/action.ts';
-import { wholeError } from '../core/member-health.ts';
+import { fullRestoreError } from '../core/member-health.ts';
 import type { UpdateBackup } from '../core/observed/upgrades.ts';
 import type { ClientAccess } from './client-access.ts';
 import type { LocalTrialOptions } from './local-trial.ts';
@@ -48,7 +48,7 @@ export class LocalUpdateBackup {
     const child = execFile(command, args, { env, timeout: TIMEOUT_MS }, (error, _, output) => {
       if (this.#child !== child) return;
       const message = error
-        ? wholeError(output) || `it ended with ${error.signal ?? error.code}`
+        ? fullRestoreError(output) || `it ended with ${error.signal ?? error.code}`
         : '';
       this.observed = { name, state: error ? 'failed' : 'verified', message };
       this.#options.onChange();

@@ -10,10 +10,10 @@ import {
   type ExpectedMember,
   ForeignServerError,
   foreignReason,
-  requireProof,
-  type ShownIdentity,
+  type ReportedIdentity,
+  verifyIdentity,
 } from './member-identity.ts';
-import { isWrongPassword, type LogIn, UserTokens, wantsLogin } from './user-tokens.ts';
+import { isWrongPassword, type LogIn, needsNewToken, UserTokens } from './user-tokens.ts';
 
 const { Auth, Cluster, Failover, Health, Maintenance } = methods;
 
@@ -111,7 +111,7 @@ export class MemberClient {
   }
 
   /** Returns why the responder cannot be the expected member, or undefined if it can be. */
-  foreignReason(shown: ShownIdentity): string | undefined {
+  foreignReason(shown: ReportedIdentity): string | undefined {
     const expected = this.#expected();
     return expected === undefined ? undefined : foreignReason(expected, shown);
   }
@@ -215,7 +215,7 @@ export class MemberClient {
     const list = this.memberList(false).catch(() => undefined);
     const { header } = await this.status();
     const peerUrls = (await list)?.flatMap(({ peerURLs }) => peerURLs);
-    requireProof(expected, { clusterId: header?.clusterId ?? 0n, peerUrls });
+    verifyIdentity(expected, { clusterId: header?.clusterId ?? 0n, peerUrls });
   }
 
   async #call<Q, R>(
@@ -241,7 +241,7 @@ export class MemberClient {
   /** Replaces a refused token. Throws if a login cannot help or is refused. */
   async #loginAfter(error: unknown, refused: string | undefined): Promise<void> {
     const user = this.#credentials()?.user;
-    if (user === undefined || !wantsLogin(error, refused)) throw error;
+    if (user === undefined || !needsNewToken(error, refused)) throw error;
     try {
       await this.#tokens.renew(user, refused, this.#logIn);
     } catch (cause) {

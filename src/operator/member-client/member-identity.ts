@@ -1,5 +1,5 @@
 import type { EtcdCluster, RestoredStatus } from '../api/etcd-cluster.ts';
-import { formedId } from '../core/open-restore.ts';
+import { formedClusterId } from '../core/active-restore.ts';
 
 /** The identity that a member must show to be accepted as one that this operator runs. */
 export type ExpectedMember = {
@@ -9,7 +9,7 @@ export type ExpectedMember = {
 };
 
 /** The identity that the server at a member's address reports. */
-export type ShownIdentity = {
+export type ReportedIdentity = {
   readonly clusterId: bigint;
   /** The peer URLs of all its members; undefined if it is a learner or requires a login. */
   readonly peerUrls: readonly string[] | undefined;
@@ -23,7 +23,7 @@ export class ForeignServerError extends Error {
 /** Returns why the responder cannot be the expected member, or undefined if it can be. */
 export function foreignReason(
   expected: ExpectedMember,
-  { clusterId, peerUrls }: ShownIdentity,
+  { clusterId, peerUrls }: ReportedIdentity,
 ): string | undefined {
   const who = `a foreign etcd (cluster ${clusterId.toString(16)})`;
   if (expected.clusterId !== undefined && expected.clusterId !== clusterId) {
@@ -44,7 +44,7 @@ function isSamePlace(one: string, other: string): boolean {
  * Throws unless the identity is proven. The cluster id must match if it is known, the member list
  * must contain our peer URL if it is shown, and at least one of the two must be available.
  */
-export function requireProof(expected: ExpectedMember, shown: ShownIdentity): void {
+export function verifyIdentity(expected: ExpectedMember, shown: ReportedIdentity): void {
   const reason = foreignReason(expected, shown);
   if (reason !== undefined) throw new ForeignServerError(reason);
   if (expected.clusterId === undefined && shown.peerUrls === undefined) {
@@ -61,6 +61,6 @@ export function expectedClusterId(
   cluster: EtcdCluster,
   restored: RestoredStatus | undefined,
 ): bigint | undefined {
-  const id = formedId(cluster) || (restored?.clusterID ?? '');
+  const id = formedClusterId(cluster) || (restored?.clusterID ?? '');
   return id === '' ? undefined : BigInt(`0x${id}`);
 }

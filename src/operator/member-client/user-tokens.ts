@@ -144,13 +144,13 @@ function isLearners(error: unknown): boolean {
  * Whether the call was refused, without effect, for a missing or stale token. For a call without a
  * token, etcd may also have treated the certificate's name as a user.
  */
-export function wantsLogin(error: unknown, token: string | undefined): boolean {
+export function needsNewToken(error: unknown, token: string | undefined): boolean {
   if (mentions(error, 'UserEmpty', 'InvalidAuthToken', 'AuthOldRevision')) return true;
   return token === undefined && mentions(error, 'PermissionDenied', 'UserNotFound');
 }
 
 /** Whether the member refused a call that had no user, or a user without the needed rights. */
-export function asksForUser(error: unknown): boolean {
+export function isAccessDenied(error: unknown): boolean {
   return mentions(error, 'UserEmpty', 'PermissionDenied', 'InvalidAuthToken', 'UserNotFound');
 }
 
@@ -159,7 +159,7 @@ export function asksForUser(error: unknown): boolean {
  * during an election, does not show that.
  */
 export function isAuthRefusal(error: unknown): boolean {
-  if (!asksForUser(error)) return false;
+  if (!isAccessDenied(error)) return false;
   const { cause } = error as Error;
   const { code } = (cause ?? {}) as { readonly code?: unknown };
   return code !== status.UNAVAILABLE && code !== status.DEADLINE_EXCEEDED;

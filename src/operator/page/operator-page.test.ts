@@ -6,7 +6,7 @@ import { silentLog } from '../../base/log.ts';
 import type { OperatorState } from '../../base/page/operator-state.ts';
 import type { Condition, EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { type OperatorPageSource, operatorPage, pageStateOf } from './operator-page.ts';
-import { RememberingRecorder } from './recent-events.ts';
+import { RecentEventRecorder } from './recent-events.ts';
 
 const clock = new ManualClock();
 const browser = { accept: 'text/html,*/*;q=0.8' };
@@ -79,7 +79,7 @@ test('only clients that ask for HTML get the page, and its data is built once a 
 
 test('the last twenty events are kept, a recurring one only once', async () => {
   const client = { create: async (_: unknown, made: object) => made, mergePatch: async () => ({}) };
-  const events = new RememberingRecorder(client, 'test', clock, silentLog);
+  const events = new RecentEventRecorder(client, 'test', clock, silentLog);
   const cluster = clusterOf({});
   for (let at = 0; at < 60; at += 1) {
     const message = at % 2 === 0 ? 'again and again' : `event ${at}`;

@@ -7,7 +7,7 @@ import type { EventNote } from '../runner/platform.ts';
 const kept = 20;
 
 /** An event recorder that also keeps the latest events for the operator's page. */
-export class RememberingRecorder extends EventRecorder {
+export class RecentEventRecorder extends EventRecorder {
   readonly #clock: Clock;
   readonly #recent: ShownEvent[] = [];
 

@@ -1,8 +1,8 @@
 import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { given } from '../api/schema.ts';
+import { activeRestore } from '../core/active-restore.ts';
 import type { VolumePlan } from '../core/member-plan.ts';
-import { openRestore } from '../core/open-restore.ts';
 import { addedRecord } from './added-metadata.ts';
 import { annotationKeys, memberLabels, ownerReference } from './labels.ts';
 import { freeClaimName } from './names.ts';
@@ -19,7 +19,7 @@ export function memberVolumePlan(
   return {
     memberName: member,
     name: freeClaimName(member, taken),
-    replaces: openRestore(cluster)?.replaces,
+    replaces: activeRestore(cluster)?.replaces,
     accessModes,
     storageClassName,
     sizeRequest: volumeSizeRequest,

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterOf, planOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { readRestored } from '../core/observed/restore.ts';
-import { borrowsIdentity, founderHash } from './founder-restore.ts';
-import { memberStatefulSet, settlingPatch } from './member-stateful-set.ts';
+import { founderHash, usesRestoreIdentity } from './founder-restore.ts';
+import { memberStatefulSet, steadyStatePatch } from './member-stateful-set.ts';
 
 const destination = { pvc: { claimName: 'backups' }, prefix: 'main' };
 const source = {
@@ -44,14 +44,15 @@ test("a founder borrows Azure's label for an identity, and is restarted without 
   const plan = { ...planOf(fromAzure, 'main-0', ['main-0']), restore };
   const labels = memberStatefulSet(fromAzure, plan).spec?.template.metadata?.labels;
   assert.equal(labels?.['azure.workload.identity/use'], 'true');
-  assert.ok(borrowsIdentity(founderHash('hash', restore)));
+  assert.ok(usesRestoreIdentity(founderHash('hash', restore)));
 });
 
 test('a founder that settles forgets the backup, its volume and its Secret', () => {
   const before = structuredClone(founder);
   const target = before as unknown as Record<string, unknown>;
   before.metadata = { ...before.metadata, uid: 'uid' };
-  for (const operation of settlingPatch(before) as readonly Operation[]) apply(target, operation);
+  for (const operation of steadyStatePatch(before) as readonly Operation[])
+    apply(target, operation);
   const spec = before.spec?.template.spec;
   assert.deepEqual(spec?.initContainers, []);
   assert.doesNotMatch(JSON.stringify(spec), /saver/);

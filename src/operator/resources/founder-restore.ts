@@ -4,15 +4,15 @@ import { rootSecretKey } from '../api/cluster/users.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { PodAdditions } from '../api/pod-fields.ts';
 import type { MemberPlan } from '../core/member-plan.ts';
-import { backupPlace } from './backup-place.ts';
 import { contentHash } from './content-hash.ts';
+import { destinationAccess } from './destination-access.ts';
 import { literal, literalVariable } from './literal-text.ts';
 import { initialClusterText } from './server-flags.ts';
 
 export const restoreContainerName = 'restore';
 const scratchVolume = 'restore-scratch';
 /** The revision bump; it puts the restored cluster ahead of what old clients have seen. */
-export const revisionsAhead = 1_000_000_000;
+export const revisionBump = 1_000_000_000;
 
 /** Identifies a source, to detect that the manifest has changed it. */
 export function restoreHash({ place, name, point, identity, pod }: RestoreSource): string {
@@ -30,7 +30,7 @@ const suffixes = { pod: '-restoring', source: '-restored' };
 export function founderHash(templateHash: string, source: RestoreSource | undefined): string {
   if (source === undefined || !('place' in source.place)) return templateHash;
   const { serviceAccountName, volumes, sidecars } = source.pod ?? {};
-  const podMetadata = borrowedMetadata(source);
+  const podMetadata = restoreOnlyMetadata(source);
   if (serviceAccountName ?? podMetadata ?? volumes ?? sidecars) return templateHash + suffixes.pod;
   const { place } = source.place;
   const needsObjects =
@@ -39,21 +39,21 @@ export function founderHash(templateHash: string, source: RestoreSource | undefi
 }
 
 /** The labels and annotations that a founder's pod has for its restore only. */
-export function borrowedMetadata(source: RestoreSource | undefined) {
+export function restoreOnlyMetadata(source: RestoreSource | undefined) {
   const own = source?.pod?.podMetadata;
-  const needed = source && 'place' in source.place ? backupPlace(source.place).labels : {};
+  const needed = source && 'place' in source.place ? destinationAccess(source.place).labels : {};
   return Object.keys(needed).length === 0 ? own : { ...own, labels: { ...needed, ...own?.labels } };
 }
 
-export function withoutBorrowing(templateHash: string): string {
+export function withoutRestoreSuffix(templateHash: string): string {
   return templateHash.replace(suffixes.pod, '').replace(suffixes.source, '');
 }
 
-export function isBorrowing(templateHash: string): boolean {
-  return withoutBorrowing(templateHash) !== templateHash;
+export function hasRestoreSettings(templateHash: string): boolean {
+  return withoutRestoreSuffix(templateHash) !== templateHash;
 }
 
-export function borrowsIdentity(templateHash: string): boolean {
+export function usesRestoreIdentity(templateHash: string): boolean {
   return templateHash.endsWith(suffixes.pod);
 }
 
@@ -91,7 +91,7 @@ export function restoreFlags(
     `--initial-cluster-state=${place.state}`,
     `--initial-cluster-token=${bootstrap.initialClusterToken}`,
     // The bump and the compaction force watchers and caches to resync.
-    `--bump-revision=${revisionsAhead}`,
+    `--bump-revision=${revisionBump}`,
     ...(restore?.bumpFrom === undefined ? [] : [`--bump-from=${restore.bumpFrom}`]),
     '--mark-compacted',
     `--result-file=${place.resultFile}`,
@@ -131,7 +131,7 @@ export function restorePart(
   if (restore === undefined || !('place' in restore.place)) {
     return { initContainers: [], volumes: [] };
   }
-  const place = backupPlace(restore.place);
+  const place = destinationAccess(restore.place);
   const source = [...sourceArguments(place.location, restore), ...place.flags].map(literal);
   const resultFile = '/dev/termination-log';
   const flags = restoreFlags(plan, { dataDir, state: `$(${state.name})`, resultFile });

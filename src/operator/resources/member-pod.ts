@@ -12,7 +12,7 @@ import type {
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { MemberPlan } from '../core/member-plan.ts';
 import { founderPasswordPart } from './founder-password.ts';
-import { borrowedMetadata, restoreContainerName, restorePart } from './founder-restore.ts';
+import { restoreContainerName, restoreOnlyMetadata, restorePart } from './founder-restore.ts';
 import {
   annotationKeys,
   clusterSelector,
@@ -38,7 +38,7 @@ const terminationGracePeriodSeconds = 30;
 
 export function memberPodTemplate(cluster: EtcdCluster, plan: MemberPlan): V1PodTemplateSpec {
   const { metadata } = plan.podTemplate;
-  const borrowed = borrowedMetadata(plan.restore);
+  const borrowed = restoreOnlyMetadata(plan.restore);
   return {
     metadata: {
       labels: { ...metadata.labels, ...borrowed?.labels, ...memberLabels(cluster, plan.name) },

@@ -87,7 +87,7 @@ export function commandHash(container: V1Container | undefined): string {
  * and a founder's so that it joins instead of bootstrapping. Empty if both hold. All other fields
  * stay, including those that an earlier release rendered differently.
  */
-export function settlingPatch({ metadata, spec }: V1StatefulSet): readonly object[] {
+export function steadyStatePatch({ metadata, spec }: V1StatefulSet): readonly object[] {
   const key = annotationKeys.initialClusterState;
   const hold = [
     { op: 'test', path: '/metadata/uid', value: metadata?.uid },

@@ -5,8 +5,8 @@ import { clusterOf, planOf } from '../../../test/support/operator/operator-fixtu
 import type { RestoreSource } from '../api/cluster/restore.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { trialJob } from '../features/backup/trial-job.ts';
-import { founderHash, isBorrowing } from './founder-restore.ts';
-import { memberStatefulSet, settlingPatch } from './member-stateful-set.ts';
+import { founderHash, hasRestoreSettings } from './founder-restore.ts';
+import { memberStatefulSet, steadyStatePatch } from './member-stateful-set.ts';
 
 const additions = (name: string) => ({
   serviceAccountName: name,
@@ -55,12 +55,12 @@ test('a restore and its trial get those of the restore, with the sidecars first'
 test('a founder that has borrowed only a sidecar is restarted without it', () => {
   const { sidecars } = additions('lent');
   const cluster = clusterOf({ bootstrap: { restore: { destination, sidecars } } });
-  assert.ok(isBorrowing(founderHash('hash', sourceOf(cluster))));
+  assert.ok(hasRestoreSettings(founderHash('hash', sourceOf(cluster))));
 });
 
 test('a restored founder keeps the account of its template', () => {
   const podTemplate = { spec: { serviceAccountName: 'own' } };
-  const patch = settlingPatch(
+  const patch = steadyStatePatch(
     founder(clusterOf({ podTemplate, bootstrap: { restore: { destination } } })),
   );
   assert.match(JSON.stringify(patch), /initContainers/);

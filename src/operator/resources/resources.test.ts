@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { stringify } from 'yaml';
 import { clusterOf, hashOf, planOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { assertGolden } from '../../../test/support/text/golden.ts';
-import { memberImage, presentImage } from '../core/template/image.ts';
+import { currentImage, memberImage } from '../core/template/image.ts';
 import { disruptionBudget } from '../features/membership/disruption-budget.ts';
 import { clientService, peerService } from '../features/membership/services.ts';
 import { memberVolumeClaim, memberVolumePlan } from './claim.ts';
@@ -163,7 +163,7 @@ test('what a cluster runs stays, whatever image the operator has, until the spec
 
 test('members in mid-rollout converge on one image', () => {
   const present = (...images: string[]): string | undefined =>
-    presentImage(images.map((image, ordinal) => ({ image, ordinal })));
+    currentImage(images.map((image, ordinal) => ({ image, ordinal })));
   assert.equal(present(), undefined);
   assert.equal(present('a', 'b', 'b'), 'b');
   assert.equal(present('a', 'b'), 'a');

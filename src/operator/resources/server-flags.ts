@@ -7,7 +7,7 @@ import {
 } from '../core/member-plan.ts';
 
 /** Where a process listens and keeps its data; a pod and `etcd-ts up` differ only here. */
-export type ServerPlace = {
+export type ServerLocation = {
   readonly dataDir: string;
   /** The TLS stage of the plan decides the schemes of these two. */
   readonly listenPeerUrl: string;
@@ -22,7 +22,7 @@ export type ServerPlace = {
 export function serverFlags(
   plan: Pick<MemberPlan, 'name' | 'bootstrap' | 'peerUrl' | 'clientUrl' | 'etcdOptions'> &
     Partial<MemberPlan>,
-  place: ServerPlace,
+  place: ServerLocation,
 ): readonly string[] {
   const { bootstrap } = plan;
   const metrics = place.listenMetricsUrl;

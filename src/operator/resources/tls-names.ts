@@ -67,7 +67,7 @@ export function certifiedHosts(
 }
 
 /** Annotations on those Secrets (secret-plan.ts). */
-export const secretNotes = Object.freeze({
+export const secretAnnotations = Object.freeze({
   changed: 'etcd-ts.dev/trust-changed',
   recipe: 'etcd-ts.dev/certificate',
   trust: 'etcd-ts.dev/authorities',

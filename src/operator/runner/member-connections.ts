@@ -15,7 +15,7 @@ import { type ClientOf, MemberClient } from '../member-client/member-client.ts';
 import type { MemberCredentials } from '../member-client/member-credentials.ts';
 import type { ExpectedMember } from '../member-client/member-identity.ts';
 import type { UserTokens } from '../member-client/user-tokens.ts';
-import { isInDoubt, observeMembers } from './observe-members.ts';
+import { mayHaveTimedOut, observeMembers } from './observe-members.ts';
 import type { MemberTarget } from './platform.ts';
 import { peerListOf, publicReportOf } from './public-endpoints.ts';
 
@@ -123,7 +123,7 @@ export class MemberConnections {
       });
       const asked = await withStalls(this.#options.clock, () => observeMembers(members));
       const views = asked.result.filter((_, at) => !members[at]?.isSilent);
-      if (asked.stalledMs > STALL.msMax && views.some(isInDoubt)) continue;
+      if (asked.stalledMs > STALL.msMax && views.some(mayHaveTimedOut)) continue;
       for (const view of views) if (view.kind === 'reported') this.#streams.redial(view.memberName);
       this.#views = this.#stores.follow(members, this.#compactions.follow(asked.result));
       return;

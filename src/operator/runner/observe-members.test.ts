@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { steadyReason } from './observe-members.ts';
+import { stableErrorText } from './observe-members.ts';
 
 const unconnected = '14 UNAVAILABLE: No connection established. Last error:';
 
@@ -19,6 +19,6 @@ test("a silent member's reason has neither times nor gRPC's own words", () => {
       'cannot be reached: certificate has expired',
     ],
   ] as const) {
-    assert.equal(steadyReason(Object.assign(new Error(text), { code })), expected);
+    assert.equal(stableErrorText(Object.assign(new Error(text), { code })), expected);
   }
 });

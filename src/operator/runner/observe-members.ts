@@ -4,7 +4,7 @@ import { loadingMessage } from '../../etcd/errors.ts';
 import { alarmsIn } from '../core/alarms.ts';
 import type { MemberList, MemberReport, MemberView } from '../core/observed.ts';
 import type { MemberClient } from '../member-client/member-client.ts';
-import { asksForUser, isAuthRefusal } from '../member-client/user-tokens.ts';
+import { isAccessDenied, isAuthRefusal } from '../member-client/user-tokens.ts';
 import { maybeLeaderless, type PeerList, publicReportOf } from './public-endpoints.ts';
 
 type AskedMember = {
@@ -25,7 +25,7 @@ export function observeMembers(members: readonly AskedMember[]): Promise<readonl
 }
 
 /** Whether a timeout may have shaped this view. */
-export function isInDoubt(view: MemberView): boolean {
+export function mayHaveTimedOut(view: MemberView): boolean {
   if (view.kind !== 'reported') return view.kind === 'unreachable' && !view.isRefused;
   return !view.report.isLearner && view.report.memberList?.isConfirmed !== true;
 }
@@ -63,11 +63,11 @@ async function viewOf({
     }
     // A member lets a call wait if its token is from a log entry that the member lacks.
     const isLate = (error as { readonly code?: unknown }).code === grpcStatus.DEADLINE_EXCEEDED;
-    const mayLackLogin = asksForUser(error) || (isLate && client.hasUser);
+    const mayLackLogin = isAccessDenied(error) || (isLate && client.hasUser);
     const shown = mayLackLogin ? await maybeLeaderless(probes) : undefined;
     const view = unreachable(memberName, error);
     // A starting member opens its client port only after it has heard from a leader.
-    const isThere = shown !== undefined || asksForUser(error) || view.isRefused;
+    const isThere = shown !== undefined || isAccessDenied(error) || view.isRefused;
     const own = isThere ? await readPeerPort?.() : undefined;
     const peerUrls = own?.members.flatMap((member) => member.peerUrls);
     if (shown === undefined) return { ...view, peerUrls };
@@ -105,7 +105,7 @@ function unreachable(
   return {
     kind: 'unreachable',
     memberName,
-    reason: steadyReason(error),
+    reason: stableErrorText(error),
     isRefused: isRefused(error),
   };
 }
@@ -116,7 +116,7 @@ function isRefused(error: unknown): boolean {
 }
 
 /** gRPC's texts have times and durations, which would rewrite the status in every pass. */
-export function steadyReason(error: unknown): string {
+export function stableErrorText(error: unknown): string {
   const text = messageOf(error);
   const { code } = error as { readonly code?: unknown };
   if (code === grpcStatus.DEADLINE_EXCEEDED) return lateReason;

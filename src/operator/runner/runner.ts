@@ -20,7 +20,7 @@ import type { ObservedAccess } from '../core/observed/users.ts';
 import type { Observed } from '../core/observed.ts';
 import { remediesOf } from '../core/operations/remedy.ts';
 import type { Parts, ReconcileResult } from '../core/pass.ts';
-import { standstillOf } from '../core/state.ts';
+import { haltReasonOf } from '../core/state.ts';
 import { blockedStatus, type Obstacle } from '../core/status.ts';
 import type { ReconcileSettings, StepInput } from '../core/step.ts';
 import { planFailover } from '../features/failover/forget-dead-leader.ts';
@@ -40,11 +40,11 @@ import { type ExpectedMember, expectedClusterId } from '../member-client/member-
 import type { OperatorMetrics } from '../metrics.ts';
 import { reconcile } from '../reconcile.ts';
 import { peerSecretName } from '../resources/tls-names.ts';
+import { BlockedBackoff, mayIdle } from './idle.ts';
 import { executeMemberAction } from './member-actions.ts';
 import { type ConnectionOptions, MemberConnections, type Members } from './member-connections.ts';
 import { inPass } from './pass-log.ts';
 import type { Platform, PlatformObserved, Snapshot } from './platform.ts';
-import { BlockedPace, mayRest } from './rest.ts';
 
 export type RunnerOptions = {
   readonly platform: Platform;
@@ -74,7 +74,7 @@ const AFTER_ACTION_MS = 50;
 /** etcd wants all members to have been connected for five seconds before the next change. */
 const NOT_YET_MS = 500;
 /** Retry intervals for a blocked cluster; watches wake the operator earlier. */
-export const OBSTACLE_MS = { passing: 1_000, lasting: 15_000 };
+export const BLOCKED_RETRY_MS = { passing: 1_000, lasting: 15_000 };
 /** A Secret that could not be written is left alone this long, so that later steps can run. */
 const SECRET_RETRY_MS = 30_000;
 
@@ -98,7 +98,7 @@ export class Runner {
   readonly #failovers: Failovers;
   readonly #lateWrites: LateWrites;
   readonly #storeWork: StoreWork;
-  readonly #pace = new BlockedPace();
+  readonly #pace = new BlockedBackoff();
   readonly #outdatedPods = new OutdatedPods();
   readonly #certificate = new OperatorCertificate();
   readonly #peerCertificate = new OperatorCertificate(peerSecretName);
@@ -192,7 +192,7 @@ export class Runner {
       // A pass that follows another closely may not have read everything anew.
       const isSettled = waitMs === stableWaitMs && startedMs - this.#passedMs >= freshMs;
       const isCalm = rests && isSettled && this.connections.isCalm && !this.#users.isBehind(this);
-      if (!isCalm || !mayRest(input, result, (later) => reconcile(later, parts))) return waitMs;
+      if (!isCalm || !mayIdle(input, result, (later) => reconcile(later, parts))) return waitMs;
       return restMaxMs - plainRandom.below(restMaxMs - restMinMs);
     } finally {
       this.#storeWork.releaseUnused();
@@ -214,7 +214,7 @@ export class Runner {
     const declared = this.#options.platform.declared();
     if (cluster.spec.auth !== undefined) await this.access.readSecrets(cluster, declared);
     await this.#connect(declared);
-    return OBSTACLE_MS.lasting;
+    return BLOCKED_RETRY_MS.lasting;
   }
 
   /** Writes the status of a cluster that cannot be reconciled, and resolves to the retry delay. */
@@ -229,7 +229,7 @@ export class Runner {
     if (isWritten && !isPassing && (before?.reason !== reason || before.message !== message)) {
       await platform.record(cluster, { type: 'Warning', reason, message });
     }
-    return isPassing ? OBSTACLE_MS.passing : OBSTACLE_MS.lasting;
+    return isPassing ? BLOCKED_RETRY_MS.passing : BLOCKED_RETRY_MS.lasting;
   }
 
   /** The platform has seen a change, which may be the leader's death. */
@@ -324,7 +324,7 @@ export class Runner {
     try {
       // Outside Kubernetes no pod mounts a connection Secret.
       const forPods = this.#options.settings.operatorNamespace === undefined ? undefined : ports;
-      if (access && !standstillOf(this.cluster)) await this.#users.tell(this, access, forPods);
+      if (access && !haltReasonOf(this.cluster)) await this.#users.tell(this, access, forPods);
       return access;
     } catch (error) {
       this.#options.log.warn('could not update the status of users and roles', {
@@ -473,7 +473,7 @@ export class Runner {
 
   /** A kubelet that still reaches the member undoes a mark, so marks are spaced. */
   #unready(input: StepInput): readonly UnreadyAction[] {
-    if (standstillOf(input.cluster) || (this.#options.marks?.underWay ?? 0) >= MARKS_MAX) return [];
+    if (haltReasonOf(input.cluster) || (this.#options.marks?.underWay ?? 0) >= MARKS_MAX) return [];
     for (const [uid, untilMs] of this.#marked) if (untilMs <= input.nowMs) this.#marked.delete(uid);
     return planUnready(input).filter(({ instanceUid }) => !this.#marked.has(instanceUid));
   }

@@ -1,8 +1,8 @@
 /** What people do to a cluster's users, and what must hold once they stop. */
 import assert from 'node:assert/strict';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
+import { operatorSecret, rootSecret } from '../../../src/operator/features/users/desired-access.ts';
 import type { Declared } from '../../../src/operator/features/users/parse-declared.ts';
-import { operatorSecret, rootSecret } from '../../../src/operator/features/users/wanted-access.ts';
 import type { World } from './world.ts';
 
 const clusterRef = { name: 'main' };

@@ -4,7 +4,7 @@ import type { V1Secret } from '@kubernetes/client-node';
 import type { Random } from '../../../src/base/random.ts';
 import { replaceCaAnnotation } from '../../../src/operator/api/cluster/tls.ts';
 import { readCertificates } from '../../../src/operator/features/tls/certificate-text.ts';
-import { askedToReplace, caIds } from '../../../src/operator/features/tls/trust-record.ts';
+import { caIds, caIdsToReplace } from '../../../src/operator/features/tls/trust-record.ts';
 import { chance, pick } from './draw.ts';
 import type { World } from './world.ts';
 
@@ -71,7 +71,7 @@ export function changeAuthorities(world: World, random: Random): void {
 
 /** At rest the members trust no CA that was removed, or that the annotation names. */
 export function checkAuthorities(world: World): void {
-  const gone = [...historyOf(world).removed, ...askedToReplace(world.cluster)];
+  const gone = [...historyOf(world).removed, ...caIdsToReplace(world.cluster)];
   for (const surface of ['peer', 'client'] as const) {
     if (world.cluster.spec.tls?.[surface] === undefined) continue;
     const trusted = trustedBy(world.api.get('Secret', membersSecrets[surface]));

@@ -12,13 +12,13 @@ import type { MemberCalls } from '../../../src/operator/member-client/member-cli
 import type { UserCredentials } from '../../../src/operator/member-client/member-credentials.ts';
 import {
   foreignReason,
-  requireProof,
+  verifyIdentity,
 } from '../../../src/operator/member-client/member-identity.ts';
 import {
-  asksForUser,
+  isAccessDenied,
   isAuthRefusal,
   isWrongPassword,
-  wantsLogin,
+  needsNewToken,
 } from '../../../src/operator/member-client/user-tokens.ts';
 import type {
   ConnectionOptions,
@@ -169,7 +169,7 @@ export class WorldMembers implements Members {
       change: async (method, request) => {
         const expected = this.#options.expected(name);
         if (expected === undefined) throw new Error('no member is expected at this address');
-        requireProof(expected, this.#identity());
+        verifyIdentity(expected, this.#identity());
         const isLong = /\/(Compact|Defragment)$/.test(method.path);
         const response = await call(method, request, 'write');
         if (isLong) await this.#world.store.slowDisk;
@@ -217,7 +217,7 @@ export class WorldMembers implements Members {
         this.#world.auth.requireRoot(token, instance.uid);
         return instance;
       } catch (error) {
-        if (user === undefined || logins === 8 || !wantsLogin(error, token)) throw error;
+        if (user === undefined || logins === 8 || !needsNewToken(error, token)) throw error;
         const logIn = (one: UserCredentials) =>
           this.#logIn(one, this.#isLearner(instance.memberId));
         await tokens.renew(user, token, logIn).catch((cause: unknown) => {
@@ -283,7 +283,7 @@ export class WorldMembers implements Members {
     try {
       await this.#enter(memberName);
     } catch (error) {
-      if (!asksForUser(error)) throw error;
+      if (!isAccessDenied(error)) throw error;
       this.#world.isLoginRefused ||= isAuthRefusal(error);
       const shown = this.#publicReport(report);
       // Status and the member list need a user, but no role.

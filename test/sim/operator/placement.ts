@@ -2,7 +2,7 @@
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { replaceAnnotation } from '../../../src/operator/core/operations/remedy.ts';
-import { isUnderWay } from '../../../src/operator/core/template/last-good.ts';
+import { isRollingOut } from '../../../src/operator/core/template/last-good.ts';
 import { hostLabel, type Node, zoneLabel } from './nodes.ts';
 import { quorum } from './objects.ts';
 import { isRepelling, reaches, takes } from './scheduler.ts';
@@ -27,7 +27,7 @@ export function hasNeedlessMajority(world: World): boolean {
   const { spec, status } = world.cluster;
   const { nodeSelector = {} } = spec.podTemplate.spec;
   const present = workload?.pod.spec;
-  const isObeyed = isUnderWay(status?.update) || !status?.lastGoodTemplate;
+  const isObeyed = isRollingOut(status?.update) || !status?.lastGoodTemplate;
   const next = present && isObeyed ? { ...present, nodeSelector } : present;
   const open = [...world.nodes.all.values()].filter((one) => takes(one, next));
   return [hostLabel, zoneLabel].some((label) => {

@@ -10,7 +10,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
-import { withCarriedSpec } from '../../../src/operator/features/takeover/carried-spec.ts';
+import { withInheritedSpec } from '../../../src/operator/features/takeover/inherited-spec.ts';
 import { volumeRefusal } from './admission.ts';
 import type { Fact } from './facts.ts';
 import type { Listed } from './objects.ts';
@@ -19,7 +19,7 @@ import type { World } from './world.ts';
 
 export function judgeStatus(world: World, status: EtcdClusterStatus): void {
   const { status: before } = world.cluster;
-  const { spec } = withCarriedSpec({ ...world.cluster, status: before ?? status });
+  const { spec } = withInheritedSpec({ ...world.cluster, status: before ?? status });
   // Before and after a takeover, the cluster that serves is not this EtcdCluster's.
   if (before?.takeover?.phase === 'GivenBack') return;
   const isAdopting = spec.bootstrap?.adopt !== undefined && world.workloads.size === 0;

@@ -15,7 +15,7 @@ import {
   objectPath,
   type Resource,
 } from '../../../src/operator/kubernetes-client/resources.ts';
-import { rightsOf } from '../../../tools/chart-rights.ts';
+import { permissionsOf } from '../../../tools/chart-rights.ts';
 import { groupOf, ownerRights } from './owner-rights.ts';
 
 let chartRights: ReadonlySet<string> | undefined;
@@ -241,7 +241,7 @@ export class FakeApiServer {
       before,
       object,
     );
-    const lacking = needed.find((right) => !(chartRights ??= rightsOf()).has(right));
+    const lacking = needed.find((right) => !(chartRights ??= permissionsOf()).has(right));
     if (lacking) throw new KubernetesError(403, 'Forbidden', `setting owners needs ${lacking}`);
     return structuredClone(this.store(resource, object)) as T;
   }

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
 import type { Action } from '../../../src/operator/core/action.ts';
+import { formedClusterId } from '../../../src/operator/core/active-restore.ts';
 import type { Observed } from '../../../src/operator/core/observed.ts';
-import { formedId } from '../../../src/operator/core/open-restore.ts';
 import type { ReconcileResult } from '../../../src/operator/core/pass.ts';
 import { disruptionBudget } from '../../../src/operator/features/membership/disruption-budget.ts';
 import { clientService, peerService } from '../../../src/operator/features/membership/services.ts';
@@ -24,16 +24,18 @@ export const formed = { status: { clusterID: 'c1' } } as const;
 /** Up-to-date services and budget, so that a row shows only the actions it is about. */
 export function settled(cluster: EtcdCluster, voters: number): Observed['objects'] {
   const budget = disruptionBudget(cluster, Math.max(voters, cluster.spec.size));
-  return [peerService(cluster), clientService(cluster, formedId(cluster) !== ''), budget].map(
-    (object) => ({
-      kind: object.kind ?? '',
-      name: object.metadata?.name ?? '',
-      uid: 'uid',
-      hash: contentHash(object),
-      content: object,
-      isBeingDeleted: false,
-    }),
-  );
+  return [
+    peerService(cluster),
+    clientService(cluster, formedClusterId(cluster) !== ''),
+    budget,
+  ].map((object) => ({
+    kind: object.kind ?? '',
+    name: object.metadata?.name ?? '',
+    uid: 'uid',
+    hash: contentHash(object),
+    content: object,
+    isBeingDeleted: false,
+  }));
 }
 
 export function run(

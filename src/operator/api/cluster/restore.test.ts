@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { accepted, refusal } from '../../../../test/support/operator/spec-fields.ts';
-import { foundingToken, openRestore } from '../../core/open-restore.ts';
+import { activeRestore, initialClusterToken } from '../../core/active-restore.ts';
 import { restoreFields } from './restore.ts';
 
 const destination = { s3: { bucket: 'backups' } };
@@ -38,10 +38,10 @@ test('a restore is open while it names the recorded cluster and its trial has pa
   const source = clusterOf(spec).spec.restore ?? assert.fail('it was not read');
   const restoring = { replaces: 'c1', source };
   const given = (clusterID: string) => clusterOf(spec, { status: { clusterID, restoring } });
-  const isOpen = (clusterID: string): boolean => openRestore(given(clusterID)) !== undefined;
+  const isOpen = (clusterID: string): boolean => activeRestore(given(clusterID)) !== undefined;
   assert.deepEqual(['c1', 'c2', ''].map(isOpen), [true, false, false]);
-  assert.equal(openRestore(clusterOf(spec, { status: { clusterID: 'c1' } })), undefined);
-  const tokenOf = (clusterID: string) => foundingToken(given(clusterID));
+  assert.equal(activeRestore(clusterOf(spec, { status: { clusterID: 'c1' } })), undefined);
+  const tokenOf = (clusterID: string) => initialClusterToken(given(clusterID));
   assert.notEqual(tokenOf('c1'), tokenOf('c2'), 'the ids that come of it are other ones');
 });
 

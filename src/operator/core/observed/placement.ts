@@ -2,7 +2,7 @@ import type { V1Node, V1NodeSelectorTerm, V1Taint } from '@kubernetes/client-nod
 
 export type ObservedPlacement = {
   /** What is left of the members' claims. Read only while none of them has its own. */
-  readonly leftVolumes?: readonly LeftVolume[] | undefined;
+  readonly deletedClaims?: readonly DeletedClaim[] | undefined;
   /** All nodes, by name; undefined where they may not be read. No node then counts as failed. */
   readonly nodes?: ReadonlyMap<string, ObservedNode> | undefined;
   /** By volume id, the nodes that can reach it; no terms means all. A missing entry is unknown. */
@@ -35,7 +35,7 @@ export function readNode({ metadata, spec, status }: V1Node): ObservedNode {
 }
 
 /** A member's deleted claim, whose data may still exist. */
-export type LeftVolume =
+export type DeletedClaim =
   | { readonly kind: 'retained'; readonly claimName: string; readonly volumeName: string }
   /** A person has created the claim again. The member shows whether it has the data. */
   | { readonly kind: 'recreated'; readonly claimName: string };

@@ -16,7 +16,7 @@ export type Survey = Pick<
 >;
 
 /** A change that has failed. It rests between attempts, so that other steps can run. */
-type Failure = { readonly why: string; readonly forMs: number; readonly isResting: boolean };
+type Failure = { readonly why: string; readonly forMs: number; readonly isBackingOff: boolean };
 
 type WrittenSpec = {
   readonly restore?: { readonly replaces?: string };

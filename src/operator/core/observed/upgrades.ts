@@ -6,7 +6,7 @@ export type UpdateBackup = {
 };
 
 /** What the manifest asks for. While that is held back, the pass sees the last good spec instead. */
-export type AskedUpdate = {
+export type RequestedUpdate = {
   readonly specHash: string;
   readonly isHeld: boolean;
   readonly isNewImage: boolean;

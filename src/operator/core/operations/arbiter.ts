@@ -7,7 +7,7 @@ import { isoSeconds, sentences } from '../../api/conditions.ts';
 import type { Action } from '../action.ts';
 import { event } from '../action.ts';
 import { reconcileLimits } from '../limits.ts';
-import { vetted } from '../refusals.ts';
+import { withKnownRefusals } from '../refusals.ts';
 import { hasQuorum, isServing, recordedVoters, voters } from '../state.ts';
 import type { PlanInput, StepOutcome } from '../step.ts';
 import { describeOutcome, proceed } from '../step.ts';
@@ -16,7 +16,7 @@ import type { OperationRequest, Subject } from './request.ts';
 import { operationsIn, operationTable, subjectOf } from './request.ts';
 import { isFenced, sizeRequests } from './size.ts';
 
-export type Ruling = {
+export type ArbiterResult = {
   readonly outcome: StepOutcome;
   readonly operation?: Operation | undefined;
   readonly queuedOperations?: readonly Operation[] | undefined;
@@ -39,7 +39,7 @@ const placeOf = ({ kind, rank = kind }: OperationRequest) => ranks.indexOf(rank)
  * The most urgent request that can go on has the turn. One that is blocked, refused or overdue lets
  * the next pass, which may be its cure. That is safe in any order, because each asks the gate.
  */
-export function arbitrate(input: PlanInput, asked: readonly OperationRequest[]): Ruling {
+export function arbitrate(input: PlanInput, asked: readonly OperationRequest[]): ArbiterResult {
   // A fence keeps every other operation off its member.
   const entries = asked
     .filter(({ kind, member }) => kind === 'Fence' || !isFenced(asked, member))
@@ -153,7 +153,7 @@ function entryOf(input: PlanInput, request: OperationRequest): Entry {
   const isSamePhase = before?.phase === request.phase && !hasMovedOn(input);
   const keptMs = isSamePhase ? Date.parse(before.deadline ?? '') : 0;
   const deadlineMs = keptMs || Math.min(nowMs + limitMs, Date.UTC(9999, 0));
-  return { ...request, outcome: vetted(input, request.outcome), before, deadlineMs };
+  return { ...request, outcome: withKnownRefusals(input, request.outcome), before, deadlineMs };
 }
 
 /** A new manifest, and a member that has come, gone or got its vote, give every operation its time again. */
@@ -205,13 +205,13 @@ function queueOf(input: PlanInput, entries: readonly Entry[], running: Operation
   // Without a quorum no member is listed, so nothing is requested for it. That only interrupts.
   const interrupted = operationsIn(hasQuorum(state) ? undefined : cluster.status)
     .filter(({ kind, memberID }) => memberID !== undefined && kind !== 'Repair')
-    .map((record) => (cluster.status?.leaderID === '' ? suspended(record) : record));
+    .map((record) => (cluster.status?.leaderID === '' ? withoutDeadline(record) : record));
   return [...waiting, ...interrupted]
     .filter((record) => running === undefined || !isSame(record, running))
     .filter((record, at, all) => all.findIndex((other) => isSame(record, other)) === at);
 }
 
 /** The time in which an operation cannot have its turn does not count against it. */
-export function suspended(operation: Operation): Operation {
+export function withoutDeadline(operation: Operation): Operation {
   return { ...operation, deadline: undefined };
 }

@@ -4,9 +4,9 @@
  */
 import type { Permit } from '../action.ts';
 import { cannotStart } from '../liveness.ts';
-import { isOfOldRevision } from '../member-health.ts';
+import { hasOutdatedRevision } from '../member-health.ts';
 import type { ObservedWorkload } from '../observed.ts';
-import { noNodeFor } from '../scheduling.ts';
+import { reschedulingBlocker } from '../scheduling.ts';
 import type { MemberState } from '../state.ts';
 import { hasQuorum, isServing, ownMembers, quorumOf, voters, withReason } from '../state.ts';
 import type { PlanInput } from '../step.ts';
@@ -67,7 +67,7 @@ export function gate(input: PlanInput, change: Change): string | undefined {
   return undefined;
 }
 
-export function askPermit(
+export function requestPermit(
   input: PlanInput,
   change: Change,
 ): { readonly permit: Permit } | { readonly wait: string } {
@@ -94,7 +94,7 @@ function permitFor(
  * The permit to restart a member that is known not to vote, for which a new template may be the
  * fix. A learner that can start takes its turn like any member.
  */
-export function noVotePermit(member: MemberState): Permit | undefined {
+export function nonVotingPermit(member: MemberState): Permit | undefined {
   if (member.votes !== 'no' || (member.listed?.isLearner && !cannotStart(member))) return undefined;
   return permitFor('NoVote', member.workload);
 }
@@ -104,9 +104,9 @@ export function noVotePermit(member: MemberState): Permit | undefined {
  * covers only an unready pod. A controller that leaves a ready one alone is not working, and would
  * not create the next pod either.
  */
-export function standingPermit({ instance, workload }: MemberState): Permit | undefined {
+export function pendingRestartPermit({ instance, workload }: MemberState): Permit | undefined {
   if (!instance || !workload || instance.isReady) return undefined;
-  return isOfOldRevision(instance, workload) ? permitFor('Restarting', workload) : undefined;
+  return hasOutdatedRevision(instance, workload) ? permitFor('Restarting', workload) : undefined;
 }
 
 export function mayRemove(input: PlanInput, member: MemberState): boolean {
@@ -129,7 +129,10 @@ function mayGrow(present: readonly MemberState[]): boolean {
 /** The operator never has two voters down, even if the quorum could spare them. */
 function otherVotersAreHealthy({ member, others }: Case): string | undefined {
   // Members that only a sidecar keeps unready do vote, and would wait for each other for ever.
-  const ill = others.find((voter) => !voter.health.isHealthy && !(isHeld(voter) && isHeld(member)));
+  const ill = others.find(
+    (voter) =>
+      !voter.health.isHealthy && !(isUnreadyBySidecar(voter) && isUnreadyBySidecar(member)),
+  );
   return ill && `the next member waits for ${withReason(ill)}`;
 }
 
@@ -160,7 +163,7 @@ function mayOvertake({ member, others }: Case, learner: MemberState): boolean {
 
 /** A cordon or a taint spares the running pod, but not its replacement. No rollback would help. */
 function nextPodHasNode({ input, member }: Case): string | undefined {
-  const lack = noNodeFor(input, member);
+  const lack = reschedulingBlocker(input, member);
   if (lack === undefined) return undefined;
   const why =
     lack.cause === 'Taint'
@@ -192,7 +195,7 @@ function quorumSurvivesRemoval({ member, others }: Case): string | undefined {
 }
 
 /** Whether the server runs, and only another container keeps its pod unready. */
-export function isHeld({ liveness: { state, cause }, report }: MemberState): boolean {
+export function isUnreadyBySidecar({ liveness: { state, cause }, report }: MemberState): boolean {
   return state === 'Unready' && cause === 'Pod' && report?.isLoading !== true;
 }
 

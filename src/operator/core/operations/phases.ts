@@ -3,7 +3,7 @@
 import type { Action, Permit } from '../action.ts';
 import { event, workloadNamed } from '../action.ts';
 import { reconcileLimits } from '../limits.ts';
-import { isOverdue } from '../member-health.ts';
+import { isStuckTerminating } from '../member-health.ts';
 import {
   freeNames,
   joiningBootstrap,
@@ -13,13 +13,13 @@ import {
 } from '../member-plans.ts';
 import type { ObservedWorkload } from '../observed.ts';
 import type { ClusterState, MemberState } from '../state.ts';
-import { isInMemory, ownMembers, via, voters, withReason } from '../state.ts';
+import { isInMemory, membersToCall, ownMembers, voters, withReason } from '../state.ts';
 import type { PlanInput, StepOutcome } from '../step.ts';
 import { act, blockedBy, fail, waitFor } from '../step.ts';
 import { isRestartDue } from '../template/data-format.ts';
 import { volumeGrowth } from '../template/volume-growth.ts';
 import type { Change, Exemption } from './gate.ts';
-import { askPermit, exempt, gate, isHeld } from './gate.ts';
+import { exempt, gate, isUnreadyBySidecar, requestPermit } from './gate.ts';
 import type { Turn } from './request.ts';
 
 /** Asks the gate, and lets a leader hand over before it is disturbed in a later pass. */
@@ -30,14 +30,17 @@ export function gated(
   plan: (permit: Permit) => readonly Action[],
 ): StepOutcome {
   const { state } = input;
-  const answer = askPermit(input, change);
+  const answer = requestPermit(input, change);
   if ('wait' in answer) return blockedBy(reason, answer.wait);
   const actions = plan(answer.permit);
   if (change.kind === 'add' || !change.member.isLeader) return act(reason, actions);
   // A handover needs a login and a ready voter. A leader that is stopped also makes one by itself.
-  const cannot = state.isLoginRefused || voters(state).length === 1 || isHeld(change.member);
+  const cannot =
+    state.isLoginRefused || voters(state).length === 1 || isUnreadyBySidecar(change.member);
   const isStopped = change.kind === 'restart' || change.kind === 'stop';
-  return cannot && isStopped ? act(reason, actions) : planHandOver(state, change.member, reason);
+  return cannot && isStopped
+    ? act(reason, actions)
+    : planLeaderTransfer(state, change.member, reason);
 }
 
 /** Deletes those of the workloads that are not being deleted yet, without the gate's checks. */
@@ -53,7 +56,7 @@ export function stopAll(
 }
 
 /** The next leader is a healthy voter, preferably updated, with the most advanced log. */
-export function planHandOver(
+export function planLeaderTransfer(
   state: ClusterState,
   leader: MemberState,
   reason: string,
@@ -85,7 +88,7 @@ export function addLearner(
   reason: string,
 ): StepOutcome {
   const outcome = gated(input, { kind: 'add' }, reason, () => [
-    { kind: 'add-learner', memberName: name, peerUrl, via: via(input.state) },
+    { kind: 'add-learner', memberName: name, peerUrl, via: membersToCall(input.state) },
     event('Normal', 'LearnerAdded', `added ${name} as a learner`),
   ]);
   if (outcome.then !== 'act' || !input.observed.isCopyHeldBack) return outcome;
@@ -98,7 +101,12 @@ export function addLearner(
 export function promote(input: PlanInput, member: MemberState, reason: string): StepOutcome {
   const { name, listed } = member;
   return gated(input, { kind: 'promote', member }, reason, () => [
-    { kind: 'promote-member', memberName: name, memberId: listed?.id ?? 0n, via: via(input.state) },
+    {
+      kind: 'promote-member',
+      memberName: name,
+      memberId: listed?.id ?? 0n,
+      via: membersToCall(input.state),
+    },
     event('Normal', 'MemberPromoted', `${name} has caught up and is now a voter`),
   ]);
 }
@@ -122,7 +130,7 @@ export function removal(
       memberName: name,
       memberId,
       permit,
-      via: via(state).filter((one) => one !== name),
+      via: membersToCall(state).filter((one) => one !== name),
     },
     ...(loss ? [event('Warning', 'VolumeLost', `${name}: ${why}`)] : []),
     event(loss ? 'Warning' : 'Normal', 'MemberRemoved', message),
@@ -180,7 +188,7 @@ export function start(
 ): StepOutcome {
   const { cluster, state } = input;
   // A pod on a dead node never ends. Its successor starts once it is gone.
-  if (instance?.isBeingDeleted === true && !isOverdue(instance, input.nowMs)) {
+  if (instance?.isBeingDeleted === true && !isStuckTerminating(instance, input.nowMs)) {
     return blockedBy('AddingMember', `the old process of ${name} still exists`);
   }
   const hasClaim = !isInMemory(cluster);

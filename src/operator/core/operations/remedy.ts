@@ -3,21 +3,21 @@
 import { type Remedy, type Suggestion, sentenceOf } from '../../api/cluster/remedies.ts';
 import { advised, type Cause, conditionIn, remediesFor, sentences } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
+import { activeRestore, isOfRestoredCluster } from '../active-restore.ts';
 import { reconcileLimits } from '../limits.ts';
 import { isDown } from '../liveness.ts';
 import { lossOfAllData } from '../lost-data.ts';
 import {
   awaitsRestart,
-  endsAgainAndAgain,
-  endsAsRemoved,
-  isOverdue,
-  lacksMemory,
-  lacksSpace,
+  exitsAsRemoved,
+  isCrashLooping,
+  isDiskFull,
+  isOutOfMemory,
+  isStuckTerminating,
   mayHaveServed,
 } from '../member-health.ts';
-import { reasonOf } from '../member-reason.ts';
-import { deletionOf } from '../node-trouble.ts';
-import { isSuccessors, openRestore } from '../open-restore.ts';
+import { unhealthyReason } from '../member-reason.ts';
+import { nodeDeletionRemedy } from '../node-problem.ts';
 import { cordonKey, matches } from '../scheduling.ts';
 import type { Liveness, MemberState } from '../state.ts';
 import { hasQuorum } from '../state.ts';
@@ -31,12 +31,12 @@ export const replaceAnnotation = 'etcd-ts.dev/replace-member';
 /** What to change, and the patch of the spec if one field does it. */
 type Correction = readonly [what: string, spec?: object];
 
-export const otherImage = { image: 'IMAGE', version: null, imageRegistry: null };
-export const largerVolumes = { storageSpec: { volumeSizeRequest: 'SIZE' } };
+export const otherImagePatch = { image: 'IMAGE', version: null, imageRegistry: null };
+export const largerVolumesPatch = { storageSpec: { volumeSizeRequest: 'SIZE' } };
 
 /** The causes that a new member would have too. */
 const corrections: Partial<Record<NonNullable<Liveness['cause']>, Correction>> = {
-  Image: ['correct the pull secrets in spec.podTemplate, or spec.image', otherImage],
+  Image: ['correct the pull secrets in spec.podTemplate, or spec.image', otherImagePatch],
   Memory: [
     'raise spec.podTemplate.spec.resources.limits.memory',
     { podTemplate: { spec: { resources: { limits: { memory: 'SIZE' } } } } },
@@ -48,7 +48,7 @@ const corrections: Partial<Record<NonNullable<Liveness['cause']>, Correction>> =
 };
 
 /** How a person takes a request back with a patch of the spec. */
-export function withdrawing(
+export function withdrawalRemedy(
   { cluster, settings }: Pick<StepInput, 'cluster' | 'settings'>,
   how: string,
   spec: object,
@@ -68,16 +68,16 @@ export function remediesOf(
 /** Adds to a stall that a restore in place has stopped the old members, and the way back if any. */
 export function withRestoreOutage(input: PlanInput, stall: Cause): Cause | undefined {
   const { cluster, observed, state } = input;
-  const restore = openRestore(cluster);
+  const restore = activeRestore(cluster);
   if (restore === undefined || state.hasFormed) return undefined;
-  if (!observed.workloads.every(({ bootstrap }) => isSuccessors(cluster, bootstrap)))
+  if (!observed.workloads.every(({ bootstrap }) => isOfRestoredCluster(cluster, bootstrap)))
     return undefined;
   const message = `no member serves, because the restore has stopped the old ones: ${stall.message}`;
   const mayGoBack =
     observed.replacedVolumes?.some(({ clusterId }) => clusterId === restore.replaces) &&
     !observed.instances.some(mayHaveServed);
   const how = 'remove spec.restore, and the old cluster resumes with its own data';
-  const back = mayGoBack ? [withdrawing(input, how, { restore: null })] : [];
+  const back = mayGoBack ? [withdrawalRemedy(input, how, { restore: null })] : [];
   const onward = {
     action: 'To go on, remove the cause or change the spec. Each member needs one new volume',
     command: input.settings.advice.edit(cluster),
@@ -133,13 +133,13 @@ export function urgentRemedies(input: PlanInput): readonly Remedy[] {
     .filter(({ cause }) => isOut || ['Memory', 'VolumeFull', 'NodeCordoned'].includes(cause));
 }
 
-export const cannotRun = 'MemberCannotRun';
+export const cannotRunReason = 'MemberCannotRun';
 
 /**
  * Names the members that run the wanted template, and cannot until a person changes the spec: they
  * keep running out of memory or disk space, or their image's name is invalid.
  */
-export function lastingTrouble(input: PlanInput): Cause | undefined {
+export function persistentFailure(input: PlanInput): Cause | undefined {
   const remedies = input.state.members.flatMap((member) => {
     const cause = lastingCauseOf(input, member);
     const liveness = { ...member.liveness, state: 'Down', cause } as const;
@@ -147,7 +147,11 @@ export function lastingTrouble(input: PlanInput): Cause | undefined {
   });
   if (remedies.length === 0) return undefined;
   const problems = [...new Set(remedies.map(({ problem }) => problem))].join('; ');
-  return { reason: cannotRun, message: sentences(problems, ...remedies.map(sentenceOf)), remedies };
+  return {
+    reason: cannotRunReason,
+    message: sentences(problems, ...remedies.map(sentenceOf)),
+    remedies,
+  };
 }
 
 function lastingCauseOf({ cluster, nowMs }: PlanInput, member: MemberState): Liveness['cause'] {
@@ -158,12 +162,12 @@ function lastingCauseOf({ cluster, nowMs }: PlanInput, member: MemberState): Liv
   if (container.state === 'waiting' && container.reason === 'InvalidImageName') return 'Image';
   // The verdict stands while the process tries again.
   const wasTold =
-    conditionIn(cluster.status, 'Stalled')?.reason === cannotRun &&
+    conditionIn(cluster.status, 'Stalled')?.reason === cannotRunReason &&
     cluster.status?.remedies?.some((remedy) => remedy.member === member.name);
-  if (!wasTold && !endsAgainAndAgain(instance, nowMs)) return undefined;
-  if (lacksMemory(instance)) return 'Memory';
+  if (!wasTold && !isCrashLooping(instance, nowMs)) return undefined;
+  if (isOutOfMemory(instance)) return 'Memory';
   const isGrowing = volume?.bytes !== undefined && volume.bytes < bytesOf(volume.sizeRequest);
-  return lacksSpace(instance) && !isGrowing ? 'Volume' : undefined;
+  return isDiskFull(instance) && !isGrowing ? 'Volume' : undefined;
 }
 
 /** Says of each suggestion that it is for the member's present trouble. */
@@ -174,12 +178,12 @@ export function forMember(
   const { name, liveness } = member;
   const trouble = {
     reason: liveness.cause ?? liveness.state,
-    message: `${name}: ${reasonOf(member)}`,
+    message: `${name}: ${unhealthyReason(member)}`,
   };
   return remediesFor(trouble, ...suggestions).map((remedy) => ({ ...remedy, member: name }));
 }
 
-export function unfencing({ cluster, settings }: PlanInput, name: string): Remedy {
+export function unfenceRemedy({ cluster, settings }: PlanInput, name: string): Remedy {
   const fencedMembers = cluster.spec.fencedMembers?.filter((other) => other !== name) ?? [];
   return {
     cause: 'Fenced',
@@ -190,7 +194,7 @@ export function unfencing({ cluster, settings }: PlanInput, name: string): Remed
   };
 }
 
-export function retaining(
+export function retainVolumeRemedy(
   { cluster, settings }: PlanInput,
   volume: string,
   action: string,
@@ -205,7 +209,7 @@ export function retaining(
 function memberRemedies(input: PlanInput, member: MemberState): readonly Remedy[] {
   const { name, health, isRemoved, liveness } = member;
   if (health.isHealthy || isRemoved) return [];
-  if (input.cluster.status?.fencedMembers?.includes(name)) return [unfencing(input, name)];
+  if (input.cluster.status?.fencedMembers?.includes(name)) return [unfenceRemedy(input, name)];
   return liveness.state === 'Lost' ? [] : forMember(member, ...suggestionsFor(input, member));
 }
 
@@ -220,7 +224,9 @@ function suggestionsFor(input: PlanInput, member: MemberState): readonly Suggest
     // One missed answer is no reason to give a member up.
     if (isUnreached && nowMs - liveness.sinceMs < reconcileLimits.downMsMin) return [];
     const repair = isUnreached ? 'let the operator reach it' : 'repair its pod';
-    return [retaining(input, old.volumeName, `For ${name}, ${repair}, or abandon the member`)];
+    return [
+      retainVolumeRemedy(input, old.volumeName, `For ${name}, ${repair}, or abandon the member`),
+    ];
   }
   if (isUnreached) {
     const action = `For ${name}, let the operator reach its client port`;
@@ -231,16 +237,19 @@ function suggestionsFor(input: PlanInput, member: MemberState): readonly Suggest
 
 function ownSuggestions(input: PlanInput, member: MemberState): readonly Suggestion[] {
   const { cluster, settings, state, nowMs } = input;
-  const { name, instance, report, nodeTrouble } = member;
+  const { name, instance, report, nodeProblem } = member;
   const { cause } = member.liveness;
   const edit = (what: string, spec?: object) => ({
     action: `For ${name}, ${what}`,
     command: spec ? settings.advice.patch(cluster, spec) : settings.advice.edit(cluster),
   });
-  if (instance && endsAsRemoved(instance, nowMs)) return [];
-  if (cause === 'Volume' && instance && lacksSpace(instance))
+  if (instance && exitsAsRemoved(instance, nowMs)) return [];
+  if (cause === 'Volume' && instance && isDiskFull(instance))
     return [
-      { ...edit('raise spec.storageSpec.volumeSizeRequest', largerVolumes), cause: 'VolumeFull' },
+      {
+        ...edit('raise spec.storageSpec.volumeSizeRequest', largerVolumesPatch),
+        cause: 'VolumeFull',
+      },
     ];
   const uncordon = cause === 'Scheduling' && uncordoning(input, member);
   if (uncordon) {
@@ -258,7 +267,7 @@ function ownSuggestions(input: PlanInput, member: MemberState): readonly Suggest
   const replacement =
     isProven || cause === undefined || cause === 'Node' ? replacing(input, member) : [];
   if (replacement.length > 0) return replacement;
-  if (cause === 'Node') return nodeTrouble?.remedy ? [nodeTrouble.remedy] : [];
+  if (cause === 'Node') return nodeProblem?.remedy ? [nodeProblem.remedy] : [];
   if (cause !== undefined)
     return [
       edit(
@@ -266,8 +275,8 @@ function ownSuggestions(input: PlanInput, member: MemberState): readonly Suggest
       ),
     ];
   // Without the right to read Nodes, only a pod that never ends shows a dead one.
-  return instance?.nodeName && isOverdue(instance, nowMs)
-    ? [deletionOf({ name: instance.nodeName })]
+  return instance?.nodeName && isStuckTerminating(instance, nowMs)
+    ? [nodeDeletionRemedy({ name: instance.nodeName })]
     : [];
 }
 

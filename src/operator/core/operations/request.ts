@@ -4,8 +4,8 @@ import type { Operation, OperationKind, OperationPhase } from '../../api/cluster
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import type { MemberState } from '../state.ts';
-import type { Need, PlanInput, StepOutcome } from '../step.ts';
-import { meets, proceed } from '../step.ts';
+import type { PlanInput, Precondition, StepOutcome } from '../step.ts';
+import { meetsPreconditions, proceed } from '../step.ts';
 
 type Rule = {
   /**
@@ -77,16 +77,19 @@ export type OperationRequest = Subject &
 
 export type Requester = (input: PlanInput) => readonly OperationRequest[];
 
-export function about({ name, listed }: MemberState): Pick<Subject, 'member' | 'memberID'> {
+export function memberSubject({ name, listed }: MemberState): Pick<Subject, 'member' | 'memberID'> {
   return { member: name, memberID: listed?.id.toString(16) };
 }
 
 /** A requester of one phase, for as long as `plan` has something to do. */
 export function requester(
-  { needs, ...request }: Omit<OperationRequest, 'outcome'> & { readonly needs: readonly Need[] },
+  {
+    needs,
+    ...request
+  }: Omit<OperationRequest, 'outcome'> & { readonly needs: readonly Precondition[] },
   plan: (input: PlanInput) => StepOutcome,
 ): Requester {
-  return (input) => requested(request, meets(input, ...needs) ? plan(input) : proceed);
+  return (input) => requested(request, meetsPreconditions(input, ...needs) ? plan(input) : proceed);
 }
 
 export function requested(

@@ -1,19 +1,19 @@
 /** Brings the members to their number, which depends on what the features have requested. */
 
-import { isDown, needsTemplate } from '../liveness.ts';
+import { isDown, mayNeedNewTemplate } from '../liveness.ts';
 import { isServing, ownMembers } from '../state.ts';
 import type { PlanInput } from '../step.ts';
-import { meets } from '../step.ts';
+import { meetsPreconditions } from '../step.ts';
 import { join, retire } from './phases.ts';
-import { withdrawing } from './remedy.ts';
+import { withdrawalRemedy } from './remedy.ts';
 import type { OperationRequest, Subject } from './request.ts';
-import { about, operationsIn, subjectOf } from './request.ts';
+import { memberSubject, operationsIn, subjectOf } from './request.ts';
 
 export function sizeRequests(
   input: PlanInput,
   others: readonly OperationRequest[],
 ): readonly OperationRequest[] {
-  if (!meets(input, 'quorum')) return [];
+  if (!meetsPreconditions(input, 'quorum')) return [];
   // A takeover adds and removes the members itself.
   if (others.some(({ kind, rank }) => kind === 'Takeover' && rank !== 'Last')) return [];
   const { cluster, state } = input;
@@ -23,15 +23,19 @@ export function sizeRequests(
   const count = own.length - Number(learner !== undefined);
   const scale = { kind: 'Scale', cause: 'Size' } as const;
   if (count < size) {
-    const begun = unfinishedOf(input);
+    const begun = unfinishedOperation(input);
     const subject = begun?.kind === 'Scale' ? undefined : begun;
-    const withdrawal = withdrawing(input, `set spec.size to ${count}`, { size: count });
+    const withdrawal = withdrawalRemedy(input, `set spec.size to ${count}`, { size: count });
     return [{ ...(subject ?? { ...scale, withdrawal }), rank: 'Scale', ...join(input) }];
   }
   const isExchanging = others.some(({ needsSuccessor }) => needsSuccessor);
   if (learner && !isExchanging) {
     return [
-      { ...scale, ...about(learner), ...retire(input, learner, `the cluster needs only ${size}`) },
+      {
+        ...scale,
+        ...memberSubject(learner),
+        ...retire(input, learner, `the cluster needs only ${size}`),
+      },
     ];
   }
   if (count === size) return [];
@@ -39,13 +43,17 @@ export function sizeRequests(
   // An exchange names who leaves. It waits for all the others, so one that is down goes instead,
   // unless a new member would have its trouble too.
   const surplus =
-    free.find((one) => isDown(input, one) && !(isExchanging && needsTemplate(one))) ??
+    free.find((one) => isDown(input, one) && !(isExchanging && mayNeedNewTemplate(one))) ??
     (isExchanging
       ? undefined
       : (free.find((one) => !isServing(one)) ?? free.find((one) => !one.isUpdated) ?? free[0]));
   if (surplus === undefined) return [];
   return [
-    { ...scale, ...about(surplus), ...retire(input, surplus, `the cluster is scaled to ${size}`) },
+    {
+      ...scale,
+      ...memberSubject(surplus),
+      ...retire(input, surplus, `the cluster is scaled to ${size}`),
+    },
   ];
 }
 
@@ -54,7 +62,7 @@ export function isFenced(requests: readonly OperationRequest[], name: string | u
 }
 
 /** The recorded operation whose member has left. Its leftovers and its successor belong to it. */
-export function unfinishedOf({ cluster, state }: PlanInput): Subject | undefined {
+export function unfinishedOperation({ cluster, state }: PlanInput): Subject | undefined {
   const found = operationsIn(cluster.status).find(
     ({ memberID, phase }) =>
       (phase === 'Leaving' || phase === 'Joining') &&

@@ -1,7 +1,7 @@
 import { etcdTsVersion, newerFormatExitCode } from '../../../version.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
-import { withoutBorrowing } from '../../resources/founder-restore.ts';
-import { isOnLeavingVolume, lacksImage } from '../member-health.ts';
+import { withoutRestoreSuffix } from '../../resources/founder-restore.ts';
+import { cannotPullImage, isOnTerminatingClaim } from '../member-health.ts';
 import type { MemberPlan } from '../member-plan.ts';
 import type { ObservedInstance } from '../observed.ts';
 import { isInMemory, type MemberState } from '../state.ts';
@@ -80,7 +80,7 @@ export function dataImageOf(
     before.givenImage === givenImage ? before : { image: earlier };
   if (image === givenImage || (pod && hasRun(pod))) return { image: givenImage };
   const isMistake = pod
-    ? lacksImage(pod)
+    ? cannotPullImage(pod)
     : workload.refusal !== undefined && !all.some((one) => one.image === givenImage);
   if (isMistake && (firstPod === undefined || firstPod === pod?.uid))
     return { image, givenImage, isUnstarted: true };
@@ -114,7 +114,7 @@ export function dataImagesOf(input: PlanInput): EtcdClusterStatus['dataImages'] 
  * image refuses the data; a manifest is obeyed.
  */
 export function requiredImage(input: PlanInput, member: MemberState): string | undefined {
-  const { cluster, state, askedUpdate, settings } = input;
+  const { cluster, state, requestedUpdate, settings } = input;
   const wanted = state.template.image;
   if (member.workload?.image === wanted || settings.ignoresImages) return undefined;
   // A restore's founder has data before its cluster has formed.
@@ -125,7 +125,7 @@ export function requiredImage(input: PlanInput, member: MemberState): string | u
   if (image === undefined || image === wanted) return undefined;
   const mayBeLoading = !member.health.isHealthy && state.members.length > 1;
   const isSafe = opens(releaseOf(input, wanted), releaseOf(input, image), mayBeLoading);
-  return (isSafe ?? (askedUpdate?.isHeld !== true || refusesData(member))) ? undefined : image;
+  return (isSafe ?? (requestedUpdate?.isHeld !== true || refusesData(member))) ? undefined : image;
 }
 
 /** What such a member's plan has instead of the template's, whichever step starts it. */
@@ -140,18 +140,18 @@ export function keptImage(
   return { image, templateHash: templateHash(cluster, { ...state.template, image }) };
 }
 
-export function hasAllButImage(input: PlanInput, { name, workload }: MemberState): boolean {
+export function isUpdatedExceptImage(input: PlanInput, { name, workload }: MemberState): boolean {
   const kept = keptImage(input, name);
   if (kept === undefined || workload?.isAltered !== false) return false;
-  return withoutBorrowing(workload.templateHash) === kept.templateHash;
+  return withoutRestoreSuffix(workload.templateHash) === kept.templateHash;
 }
 
 /** Whether a restart would bring the member closer to the template, and keep its data. */
 export function isRestartDue(input: PlanInput, member: MemberState): boolean {
   const { workload, isUpdated } = member;
-  if (workload?.isBeingDeleted !== false || isUpdated || hasAllButImage(input, member))
+  if (workload?.isBeingDeleted !== false || isUpdated || isUpdatedExceptImage(input, member))
     return false;
   // A member whose first pod was refused has no data to lose.
   if (isInMemory(input.cluster)) return workload.refusal !== undefined && workload.volumeId === '';
-  return !isOnLeavingVolume(member);
+  return !isOnTerminatingClaim(member);
 }

@@ -27,7 +27,7 @@ export function memberImage(
  * Returns the image that most workloads run; the first member breaks a tie. A cluster in
  * mid-rollout thus converges on one image.
  */
-export function presentImage(
+export function currentImage(
   workloads: readonly { readonly ordinal: number; readonly image: string }[],
 ): string | undefined {
   const images = [...workloads]

@@ -24,14 +24,14 @@ const settingsHash = oncePer(({ image, etcdOptions, podTemplate, memorySize }: M
   contentHash({ image, etcdOptions, podTemplate, memorySize }),
 );
 
-export function isUnderWay(update: UpdateStatus | undefined): boolean {
+export function isRollingOut(update: UpdateStatus | undefined): boolean {
   return update?.phase === 'Canary' || update?.phase === 'Rolling';
 }
 
 /** The cluster as the pods of backups and trial restores must see it: they copy its settings. */
-export function asItRuns(cluster: EtcdCluster): EtcdCluster {
+export function withRunningSettings(cluster: EtcdCluster): EtcdCluster {
   const update = cluster.status?.update;
-  const good = update && !isUnderWay(update) && lastGoodOf(cluster);
+  const good = update && !isRollingOut(update) && lastGoodOf(cluster);
   return good ? withSettings(cluster, good) : cluster;
 }
 

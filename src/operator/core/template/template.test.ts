@@ -7,7 +7,7 @@ import {
 } from '../../../../test/support/operator/operator-fixtures.ts';
 import { formed, run, testRows } from '../../../../test/support/operator/reconcile-rows.ts';
 import type { MemberTemplate } from '../member-plan.ts';
-import { releasedHash } from './released-hash.ts';
+import { legacyTemplateHash } from './legacy-hash.ts';
 
 const spec = { size: 1, etcdOptions: ['--snapshot-count=5'] };
 const cluster = clusterOf(spec, formed);
@@ -25,10 +25,15 @@ testRows([
   [
     'a member of 0.2.0 is not restarted',
     cluster,
-    running(releasedHash(cluster, template)),
+    running(legacyTemplateHash(cluster, template)),
     'nothing',
   ],
-  ['a member of 0.2.0 follows the spec', cluster, running(releasedHash(cluster, older)), restart],
+  [
+    'a member of 0.2.0 follows the spec',
+    cluster,
+    running(legacyTemplateHash(cluster, older)),
+    restart,
+  ],
   [
     'a member that an older operator rendered otherwise stays',
     cluster,
@@ -40,7 +45,10 @@ testRows([
 
 test('a field that 0.2.0 did not know makes its members outdated', () => {
   const newer = { ...template, podTemplate: { ...template.podTemplate, spec: { field: 1 } } };
-  assert.notEqual(releasedHash(cluster, newer as MemberTemplate), releasedHash(cluster, template));
+  assert.notEqual(
+    legacyTemplateHash(cluster, newer as MemberTemplate),
+    legacyTemplateHash(cluster, template),
+  );
 });
 
 test('the last good template stays while a new one is not healthy everywhere', () => {

@@ -1,32 +1,33 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { contentHash } from '../../resources/content-hash.ts';
-import { isBorrowing, withoutBorrowing } from '../../resources/founder-restore.ts';
+import { hasRestoreSettings, withoutRestoreSuffix } from '../../resources/founder-restore.ts';
 import { annotationKeys } from '../../resources/labels.ts';
 import { memberPodTemplate } from '../../resources/member-pod.ts';
 import { memoized } from '../../resources/memoize.ts';
+import { formedClusterId } from '../active-restore.ts';
 import type { MemberTemplate, TlsState } from '../member-plan.ts';
 import type { ObservedVolume } from '../observed/storage.ts';
 import type { ObservedWorkload } from '../observed.ts';
-import { formedId } from '../open-restore.ts';
 import { type ClusterState, isInMemory } from '../state.ts';
 import type { StepInput } from '../step.ts';
 import { defaultRequestsOf } from './default-requests.ts';
-import { memberImage, presentImage } from './image.ts';
-import { releasedHash } from './released-hash.ts';
+import { currentImage, memberImage } from './image.ts';
+import { legacyTemplateHash } from './legacy-hash.ts';
 import { hasOutgrownQuota } from './volume-quota.ts';
 
 /** Decides which members are outdated, by the pods that their templates render to. */
 
 type Wanted = Pick<ClusterState, 'template' | 'templateHash'>;
 
-export function wantedTemplate(input: StepInput, tls: TlsState): MemberTemplate {
+export function desiredTemplate(input: StepInput, tls: TlsState): MemberTemplate {
   const { cluster, observed, settings } = input;
   const restartedAt = lastRestart(input);
   const defaultRequests = defaultRequestsOf(input);
   const { etcdOptions, podTemplate, storageSpec } = cluster.spec;
   // A cluster whose workloads are all gone comes back with the image that it had.
-  const last = formedId(cluster) === '' ? undefined : cluster.status?.lastGoodTemplate?.image;
-  const present = tls.isChanging ? undefined : (presentImage(observed.workloads) ?? last);
+  const last =
+    formedClusterId(cluster) === '' ? undefined : cluster.status?.lastGoodTemplate?.image;
+  const present = tls.isChanging ? undefined : (currentImage(observed.workloads) ?? last);
   return {
     ...{ image: memberImage(cluster, settings.defaultImage, present), etcdOptions, podTemplate },
     ...(isInMemory(cluster) && { memorySize: storageSpec.volumeSizeRequest }),
@@ -47,7 +48,7 @@ function lastRestart({ cluster, observed }: StepInput): string | undefined {
 /** A cluster that has run keeps its way, because its files belong to those IDs. */
 function hasAssignedIds({ cluster, observed: { workloads }, settings }: StepInput): boolean {
   const hasRun =
-    formedId(cluster) !== '' ||
+    formedClusterId(cluster) !== '' ||
     workloads.some(({ bootstrap }) => bootstrap.initialClusterState === 'existing');
   if (!hasRun) return settings.assignedUserIds === true;
   return (
@@ -82,10 +83,10 @@ export function hasTemplate(
   wanted: Wanted,
   workload: ObservedWorkload,
 ): boolean {
-  const hash = withoutBorrowing(workload.templateHash);
+  const hash = withoutRestoreSuffix(workload.templateHash);
   if (hash === wanted.templateHash) return true;
   return workload.template === undefined
-    ? hash === releasedHash(cluster, wanted.template)
+    ? hash === legacyTemplateHash(cluster, wanted.template)
     : templateHash(cluster, workload.template) === wanted.templateHash;
 }
 
@@ -95,7 +96,7 @@ export function isUpdated(
   workload: ObservedWorkload,
   volume: ObservedVolume | undefined,
 ): boolean {
-  if (workload.isAltered || workload.isRestartAsked || isBorrowing(workload.templateHash))
+  if (workload.isAltered || workload.isRestartAsked || hasRestoreSettings(workload.templateHash))
     return false;
   return hasTemplate(cluster, wanted, workload) && !hasOutgrownQuota(cluster, workload, volume);
 }

@@ -1,5 +1,5 @@
 import { event, volumeNamed } from '../../core/action.ts';
-import { isOverdue } from '../../core/member-health.ts';
+import { isStuckTerminating } from '../../core/member-health.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { requester } from '../../core/operations/request.ts';
 import { act, proceed, waitFor } from '../../core/step.ts';
@@ -15,7 +15,7 @@ export const recreateUnprovisioned = requester(
     const { storageClassName, volumeAttributesClassName } = cluster.spec.storageSpec;
     // A pod on a dead node never ends, and a wait for it would hold up every other operation.
     const member = state.members
-      .filter(({ instance }) => !instance || !isOverdue(instance, nowMs))
+      .filter(({ instance }) => !instance || !isStuckTerminating(instance, nowMs))
       .find(
         ({ volume }) =>
           volume?.awaits !== undefined &&

@@ -10,8 +10,8 @@ import type { BackupRun } from '../../api/backup/backup-run.ts';
 import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { EtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import { apiVersion, type EtcdCluster } from '../../api/etcd-cluster.ts';
-import { backupPlace } from '../../resources/backup-place.ts';
 import { contentHash } from '../../resources/content-hash.ts';
+import { destinationAccess } from '../../resources/destination-access.ts';
 import { annotationKeys } from '../../resources/labels.ts';
 import { literal } from '../../resources/literal-text.ts';
 import { serverSecretName, tlsFiles, tlsMountPath } from '../../resources/tls-names.ts';
@@ -19,7 +19,7 @@ import {
   type BackupWork,
   backupLabels,
   backupPod,
-  backupTries,
+  backupRetryPolicy,
   terminationMessagePath,
 } from './backup-pod.ts';
 
@@ -109,7 +109,7 @@ function hashed<T extends KubernetesObject & { readonly spec: object }>(object: 
   return { ...object, metadata: { ...object.metadata, annotations } };
 }
 
-export function isAsWanted(present: KubernetesObject, wanted: KubernetesObject): boolean {
+export function isUpToDate(present: KubernetesObject, wanted: KubernetesObject): boolean {
   const { hash } = annotationKeys;
   return present.metadata?.annotations?.[hash] === wanted.metadata?.annotations?.[hash];
 }
@@ -143,7 +143,7 @@ function jobSpec(
     `--once=${once}`,
   ];
   const template = writerPod(run, source, { command: ['backup', 'save'], args, env });
-  return { ...backupTries(run.timeoutSeconds), template };
+  return { ...backupRetryPolicy(run.timeoutSeconds), template };
 }
 
 /** A pod that reads the cluster and writes to the destination. */
@@ -152,7 +152,7 @@ function writerPod(
   source: BackupSource,
   work: Pick<BackupWork, 'command' | 'args' | 'env' | 'marks'>,
 ) {
-  const place = backupPlace(destination);
+  const place = destinationAccess(destination);
   const access = accessTo(source);
   const { recipients = [], secret: secretKeyRef } = encryption ?? {};
   // The pod gets only this key of the Secret. Without it kubelet starts nothing, and says why.

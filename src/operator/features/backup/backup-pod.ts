@@ -9,7 +9,7 @@ import type {
 } from '@kubernetes/client-node';
 import type { BackupPodSettings } from '../../api/backup/backup-pod-settings.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import type { BackupPlace } from '../../resources/backup-place.ts';
+import type { DestinationAccess } from '../../resources/destination-access.ts';
 import { backupLabel } from '../../resources/labels.ts';
 import { literalVariable } from '../../resources/literal-text.ts';
 import {
@@ -27,7 +27,7 @@ export const terminationMessagePath = '/dev/termination-log';
 const badArguments = 128;
 
 /** Allows four retries, with a back-off that starts at ten seconds. */
-export function backupTries(activeDeadlineSeconds: number): Omit<V1JobSpec, 'template'> {
+export function backupRetryPolicy(activeDeadlineSeconds: number): Omit<V1JobSpec, 'template'> {
   const onExitCodes = { containerName: backupContainer, operator: 'In', values: [badArguments] };
   const podFailurePolicy = { rules: [{ action: 'FailJob', onExitCodes }] };
   return { backoffLimit: 4, activeDeadlineSeconds, podFailurePolicy };
@@ -37,7 +37,7 @@ export function backupTries(activeDeadlineSeconds: number): Omit<V1JobSpec, 'tem
 export const scratchPath = '/tmp';
 const scratchVolume = 'scratch';
 
-export type BackupWork = Partial<Pick<BackupPlace, 'env' | 'volumes' | 'volumeMounts'>> & {
+export type BackupWork = Partial<Pick<DestinationAccess, 'env' | 'volumes' | 'volumeMounts'>> & {
   readonly image: string;
   /** The subcommand of `etcd-ts`. */
   readonly command: readonly string[];
@@ -72,14 +72,14 @@ export function containerOf(pod: V1Pod | undefined): V1ContainerStatus | undefin
  * Our container's exit code, if another keeps the pod and so its Job from ending. A service mesh
  * may inject its proxy as such an ordinary container.
  */
-export function heldExitCode(pod: V1Pod): number | undefined {
+export function exitCodeBehindSidecar(pod: V1Pod): number | undefined {
   const { phase, containerStatuses = [] } = pod.status ?? {};
   const isHeld = phase !== 'Failed' && containerStatuses.some(({ state }) => !state?.terminated);
   return isHeld ? containerOf(pod)?.state?.terminated?.exitCode : undefined;
 }
 
 /** Why kubelet killed the work, with the pod's own limits, which a platform may have changed. */
-export function shortageOf(pod: V1Pod): string | undefined {
+export function resourceKillReason(pod: V1Pod): string | undefined {
   const ended = containerOf(pod)?.state?.terminated;
   const { reason, message = '' } = pod.status ?? {};
   const { resources } = pod.spec?.containers?.find(({ name }) => name === backupContainer) ?? {};
@@ -95,7 +95,7 @@ export function shortageOf(pod: V1Pod): string | undefined {
   return `the container ended with ${ended.exitCode} (OOMKilled)${limit('memory')}`;
 }
 
-export function backupPod(cluster: EtcdCluster, place: BackupPlace, work: BackupWork) {
+export function backupPod(cluster: EtcdCluster, place: DestinationAccess, work: BackupWork) {
   const { spec } = cluster.spec.podTemplate;
   const {
     image,

@@ -25,9 +25,9 @@ import {
   type Verdict,
 } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { placeUrl } from '../../resources/backup-place.ts';
 import { contentHash } from '../../resources/content-hash.ts';
-import { containerOf, heldExitCode, shortageOf } from './backup-pod.ts';
+import { destinationUrl } from '../../resources/destination-access.ts';
+import { containerOf, exitCodeBehindSidecar, resourceKillReason } from './backup-pod.ts';
 
 /** A backup's phase, with the reason and message for its condition. */
 type BackupVerdict = Cause & { readonly phase: BackupPhase };
@@ -38,7 +38,11 @@ const finalReasons = ['JobDeleted', 'Refused'];
 const blockingReasons = ['PodRefused', 'JobRefused', 'NameTaken'];
 
 /** Reports why there is no Job, and fails the backup once its timeout has passed. */
-export function joblessStatus(backup: EtcdBackup, cause: Cause, nowMs: number): EtcdBackupStatus {
+export function statusWithoutJob(
+  backup: EtcdBackup,
+  cause: Cause,
+  nowMs: number,
+): EtcdBackupStatus {
   const now = isoSeconds(nowMs);
   const fail = (why: Cause) =>
     statusOf(backup, { phase: 'Failed', ...why }, now, { completionTime: now });
@@ -80,7 +84,7 @@ export function backupStatus(
   const reports = pods.flatMap((pod) => reportOf(pod) ?? []);
   const saved = reports.findLast(({ backup }) => backup !== undefined)?.backup;
   const failure = explained(reports.at(-1)?.failure, noLogin);
-  const end = endOf(job, pods);
+  const end = jobResultOf(job, pods);
   const isProved = saved !== undefined && (!backup.run.verify || saved.verifiedAt !== undefined);
   const verdict =
     end === undefined
@@ -180,7 +184,7 @@ function unfinished(
   if (failure !== undefined) {
     return { phase: 'Running', reason: 'TryingAgain', message: again(pods, failure) };
   }
-  const obstacle = last && obstacleOf(last);
+  const obstacle = last && podPendingReason(last);
   if (obstacle !== undefined) return { phase: 'Pending', ...obstacle };
   // Keep the previous state between pods, and until the Job is marked finished.
   const before = conditionIn(backup.status, 'Complete');
@@ -197,7 +201,7 @@ function again(pods: readonly V1Pod[], { message }: Failure): string {
 }
 
 /** Returns why kubelet or the scheduler cannot start the pod; both keep retrying. */
-export function obstacleOf(pod: V1Pod): Cause | undefined {
+export function podPendingReason(pod: V1Pod): Cause | undefined {
   const scheduled = pod.status?.conditions?.find(({ type }) => type === 'PodScheduled');
   if (scheduled?.status === 'False') {
     return { reason: scheduled.reason ?? 'Unschedulable', message: scheduled.message ?? '' };
@@ -211,8 +215,8 @@ export function obstacleOf(pod: V1Pod): Cause | undefined {
 type End = Cause & { readonly isGood: boolean; readonly time: string | undefined };
 
 /** The work is done when our container has succeeded, even if a sidecar keeps the Job running. */
-export function endOf({ status }: V1Job, pods: readonly V1Pod[]): End | undefined {
-  if (pods.some((pod) => heldExitCode(pod) === 0))
+export function jobResultOf({ status }: V1Job, pods: readonly V1Pod[]): End | undefined {
+  if (pods.some((pod) => exitCodeBehindSidecar(pod) === 0))
     return { isGood: true, reason: '', message: '', time: undefined };
   const end = status?.conditions?.find(
     ({ type, status: value }) => (type === 'Complete' || type === 'Failed') && value === 'True',
@@ -268,7 +272,7 @@ function pruned(failure: Failure | undefined): Verdict<'Pruned'> {
 /** Returns undefined while the container has not terminated. */
 function reportOf(pod: V1Pod): { backup?: ReportedBackup; failure?: Failure } | undefined {
   const ended = containerOf(pod)?.state?.terminated;
-  const shortage = shortageOf(pod);
+  const shortage = resourceKillReason(pod);
   if (shortage !== undefined) {
     const failure = { at: 'container', message: shortage } as const;
     return { ...maybeParseBackupReport(ended?.message ?? ''), failure };
@@ -299,7 +303,7 @@ export function lastLines(log: string): string {
 function figuresOf(destination: BackupDestination, saved: ReportedBackup): BackupFigures {
   return {
     name: saved.name,
-    location: `${placeUrl(destination)}${saved.name}.snapshot${saved.isEncrypted ? '.zst.age' : ''}`,
+    location: `${destinationUrl(destination)}${saved.name}.snapshot${saved.isEncrypted ? '.zst.age' : ''}`,
     ...(saved.isEncrypted && { encrypted: true }),
     clusterID: saved.clusterId,
     ...(saved.history && { history: saved.history }),

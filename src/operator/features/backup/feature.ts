@@ -3,8 +3,8 @@ import type { ScheduleCondition } from '../../api/backup/etcd-backup-schedule.ts
 import { conditionIn, sentences, type Verdict } from '../../api/conditions.ts';
 import type { ClusterBackups, EtcdCluster, SavedBackup } from '../../api/etcd-cluster.ts';
 import type { ObservedBackups } from '../../core/observed/backup.ts';
+import { persistentWarning } from '../../core/persistent-warning.ts';
 import { predecessorCopies } from '../../core/restore-advice.ts';
-import { standingWarning } from '../../core/standing-warning.ts';
 import type { Feature, StepInput } from '../../core/step.ts';
 import { backupReasons } from './schedule-status.ts';
 
@@ -14,7 +14,7 @@ export const backup: Feature = {
     return {
       status: { backup: clusterBackups(cluster, observed.backups) },
       conditions: [backupReady(cluster, observed.backups)],
-      ...standingWarning(input, 'EarlierBackups', emptyStartWarning(input)),
+      ...persistentWarning(input, 'EarlierBackups', emptyStartWarning(input)),
     };
   },
 };

@@ -1,9 +1,9 @@
 import type { V1Job, V1Pod } from '@kubernetes/client-node';
-import { wholeError } from '../../core/member-health.ts';
+import { fullRestoreError } from '../../core/member-health.ts';
 import type { ObservedTrial } from '../../core/observed/restore.ts';
 import { annotationKeys } from '../../resources/labels.ts';
-import { containerOf, shortageOf } from './backup-pod.ts';
-import { endOf, obstacleOf } from './backup-status.ts';
+import { containerOf, resourceKillReason } from './backup-pod.ts';
+import { jobResultOf, podPendingReason } from './backup-status.ts';
 
 /** A Job without a pod after this time is refused one, even if no event says so. */
 const PODLESS_MS = 20_000;
@@ -17,14 +17,14 @@ export function readTrial(
 ): ObservedTrial {
   const { metadata, status } = job;
   const { uid = '', annotations, namespace, name } = metadata ?? {};
-  const end = endOf(job, pods);
+  const end = jobResultOf(job, pods);
   const facts = {
     uid,
     hash: annotations?.[annotationKeys.restoreHash] ?? '',
     isBeingDeleted: metadata?.deletionTimestamp !== undefined,
   };
   if (end?.isGood) return { ...facts, state: 'passed', message: '' };
-  const cause = pods.flatMap((pod) => shortageOf(pod) ?? causeOf(pod) ?? []).at(-1);
+  const cause = pods.flatMap((pod) => resourceKillReason(pod) ?? causeOf(pod) ?? []).at(-1);
   if (end !== undefined) {
     const late = `not done within spec.restore.timeout (${job.spec?.activeDeadlineSeconds} s)`;
     const causes = [end.reason === 'DeadlineExceeded' && late, cause].filter(Boolean);
@@ -43,7 +43,8 @@ export function readTrial(
     return { ...facts, state: 'running', message, mayLackRequests };
   }
   const last = pods.at(-1);
-  const obstacle = last && !containerOf(last)?.state?.terminated ? obstacleOf(last) : undefined;
+  const obstacle =
+    last && !containerOf(last)?.state?.terminated ? podPendingReason(last) : undefined;
   const failure = cause && `an attempt failed and will be retried: ${cause}`;
   return { ...facts, state: 'running', message: obstacle?.message ?? failure ?? '' };
 }
@@ -56,5 +57,5 @@ function causeOf(pod: V1Pod): string | undefined {
   }
   const { exitCode, reason = 'Error', message = '' } = ended;
   if (exitCode === 0) return undefined;
-  return wholeError(message) || `the container ended with ${exitCode} (${reason})`;
+  return fullRestoreError(message) || `the container ended with ${exitCode} (${reason})`;
 }

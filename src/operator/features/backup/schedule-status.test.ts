@@ -13,8 +13,8 @@ import {
   reportedStream,
   type StreamState,
   scheduleStatus,
-  silentStream,
   stoppedStream,
+  unresponsiveStream,
 } from './schedule-status.ts';
 
 const range = { clusterID: 'c1', fromRevision: 1, toRevision: 5, fromTime: 'a', toTime: 'b' };
@@ -22,7 +22,7 @@ const coverage = { restorable: [range], gaps: [] };
 const good = reportedStream({ problem: '', coverage }, 'c1');
 const starting = reportedStream({ problem: '', isStarting: true, coverage }, 'c1');
 const failing = reportedStream({ problem: 'the bucket is full', isStarting: true, coverage }, 'c1');
-const podless = silentStream({}, undefined, 0);
+const podless = unresponsiveStream({}, undefined, 0);
 
 const lastSuccessful = { name: 'b', time: isoSeconds(startMs), revision: 1, location: '' };
 const cluster = clusterOf({}, { status: { clusterID: 'c1', backup: { lastSuccessful } } });
@@ -74,7 +74,7 @@ test('a failed stream makes its schedule unready, and a power loss quotes no log
     conditions: [ready],
   } = scheduleStatus(readEtcdBackupSchedule({ metadata: { name: 'nightly' } }), [], {
     verdict: { status: 'True', reason: 'Scheduled', message: '' },
-    stream: silentStream({}, pod, 0),
+    stream: unresponsiveStream({}, pod, 0),
     now: isoSeconds(startMs),
     lastScheduleTime: undefined,
     isBegun: true,

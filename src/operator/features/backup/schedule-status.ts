@@ -8,13 +8,13 @@ import type {
 import { conditionIn, stamped, standingVerdicts, type Verdict } from '../../api/conditions.ts';
 import { streamStatusPort } from './backup-job.ts';
 import { containerOf } from './backup-pod.ts';
-import { hasSettingsOf, lastLines, obstacleOf } from './backup-status.ts';
+import { hasSettingsOf, lastLines, podPendingReason } from './backup-status.ts';
 
-export type ReadyVerdict = Omit<Verdict, 'type'>;
+export type ReadyCondition = Omit<Verdict, 'type'>;
 
 /** The `Streaming` condition, and the coverage if the stream has just reported it. */
 export type StreamState = {
-  readonly verdict: ReadyVerdict;
+  readonly verdict: ReadyCondition;
   readonly coverage?: Coverage | undefined;
 };
 
@@ -23,7 +23,7 @@ const STREAM_START_MS = 120_000;
 
 type Facts = {
   readonly stream: StreamState | undefined;
-  readonly verdict: ReadyVerdict;
+  readonly verdict: ReadyCondition;
   /** Taken from the CronJob's status. */
   readonly lastScheduleTime: Date | string | undefined;
   readonly isBegun: boolean;
@@ -73,7 +73,7 @@ const missingParts = ['Unschedulable', 'CreateContainerConfigError'];
 function backupObstacle(
   schedule: EtcdBackupSchedule,
   backups: readonly EtcdBackup[],
-): ReadyVerdict | undefined {
+): ReadyCondition | undefined {
   const current = backups.filter((one) => hasSettingsOf(one, schedule));
   const isProven = current.some(({ status }) => status?.phase === 'Completed');
   const telling = current.flatMap(({ metadata, status }) => {
@@ -92,12 +92,12 @@ function backupObstacle(
   return telling.toSorted((a, b) => a.createdAt.localeCompare(b.createdAt)).at(-1)?.verdict;
 }
 
-function hasFailed({ status, reason }: ReadyVerdict): boolean {
+function hasFailed({ status, reason }: ReadyCondition): boolean {
   return status === 'False' && !waitingReasons.includes(reason);
 }
 
 /** A stream that only starts or waits leaves its schedule Ready, and makes it Reconciling. */
-function progressOf(ready: ReadyVerdict, streaming: ReadyVerdict | undefined) {
+function progressOf(ready: ReadyCondition, streaming: ReadyCondition | undefined) {
   const behind = [ready, streaming].find(
     (one) => one !== undefined && one.status !== 'True' && one.reason !== 'Suspended',
   );
@@ -114,9 +114,9 @@ const waitingReasons = ['Suspended', 'ClusterMissing', 'ClusterNotFormed', 'Back
  */
 function lasting(
   { status, run }: EtcdBackupSchedule,
-  found: ReadyVerdict,
+  found: ReadyCondition,
   now: string,
-): ReadyVerdict {
+): ReadyCondition {
   const before = conditionIn(status, 'Streaming');
   if (found.status !== 'Unknown' || before === undefined) return found;
   const { reason, message, lastTransitionTime } = before;
@@ -158,7 +158,7 @@ export function reportedStream(
 }
 
 /** Explains from Kubernetes' own objects why a stream does not report. */
-export function silentStream(
+export function unresponsiveStream(
   deployment: V1Deployment,
   pod: V1Pod | undefined,
   nowMs: number,
@@ -173,7 +173,7 @@ export function silentStream(
   const { state, lastState } = containerOf(pod) ?? {};
   const ended = state?.running ? undefined : (state?.terminated ?? lastState?.terminated);
   if (ended !== undefined) return failedStream(ended);
-  const obstacle = obstacleOf(pod);
+  const obstacle = podPendingReason(pod);
   if (obstacle !== undefined) return stoppedStream(obstacle.reason, obstacle.message);
   const { name, creationTimestamp } = pod.metadata ?? {};
   const ageMs = nowMs - new Date(creationTimestamp ?? nowMs).getTime();

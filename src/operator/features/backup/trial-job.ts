@@ -1,7 +1,7 @@
 import type { V1Job } from '@kubernetes/client-node';
 import { type RestoreSource, restoreTimeoutSeconds } from '../../api/cluster/restore.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { backupPlace } from '../../resources/backup-place.ts';
+import { destinationAccess } from '../../resources/destination-access.ts';
 import {
   restoreEnvironment,
   restoreHash,
@@ -9,7 +9,7 @@ import {
 } from '../../resources/founder-restore.ts';
 import { annotationKeys, ownerReference } from '../../resources/labels.ts';
 import { literal } from '../../resources/literal-text.ts';
-import { backupLabels, backupPod, backupTries, scratchPath } from './backup-pod.ts';
+import { backupLabels, backupPod, backupRetryPolicy, scratchPath } from './backup-pod.ts';
 
 export function trialName({ metadata }: EtcdCluster): string {
   return `${metadata.name}-restore-trial`;
@@ -26,7 +26,7 @@ export function trialJob(
   isFullSize = false,
 ): V1Job | undefined {
   if (!('place' in source.place)) return undefined;
-  const place = backupPlace(source.place);
+  const place = destinationAccess(source.place);
   const from = sourceArguments(place.location, source);
   const own = source.pod?.resources;
   const resources = own ?? trialResources(cluster, isFullSize);
@@ -52,7 +52,7 @@ export function trialJob(
       },
       ownerReferences: [ownerReference(cluster)],
     },
-    spec: { ...backupTries(restoreTimeoutSeconds(source)), template },
+    spec: { ...backupRetryPolicy(restoreTimeoutSeconds(source)), template },
   };
 }
 

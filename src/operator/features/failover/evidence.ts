@@ -23,7 +23,7 @@ export type EvidenceKind =
   | 'ProcessRestarted'
   | 'Silent';
 
-export type Accused = {
+export type SuspectedLeader = {
   readonly memberId: bigint;
   readonly term: number;
   readonly instance: ObservedInstance | undefined;
@@ -32,7 +32,7 @@ export type Accused = {
 };
 
 export function examineLeader(
-  accused: Accused,
+  accused: SuspectedLeader,
   survivors: readonly FailoverReport[],
   quorum: number,
   heartbeatMs: number,
@@ -55,7 +55,7 @@ export function examineLeader(
   return { isDead: true, evidence: hasDenied ? 'ProcessRestarted' : 'Silent' };
 }
 
-function processGone(accused: Accused, stream: ObservedStream): EvidenceKind | undefined {
+function processGone(accused: SuspectedLeader, stream: ObservedStream): EvidenceKind | undefined {
   const { instance } = accused;
   if (stream.state.kind === 'connected') return undefined;
   // A later term may have been won by the member's next process, to which no stream is open yet.

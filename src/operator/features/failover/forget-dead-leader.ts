@@ -1,10 +1,10 @@
 import { optionValue } from '../../api/cluster/etcd-options.ts';
 import { event } from '../../core/action.ts';
+import { activeRestore } from '../../core/active-restore.ts';
 import type { FailoverReport, ObservedStream } from '../../core/observed/failover.ts';
 import type { ListedMember } from '../../core/observed.ts';
 import { newestList, reportsIn } from '../../core/observed.ts';
-import { openRestore } from '../../core/open-restore.ts';
-import { quorumOf, standstillOf } from '../../core/state.ts';
+import { haltReasonOf, quorumOf } from '../../core/state.ts';
 import type { ChoreOutcome, Decision } from '../../core/step.ts';
 import { act, pauseUntil, proceed, type StepInput } from '../../core/step.ts';
 import { chooseCandidate, examineLeader } from './evidence.ts';
@@ -25,7 +25,7 @@ export function planFailover(input: StepInput): ChoreOutcome {
   const { cluster, observed, nowMs, settings } = input;
   if (!cluster.spec.fastFailover.enabled || !settings.fastFailover) return proceed;
   // A restore stops the members deliberately.
-  if (standstillOf(cluster) ?? openRestore(cluster)) return proceed;
+  if (haltReasonOf(cluster) ?? activeRestore(cluster)) return proceed;
   const list = lastKnownList(input);
   if (list === undefined) return proceed;
   const heartbeatMs = heartbeatOf(cluster.spec.etcdOptions);

@@ -3,10 +3,10 @@ import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { event } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { isRunning } from '../../core/member-health.ts';
-import { unfencing } from '../../core/operations/remedy.ts';
-import { hasQuorum, standstillOf } from '../../core/state.ts';
+import { unfenceRemedy } from '../../core/operations/remedy.ts';
+import { haltReasonOf, hasQuorum } from '../../core/state.ts';
 import { type Feature, type PlanInput, type Report } from '../../core/step.ts';
-import { isPlanning } from '../takeover/carried-spec.ts';
+import { isPlanning } from '../takeover/inherited-spec.ts';
 import { fencesOf } from './fence.ts';
 import { isHibernating } from './hibernate.ts';
 
@@ -44,7 +44,7 @@ function fenceReport(input: PlanInput, soFar: EtcdClusterStatus): Report {
         ? withMessage(soFar, 'QuorumLost', `no quorum of members answers; ${ill}`)
         : []),
     ],
-    remedies: granted.map((name) => unfencing(input, name)),
+    remedies: granted.map((name) => unfenceRemedy(input, name)),
     events: isNews ? [event('Warning', 'FenceRefused', refusals.join('; '))] : [],
   };
 }
@@ -61,7 +61,7 @@ function hibernationReport(input: PlanInput, soFar: EtcdClusterStatus): Report {
       ? [{ type: 'TLSReady', status: 'Unknown', ...cause } as const]
       : []),
   ];
-  if (standstillOf(cluster) !== undefined) return { conditions: [before] };
+  if (haltReasonOf(cluster) !== undefined) return { conditions: [before] };
   if (isHibernating(input) && !isPlanning(cluster)) {
     const isDone = !state.members.some((one) => isRunning(one, nowMs));
     const cause = isDone

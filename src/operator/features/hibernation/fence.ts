@@ -2,10 +2,10 @@ import { event, workloadNamed } from '../../core/action.ts';
 import { isRunning } from '../../core/member-health.ts';
 import { gated } from '../../core/operations/phases.ts';
 import type { Requester } from '../../core/operations/request.ts';
-import { about } from '../../core/operations/request.ts';
+import { memberSubject } from '../../core/operations/request.ts';
 import { hasQuorum, type MemberState, quorumOf, voters } from '../../core/state.ts';
 import type { StepOutcome } from '../../core/step.ts';
-import { blockedBy, meets, type PlanInput, proceed } from '../../core/step.ts';
+import { blockedBy, meetsPreconditions, type PlanInput, proceed } from '../../core/step.ts';
 
 export type Fences = {
   /** The members that are stopped or may be stopped now. */
@@ -72,8 +72,13 @@ export const fence: Requester = (input) => {
   return input.state.members
     .filter(({ name, isRemoved }) => granted.includes(name) && !isRemoved)
     .map((member) => ({
-      ...({ kind: 'Fence', cause: 'Requested', phase: 'Stopping', ...about(member) } as const),
-      outcome: meets(input, 'quorum') ? planFence(input, member) : proceed,
+      ...({
+        kind: 'Fence',
+        cause: 'Requested',
+        phase: 'Stopping',
+        ...memberSubject(member),
+      } as const),
+      outcome: meetsPreconditions(input, 'quorum') ? planFence(input, member) : proceed,
     }));
 };
 

@@ -1,6 +1,6 @@
 import { event } from '../../core/action.ts';
+import { formedClusterId } from '../../core/active-restore.ts';
 import { isRunning } from '../../core/member-health.ts';
-import { formedId } from '../../core/open-restore.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import type { Requester } from '../../core/operations/request.ts';
 import { firstBy, type MemberState } from '../../core/state.ts';
@@ -13,13 +13,15 @@ export function isHibernating({ cluster, observed, state }: PlanInput): boolean 
   if (spec.hibernate !== true || status?.restoring !== undefined) return false;
   if (status?.recovery?.quorumLoss?.phase === 'Recovering') return false;
   if (state.members.some(holdsDeletedClaim)) return false;
-  return formedId(cluster) !== '' || observed.workloads.length + observed.volumes.length === 0;
+  return (
+    formedClusterId(cluster) !== '' || observed.workloads.length + observed.volumes.length === 0
+  );
 }
 
 /** A deleted claim lasts only as long as its pod, whether or not that has just answered. */
-function holdsDeletedClaim({ volume, instance, report, nodeTrouble }: MemberState): boolean {
+function holdsDeletedClaim({ volume, instance, report, nodeProblem }: MemberState): boolean {
   if (volume?.state !== 'deleting' || instance?.isBeingDeleted !== false) return false;
-  return report !== undefined || (instance.container.state === 'running' && !nodeTrouble);
+  return report !== undefined || (instance.container.state === 'running' && !nodeProblem);
 }
 
 /**

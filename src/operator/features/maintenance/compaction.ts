@@ -13,7 +13,7 @@ export function isFilling({ dbSizeInUse, dbSizeQuota = 0 }: MemberReport): boole
 }
 
 /** Whether the members compact, by `spec.maintenance.compaction` or by their options. */
-export function compactsItself({ spec }: EtcdCluster): boolean {
+export function hasAutoCompaction({ spec }: EtcdCluster): boolean {
   return /[1-9]/.test(optionValue(spec.etcdOptions, 'auto-compaction-retention') ?? '');
 }
 
@@ -30,5 +30,5 @@ export function uncompactedWarning({ cluster, state, nowMs }: PlanInput): string
     const { revision, sinceMs } = report.compaction;
     return revision <= 0 || (revision < report.revision && nowMs - sinceMs > compactionAgeMsMax);
   });
-  return isNeglected && !compactsItself(cluster) ? warning : undefined;
+  return isNeglected && !hasAutoCompaction(cluster) ? warning : undefined;
 }

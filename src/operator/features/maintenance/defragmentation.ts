@@ -7,9 +7,16 @@ import { isOutOfSpace } from '../../core/alarms.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { healthyCount } from '../../core/operations/gate.ts';
 import type { OperationRequest, Requester } from '../../core/operations/request.ts';
-import { about } from '../../core/operations/request.ts';
+import { memberSubject } from '../../core/operations/request.ts';
 import { type ClusterState, type MemberState, ownMembers, voters } from '../../core/state.ts';
-import { act, blockedBy, meets, type PlanInput, type StepInput, waitFor } from '../../core/step.ts';
+import {
+  act,
+  blockedBy,
+  meetsPreconditions,
+  type PlanInput,
+  type StepInput,
+  waitFor,
+} from '../../core/step.ts';
 import { reclaimSpace } from './reclaim-space.ts';
 import { windowWait } from './windows.ts';
 
@@ -29,7 +36,7 @@ function isDue({ cluster, nowMs }: StepInput, member: MemberState): boolean {
   const { maintenance: policy } = cluster.spec;
   const lastMs = defragmentedMs(cluster, name);
   const free = report.dbSize - report.dbSizeInUse;
-  if (isRemedy(cluster, member)) return true;
+  if (needsDefragAfterAlarm(cluster, member)) return true;
   if (policy?.defrag === undefined) return false;
   const { schedule, freeSpaceAbove = '0' } = policy.defrag;
   if (free <= (quantityValue(freeSpaceAbove) ?? 0)) return false;
@@ -39,7 +46,10 @@ function isDue({ cluster, nowMs }: StepInput, member: MemberState): boolean {
 }
 
 /** Whether the compaction after a NOSPACE alarm has left space to release. That needs no window. */
-export function isRemedy(cluster: EtcdCluster, { name, report }: MemberState): boolean {
+export function needsDefragAfterAlarm(
+  cluster: EtcdCluster,
+  { name, report }: MemberState,
+): boolean {
   if (cluster.spec.maintenance?.nospace !== 'Remediate' || report === undefined) return false;
   const compactedMs = timeOf(cluster.status?.maintenance?.compactedTime) ?? -Infinity;
   const free = report.dbSize - report.dbSizeInUse;
@@ -78,7 +88,8 @@ const subject = { kind: 'Defragment', cause: 'FreeSpace' } as const;
 
 /** Defragments one member at a time, in a cluster at rest: copying a whole store loads the disk. */
 export const defragment: Requester = (input) => {
-  if (!meets(input, 'quorum', 'login') || reclaimSpace.plan(input).then !== 'continue') return [];
+  if (!meetsPreconditions(input, 'quorum', 'login') || reclaimSpace.plan(input).then !== 'continue')
+    return [];
   const { defragmenting, isCompacting, isHeldBack } = input.observed.storeWork ?? {};
   if (defragmenting !== undefined) return awaitEnd(input, defragmenting);
   if (isCompacting) return [];
@@ -88,9 +99,10 @@ export const defragment: Requester = (input) => {
     const free = `${Math.round((dbSize - dbSizeInUse) / 1_024 ** 2)} MiB of ${member.name}'s file`;
     return {
       ...subject,
-      ...about(member),
+      ...memberSubject(member),
       phase: 'Starting',
-      window: (isRemedy(input.cluster, member) ? undefined : windowWait(input)) ?? others,
+      window:
+        (needsDefragAfterAlarm(input.cluster, member) ? undefined : windowWait(input)) ?? others,
       outcome: act('Defragmenting', [
         { kind: 'defragment', memberName: member.name, via: [member.name] },
         event('Normal', 'Defragmented', `${free} were unused and have been released`),
@@ -107,7 +119,7 @@ function awaitEnd({ cluster, state }: PlanInput, name: string): readonly Operati
   const limitMs = 2 * reconcileLimits.phaseMsMax;
   const request = {
     ...subject,
-    ...about(member),
+    ...memberSubject(member),
     phase: 'Verifying',
     isBegun: true,
     limitMs,

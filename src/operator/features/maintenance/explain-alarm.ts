@@ -2,12 +2,12 @@
 
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { advised, type Cause, conditionIn } from '../../api/conditions.ts';
-import { refusalOf } from '../../core/alarms.ts';
-import { largerVolumes } from '../../core/operations/remedy.ts';
+import { writeBlockingAlarm } from '../../core/alarms.ts';
+import { largerVolumesPatch } from '../../core/operations/remedy.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { usedShareMax } from '../../core/template/volume-quota.ts';
 import { hasOwnQuota } from '../../resources/store-quota.ts';
-import { isRemedy } from './defragmentation.ts';
+import { needsDefragAfterAlarm } from './defragmentation.ts';
 import { commonRevision, fullestStore, isDisarmedByOperator } from './reclaim-space.ts';
 
 /** The operator gets this long to find a store that differs, before a person is asked to. */
@@ -15,7 +15,7 @@ const comparisonMs = 60_000;
 
 export function explainAlarm(input: PlanInput): Cause | undefined {
   const { cluster, state, settings } = input;
-  const alarm = refusalOf(state);
+  const alarm = writeBlockingAlarm(state);
   if (alarm === undefined) return undefined;
   const disarm = settings.advice.etcdctl(cluster, 'alarm disarm');
   if (alarm.reason === 'AlarmCorrupt') {
@@ -44,7 +44,7 @@ export function explainAlarm(input: PlanInput): Cause | undefined {
   const isCompacted =
     !input.observed.storeWork?.isCompacting &&
     commonRevision(state) === cluster.status?.maintenance?.compactedRevision;
-  return isCompacted && !state.members.some((member) => isRemedy(cluster, member))
+  return isCompacted && !state.members.some((member) => needsDefragAfterAlarm(cluster, member))
     ? advised(saying(`${full}. It is compacted and still full. ${end}`), growing(input))
     : saying(`${full}. The operator is compacting the store`);
 }
@@ -57,6 +57,6 @@ function compacting({ cluster, state, settings }: PlanInput): Suggestion {
 function growing({ cluster, settings }: PlanInput): Suggestion {
   const [setting, command] = hasOwnQuota(cluster.spec.etcdOptions)
     ? ['--quota-backend-bytes in spec.etcdOptions', settings.advice.edit(cluster)]
-    : ['spec.storageSpec.volumeSizeRequest', settings.advice.patch(cluster, largerVolumes)];
+    : ['spec.storageSpec.volumeSizeRequest', settings.advice.patch(cluster, largerVolumesPatch)];
   return { action: `For a larger quota, raise ${setting}`, command };
 }

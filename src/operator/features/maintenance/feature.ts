@@ -2,7 +2,7 @@ import type { MaintenanceStatus } from '../../api/cluster/maintenance.ts';
 import { isoSeconds, withMessage } from '../../api/conditions.ts';
 import type { EtcdCluster, MemberStatus } from '../../api/etcd-cluster.ts';
 import type { Action } from '../../core/action.ts';
-import { standingWarning } from '../../core/standing-warning.ts';
+import { persistentWarning } from '../../core/persistent-warning.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { uncompactedWarning } from './compaction.ts';
 import { nextDefragMs } from './defragmentation.ts';
@@ -18,7 +18,7 @@ export const maintenance: Feature = {
     }));
     const refusal = explainAlarm(input);
     return {
-      ...standingWarning(input, 'NotCompacted', uncompactedWarning(input)),
+      ...persistentWarning(input, 'NotCompacted', uncompactedWarning(input)),
       status: { members, maintenance: maintenanceStatus(input, actions, now) },
       conditions: refusal
         ? withMessage(soFar, refusal.reason, refusal.message, refusal.remedies)

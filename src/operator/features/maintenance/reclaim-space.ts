@@ -2,7 +2,7 @@ import { conditionIn, isoSeconds, timeOf } from '../../api/conditions.ts';
 import { type Action, event } from '../../core/action.ts';
 import { alarmsOf } from '../../core/alarms.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { type ClusterState, via } from '../../core/state.ts';
+import { type ClusterState, membersToCall } from '../../core/state.ts';
 import { act, chore, type PlanInput, pauseUntil, proceed } from '../../core/step.ts';
 import { usedShareMax } from '../../core/template/volume-quota.ts';
 import { defaultQuotaBytes } from '../../resources/store-quota.ts';
@@ -23,7 +23,7 @@ export const reclaimSpace = chore({ needs: ['quorum', 'login'] }, (input) => {
   }
   const { compactedRevision = 0, compactedTime, disarmedTime } = cluster.status?.maintenance ?? {};
   const since = (time: string | undefined): number => nowMs - (timeOf(time) ?? -Infinity);
-  const able = via(state);
+  const able = membersToCall(state);
   if (fullestStore(state).usedShare <= usedShareMax) {
     if (since(disarmedTime) < reconcileLimits.reclaimPauseMs) return proceed;
     const names = full.map(({ memberName }) => memberName).join(', ');

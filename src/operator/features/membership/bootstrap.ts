@@ -1,14 +1,19 @@
 import { restoreTimeoutSeconds } from '../../api/cluster/restore.ts';
 import { type Action, event, workloadNamed } from '../../core/action.ts';
+import {
+  bootstrapSource,
+  formedClusterId,
+  initialClusterToken,
+  restoreLimitMs,
+} from '../../core/active-restore.ts';
 import { identityOf } from '../../core/identity.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { cannotStart } from '../../core/liveness.ts';
-import { awaitsRestart, isOverdue, isStuck } from '../../core/member-health.ts';
+import { awaitsRestart, isStuck, isStuckTerminating } from '../../core/member-health.ts';
 import type { MemberBootstrap } from '../../core/member-plan.ts';
 import { freeNames, joiningIdentity, memberPlan, volumePlan } from '../../core/member-plans.ts';
-import { troublesOf } from '../../core/member-reason.ts';
+import { describeMemberProblems } from '../../core/member-reason.ts';
 import type { ObservedWorkload } from '../../core/observed.ts';
-import { firstData, formedId, foundingToken, restoreLimitMs } from '../../core/open-restore.ts';
 import { exempt } from '../../core/operations/gate.ts';
 import type { Requester } from '../../core/operations/request.ts';
 import { requested, requester } from '../../core/operations/request.ts';
@@ -28,7 +33,7 @@ import { rootPasswordFirst } from '../users/root-password-first.ts';
  */
 export const bootstrapMembers: Requester = (input) => {
   if (input.state.hasFormed) return [];
-  const source = firstData(input.cluster);
+  const source = bootstrapSource(input.cluster);
   const subject = source
     ? ({ kind: 'Restore', cause: 'Backup' } as const)
     : ({ kind: 'Bootstrap', cause: 'NewCluster' } as const);
@@ -45,7 +50,7 @@ function planBootstrap(input: PlanInput): StepOutcome {
   const { state } = input;
   const otherwise = begunOtherwise(input);
   if (otherwise !== undefined) return otherwise;
-  const missing = missingBackup(firstData(input.cluster));
+  const missing = missingBackup(bootstrapSource(input.cluster));
   if (missing !== undefined) return waitFor('Bootstrapping', missing);
   const password = rootPasswordFirst(input);
   if (password !== undefined) return password;
@@ -65,7 +70,7 @@ function planBootstrap(input: PlanInput): StepOutcome {
     return [{ kind: 'ensure-member', member: memberPlan(input, name, fixed), ...restart }];
   });
   if (actions.length === 0) {
-    const troubles = troublesOf(state).join('; ');
+    const troubles = describeMemberProblems(state).join('; ');
     const late = lateRestore(input);
     if (late !== undefined) {
       const message = troubles === '' ? late : `${late}; ${troubles}`;
@@ -79,7 +84,7 @@ function planBootstrap(input: PlanInput): StepOutcome {
 
 /** Reports a restore past its timeout. It is not ended, because no other member serves meanwhile. */
 function lateRestore({ cluster, observed, nowMs }: PlanInput): string | undefined {
-  const source = firstData(cluster);
+  const source = bootstrapSource(cluster);
   if (source === undefined) return undefined;
   const seconds = restoreTimeoutSeconds(source);
   const late = observed.instances.find(
@@ -97,7 +102,7 @@ function lateRestore({ cluster, observed, nowMs }: PlanInput): string | undefine
  */
 function begunOtherwise({ cluster, observed }: PlanInput): StepOutcome | undefined {
   const founder = observed.workloads.find(isFounding);
-  const isWanted = firstData(cluster) !== undefined;
+  const isWanted = bootstrapSource(cluster) !== undefined;
   if (founder === undefined || (founder.restoreHash !== undefined) === isWanted) return undefined;
   const message =
     `${founder.memberName} was started ${isWanted ? 'without' : 'with'} a backup: to start ` +
@@ -141,7 +146,7 @@ function staysReady({ instance, workload }: MemberState): boolean {
 }
 
 function announce({ cluster }: PlanInput, founders: readonly string[]): Action {
-  const from = firstData(cluster) === undefined ? '' : ', from a backup';
+  const from = bootstrapSource(cluster) === undefined ? '' : ', from a backup';
   return event(
     'Normal',
     'BootstrapStarted',
@@ -162,17 +167,17 @@ function foundersOf(input: PlanInput): readonly string[] {
   const isOurs = (name: string): boolean =>
     !observed.takenNames.includes(name) &&
     // The pod of an earlier cluster on a dead node holds its name.
-    !observed.instances.some((one) => one.memberName === name && isOverdue(one, nowMs)) &&
+    !observed.instances.some((one) => one.memberName === name && isStuckTerminating(one, nowMs)) &&
     observed.volumes.every((volume) => volume.memberName !== name || isUsable(volume));
   // Only one member restores the backup, because two might pick different ones.
-  return freeNames(input, firstData(cluster) === undefined ? cluster.spec.size : 1, isOurs);
+  return freeNames(input, bootstrapSource(cluster) === undefined ? cluster.spec.size : 1, isOurs);
 }
 
 /** Compares the restore source as well as the template, since either may have been corrected. */
 function isAsWanted(input: PlanInput, workload: ObservedWorkload | undefined): boolean {
   if (workload === undefined || workload.isAltered) return false;
   const { cluster, state } = input;
-  const source = firstData(cluster);
+  const source = bootstrapSource(cluster);
   const { templateHash } = keptImage(input, workload.memberName) ?? state;
   if (!hasTemplate(cluster, { ...state, templateHash }, workload)) return false;
   return workload.restoreHash === (source && restoreHash(source));
@@ -198,7 +203,7 @@ function bootstrapOf(input: PlanInput, founders: readonly string[]): MemberBoots
     input.observed.workloads.find(isFounding)?.bootstrap ?? {
       initialCluster: founders.map(peerOf),
       initialClusterState: 'new',
-      initialClusterToken: foundingToken(input.cluster),
+      initialClusterToken: initialClusterToken(input.cluster),
     }
   );
 }
@@ -207,11 +212,11 @@ function bootstrapOf(input: PlanInput, founders: readonly string[]): MemberBoots
  * Waits until the status holds the cluster id before changing a formed cluster. Without that
  * record, an operator that starts while there is no quorum would form the cluster again.
  */
-export const awaitRecord = requester(
+export const awaitRecordedClusterId = requester(
   { kind: 'Bootstrap', cause: 'NewCluster', phase: 'Verifying', needs: ['formed'] },
   ({ cluster, state }) => {
     // If no member answers, the settled workloads already record that the cluster has formed.
-    if (formedId(cluster) !== '' || state.clusterId === undefined) return proceed;
+    if (formedClusterId(cluster) !== '' || state.clusterId === undefined) return proceed;
     const message = 'the cluster has formed; its id is being recorded';
     return waitFor('Bootstrapping', message, reconcileLimits.recordWaitMs);
   },
@@ -223,7 +228,7 @@ export const awaitRecord = requester(
  * This restarts nothing. It also settles founders left by an interrupted operator or by the first
  * release.
  */
-export const settleFounders = requester(
+export const switchFoundersToExisting = requester(
   { kind: 'Bootstrap', cause: 'NewCluster', phase: 'Verifying', needs: ['formed'] },
   ({ observed }) => {
     const actions = observed.workloads.flatMap((workload): Action[] => {

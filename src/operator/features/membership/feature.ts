@@ -1,14 +1,14 @@
 import { isoSeconds } from '../../api/conditions.ts';
 import type { ClientEndpoints, MemberPhase, MemberStatus } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
+import { formedClusterId } from '../../core/active-restore.ts';
 import { isStuck } from '../../core/member-health.ts';
 import { securedUrl } from '../../core/member-plan.ts';
-import { reasonOf } from '../../core/member-reason.ts';
-import { formedId } from '../../core/open-restore.ts';
+import { unhealthyReason } from '../../core/member-reason.ts';
 import type { ClusterState, MemberState } from '../../core/state.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { clientSecretName } from '../../resources/tls-names.ts';
-import { isMoving } from '../takeover/carried-spec.ts';
+import { isMoving } from '../takeover/inherited-spec.ts';
 
 export const membership: Feature = {
   report: (input) => {
@@ -59,7 +59,8 @@ export const membership: Feature = {
 function recordedClusterId({ cluster, state }: PlanInput): string {
   const recorded = cluster.status?.clusterID ?? '';
   // While members disagree, recording the first answer would choose between two clusters.
-  if (formedId(cluster) !== '' || !state.hasFormed || state.clusterIdConflict) return recorded;
+  if (formedClusterId(cluster) !== '' || !state.hasFormed || state.clusterIdConflict)
+    return recorded;
   return state.clusterId?.toString(16) ?? recorded;
 }
 
@@ -69,7 +70,7 @@ function memberNotices({ state, cluster }: PlanInput): readonly Action[] {
     const { name, instance, loss, isRemoved } = member;
     // A member that is given up has events of its own, and its volume may only be retained.
     if (instance?.isBeingDeleted !== false || !isStuck(instance) || loss || isRemoved) return [];
-    const reason = reasonOf(member);
+    const reason = unhealthyReason(member);
     const before = cluster.status?.members.find((one) => one.name === name)?.reason;
     if (before === reason) return [];
     const message = `${name}: ${reason}`;
@@ -110,7 +111,7 @@ function memberStatus(input: PlanInput, member: MemberState, now: string): Membe
     volume: volume?.name ?? member.old?.volumeName ?? '',
     node: instance?.nodeName ?? '',
     ...(zone && { zone }),
-    reason: reasonOf(member),
+    reason: unhealthyReason(member),
     state: liveness.state,
     ...(liveness.cause && { cause: liveness.cause }),
     since: isoSeconds(liveness.sinceMs),
@@ -123,7 +124,7 @@ function memberStatus(input: PlanInput, member: MemberState, now: string): Membe
  * this may be the only record that they vote.
  */
 function vanishedMembers({ cluster, state }: PlanInput, now: string): readonly MemberStatus[] {
-  if (state.list !== undefined || formedId(cluster) === '') return [];
+  if (state.list !== undefined || formedClusterId(cluster) === '') return [];
   return (cluster.status?.members ?? [])
     .filter(({ id, phase }) => id !== '' && phase !== 'Removing')
     .filter(({ name }) => !state.members.some((one) => one.name === name))

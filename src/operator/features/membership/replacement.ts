@@ -1,9 +1,9 @@
 import { isDown } from '../../core/liveness.ts';
 import { replaceAnnotation } from '../../core/operations/remedy.ts';
+import { rebuildMember, replaceMember } from '../../core/operations/replace-member.ts';
 import type { Requester } from '../../core/operations/request.ts';
-import { exchange, rebuild } from '../../core/operations/succession.ts';
 import { ownMembers } from '../../core/state.ts';
-import { meets } from '../../core/step.ts';
+import { meetsPreconditions } from '../../core/step.ts';
 
 /** A working voter stays until its successor votes. One that is down leaves first. */
 export const replaceOnRequest: Requester = (input) => {
@@ -11,12 +11,12 @@ export const replaceOnRequest: Requester = (input) => {
     ?.toLowerCase()
     .replace(/^0+/, '');
   const member = ownMembers(input.state).find(({ listed }) => id === listed?.id.toString(16));
-  if (member === undefined || !meets(input, 'quorum')) return [];
+  if (member === undefined || !meetsPreconditions(input, 'quorum')) return [];
   const [cause, why] = ['Requested', 'its replacement was requested'];
-  if (member.isLearner || isDown(input, member)) return [rebuild(input, member, cause, why)];
+  if (member.isLearner || isDown(input, member)) return [rebuildMember(input, member, cause, why)];
   const withdrawal = {
     action: 'To withdraw it, remove the annotation',
     command: input.settings.advice.removeAnnotation(input.cluster, replaceAnnotation),
   };
-  return [exchange(input, member, { kind: 'Replace', cause, why, withdrawal })];
+  return [replaceMember(input, member, { kind: 'Replace', cause, why, withdrawal })];
 };

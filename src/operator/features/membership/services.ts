@@ -5,7 +5,7 @@ import { isInMemory, managedMembers, voters } from '../../core/state.ts';
 import { chore, type PlanInput, proceed } from '../../core/step.ts';
 import { childMetadata, clusterSelector, memberSelector } from '../../resources/labels.ts';
 import { clientServiceName, peerServiceName, ports } from '../../resources/names.ts';
-import { holdsDrains } from '../placement/cordoned-nodes.ts';
+import { blocksDrains } from '../placement/cordoned-nodes.ts';
 import { disruptionBudget } from './disruption-budget.ts';
 
 /** Creates both services before any member, because pods find each other by the peer service. */
@@ -36,7 +36,7 @@ export const ensureDisruptionBudget = chore({ needs: [], goesFirst: true }, (inp
   // All founders vote, also if the size was lowered meanwhile.
   const { length } = state.hasFormed ? voters(state) : observed.workloads;
   const count = Math.max(cluster.spec.size, length + Number(isGrowing), adopted.length);
-  const budget = disruptionBudget(cluster, holdsDrains(input) ? 'all' : count);
+  const budget = disruptionBudget(cluster, blocksDrains(input) ? 'all' : count);
   return planObjects(input, [budget], 'DisruptionBudgetApplied');
 });
 

@@ -1,16 +1,16 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { type Action, event, volumeNamed, workloadNamed } from '../../core/action.ts';
-import { isOverdue } from '../../core/member-health.ts';
+import { isStuckTerminating } from '../../core/member-health.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import { start, stopAll } from '../../core/operations/phases.ts';
 import type { Requester } from '../../core/operations/request.ts';
-import { about, operationsIn, requested } from '../../core/operations/request.ts';
-import { unfinishedOf } from '../../core/operations/size.ts';
+import { memberSubject, operationsIn, requested } from '../../core/operations/request.ts';
+import { unfinishedOperation } from '../../core/operations/size.ts';
 import { keptMembers } from '../../core/state.ts';
 import {
   act,
   chore,
-  meets,
+  meetsPreconditions,
   type PlanInput,
   proceed,
   type StepOutcome,
@@ -28,11 +28,16 @@ export const recreateWorkloads: Requester = (input) =>
   keptMembers(input.state)
     .filter(({ workload, isLearner, volume }) => {
       if (workload !== undefined) return false;
-      if (meets(input, 'quorum')) return !isLearner;
-      return meets(input, 'formed', 'noQuorum') && volume?.state === 'bound';
+      if (meetsPreconditions(input, 'quorum')) return !isLearner;
+      return meetsPreconditions(input, 'formed', 'noQuorum') && volume?.state === 'bound';
     })
     .map((member) => ({
-      ...({ kind: 'Repair', cause: 'Stopped', phase: 'Starting', ...about(member) } as const),
+      ...({
+        kind: 'Repair',
+        cause: 'Stopped',
+        phase: 'Starting',
+        ...memberSubject(member),
+      } as const),
       outcome: start(input, member),
     }));
 
@@ -58,8 +63,8 @@ export const resetReplicas = chore({ needs: [], goesFirst: true }, ({ state }) =
  * after `etcdctl member remove`.
  */
 export const removeLeftovers: Requester = (input) => {
-  if (!meets(input, 'quorum')) return [];
-  const subject = unfinishedOf(input) ?? { kind: 'Repair', cause: 'Removed' };
+  if (!meetsPreconditions(input, 'quorum')) return [];
+  const subject = unfinishedOperation(input) ?? { kind: 'Repair', cause: 'Removed' };
   return requested({ ...subject, rank: 'Repair', phase: 'Leaving' }, planCleanup(input));
 };
 
@@ -80,7 +85,7 @@ function planCleanup({ cluster, state, nowMs }: PlanInput): StepOutcome {
     if (isLeft && volume.isOwned !== undefined) return release(cluster, volume);
     if (workload !== undefined) return waitFor('RemovingMember', `${name} is being deleted`);
     // Memory: the volume is the pod itself and goes with it. A dead node never confirms the end.
-    if (volume && instance && !isOverdue(instance, nowMs))
+    if (volume && instance && !isStuckTerminating(instance, nowMs))
       return waitFor('RemovingMember', `the process of ${name} is stopping`);
     if (isLeft) return release(cluster, volume);
   }

@@ -3,7 +3,7 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { quorumOf } from '../../core/state.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import { clusterMetricNames, type Series, seriesOf } from './series.ts';
-import { membersVerdict, writesVerdict } from './verdicts.ts';
+import { memberStatusQuery, writeStatusQuery } from './status-queries.ts';
 
 /** The queries are keyed by their legend. A tile with the unit `name` shows that, not a value. */
 type Panel = readonly [
@@ -111,8 +111,8 @@ function tilesOf(series: Series, { spec, status }: EtcdCluster): readonly Panel[
   };
   const verdict = { thresholds: colors('red', { green: 1 }) };
   const tiles: Panel[] = [
-    ['Writes', 'name', { '{{says}}': writesVerdict(series) }, verdict],
-    ['Members in trouble', 'name', { '{{says}}': membersVerdict(series) }, verdict],
+    ['Writes', 'name', { '{{says}}': writeStatusQuery(series) }, verdict],
+    ['Members in trouble', 'name', { '{{says}}': memberStatusQuery(series) }, verdict],
     ['State', 'name', { '{{reason}}': `max by (reason) (${ready})` }],
     [
       'Leader',

@@ -2,7 +2,7 @@ import type { V1NetworkPolicy } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { event } from '../../core/action.ts';
 import { planObjects } from '../../core/apply-objects.ts';
-import { isResting } from '../../core/refusals.ts';
+import { isBackingOff } from '../../core/refusals.ts';
 import { act, chore, proceed } from '../../core/step.ts';
 import {
   backupLabel,
@@ -23,7 +23,7 @@ export const ensureNetworkPolicy = chore({ needs: [], goesFirst: true }, (input)
   if (present === undefined || present.isBeingDeleted) return proceed;
   const { name, uid } = present;
   const removal = { kind: 'delete-network-policy', name, uid } as const;
-  if (isResting(input, removal)) return proceed;
+  if (isBackingOff(input, removal)) return proceed;
   const notice = event('Normal', 'NetworkPolicyDeleted', `deleted NetworkPolicy ${name}`);
   return act('ApplyingServices', [removal, notice]);
 });

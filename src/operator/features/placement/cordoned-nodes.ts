@@ -4,15 +4,15 @@ import { sentenceOf } from '../../api/cluster/remedies.ts';
 import { sentences } from '../../api/conditions.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { isDown } from '../../core/liveness.ts';
-import { needsNode } from '../../core/member-health.ts';
+import { isUnschedulable } from '../../core/member-health.ts';
 import type { ObservedNode } from '../../core/observed/placement.ts';
-import { forMember, replaceAnnotation, withdrawing } from '../../core/operations/remedy.ts';
+import { forMember, replaceAnnotation, withdrawalRemedy } from '../../core/operations/remedy.ts';
+import { replaceMember } from '../../core/operations/replace-member.ts';
 import type { Requester } from '../../core/operations/request.ts';
 import { hasBegun, operationsIn } from '../../core/operations/request.ts';
-import { exchange } from '../../core/operations/succession.ts';
-import { barringTaints, cordonKey, matches } from '../../core/scheduling.ts';
+import { cordonKey, matches, untoleratedTaints } from '../../core/scheduling.ts';
 import { firstBy, isServing, type MemberState, ownMembers, voters } from '../../core/state.ts';
-import { meets, type PlanInput, type Report } from '../../core/step.ts';
+import { meetsPreconditions, type PlanInput, type Report } from '../../core/step.ts';
 import { lacksRoom } from './spread.ts';
 
 const cause = 'NodeCordoned';
@@ -22,7 +22,7 @@ const field = 'spec.placement.moveOffCordonedNodes';
 const drainTaints = [cordonKey, 'ToBeDeletedByClusterAutoscaler', 'karpenter.sh/disrupted'];
 
 function isCordoned(input: PlanInput, node: ObservedNode): boolean {
-  return barringTaints(input, node).some(({ key }) => drainTaints.includes(key));
+  return untoleratedTaints(input, node).some(({ key }) => drainTaints.includes(key));
 }
 
 /** Why the field can have no effect; undefined if it can. */
@@ -30,7 +30,9 @@ function obstacleOf(input: PlanInput): string | undefined {
   if (input.observed.nodes === undefined) return 'the operator cannot read Nodes';
   // A successor could land on a cordoned node, and so could the next.
   const taints = [{ key: cordonKey, effect: 'NoSchedule' }];
-  return barringTaints(input, { taints }).length === 0 ? 'the members tolerate cordons' : undefined;
+  return untoleratedTaints(input, { taints }).length === 0
+    ? 'the members tolerate cordons'
+    : undefined;
 }
 
 function movesMembers(input: PlanInput): boolean {
@@ -44,7 +46,7 @@ function movesMembers(input: PlanInput): boolean {
  * cannot wait for one. If the successor finds no room, it may be waiting for the drained node's own
  * replacement. The drain then goes first, provided that the quorum can spare a member.
  */
-export function holdsDrains(input: PlanInput): boolean {
+export function blocksDrains(input: PlanInput): boolean {
   const { state, nowMs } = input;
   if (!movesMembers(input)) return false;
   const isStuck = state.members.some(
@@ -72,7 +74,7 @@ function cordonedHome(input: PlanInput, { volume }: MemberState): ObservedNode |
 function cordonedNodeOf(input: PlanInput, member: MemberState): ObservedNode | undefined {
   const { instance } = member;
   if (instance === undefined) return undefined;
-  if (needsNode(instance)) return cordonedHome(input, member);
+  if (isUnschedulable(instance)) return cordonedHome(input, member);
   const node = input.observed.nodes?.get(instance.nodeName);
   return node && isCordoned(input, node) ? node : undefined;
 }
@@ -88,7 +90,7 @@ function nextOf({ cluster }: PlanInput, members: readonly MemberState[]): Member
 
 /** The request follows from the nodes alone, so an uncordon ends it and the successor leaves. */
 export const leaveCordonedNodes: Requester = (input) => {
-  if (!meets(input, 'quorum') || !movesMembers(input)) return [];
+  if (!meetsPreconditions(input, 'quorum') || !movesMembers(input)) return [];
   // A storage class may bind each new claim to a cordoned node, so learners go only after a pause.
   const isEarly = (one: MemberState) =>
     one.isLearner && !one.instance?.nodeName && !isDown(input, one);
@@ -101,10 +103,10 @@ export const leaveCordonedNodes: Requester = (input) => {
   const member = nextOf(input, due);
   if (member === undefined) return [];
   const why = 'its node was cordoned';
-  const withdrawal = withdrawing(input, `turn ${field} off`, {
+  const withdrawal = withdrawalRemedy(input, `turn ${field} off`, {
     placement: { moveOffCordonedNodes: false },
   });
-  return [exchange(input, member, { kind: 'Replace', cause, why, withdrawal })];
+  return [replaceMember(input, member, { kind: 'Replace', cause, why, withdrawal })];
 };
 
 /** Without the field, names the members that a drain strands. One annotation moves one of them. */
@@ -112,7 +114,8 @@ export function cordonReport(input: PlanInput): Required<Pick<Report, 'warnings'
   const { cluster, state, settings } = input;
   const obstacle = cluster.spec.placement.moveOffCordonedNodes && obstacleOf(input);
   const unmet = obstacle ? [`${field} has no effect, because ${obstacle}`] : [];
-  if (!meets(input, 'quorum') || movesMembers(input)) return { warnings: unmet, remedies: [] };
+  if (!meetsPreconditions(input, 'quorum') || movesMembers(input))
+    return { warnings: unmet, remedies: [] };
   const leaving = operationsIn(cluster.status).filter(({ kind }) => kind === 'Replace');
   // A member that has been down for a while has the remedies of core/operations/remedy.ts.
   const tied = ownMembers(state).filter(

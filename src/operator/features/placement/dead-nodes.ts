@@ -2,9 +2,9 @@ import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { mayRemove } from '../../core/operations/gate.ts';
-import { retaining } from '../../core/operations/remedy.ts';
+import { retainVolumeRemedy } from '../../core/operations/remedy.ts';
+import { rebuildMember } from '../../core/operations/replace-member.ts';
 import type { Requester } from '../../core/operations/request.ts';
-import { rebuild } from '../../core/operations/succession.ts';
 import {
   hasQuorum,
   isInMemory,
@@ -13,7 +13,7 @@ import {
   withReason,
 } from '../../core/state.ts';
 import type { PlanInput, StepInput } from '../../core/step.ts';
-import { blockedBy, meets } from '../../core/step.ts';
+import { blockedBy, meetsPreconditions } from '../../core/step.ts';
 
 /** Decides when a member that its node keeps from serving is given up. */
 import { risksOf } from './spread.ts';
@@ -29,14 +29,14 @@ export function strandedSince({ cluster, nowMs }: StepInput, name: string): stri
 }
 
 /** What becomes of a member with such a trouble; undefined if it has none. */
-export function fateOf(
+export function strandedOutcome(
   input: PlanInput,
   member: MemberState,
 ):
   | { readonly dueMs?: number; readonly text: string; readonly remedy?: Suggestion | undefined }
   | undefined {
   const { cluster, observed, state } = input;
-  const trouble = member.nodeTrouble;
+  const trouble = member.nodeProblem;
   if (trouble === undefined || !(member.identity ?? member.old)) return undefined;
   if (hasQuorum(state) && member.listed === undefined) {
     // The scheduler's anti-affinity counts a terminating pod, and this one never ends.
@@ -52,7 +52,7 @@ export function fateOf(
     const action = 'To replace it anyway';
     const claim = member.volume?.name;
     const remedy = member.old
-      ? retaining(input, member.old.volumeName, action)
+      ? retainVolumeRemedy(input, member.old.volumeName, action)
       : {
           action,
           object: `pvc/${claim}`,
@@ -81,10 +81,10 @@ export function fateOf(
 }
 
 export const rebuildStranded: Requester = (input) =>
-  (meets(input, 'quorum') ? managedMembers(input.state) : []).flatMap((member) => {
-    const dueMs = fateOf(input, member)?.dueMs;
+  (meetsPreconditions(input, 'quorum') ? managedMembers(input.state) : []).flatMap((member) => {
+    const dueMs = strandedOutcome(input, member)?.dueMs;
     if (dueMs === undefined) return [];
-    const request = rebuild(input, member, 'Node', member.nodeTrouble?.why ?? '');
+    const request = rebuildMember(input, member, 'Node', member.nodeProblem?.why ?? '');
     if (input.nowMs >= dueMs) return [request];
     const outcome = blockedBy('WaitingForHealth', withReason(member));
     const limitMs = dueMs - input.nowMs + reconcileLimits.nodeSilenceMs;

@@ -1,14 +1,14 @@
 import { sentenceOf } from '../../api/cluster/remedies.ts';
 import { isoSeconds, sentences, type Verdict } from '../../api/conditions.ts';
 import { event } from '../../core/action.ts';
-import { planHandOver } from '../../core/operations/phases.ts';
+import { planLeaderTransfer } from '../../core/operations/phases.ts';
 import { forMember } from '../../core/operations/remedy.ts';
 import { hasBegun, operationsIn } from '../../core/operations/request.ts';
-import { isLeaving } from '../../core/scheduling.ts';
+import { isCordonedOrTainted } from '../../core/scheduling.ts';
 import { hasQuorum, isServing, type MemberState, voters, withReason } from '../../core/state.ts';
 import { chore, type Feature, type PlanInput, proceed } from '../../core/step.ts';
 import { cordonReport } from './cordoned-nodes.ts';
-import { fateOf, strandedSince } from './dead-nodes.ts';
+import { strandedOutcome, strandedSince } from './dead-nodes.ts';
 import { movingMember, risksOf } from './spread.ts';
 
 export const placement: Feature = {
@@ -33,7 +33,7 @@ export const placement: Feature = {
     const fates = state.members.flatMap((one) => {
       const fate = cluster.status?.fencedMembers?.includes(one.name)
         ? undefined
-        : fateOf(input, one);
+        : strandedOutcome(input, one);
       if (fate === undefined || one.health.isHealthy) return [];
       const problem = `${withReason(one)}; ${fate.text}`;
       const remedies = fate.remedy ? forMember(one, { ...fate.remedy, problem }) : [];
@@ -49,7 +49,7 @@ export const placement: Feature = {
     const isRestoring = cluster.status?.restoring !== undefined;
     const members = soFar.members.map(({ strandedSince: ___, ...one }) => {
       const isStranded =
-        !isRestoring && state.members.some((its) => its.name === one.name && its.nodeTrouble);
+        !isRestoring && state.members.some((its) => its.name === one.name && its.nodeProblem);
       return isStranded ? { ...one, strandedSince: strandedSince(input, one.name) } : one;
     });
     const cordons = cordonReport(input);
@@ -80,7 +80,7 @@ function faultTolerant(input: PlanInput): Verdict | undefined {
     !one.instance?.isNodeGone &&
     // Without a login the list may be a guess, and a member that is down may have been removed.
     (!state.isLoginRefused || isServing(one)) &&
-    !one.nodeTrouble;
+    !one.nodeProblem;
   if (all.some(({ old }) => old))
     return tolerance('Unknown', 'NotPlaced', 'the takeover has not placed the members yet');
   // Without a login, a learner that is down may have been promoted.
@@ -105,19 +105,22 @@ function tolerance(status: Verdict['status'], reason: string, message: string): 
 }
 
 /** Moves the leadership off a node that is about to be drained, before its pod is evicted. */
-export const handOverOnCordon = chore({ needs: ['quorum', 'login'], goesFirst: true }, (input) => {
-  const { cluster, observed, state } = input;
-  const isGoing = ({ instance }: MemberState): boolean => {
-    const node = observed.nodes?.get(instance?.nodeName ?? '');
-    return node !== undefined && isLeaving(input, node);
-  };
-  const { leader } = state;
-  if (leader === undefined || !isGoing(leader)) return proceed;
-  // A member that is about to be disturbed would only hand the leadership back.
-  const named = operationsIn(cluster.status).map(({ member }) => member);
-  const members = state.members.filter(
-    (one) => one.isUpdated && !named.includes(one.name) && !isGoing(one),
-  );
-  const handOver = planHandOver({ ...state, members }, leader, 'LeavingNode');
-  return handOver.then === 'act' ? handOver : proceed;
-});
+export const transferLeaderOnCordon = chore(
+  { needs: ['quorum', 'login'], goesFirst: true },
+  (input) => {
+    const { cluster, observed, state } = input;
+    const isGoing = ({ instance }: MemberState): boolean => {
+      const node = observed.nodes?.get(instance?.nodeName ?? '');
+      return node !== undefined && isCordonedOrTainted(input, node);
+    };
+    const { leader } = state;
+    if (leader === undefined || !isGoing(leader)) return proceed;
+    // A member that is about to be disturbed would only hand the leadership back.
+    const named = operationsIn(cluster.status).map(({ member }) => member);
+    const members = state.members.filter(
+      (one) => one.isUpdated && !named.includes(one.name) && !isGoing(one),
+    );
+    const handOver = planLeaderTransfer({ ...state, members }, leader, 'LeavingNode');
+    return handOver.then === 'act' ? handOver : proceed;
+  },
+);

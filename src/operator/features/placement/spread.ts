@@ -1,12 +1,12 @@
 import { reconcileLimits } from '../../core/limits.ts';
 import type { ObservedNode } from '../../core/observed/placement.ts';
-import { withdrawing } from '../../core/operations/remedy.ts';
+import { withdrawalRemedy } from '../../core/operations/remedy.ts';
+import { replaceMember } from '../../core/operations/replace-member.ts';
 import type { Requester } from '../../core/operations/request.ts';
-import { exchange } from '../../core/operations/succession.ts';
 import { isEligible } from '../../core/scheduling.ts';
 import { firstBy, type MemberState, ownMembers, quorumOf, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
-import { meets } from '../../core/step.ts';
+import { meetsPreconditions } from '../../core/step.ts';
 
 /** Whether one node or zone can stop the cluster, and which member's move would end that. */
 
@@ -66,17 +66,23 @@ export function lacksRoom({ liveness }: MemberState): boolean {
 
 /** A new member joins where the scheduler finds room. The move is undone if there is none. */
 export const rebalance: Requester = (input) => {
-  const member = meets(input, 'quorum') && movingMember(input);
+  const member = meetsPreconditions(input, 'quorum') && movingMember(input);
   if (!member) return [];
   const { moving, lastMoveTime = '' } = input.cluster.status?.placement ?? {};
   const isBegun = moving !== undefined;
   const isStuck = isBegun && input.state.members.some((one) => one.isLearner && lacksRoom(one));
   const undoAtMs = isStuck ? Date.parse(lastMoveTime) + reconcileLimits.joinMsMax : undefined;
-  const withdrawal = withdrawing(input, 'turn rebalancing off', {
+  const withdrawal = withdrawalRemedy(input, 'turn rebalancing off', {
     placement: { rebalance: false },
   });
   return [
-    exchange(input, member, { kind: 'Move', cause: 'Placement', isBegun, undoAtMs, withdrawal }),
+    replaceMember(input, member, {
+      kind: 'Move',
+      cause: 'Placement',
+      isBegun,
+      undoAtMs,
+      withdrawal,
+    }),
   ];
 };
 

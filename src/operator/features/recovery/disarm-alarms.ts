@@ -1,6 +1,6 @@
 import { type Action, event } from '../../core/action.ts';
 import { corruptAlarmsOf } from '../../core/alarms.ts';
-import { via, voters } from '../../core/state.ts';
+import { membersToCall, voters } from '../../core/state.ts';
 import { act, chore, proceed } from '../../core/step.ts';
 
 /**
@@ -19,7 +19,7 @@ export const disarmAlarms = chore({ needs: ['quorum'], goesFirst: true }, ({ sta
   });
   if (over.length === 0) return proceed;
   const actions = over.map((memberId): Action => {
-    return { kind: 'disarm-corrupt', memberName: '', memberId, via: via(state) };
+    return { kind: 'disarm-corrupt', memberName: '', memberId, via: membersToCall(state) };
   });
   const names = over.map((id) => id.toString(16)).join(', ');
   const message = `disarmed the alarm CORRUPT of ${names}: that store is gone or matches the others`;

@@ -8,12 +8,12 @@ import {
 import { advised, type Cause, conditionIn, isoSeconds, withMessage } from '../../api/conditions.ts';
 import { type Action, event } from '../../core/action.ts';
 import { lossOfAllData, needsRestore } from '../../core/lost-data.ts';
-import { reasonOf } from '../../core/member-reason.ts';
-import { retaining } from '../../core/operations/remedy.ts';
+import { unhealthyReason } from '../../core/member-reason.ts';
+import { retainVolumeRemedy } from '../../core/operations/remedy.ts';
 import type { Requester } from '../../core/operations/request.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { awaitQuorum } from '../../core/waits.ts';
-import { silentMembers } from './lost-quorum.ts';
+import { unresponsiveMembers } from './lost-quorum.ts';
 import { mayRestart, recoveryOf } from './recovery.ts';
 
 export const recovery: Feature = {
@@ -57,14 +57,14 @@ export const awaitSurvivors: Requester = (input) =>
 /** Advice for a lost quorum whose verdict waits for a silent member. */
 function silenceAdvice(input: PlanInput): Cause | undefined {
   const { cluster, state } = input;
-  const [silent] = silentMembers(state, cluster);
+  const [silent] = unresponsiveMembers(state, cluster);
   const volume = silent?.volume?.name ?? silent?.old?.volumeName;
   if (silent === undefined || volume === undefined) return undefined;
-  const message = `the quorum is permanently lost, and ${silent.name} may have the latest data but does not answer: ${reasonOf(silent)}`;
+  const message = `the quorum is permanently lost, and ${silent.name} may have the latest data but does not answer: ${unhealthyReason(silent)}`;
   const action = `If ${silent.name} cannot return, retain its volume to recover without it`;
   return advised(
     { reason: 'SurvivorSilent', message },
-    { ...retaining(input, volume, action), member: silent.name },
+    { ...retainVolumeRemedy(input, volume, action), member: silent.name },
   );
 }
 

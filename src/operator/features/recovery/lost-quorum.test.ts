@@ -11,7 +11,7 @@ import {
 import type { MemberStatus } from '../../api/etcd-cluster.ts';
 import { stateOf } from '../../core/derive-state.ts';
 import type { ListedMember, MemberView } from '../../core/observed.ts';
-import { lostQuorumOf, silentMembers } from './lost-quorum.ts';
+import { lostQuorumOf, unresponsiveMembers } from './lost-quorum.ts';
 
 const lost: MemberOptions = { volume: false, report: false };
 const silent: MemberOptions = { report: false };
@@ -71,7 +71,11 @@ test('a quorum that could come back is never called lost for good', () => {
   assert.equal(found([lost, lost, lost]), undefined, 'nothing is left to go on with');
   assert.equal(found([{}, lost, lost], true), undefined, 'a quorum has answered');
   const unnamed = { ...silent, listed: { name: '' } };
-  assert.deepEqual(silentMembers(...seen([{}, unnamed, lost])), [], 'it may be the silent one');
+  assert.deepEqual(
+    unresponsiveMembers(...seen([{}, unnamed, lost])),
+    [],
+    'it may be the silent one',
+  );
   const led = { report: { leader: 2n } };
   assert.equal(found([led, lost, lost]), undefined, 'a member still hears a leader');
   const learner = { listed: { isLearner: true }, volume: false, report: false } as const;
@@ -87,7 +91,7 @@ test('a running pod that holds its deleted claim has not lost its data by missin
 
 // The status has none of the lost voters, so the survivor's list may be behind.
 const givenUp = (...members: readonly Seen[]) =>
-  silentMembers(...seen(members)).map(({ name }) => name);
+  unresponsiveMembers(...seen(members)).map(({ name }) => name);
 
 test('a silent learner without a workload does not promise a quorum', () => {
   const learner = { ...silent, listed: { isLearner: true } };
@@ -110,7 +114,7 @@ test('a silent voter is not given up for a list that still has a removed member'
   const withStatus = (...ids: readonly string[]) => {
     const members = ids.map((id) => ({ id }) as MemberStatus);
     const status = cluster.status && { ...cluster.status, members };
-    return silentMembers(state, { ...cluster, status }).map(({ name }) => name);
+    return unresponsiveMembers(state, { ...cluster, status }).map(({ name }) => name);
   };
   assert.deepEqual(withStatus('1', '2', '3', '4'), ['main-1'], 'two of four are lost');
   assert.deepEqual(withStatus('1', '2', '3'), [], 'the operator has seen the fourth leave');
@@ -129,7 +133,7 @@ for (const [learner, name] of [
       false,
       recorded,
     );
-    assert.deepEqual([lostQuorumOf(...input), silentMembers(...input)], [undefined, []]);
+    assert.deepEqual([lostQuorumOf(...input), unresponsiveMembers(...input)], [undefined, []]);
   });
 }
 
@@ -150,7 +154,7 @@ test('a learner that has run may have been promoted unseen, so no recovery goes 
   );
   assert.equal(lostQuorumOf(...input), undefined);
   assert.deepEqual(
-    silentMembers(...input).map(({ name }) => name),
+    unresponsiveMembers(...input).map(({ name }) => name),
     ['main-2'],
   );
 });
@@ -169,7 +173,7 @@ test('a removed member that the survivor still lists does not keep a lost quorum
     );
     const input = seen([{}, lost, { report: false, instance: ended }], false, recorded);
     assert.equal(lostQuorumOf(...input), undefined, 'a liveness probe may have ended a voter');
-    return silentMembers(...input).map(({ name }) => name);
+    return unresponsiveMembers(...input).map(({ name }) => name);
   };
   assert.deepEqual(awaited('Removing'), ['main-2']);
   assert.deepEqual(awaited('Pending'), ['main-2'], 'the status has missed the removal too');

@@ -1,8 +1,8 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { endsAsAsked } from '../../core/member-health.ts';
+import { exitsCleanly } from '../../core/member-health.ts';
 import type { LogEnd } from '../../core/observed.ts';
-import { isAlive, listedVoters, type Voter } from '../../core/standing.ts';
 import { type ClusterState, type MemberState, quorumOf } from '../../core/state.ts';
+import { isAlive, listedVoters, type Voter } from '../../core/voting-status.ts';
 import { numerically } from '../../resources/names.ts';
 
 /** A cluster that no restart brings back: too many of its voters have lost their data. */
@@ -28,7 +28,10 @@ export function lostQuorumOf(state: ClusterState, cluster: EtcdCluster): LostQuo
 }
 
 /** Members that prevent the verdict because they may have data and do not answer. */
-export function silentMembers(state: ClusterState, cluster: EtcdCluster): readonly MemberState[] {
+export function unresponsiveMembers(
+  state: ClusterState,
+  cluster: EtcdCluster,
+): readonly MemberState[] {
   return assess(state, cluster)?.silent ?? [];
 }
 
@@ -110,7 +113,7 @@ function mayCompleteQuorum(
  * ends a server in the same way, so its data still counts, and only a person can give it up.
  */
 function exitsAsRemoved({ instance, liveness }: MemberState): boolean {
-  return liveness.cause === 'Crash' && instance !== undefined && endsAsAsked(instance);
+  return liveness.cause === 'Crash' && instance !== undefined && exitsCleanly(instance);
 }
 
 /**

@@ -1,16 +1,18 @@
 import { type Action, event, volumeNamed } from '../../core/action.ts';
-import { awaitsRestart, endsAgainAndAgain, whyEnded } from '../../core/member-health.ts';
+import { awaitsRestart, isCrashLooping, lastExitReason } from '../../core/member-health.ts';
 import { healthyCount } from '../../core/operations/gate.ts';
+import { rebuildMember } from '../../core/operations/replace-member.ts';
 import type { Requester } from '../../core/operations/request.ts';
-import { rebuild } from '../../core/operations/succession.ts';
 import { type MemberState, managedMembers, voters } from '../../core/state.ts';
-import { act, chore, meets, type PlanInput, proceed } from '../../core/step.ts';
+import { act, chore, meetsPreconditions, type PlanInput, proceed } from '../../core/step.ts';
 
 /** A member whose data is gone or unusable makes way for one with a new ID on a new disk. */
 export const rebuildFailed: Requester = (input) =>
-  (meets(input, 'quorum') ? managedMembers(input.state) : []).flatMap((member) => {
+  (meetsPreconditions(input, 'quorum') ? managedMembers(input.state) : []).flatMap((member) => {
     const why = member.loss ?? lastingCrashOf(input, member);
-    return why === undefined ? [] : [rebuild(input, member, member.liveness.cause ?? 'Data', why)];
+    return why === undefined
+      ? []
+      : [rebuildMember(input, member, member.liveness.cause ?? 'Data', why)];
   });
 
 /** Deletes a kept claim that has expired. It waits until every member is healthy. */
@@ -52,7 +54,7 @@ function lastingCrashOf(
   const alike = others.filter((one) => !one.old);
   const isProven = old ?? (alike.length > 0 && alike.every((one) => one.isUpdated));
   const isAlone = isProven && others.length > 1 && healthyCount(others) === others.length;
-  return isAlone && endsAgainAndAgain(instance, nowMs)
-    ? `it keeps crashing (${whyEnded(instance)})`
+  return isAlone && isCrashLooping(instance, nowMs)
+    ? `it keeps crashing (${lastExitReason(instance)})`
     : undefined;
 }

@@ -1,5 +1,5 @@
 import { event } from '../../core/action.ts';
-import { needsTemplate } from '../../core/liveness.ts';
+import { mayNeedNewTemplate } from '../../core/liveness.ts';
 import { isRunning } from '../../core/member-health.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { exempt } from '../../core/operations/gate.ts';
@@ -7,7 +7,7 @@ import { stopAll } from '../../core/operations/phases.ts';
 import { requester } from '../../core/operations/request.ts';
 import { withReason } from '../../core/state.ts';
 import { act, proceed, waitFor } from '../../core/step.ts';
-import { hasAllButImage, isRestartDue } from '../../core/template/data-format.ts';
+import { isRestartDue, isUpdatedExceptImage } from '../../core/template/data-format.ts';
 import { retention } from '../storage/retention.ts';
 import { recoveryOf } from './recovery.ts';
 
@@ -44,14 +44,15 @@ export const recoverQuorum = requester(
     const workload = survivor?.workload;
     if (survivor === undefined || workload === undefined) return proceed;
     const isTold =
-      workload.recovery === confirmation && (survivor.isUpdated || hasAllButImage(input, survivor));
+      workload.recovery === confirmation &&
+      (survivor.isUpdated || isUpdatedExceptImage(input, survivor));
     if (!isTold && (recovery.isCertain || workload.recovery === confirmation)) {
       const member = { ...memberPlan(input, name, workload), recovery: confirmation };
       const permit = exempt('Recovery', workload);
       return act('RecoveringQuorum', [{ kind: 'ensure-member', member, permit }]);
     }
     // A recovery needs a survivor that answers, so the rollout first updates one that is stuck.
-    if (isRestartDue(input, survivor) && needsTemplate(survivor)) return proceed;
+    if (isRestartDue(input, survivor) && mayNeedNewTemplate(survivor)) return proceed;
     const why = survivor.health.isHealthy ? '' : `: ${survivor.health.reason}`;
     return waitFor('RecoveringQuorum', `${name} is restarting as the only member${why}`);
   },

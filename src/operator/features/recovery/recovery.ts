@@ -5,7 +5,7 @@ import {
 } from '../../api/cluster/recovery.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { openRestore } from '../../core/open-restore.ts';
+import { activeRestore } from '../../core/active-restore.ts';
 import { type ClusterState, hasQuorum } from '../../core/state.ts';
 import type { PlanInput, StepInput } from '../../core/step.ts';
 import { contentHash } from '../../resources/content-hash.ts';
@@ -25,7 +25,7 @@ export type Recovery = {
 export function recoveryOf(input: PlanInput): Recovery | undefined {
   const { cluster, state, nowMs } = input;
   // A cluster that a restore is replacing no longer needs a quorum.
-  if (openRestore(cluster) !== undefined) return undefined;
+  if (activeRestore(cluster) !== undefined) return undefined;
   // Both are checked, because a member may confirm the list just after reporting no leader.
   if (hasQuorum(state)) return undefined;
   const before = cluster.status?.recovery?.quorumLoss;

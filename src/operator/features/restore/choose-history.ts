@@ -1,13 +1,13 @@
 import { describeHistory } from '../../../base/history-summary.ts';
 import { advised, type Cause } from '../../api/conditions.ts';
-import { openRestore } from '../../core/open-restore.ts';
+import { activeRestore } from '../../core/active-restore.ts';
 import type { PlanInput } from '../../core/step.ts';
 
 /** The first member restores nothing while the manifest fits several histories. A person chooses. */
-export function undecidedRestore({ cluster, observed, settings }: PlanInput): Cause | undefined {
+export function ambiguousRestore({ cluster, observed, settings }: PlanInput): Cause | undefined {
   const { restoreChoices: choices } = observed.instances.find((one) => one.restoreChoices) ?? {};
   if (choices === undefined || choices.length === 0) return undefined;
-  const isInPlace = openRestore(cluster) !== undefined;
+  const isInPlace = activeRestore(cluster) !== undefined;
   const field = isInPlace ? 'spec.restore' : 'spec.bootstrap.restore';
   const message = `several histories fit, so nothing is restored: choose ${field}.history`;
   const suggestions = choices.map(({ history, toRevision }) => {

@@ -1,7 +1,7 @@
 import type { EtcdClusterStatus, RestoredStatus } from '../../api/etcd-cluster.ts';
 import { clusterStatus } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
-import { openRestore } from '../../core/open-restore.ts';
+import { activeRestore } from '../../core/active-restore.ts';
 import type { Feature, PlanInput, StepInput, StepOutcome } from '../../core/step.ts';
 import { withNamedBackups } from './named-backups.ts';
 import { restoreObstacle, restoringOf, trialOf } from './restore-trial.ts';
@@ -10,7 +10,7 @@ export const restore: Feature = {
   prepare: (input) => withNamedBackups(withReplacedId(input)),
 
   report: (input, outcome, { phase }) => {
-    const isShown = openRestore(input.cluster) && phase !== 'Paused' && phase !== 'Deleting';
+    const isShown = activeRestore(input.cluster) && phase !== 'Paused' && phase !== 'Deleting';
     const restored = restoredOf(input);
     const obstacle = restoreObstacle(input);
     return {

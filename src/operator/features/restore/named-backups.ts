@@ -2,7 +2,7 @@ import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { RestoreSource } from '../../api/cluster/restore.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { StepInput } from '../../core/step.ts';
-import { destinationKey } from '../../resources/backup-place.ts';
+import { destinationKey } from '../../resources/destination-access.ts';
 
 /**
  * Resolves each `backupRef` in the cluster's spec to a destination and a name, and lets a restore

@@ -1,9 +1,9 @@
 import { describeSource } from '../../api/cluster/restore.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
+import { activeRestore, isOfRestoredCluster } from '../../core/active-restore.ts';
 import { isRunning, mayHaveServed } from '../../core/member-health.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import type { ObservedWorkload } from '../../core/observed.ts';
-import { isSuccessors, openRestore } from '../../core/open-restore.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { requester } from '../../core/operations/request.ts';
 import { isInMemory } from '../../core/state.ts';
@@ -26,12 +26,14 @@ export const restoreInPlace = requester(
 /** Proceeds when nothing is left to replace or to take back. */
 function planShutdown(input: PlanInput): StepOutcome {
   const { cluster, observed } = input;
-  const restore = openRestore(cluster);
+  const restore = activeRestore(cluster);
   if (restore === undefined) return takeBack(input);
   if (restoringOf(input) === undefined) {
     return waitFor('Restoring', 'the backup has changed, and needs a trial restore first');
   }
-  const old = observed.workloads.filter(({ bootstrap }) => !isSuccessors(cluster, bootstrap));
+  const old = observed.workloads.filter(
+    ({ bootstrap }) => !isOfRestoredCluster(cluster, bootstrap),
+  );
   const stopping = stop(input, old, [
     event(
       'Warning',
@@ -74,7 +76,9 @@ function stop(
 function takeBack(input: PlanInput): StepOutcome {
   const { cluster, observed, state, nowMs } = input;
   const recorded = cluster.status?.clusterID ?? '';
-  const successors = observed.workloads.filter(({ bootstrap }) => isSuccessors(cluster, bootstrap));
+  const successors = observed.workloads.filter(({ bootstrap }) =>
+    isOfRestoredCluster(cluster, bootstrap),
+  );
   const own = (observed.replacedVolumes ?? []).filter(({ clusterId }) => clusterId === recorded);
   if (recorded === '' || (successors.length === 0 && own.length === 0)) return proceed;
   const running = state.members.filter((one) => isRunning(one, nowMs));

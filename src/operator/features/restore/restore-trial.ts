@@ -1,8 +1,8 @@
 import { describeSource, type RestoringStatus } from '../../api/cluster/restore.ts';
+import { activeRestore, isOfRestoredCluster, requestedRestore } from '../../core/active-restore.ts';
 import type { ObservedTrial } from '../../core/observed/restore.ts';
-import { isSuccessors, openRestore, wantedRestore } from '../../core/open-restore.ts';
 import type { StepInput } from '../../core/step.ts';
-import { restoreHash, revisionsAhead } from '../../resources/founder-restore.ts';
+import { restoreHash, revisionBump } from '../../resources/founder-restore.ts';
 import { missingBackup } from './named-backups.ts';
 
 /**
@@ -15,10 +15,10 @@ export function restoringOf({ cluster, observed }: StepInput): RestoringStatus |
   const before = cluster.status?.restoring;
   const known = before?.replaces === recorded ? before : undefined;
   const isOver = observed.workloads.every(
-    ({ isBeingDeleted, bootstrap }) => isBeingDeleted || isSuccessors(cluster, bootstrap),
+    ({ isBeingDeleted, bootstrap }) => isBeingDeleted || isOfRestoredCluster(cluster, bootstrap),
   );
   if (known !== undefined && isOver) return known;
-  const restore = wantedRestore(cluster);
+  const restore = requestedRestore(cluster);
   if (restore === undefined || missingBackup(restore) !== undefined) return undefined;
   const hash = restoreHash(restore);
   if (known !== undefined && restoreHash(known.source) === hash) return known;
@@ -34,14 +34,14 @@ export function restoringOf({ cluster, observed }: StepInput): RestoringStatus |
  */
 function bumpBase({ status }: StepInput['cluster']): { readonly bumpFrom?: number } {
   const { members = [], restored } = status ?? {};
-  const start = restored === undefined ? 0 : (restored.revision ?? 0) + revisionsAhead;
+  const start = restored === undefined ? 0 : (restored.revision ?? 0) + revisionBump;
   const bumpFrom = Math.max(start, ...members.map(({ revision }) => revision));
-  return bumpFrom >= revisionsAhead ? { bumpFrom } : {};
+  return bumpFrom >= revisionBump ? { bumpFrom } : {};
 }
 
 /** Returns the trial of the current source, or its rejection; undefined if it has not started. */
 export function trialOf({ cluster, observed }: StepInput): ObservedTrial | undefined {
-  const restore = wantedRestore(cluster);
+  const restore = requestedRestore(cluster);
   const { trial } = observed;
   if (restore === undefined || trial === undefined) return undefined;
   return trial.uid === '' || trial.hash === restoreHash(restore) ? trial : undefined;
@@ -50,8 +50,8 @@ export function trialOf({ cluster, observed }: StepInput): ObservedTrial | undef
 /** Returns what blocks a requested restore, if anything. */
 export function restoreObstacle(input: StepInput): string | undefined {
   const { cluster } = input;
-  const restore = wantedRestore(cluster);
-  if (restore === undefined || openRestore(cluster) !== undefined) return undefined;
+  const restore = requestedRestore(cluster);
+  if (restore === undefined || activeRestore(cluster) !== undefined) return undefined;
   const missing = missingBackup(restore);
   const trial = trialOf(input);
   const noRoom =

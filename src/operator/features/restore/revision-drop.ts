@@ -4,17 +4,17 @@
  */
 
 import { type Action, event, volumeNamed } from '../../core/action.ts';
-import { formedId, openRestore } from '../../core/open-restore.ts';
-import { standingWarning } from '../../core/standing-warning.ts';
+import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
+import { persistentWarning } from '../../core/persistent-warning.ts';
 import { act, chore, type Feature, type PlanInput, proceed } from '../../core/step.ts';
 
 export const revisionDrop: Feature = {
   report: (input, _, soFar) => {
-    const isSameCluster = soFar.clusterID === formedId(input.cluster);
+    const isSameCluster = soFar.clusterID === formedClusterId(input.cluster);
     const highestRevision = Math.max(highestOf(input), input.state.leader?.report?.revision ?? 0);
     return {
       status: isSameCluster && highestRevision > 0 ? { highestRevision } : {},
-      ...standingWarning(
+      ...persistentWarning(
         input,
         'RevisionWentBack',
         hasDropped(input) ? warningOf(input) : undefined,
@@ -29,7 +29,7 @@ export const keepExpiringVolumes = chore({ needs: ['disks'], goesFirst: true }, 
     ({ isRetained, keptUntilMs, state }) =>
       isRetained && keptUntilMs !== undefined && state !== 'deleting',
   );
-  if (expiring.length === 0 || !(openRestore(input.cluster) || hasDropped(input))) return proceed;
+  if (expiring.length === 0 || !(activeRestore(input.cluster) || hasDropped(input))) return proceed;
   const actions = expiring.flatMap((volume): Action[] => {
     const message = `${volume.name} may hold newer data than the cluster, so it is kept until you delete it`;
     return [
@@ -44,7 +44,7 @@ export const keepExpiringVolumes = chore({ needs: ['disks'], goesFirst: true }, 
 function highestOf({ cluster, observed }: PlanInput): number {
   const stored = (observed.backups?.schedules ?? [])
     .flatMap(({ status }) => status?.continuous?.restorable ?? [])
-    .filter(({ clusterID }) => clusterID === formedId(cluster));
+    .filter(({ clusterID }) => clusterID === formedClusterId(cluster));
   return Math.max(cluster.status?.highestRevision ?? 0, ...stored.map((one) => one.toRevision));
 }
 
@@ -57,7 +57,7 @@ function settledRevision({ cluster, state: { leader } }: PlanInput): number | un
 }
 
 function hasDropped(input: PlanInput): boolean {
-  if (formedId(input.cluster) === '') return false;
+  if (formedClusterId(input.cluster) === '') return false;
   const revision = settledRevision(input);
   if (revision === undefined)
     return input.cluster.status?.warnings.includes(warningOf(input)) === true;

@@ -1,8 +1,8 @@
 import { describeSource } from '../../api/cluster/restore.ts';
 import { advised } from '../../api/conditions.ts';
 import type { Action } from '../../core/action.ts';
-import { openRestore, restoreLimitMs, wantedRestore } from '../../core/open-restore.ts';
-import { withdrawing } from '../../core/operations/remedy.ts';
+import { activeRestore, requestedRestore, restoreLimitMs } from '../../core/active-restore.ts';
+import { withdrawalRemedy } from '../../core/operations/remedy.ts';
 import type { Requester } from '../../core/operations/request.ts';
 import { requested } from '../../core/operations/request.ts';
 import { act, blockedBy, chore, fail, proceed } from '../../core/step.ts';
@@ -18,8 +18,8 @@ export const tryRestore = chore({ needs: [], goesFirst: true }, (input) => {
   const { cluster, observed, state } = input;
   if (cluster.spec.hibernate && !cluster.status?.restoring) return proceed;
   const { trial } = observed;
-  const isOpen = openRestore(cluster) !== undefined;
-  const source = wantedRestore(cluster);
+  const isOpen = activeRestore(cluster) !== undefined;
+  const source = requestedRestore(cluster);
   const begin = (isFullSize: boolean): readonly Action[] => {
     if (source === undefined || isOpen || missingBackup(source) !== undefined) return [];
     const { replaces: _, ...backup } = source;
@@ -37,13 +37,13 @@ export const tryRestore = chore({ needs: [], goesFirst: true }, (input) => {
 /** Reports the trial's progress. A restore needs no quorum, so it comes before the lack of one. */
 export const awaitTrial: Requester = (input) => {
   const { cluster, settings } = input;
-  const restore = wantedRestore(cluster);
-  if (restore === undefined || openRestore(cluster) !== undefined) return [];
+  const restore = requestedRestore(cluster);
+  if (restore === undefined || activeRestore(cluster) !== undefined) return [];
   const obstacle = restoreObstacle(input);
   const trial = trialOf(input);
   const hasFailed = obstacle !== undefined && trial?.state === 'failed';
   const message = `${describeSource(restore)} is being restored as a trial; the members stop once that succeeds`;
-  const withdrawal = withdrawing(input, 'remove spec.restore', { restore: null });
+  const withdrawal = withdrawalRemedy(input, 'remove spec.restore', { restore: null });
   const bounds = { limitMs: restoreLimitMs(restore), withdrawal };
   const makeRoom = {
     action: 'Raise the quota or meet the policy, and the restore begins',

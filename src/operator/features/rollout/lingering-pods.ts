@@ -5,14 +5,14 @@
 
 import { advised, type Cause } from '../../api/conditions.ts';
 import { describeAction, event } from '../../core/action.ts';
-import { standingPermit } from '../../core/operations/gate.ts';
-import { isResting, writesRefused } from '../../core/refusals.ts';
+import { pendingRestartPermit } from '../../core/operations/gate.ts';
+import { isBackingOff, writesRefused } from '../../core/refusals.ts';
 import { act, chore, describeOutcome, type PlanInput } from '../../core/step.ts';
 
 export const deleteLingeringPods = chore({ needs: [] }, (input) => {
   const actions = deletionsDue(input).flatMap((deletion) => {
     const message = `deleted the outdated pod ${deletion.instanceName}, which its StatefulSet did not replace`;
-    return isResting(input, deletion) ? [] : [deletion, event('Normal', 'PodDeleted', message)];
+    return isBackingOff(input, deletion) ? [] : [deletion, event('Normal', 'PodDeleted', message)];
   });
   return act('RollingOut', actions);
 });
@@ -38,7 +38,7 @@ export function refusedDeletions(input: PlanInput): Cause | undefined {
 function deletionsDue({ observed, state }: PlanInput) {
   return state.members.flatMap((member) => {
     const { name: memberName, instance } = member;
-    const permit = standingPermit(member);
+    const permit = pendingRestartPermit(member);
     if (!permit || !instance || !observed.lingeringInstances?.includes(instance.uid)) return [];
     const pod = { memberName, instanceName: instance.name, instanceUid: instance.uid };
     return [{ kind: 'delete-instance', ...pod, permit } as const];

@@ -8,10 +8,10 @@ import { event } from '../../core/action.ts';
 import { awaitsRestart } from '../../core/member-health.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { gated } from '../../core/operations/phases.ts';
-import { about, type Requester } from '../../core/operations/request.ts';
-import { exchange } from '../../core/operations/succession.ts';
+import { replaceMember } from '../../core/operations/replace-member.ts';
+import { memberSubject, type Requester } from '../../core/operations/request.ts';
 import { firstBy, isInMemory, type MemberState, ownMembers } from '../../core/state.ts';
-import { type Feature, meets, type PlanInput } from '../../core/step.ts';
+import { type Feature, meetsPreconditions, type PlanInput } from '../../core/step.ts';
 
 /**
  * `TIME BYTES`: the start of the member's process, and the first limit that was seen with it. The
@@ -46,8 +46,8 @@ function isDue(input: PlanInput, member: MemberState): boolean {
 }
 
 /** One member at a time, the leader last. The new pod has the limit that it is admitted with. */
-export const restartLowered: Requester = (input) => {
-  const due = meets(input, 'quorum')
+export const restartForLoweredMemory: Requester = (input) => {
+  const due = meetsPreconditions(input, 'quorum')
     ? ownMembers(input.state).filter((one) => isDue(input, one))
     : [];
   const member = firstBy(due, ({ isLeader, health }) => (health.isHealthy ? Number(!isLeader) : 2));
@@ -55,7 +55,7 @@ export const restartLowered: Requester = (input) => {
   const { name, workload, instance } = member;
   const subject = { kind: 'Update', cause: 'MemoryLimit' } as const;
   const why = 'its memory limit was lowered in place';
-  if (isInMemory(input.cluster)) return [exchange(input, member, { ...subject, why })];
+  if (isInMemory(input.cluster)) return [replaceMember(input, member, { ...subject, why })];
   const outcome = gated(input, { kind: 'restart', member }, 'RollingOut', (permit) => [
     {
       kind: 'ensure-member',
@@ -65,5 +65,5 @@ export const restartLowered: Requester = (input) => {
     event('Normal', 'RollOutMember', `${name} restarts, because ${why}`),
   ]);
   const phase = outcome.then === 'act' ? 'Starting' : 'Waiting';
-  return [{ ...subject, ...about(member), phase, outcome }];
+  return [{ ...subject, ...memberSubject(member), phase, outcome }];
 };

@@ -7,13 +7,13 @@ import { reconcileLimits } from '../../core/limits.ts';
 import { cannotStart, isDown } from '../../core/liveness.ts';
 import type { MemberPlan, MemberTemplate } from '../../core/member-plan.ts';
 import { memberPlan } from '../../core/member-plans.ts';
-import { mayRemove, noVotePermit } from '../../core/operations/gate.ts';
+import { mayRemove, nonVotingPermit } from '../../core/operations/gate.ts';
 import { gated } from '../../core/operations/phases.ts';
+import { rebuildMember, replaceMember } from '../../core/operations/replace-member.ts';
 import type { OperationRequest, Requester, Subject } from '../../core/operations/request.ts';
-import { about, operationsIn, subjectOf } from '../../core/operations/request.ts';
-import { exchange, rebuild } from '../../core/operations/succession.ts';
-import { isResting } from '../../core/refusals.ts';
-import { noNodeFor } from '../../core/scheduling.ts';
+import { memberSubject, operationsIn, subjectOf } from '../../core/operations/request.ts';
+import { isBackingOff } from '../../core/refusals.ts';
+import { reschedulingBlocker } from '../../core/scheduling.ts';
 import {
   firstBy,
   isInMemory,
@@ -24,18 +24,18 @@ import {
   voters,
   withReason,
 } from '../../core/state.ts';
-import { act, blockedBy, chore, meets, type PlanInput } from '../../core/step.ts';
+import { act, blockedBy, chore, meetsPreconditions, type PlanInput } from '../../core/step.ts';
 import {
   dataImageOf,
-  hasAllButImage,
   isRestartDue,
+  isUpdatedExceptImage,
   refusesData,
   requiredImage,
 } from '../../core/template/data-format.ts';
-import { isUnderWay } from '../../core/template/last-good.ts';
+import { isRollingOut } from '../../core/template/last-good.ts';
 import { hasTemplate } from '../../core/template/template.ts';
 import { contentHash } from '../../resources/content-hash.ts';
-import { borrowsIdentity, isBorrowing } from '../../resources/founder-restore.ts';
+import { hasRestoreSettings, usesRestoreIdentity } from '../../resources/founder-restore.ts';
 import { staysDown } from '../upgrades/judge-members.ts';
 
 const askedRestart = 'the requested restart';
@@ -50,22 +50,25 @@ export const rollOut: Requester = (input) => {
   const ways = Object.groupBy(members, (member) => wayOf(input, member));
   const { restart = [], exchange: exchanged = [], rebuild: failed = [] } = ways;
   const repairs = restart.flatMap((member): readonly OperationRequest[] => {
-    const permit = noVotePermit(member);
+    const permit = nonVotingPermit(member);
     if (permit === undefined) return [];
     const outcome = act('RollingOut', restartOf(input, member, permit));
-    return [{ kind: 'Repair', cause: 'Template', phase: 'Starting', ...about(member), outcome }];
+    return [
+      { kind: 'Repair', cause: 'Template', phase: 'Starting', ...memberSubject(member), outcome },
+    ];
   });
-  if (!meets(input, 'quorum')) return repairs;
-  const isRollback = cluster.status?.update?.phase === 'RolledBack' && input.askedUpdate?.isHeld;
+  if (!meetsPreconditions(input, 'quorum')) return repairs;
+  const isRollback =
+    cluster.status?.update?.phase === 'RolledBack' && input.requestedUpdate?.isHeld;
   const subject = { kind: isRollback ? 'Rollback' : 'Update', cause: 'Template' } as const;
   const why = 'it is down, and the wanted template cannot open its data';
   const leaving = firstBy(exchanged, (one) => Number(one.isLearner || !isServing(one)));
   const next = nextRestart(input, subject, restart);
   return [
     ...repairs,
-    ...failed.map((member) => rebuild(input, member, 'Template', why)),
+    ...failed.map((member) => rebuildMember(input, member, 'Template', why)),
     ...awaitRestart(input, members, next.length > 0),
-    ...(leaving ? [exchange(input, leaving, subject)] : []),
+    ...(leaving ? [replaceMember(input, leaving, subject)] : []),
     ...next,
   ];
 };
@@ -82,20 +85,24 @@ function wayOf(input: PlanInput, member: MemberState): 'restart' | 'exchange' | 
   if (member.workload === undefined) return 'none';
   if (member.isUpdated) {
     // During an update the refusal is the new template's failure, and the rollback mends it.
-    return refusesData(member) && !isUnderWay(cluster.status?.update) && mayLeave
+    return refusesData(member) && !isRollingOut(cluster.status?.update) && mayLeave
       ? 'rebuild'
       : 'none';
   }
   if (isInMemory(cluster) && inPlace === 'none')
     return cannotStart(member) && mayLeave ? 'rebuild' : 'exchange';
-  if (inPlace === 'restart' && isServing(member) && noNodeFor(input, member)?.cause === 'Template')
+  if (
+    inPlace === 'restart' &&
+    isServing(member) &&
+    reschedulingBlocker(input, member)?.cause === 'Template'
+  )
     return 'exchange';
   if (requiredImage(input, member) === undefined) return inPlace;
   if (isServing(member)) return 'exchange';
   const { givenImage, isUnstarted } = dataImageOf(input, member);
   const isNamed = cluster.status?.update?.failedMember === member.name;
   const hasFailed = givenImage
-    ? hasAllButImage(input, member) && (isUnstarted === true || staysDown(input, member))
+    ? isUpdatedExceptImage(input, member) && (isUnstarted === true || staysDown(input, member))
     : (member.instance && cannotStart(member)) ||
       (isNamed && (!member.report || isDown(input, member)));
   return hasFailed && mayLeave ? 'rebuild' : inPlace;
@@ -113,7 +120,7 @@ function nextRestart(
   const member = firstBy(due, (candidate) => {
     const { name, isLeader, isLearner, health } = candidate;
     // A member that waits for its node holds no other one up.
-    if (noNodeFor(input, candidate) !== undefined) return -2;
+    if (reschedulingBlocker(input, candidate) !== undefined) return -2;
     if (isLeader) return -1;
     return name === begun ? 2 : Number(isLearner || !health.isHealthy);
   });
@@ -123,7 +130,7 @@ function nextRestart(
   );
   const phase = outcome.then === 'act' ? 'Starting' : 'Waiting';
   // The labels of a restore may keep its founder out of the members' mesh, so none joins before.
-  const isFounder = borrowsIdentity(member.workload?.templateHash ?? '');
+  const isFounder = usesRestoreIdentity(member.workload?.templateHash ?? '');
   const founder = isFounder && ({ kind: 'Restore', cause: 'Backup', rank: 'Repair' } as const);
   // Fewer than three voters cannot spare one, so a cluster that grows to three does that first.
   const isEarly = voters(input.state).length < 3 && input.cluster.spec.size >= 3;
@@ -132,12 +139,14 @@ function nextRestart(
   const { deadlineMs } = input.cluster.spec.updateStrategy ?? strategyByDefault;
   const limitMs = deadlineMs + reconcileLimits.joinMsMax;
   const remedy = nodeRemedy(input, member);
-  return [{ ...subject, ...last, ...founder, ...about(member), phase, outcome, limitMs, remedy }];
+  return [
+    { ...subject, ...last, ...founder, ...memberSubject(member), phase, outcome, limitMs, remedy },
+  ];
 }
 
 /** What ends the wait of a member whose node would not take its next pod. */
 function nodeRemedy(input: PlanInput, member: MemberState): Suggestion | undefined {
-  const lack = noNodeFor(input, member);
+  const lack = reschedulingBlocker(input, member);
   if (lack === undefined || lack.cause === 'Template') return undefined;
   const command =
     lack.cause === 'Taint'
@@ -178,7 +187,7 @@ export const holdRestarts = chore({ needs: ['quorum'], goesFirst: true }, (input
     if (workload?.isRolling !== true || workload.isBeingDeleted) return [];
     if (instance?.isBeingDeleted !== false || instance.revision !== workload.revision) return [];
     const hold = { kind: 'settle-member', ...workloadNamed(workload) } as const;
-    return isResting(input, hold) ? [] : [hold];
+    return isBackingOff(input, hold) ? [] : [hold];
   });
   return act('HoldingRestarts', actions);
 });
@@ -190,7 +199,8 @@ function restartOf(
 ): readonly Action[] {
   if (workload === undefined) return [];
   const { cluster, state } = input;
-  const isSame = hasTemplate(cluster, state, workload) && !isBorrowing(workload.templateHash);
+  const isSame =
+    hasTemplate(cluster, state, workload) && !hasRestoreSettings(workload.templateHash);
   const cause = workload.isRestartAsked ? askedRestart : 'the quota that fits its larger volume';
   const member = memberPlan(input, name, workload);
   const what = isSame ? cause : changesOf(workload.template, member);

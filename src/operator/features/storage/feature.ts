@@ -2,7 +2,7 @@ import { shortened } from '../../../base/shortened.ts';
 import type { Cause, Verdict } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import type { StorageWarning } from '../../core/observed/failover.ts';
-import { standingWarning } from '../../core/standing-warning.ts';
+import { persistentWarning } from '../../core/persistent-warning.ts';
 import { type ClusterState, isInMemory, ownMembers } from '../../core/state.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { volumeGrowth } from '../../core/template/volume-growth.ts';
@@ -11,7 +11,7 @@ import { unmodifiedVolumes } from './modify-volumes.ts';
 
 export const storage: Feature = {
   report: (input) => {
-    const copy = standingWarning(input, 'StoreOutgrowsVolume', copyLimitWarning(input));
+    const copy = persistentWarning(input, 'StoreOutgrowsVolume', copyLimitWarning(input));
     const warnings = [
       ...growingVolumes(input.state),
       ...unmodifiedVolumes(input),

@@ -1,5 +1,5 @@
 import { volumeNamed } from '../../core/action.ts';
-import { isResting } from '../../core/refusals.ts';
+import { isBackingOff } from '../../core/refusals.ts';
 import { act, chore } from '../../core/step.ts';
 import { addedRecord } from '../../resources/added-metadata.ts';
 
@@ -17,6 +17,6 @@ export const labelVolumes = chore({ needs: ['disks'] }, (input) => {
         added !== wanted && !isRetained && state !== 'deleting',
     )
     .map((volume) => ({ kind: 'label-volume', ...volumeNamed(volume) }) as const)
-    .filter((action) => !isResting(input, action));
+    .filter((action) => !isBackingOff(input, action));
   return act('TrackingVolumes', actions);
 });

@@ -1,5 +1,5 @@
 import { event, volumeNamed } from '../../core/action.ts';
-import { isResting } from '../../core/refusals.ts';
+import { isBackingOff } from '../../core/refusals.ts';
 import { keptMembers, ownMembers } from '../../core/state.ts';
 import { act, chore, type PlanInput, proceed } from '../../core/step.ts';
 
@@ -21,7 +21,7 @@ export const modifyVolumes = chore({ needs: ['disks'] }, (input) => {
       ...volumeNamed(volume),
       attributesClassName: wanted,
     } as const;
-    if (isResting(input, action)) continue;
+    if (isBackingOff(input, action)) continue;
     const message = `volume of ${name}: VolumeAttributesClass ${wanted} requested`;
     return act('TrackingVolumes', [action, event('Normal', 'VolumeModified', message)]);
   }

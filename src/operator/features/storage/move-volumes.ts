@@ -2,18 +2,18 @@ import { advised } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { event } from '../../core/action.ts';
 import { isOutOfSpace } from '../../core/alarms.ts';
-import { isOnLeavingVolume } from '../../core/member-health.ts';
+import { isOnTerminatingClaim } from '../../core/member-health.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
-import { withdrawing } from '../../core/operations/remedy.ts';
+import { withdrawalRemedy } from '../../core/operations/remedy.ts';
+import { replaceMember } from '../../core/operations/replace-member.ts';
 import type { Requester } from '../../core/operations/request.ts';
 import { hasBegun, requester } from '../../core/operations/request.ts';
-import { exchange } from '../../core/operations/succession.ts';
 import { firstBy, hasQuorum, isInMemory, type MemberState, ownMembers } from '../../core/state.ts';
 import {
   type Decision,
   type Feature,
   fail,
-  meets,
+  meetsPreconditions,
   type PlanInput,
   proceed,
 } from '../../core/step.ts';
@@ -71,7 +71,7 @@ function leavingMember(input: PlanInput): MemberState | undefined {
 }
 
 export const moveVolumes: Requester = (input) => {
-  const member = meets(input, 'quorum', 'disks') && leavingMember(input);
+  const member = meetsPreconditions(input, 'quorum', 'disks') && leavingMember(input);
   if (!member) return [];
   const isBegun = member.volume?.id === input.cluster.status?.storage?.moving;
   // A full store refuses all writes, and its volumes may be of a class that cannot grow.
@@ -83,16 +83,18 @@ export const moveVolumes: Requester = (input) => {
   const window = isBegun || isUrgent ? undefined : windowWait(input);
   const { className: storageClassName, sizeRequest: volumeSizeRequest } = member.volume ?? {};
   const storageSpec = { storageClassName, volumeSizeRequest };
-  const withdrawal = withdrawing(input, 'set spec.storageSpec back', { storageSpec });
-  return [exchange(input, member, { kind: 'Move', cause: 'Storage', isBegun, window, withdrawal })];
+  const withdrawal = withdrawalRemedy(input, 'set spec.storageSpec back', { storageSpec });
+  return [
+    replaceMember(input, member, { kind: 'Move', cause: 'Storage', isBegun, window, withdrawal }),
+  ];
 };
 
 /** A deleted claim lasts as long as its pod, so its member serves until a successor votes. */
 export const leaveDeletedClaims: Requester = (input) =>
-  (meets(input, 'quorum') ? ownMembers(input.state) : [])
-    .filter(isOnLeavingVolume)
+  (meetsPreconditions(input, 'quorum') ? ownMembers(input.state) : [])
+    .filter(isOnTerminatingClaim)
     .toReversed()
-    .map((member) => exchange(input, member, { kind: 'Replace', cause: 'ClaimDeleted' }));
+    .map((member) => replaceMember(input, member, { kind: 'Replace', cause: 'ClaimDeleted' }));
 
 /** A learner needs room for two copies, and one member at its quota would stop all writes. */
 function shortageOf(input: PlanInput): Decision | undefined {

@@ -1,6 +1,6 @@
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
-import { standstillOf } from '../../core/state.ts';
+import { haltReasonOf } from '../../core/state.ts';
 import type { PlanInput, StepOutcome } from '../../core/step.ts';
 import { act, chore, proceed } from '../../core/step.ts';
 
@@ -30,9 +30,9 @@ export const applyRetention = chore({ needs: [], goesFirst: true }, ({ cluster, 
   ]);
 });
 
-export function retainAtStandstill(input: PlanInput): StepOutcome {
+export function applyRetentionWhileHalted(input: PlanInput): StepOutcome {
   const isGivenBack = input.cluster.status?.takeover?.phase === 'GivenBack';
-  return standstillOf(input.cluster) || isGivenBack ? applyRetention.plan(input) : proceed;
+  return haltReasonOf(input.cluster) || isGivenBack ? applyRetention.plan(input) : proceed;
 }
 
 /** Keeps the volume of a member that has left, until a user deletes it. */

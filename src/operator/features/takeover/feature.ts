@@ -2,26 +2,26 @@ import type { Phase, Source } from '../../api/cluster/takeover.ts';
 import { advised, type Cause, isoSeconds, type Verdict } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { event } from '../../core/action.ts';
-import { refusalOf } from '../../core/alarms.ts';
+import { writeBlockingAlarm } from '../../core/alarms.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import type { MemberView } from '../../core/observed.ts';
 import { healthyCount } from '../../core/operations/gate.ts';
+import { replaceMember } from '../../core/operations/replace-member.ts';
 import type { Requester } from '../../core/operations/request.ts';
 import { requested, requester } from '../../core/operations/request.ts';
-import { exchange } from '../../core/operations/succession.ts';
 import {
   firstBy,
+  haltReasonOf,
   hasQuorum,
   isServing,
   ownMembers,
-  standstillOf,
   voters,
 } from '../../core/state.ts';
 import {
   blockedBy,
   type Feature,
   fail,
-  meets,
+  meetsPreconditions,
   type PlanInput,
   proceed,
   type Report,
@@ -30,16 +30,16 @@ import {
   waitFor,
 } from '../../core/step.ts';
 import { ports } from '../../resources/names.ts';
-import { isMoving, isOver, isPlanning, takeoverOf } from './carried-spec.ts';
-import { doing, planMove, restartVoter } from './moves.ts';
-import { holdOption, isOldName } from './names.ts';
+import { isMoving, isPlanning, isTerminalPhase, takeoverOf } from './inherited-spec.ts';
+import { planMove, restartVoter, takeoverStep } from './moves.ts';
+import { holdVersionOption, isOldName } from './names.ts';
 import { oldMembersOf, withClaims } from './old-members.ts';
-import { objectChanges, spentLabels } from './old-objects.ts';
+import { objectChanges, removeUsedLabels } from './old-objects.ts';
 import { planOf } from './plan.ts';
-import { nextPhase, ownerStrike, progressOf } from './progress.ts';
+import { nextPhase, ownerConflict, progressOf } from './progress.ts';
 import { rescueReport } from './rescue.ts';
-import { crowdedNodes, ownerWarnings, withdrawalOf } from './troubles.ts';
-import { setting, whatNext } from './what-next.ts';
+import { crowdedNodes, ownerWarnings, withdrawalOf } from './warnings.ts';
+import { adoptPatchCommand, whatNext } from './what-next.ts';
 
 export const takeover: Feature = {
   prepare,
@@ -48,9 +48,9 @@ export const takeover: Feature = {
 };
 
 /** Shows the plan, and from its confirmation on keeps the objects around the members in order. */
-export function keepOldObjects(input: PlanInput): StepOutcome {
+export function reconcileOldObjects(input: PlanInput): StepOutcome {
   const { cluster } = input;
-  const standstill = standstillOf(cluster);
+  const standstill = haltReasonOf(cluster);
   if (isPlanning(cluster) && !standstill) return awaitConfirmation(input);
   if (standstill === 'Paused') return proceed;
   const outcome = planOldObjects(input);
@@ -67,12 +67,12 @@ function planOldObjects(input: PlanInput): StepOutcome {
   const progress = progressOf(input);
   if (progress === undefined) return awaitAnchor(input);
   // A new phase drops the record of the removal, which shows that a label has done its work.
-  const [spent] = spentLabels(progress).map((one) => doing(progress, one));
+  const [spent] = removeUsedLabels(progress).map((one) => takeoverStep(progress, one));
   if (spent?.then === 'act') return spent;
   const phase = nextPhase(progress);
   if (phase !== progress.phase) return recording(progress.reason, `the takeover is now ${phase}`);
   // A change that keeps failing is left to an operation, so that it holds no repair up.
-  const outcomes = objectChanges(progress).map((one) => doing(progress, one));
+  const outcomes = objectChanges(progress).map((one) => takeoverStep(progress, one));
   return outcomes.find(({ then }) => then === 'act') ?? awaitAnchor(input);
 }
 
@@ -96,8 +96,8 @@ export const moveMembers: Requester = (input) => {
   const progress = progressOf(input);
   const isBack = phase === 'GivingBack' || phase === 'Leaving';
   const subject = { kind: 'Takeover', cause: isBack ? 'GiveBack' : 'Confirmed' } as const;
-  if (!meets(input, 'quorum', 'login')) {
-    const restart = progress && meets(input, 'noQuorum') && restartVoter(progress);
+  if (!meetsPreconditions(input, 'quorum', 'login')) {
+    const restart = progress && meetsPreconditions(input, 'noQuorum') && restartVoter(progress);
     return restart ? [{ ...subject, ...restart }] : [];
   }
   if (!progress || objectChanges(progress).length > 0)
@@ -111,14 +111,20 @@ export const awaitTakeover = requester(
 );
 
 /** Letting the version go changes a flag, and fewer than three members cannot spare a restart. */
-export const releaseVersion: Requester = (input) => {
+export const releaseClusterVersion: Requester = (input) => {
   const { cluster, state } = input;
   const { size, fencedMembers } = cluster.spec;
   if (takeoverOf(cluster)?.phase !== 'Finished' || size >= 3 || fencedMembers?.length) return [];
-  if (!meets(input, 'quorum') || state.template.etcdOptions.includes(holdOption)) return [];
+  if (
+    !meetsPreconditions(input, 'quorum') ||
+    state.template.etcdOptions.includes(holdVersionOption)
+  )
+    return [];
   return ownMembers(state)
-    .filter((one) => isServing(one) && one.workload?.template?.etcdOptions.includes(holdOption))
-    .map((member) => exchange(input, member, { kind: 'Replace', cause: 'TakeoverFinished' }));
+    .filter(
+      (one) => isServing(one) && one.workload?.template?.etcdOptions.includes(holdVersionOption),
+    )
+    .map((member) => replaceMember(input, member, { kind: 'Replace', cause: 'TakeoverFinished' }));
 };
 
 /** What is wrong, or left to do, where no step can do it. A hold has no deadline, so it fails. */
@@ -132,13 +138,13 @@ function unfinished(
   if (progress === undefined) return proceed;
   const { cluster, phase, source, set } = progress;
   const [failed] = objectChanges(progress);
-  if (failed !== undefined) return doing(progress, failed);
+  if (failed !== undefined) return takeoverStep(progress, failed);
   if (phase === 'GivenBack') return proceed;
-  const strike = ownerStrike(progress);
+  const strike = ownerConflict(progress);
   if (strike !== undefined) return strike;
   const { giveBack, finish } = cluster.spec.bootstrap?.adopt ?? {};
   const refuse = (why: string, action: string, adopt: object) =>
-    advised(fail('TakeoverRefused', why), { action, command: setting(cluster, adopt) });
+    advised(fail('TakeoverRefused', why), { action, command: adoptPatchCommand(cluster, adopt) });
   const old = `StatefulSet ${source.name}`;
   if (giveBack && !set)
     return refuse(`${old} is deleted, so a rollback is impossible`, 'To go on, remove giveBack', {
@@ -175,7 +181,10 @@ function awaitConfirmation(input: PlanInput): StepOutcome {
     'status.takeover has the plan',
     reconcileLimits.stableWaitMs,
   );
-  return advised(wait, { action: 'To begin', command: setting(input.cluster, { confirm }) });
+  return advised(wait, {
+    action: 'To begin',
+    command: adoptPatchCommand(input.cluster, { confirm }),
+  });
 }
 
 function prepare(given: StepInput): StepInput {
@@ -216,13 +225,14 @@ function whileMoving(input: StepInput): StepInput {
 function reportPlan(input: PlanInput, outcome: StepOutcome): Report {
   const { cluster, nowMs } = input;
   const { source, ...plan } = planOf(input);
-  const isConfirmed = source !== undefined && !standstillOf(cluster);
+  const isConfirmed = source !== undefined && !haltReasonOf(cluster);
   const since = (isConfirmed ? undefined : takeoverOf(cluster)?.since) ?? isoSeconds(nowMs);
-  const next = plan.obstacles.length === 0 ? [setting(cluster, { confirm: plan.clusterID })] : [];
+  const next =
+    plan.obstacles.length === 0 ? [adoptPatchCommand(cluster, { confirm: plan.clusterID })] : [];
   const cause = 'message' in outcome ? outcome : { reason: 'TakingOver', message: '' };
   return {
     status: {
-      ...(!standstillOf(cluster) && { phase: 'Creating' }),
+      ...(!haltReasonOf(cluster) && { phase: 'Creating' }),
       ...oldReadiness(input),
       clusterID: isConfirmed ? plan.clusterID : '',
       takeover: isConfirmed
@@ -245,7 +255,7 @@ function oldReadiness({ cluster, state }: PlanInput) {
 /** Whether the only unhealthy voter is the old one that the takeover stops or starts. */
 function isPlannedStop({ state, nowMs }: PlanInput, { operation }: EtcdClusterStatus): boolean {
   const [ill, other] = voters(state).filter(({ health }) => !health.isHealthy);
-  if (!ill?.old || other || ill.liveness.cause || !hasQuorum(state) || refusalOf(state))
+  if (!ill?.old || other || ill.liveness.cause || !hasQuorum(state) || writeBlockingAlarm(state))
     return false;
   const isMoved = operation?.cause === 'GiveBack' || operation?.phase !== 'Verifying';
   return (
@@ -297,7 +307,8 @@ function reportProgress(input: PlanInput, outcome: StepOutcome, soFar: EtcdClust
   const since = phase === before.phase ? before.since : isoSeconds(nowMs);
   const client = oldEndpoint(input, source, phase);
   const isBeyondRecovery = soFar.phase === 'QuorumLost' && !soFar.recovery?.quorumLoss;
-  const rescue = isBeyondRecovery && !isOver(phase) ? rescueReport(input, source, soFar) : {};
+  const rescue =
+    isBeyondRecovery && !isTerminalPhase(phase) ? rescueReport(input, source, soFar) : {};
   const anchorUID = progress ? progress.seen.anchor?.metadata?.uid : before.anchorUID;
   return {
     status: {
@@ -306,7 +317,7 @@ function reportProgress(input: PlanInput, outcome: StepOutcome, soFar: EtcdClust
         source: progress ? withClaims(progress) : source,
         phase,
         since,
-        anchorUID: isOver(phase) ? undefined : anchorUID,
+        anchorUID: isTerminalPhase(phase) ? undefined : anchorUID,
         whatNext: whatNext(cluster, phase, source, isBeyondRecovery),
       },
       ...oldReadiness(input),

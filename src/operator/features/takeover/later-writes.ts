@@ -10,7 +10,7 @@ import {
 } from '../../core/observed/takeover.ts';
 import type { StepInput } from '../../core/step.ts';
 import { takeoverMark } from './names.ts';
-import { objectChanges, scalingsToTry } from './old-objects.ts';
+import { dryRunScaleActions, objectChanges } from './old-objects.ts';
 import { type Progress, progressOf } from './progress.ts';
 import { returnPod } from './return-pod.ts';
 
@@ -39,7 +39,7 @@ export function laterWrites(input: StepInput, seen: ObservedTakeover, source: So
   if (!first?.set || !last) return { forward: [], back: [] };
   const all = [
     ...phases.flatMap((progress) => (progress ? objectChanges(progress) : [])),
-    ...scalingsToTry(first, first.set),
+    ...dryRunScaleActions(first, first.set),
   ];
   const object = returnPod(first, first.set, last);
   return {

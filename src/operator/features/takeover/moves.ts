@@ -7,38 +7,38 @@ import { apiVersion } from '../../api/etcd-cluster.ts';
 import { event, type Permit, type StopOldMember } from '../../core/action.ts';
 import { alarmsOf } from '../../core/alarms.ts';
 import { isDown } from '../../core/liveness.ts';
-import { deletionOf } from '../../core/node-trouble.ts';
+import { nodeDeletionRemedy } from '../../core/node-problem.ts';
 import { change, type TakeoverAction } from '../../core/observed/takeover.ts';
-import { askPermit, exempt } from '../../core/operations/gate.ts';
+import { exempt, requestPermit } from '../../core/operations/gate.ts';
 import {
   addLearner,
   gated,
   join,
-  planHandOver,
+  planLeaderTransfer,
   promote,
   removal,
 } from '../../core/operations/phases.ts';
-import { about, type OperationRequest } from '../../core/operations/request.ts';
+import { memberSubject, type OperationRequest } from '../../core/operations/request.ts';
 import { firstBy, type MemberState, ownMembers, voters } from '../../core/state.ts';
 import { act, blockedBy, fail, type StepOutcome, waitFor } from '../../core/step.ts';
 import { ownerReference } from '../../resources/labels.ts';
 import { peerSecretName, serverSecretName } from '../../resources/tls-names.ts';
 import { ownNames } from './names.ts';
-import { misfitOf } from './old-credentials.ts';
-import { scalingDown, scalingUp, stopping, ungating } from './old-objects.ts';
+import { certificateMismatch } from './old-credentials.ts';
+import { removeGateAction, scaleDownAction, scaleUpAction, stopPodAction } from './old-objects.ts';
 import {
-  differenceOf,
-  hindranceOf,
+  blockerOf,
   isDeleted,
   isGated,
   type OldMember,
-  oldHindranceOf,
-  ownerStrike,
+  oldMemberBlockerOf,
+  ownerConflict,
   type Progress,
+  storeMismatchOf,
   votersKey,
 } from './progress.ts';
 import { initialCluster, returnPod } from './return-pod.ts';
-import { setting } from './what-next.ts';
+import { adoptPatchCommand } from './what-next.ts';
 
 /**
  * The changes of members, there and back. In both directions all who come vote before the first one
@@ -56,7 +56,7 @@ const backupMsMax = 3_600_000;
 type Move = Omit<OperationRequest, 'kind' | 'cause'>;
 
 function move(phase: OperationPhase, outcome: StepOutcome, member?: MemberState): Move {
-  return { phase, outcome, ...(member && about(member)) };
+  return { phase, outcome, ...(member && memberSubject(member)) };
 }
 
 /** The takeover waits for its own work. */
@@ -70,7 +70,7 @@ export function planMove(progress: Progress): Move {
   const firstGone = set === undefined ? 0 : kept + Number(phase === 'GivingBack');
   const stopped = old.slice(firstGone).find(({ member, mayRun }) => member && !mayRun)?.member;
   if (stopped !== undefined) return remove(progress, stopped, 'its pod has stopped');
-  const strike = ownerStrike(progress);
+  const strike = ownerConflict(progress);
   if (strike !== undefined) return move('Waiting', strike);
   if (phase === 'Joining') return begin(progress);
   if (phase === 'Retiring') return retire(progress);
@@ -92,18 +92,22 @@ export function restartVoter(progress: Progress): Move | undefined {
   return move('Starting', scaleUp(progress, set), next);
 }
 
-export function doing(progress: Progress, action: TakeoverAction): StepOutcome {
+export function takeoverStep(progress: Progress, action: TakeoverAction): StepOutcome {
   const { reason, seen } = progress;
   const failure = seen.failures?.get(action.what);
   const actions = [action, event('Normal', reason, action.what)];
   const message = `${action.what} failed: ${failure?.why}`;
   if (failure && failure.forMs >= failingMsMax)
-    return fail(reason, `${message}. The operator keeps trying`, failure.isResting ? [] : actions);
-  return failure?.isResting ? blockedBy(reason, message) : act(reason, actions);
+    return fail(
+      reason,
+      `${message}. The operator keeps trying`,
+      failure.isBackingOff ? [] : actions,
+    );
+  return failure?.isBackingOff ? blockedBy(reason, message) : act(reason, actions);
 }
 
 function create(progress: Progress, what: string, object: KubernetesObject): StepOutcome {
-  return doing(progress, change(what, { do: 'create', object }));
+  return takeoverStep(progress, change(what, { do: 'create', object }));
 }
 
 function remove(progress: Progress, member: MemberState, why: string): Move {
@@ -117,7 +121,7 @@ function begin(progress: Progress): Move {
   const isFirst = ownMembers(progress.state).length === 0;
   const prepare = () => checkCertificates(progress) ?? backUp(progress) ?? unlessSound(progress);
   return (
-    hindered(progress, oldHindranceOf(progress)) ??
+    hindered(progress, oldMemberBlockerOf(progress)) ??
     (isFirst ? prepare() : undefined) ??
     grow(progress) ??
     unlessSound(progress) ??
@@ -151,7 +155,7 @@ function blocked(progress: Progress, hindrance: string): Move {
 
 /** Undefined if every voter is healthy and has the same store. */
 function unlessSound(progress: Progress): Move | undefined {
-  const wait = hindered(progress, hindranceOf(progress));
+  const wait = hindered(progress, blockerOf(progress));
   if (wait !== undefined) return wait;
   const [alarm] = alarmsOf(progress.state);
   if (alarm !== undefined) {
@@ -162,14 +166,14 @@ function unlessSound(progress: Progress): Move | undefined {
     };
     return { ...move('Verifying', blockedBy(progress.reason, why)), remedy };
   }
-  const difference = differenceOf(progress);
+  const difference = storeMismatchOf(progress);
   if (difference === '') return undefined;
   const message = `the stores differ (${difference}), so no member joins or leaves`;
   const action =
     'Delete the claim and the pod of the member that differs, or give the cluster back';
   const refusal = advised(fail('HashesDiffer', message), {
     action,
-    command: setting(progress.cluster, { giveBack: true }),
+    command: adoptPatchCommand(progress.cluster, { giveBack: true }),
   });
   return move('Verifying', difference ? refusal : compare(progress));
 }
@@ -179,7 +183,10 @@ function compare(progress: Progress): StepOutcome {
   const names = voters(state).map(({ name }) => name);
   const revision = Math.min(...voters(state).map(({ report }) => report?.revision ?? 0));
   const comparison = { do: 'compare', voters: votersKey(state), names, revision } as const;
-  return doing(progress, change(`comparing the hashes of ${names.length} members`, comparison));
+  return takeoverStep(
+    progress,
+    change(`comparing the hashes of ${names.length} members`, comparison),
+  );
 }
 
 /** A certificate from `spec.tls` may be one that the old members or their clients would refuse. */
@@ -190,7 +197,7 @@ function checkCertificates({ cluster, observed, source }: Progress): Move | unde
   ] as const) {
     const old = source.tls[surface];
     const data = observed.tls?.secrets.find((one) => one.name === name)?.data;
-    const misfit = old && misfitOf(surface, old, data);
+    const misfit = old && certificateMismatch(surface, old, data);
     if (misfit) return move('Verifying', fail('TakeoverRefused', misfit));
   }
   return undefined;
@@ -240,7 +247,9 @@ function retire(progress: Progress): Move {
   const next = old[kept - 1];
   if (wait || !next) return wait ?? awaiting(progress, 'Verifying', 'all old pods have stopped');
   const plan = (permit: Permit) =>
-    set ? scalingDown(progress, set, next.ordinal, permit) : stopping(next.pod ?? {}, permit);
+    set
+      ? scaleDownAction(progress, set, next.ordinal, permit)
+      : stopPodAction(next.pod ?? {}, permit);
   return { ...disturb(progress, next.member, plan), member: next.name };
 }
 
@@ -253,7 +262,7 @@ function awaitSelector(progress: Progress): Move | undefined {
 function handOver(progress: Progress, member: MemberState | undefined): StepOutcome | undefined {
   if (!member?.isLeader) return undefined;
   const members = progress.state.members.filter(({ identity }) => !identity !== !member.identity);
-  return planHandOver({ ...progress.state, members }, member, progress.reason);
+  return planLeaderTransfer({ ...progress.state, members }, member, progress.reason);
 }
 
 /** Stops an old pod, once the gate allows it. A pod that no quorum lists has no `member`. */
@@ -263,19 +272,19 @@ function disturb(
   plan: (permit: Permit) => StopOldMember,
 ): Move {
   const answer = member
-    ? askPermit(progress, { kind: 'stop', member })
+    ? requestPermit(progress, { kind: 'stop', member })
     : { permit: exempt('Removed', undefined) };
   if ('wait' in answer) return blocked(progress, answer.wait);
-  const outcome = handOver(progress, member) ?? doing(progress, plan(answer.permit));
+  const outcome = handOver(progress, member) ?? takeoverStep(progress, plan(answer.permit));
   return move('Stopping', outcome, member);
 }
 
 function stop(progress: Progress, member: MemberState | undefined, pod: V1Pod): Move {
-  if (!isDeleted(pod)) return disturb(progress, member, (permit) => stopping(pod, permit));
+  if (!isDeleted(pod)) return disturb(progress, member, (permit) => stopPodAction(pod, permit));
   const node = pod.spec?.nodeName;
   return {
     ...awaiting(progress, 'Stopping', `pod ${pod.metadata?.name} is stopping`, member),
-    remedy: node ? deletionOf({ name: node }) : undefined,
+    remedy: node ? nodeDeletionRemedy({ name: node }) : undefined,
   };
 }
 
@@ -319,7 +328,7 @@ function bringBack(progress: Progress, set: V1StatefulSet, next: OldMember): Mov
   if (member?.listed === undefined) {
     if (pod !== undefined) return stop(progress, undefined, pod);
     return (
-      hindered(progress, hindranceOf(progress)) ??
+      hindered(progress, blockerOf(progress)) ??
       move('Joining', claims ?? addLearner(progress, name, peerUrl, 'GivingBack'))
     );
   }
@@ -354,12 +363,13 @@ function bringBack(progress: Progress, set: V1StatefulSet, next: OldMember): Mov
 function scaleUp(progress: Progress, set: V1StatefulSet): StepOutcome {
   const { kept, source } = progress;
   const { metadata, spec, status } = set;
-  if (kept === 0 && isGated(spec?.template.spec)) return doing(progress, ungating(progress, set));
+  if (kept === 0 && isGated(spec?.template.spec))
+    return takeoverStep(progress, removeGateAction(progress, set));
   const isCurrent =
     status?.observedGeneration === metadata?.generation &&
     status?.currentRevision === status?.updateRevision;
   return kept > 0 || isCurrent
-    ? doing(progress, scalingUp(progress, set))
+    ? takeoverStep(progress, scaleUpAction(progress, set))
     : waitFor('GivingBack', `waiting for the controller of StatefulSet ${source.name}`);
 }
 
@@ -375,7 +385,7 @@ function leave(progress: Progress): Move {
   if (next === undefined) return awaiting(progress, 'Stopping', 'the new members are stopping');
   // A voter that is down keeps an old one from joining again. One missed answer does not show that.
   const isInTheWay = next.isLearner || isDown(progress, next);
-  const hindrance = isInTheWay ? undefined : oldHindranceOf(progress);
+  const hindrance = isInTheWay ? undefined : oldMemberBlockerOf(progress);
   const transfer = handOver(progress, next);
   return (
     hindered(progress, hindrance) ??

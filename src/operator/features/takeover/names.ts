@@ -5,17 +5,17 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 export const takeoverMark = 'etcd-ts.dev/takeover';
 
 /** On the old StatefulSet: the replicas that the operator last gave it. */
-export const replicasNote = 'etcd-ts.dev/replicas';
+export const replicasAnnotation = 'etcd-ts.dev/replicas';
 
 /** Whether a takeover has begun with this object. */
 export function isMarked({ metadata }: KubernetesObject): boolean {
   return (
     metadata?.finalizers?.includes(takeoverMark) ||
-    metadata?.annotations?.[replicasNote] !== undefined
+    metadata?.annotations?.[replicasAnnotation] !== undefined
   );
 }
 
-export const holdOption = '--hold-cluster-version=true';
+export const holdVersionOption = '--hold-cluster-version=true';
 
 export const tokenKeysPath = '/etc/etcd-ts/token';
 

@@ -9,7 +9,7 @@ import {
   isSelfSigned,
   pemOf,
   readCertificates,
-  verdictOn,
+  verificationError,
   without,
 } from '../tls/certificate-text.ts';
 import { ownNames, tokenKeysPath } from './names.ts';
@@ -19,7 +19,7 @@ import { type Contents, isOn, type OldSettings } from './old-settings.ts';
 
 export type Findings = Readonly<Record<Exclude<keyof Survey, 'source'>, string[]>>;
 
-export type Search = OldSettings &
+export type CredentialSearch = OldSettings &
   Findings & {
     readonly cluster: EtcdCluster;
     readonly name: string;
@@ -51,7 +51,7 @@ function kamajiLogin(name: string): string {
   return `${name}-root-client-certs`;
 }
 
-export function findPassword(search: Search): void {
+export function findPassword(search: CredentialSearch): void {
   const { cluster, flags } = search;
   const password =
     cluster.spec.bootstrap?.adopt?.rootPasswordSecretRef ??
@@ -61,7 +61,7 @@ export function findPassword(search: Search): void {
 }
 
 /** The value of `--auth-token` for the new members, which mount copies of its keys. */
-export function tokenOption(search: Search, value: string): string {
+export function tokenOption(search: CredentialSearch, value: string): string {
   const name = ownNames(search.cluster).tokenKeys;
   return value.replace(/\b(priv-key|pub-key)=([^,]*)/g, (_, key: string, path: string) => {
     const file = search.fileOf(path);
@@ -72,7 +72,13 @@ export function tokenOption(search: Search, value: string): string {
   });
 }
 
-export function findLogin({ cluster, name, secrets, flags, fileOf }: Search): Source['login'] {
+export function findLogin({
+  cluster,
+  name,
+  secrets,
+  flags,
+  fileOf,
+}: CredentialSearch): Source['login'] {
   const given = cluster.spec.bootstrap?.adopt?.clientSecretRef?.name;
   const from = given ?? kamajiLogin(name);
   if (given !== undefined || secrets.has(from)) {
@@ -84,7 +90,7 @@ export function findLogin({ cluster, name, secrets, flags, fileOf }: Search): So
 
 /** Undefined for a plain port, and for one whose certificates are an obstacle. */
 export function findSurface(
-  search: Search,
+  search: CredentialSearch,
   surface: TlsSurface,
   reachable: readonly string[],
 ): OldSurface | undefined {
@@ -131,7 +137,7 @@ export function findSurface(
 }
 
 function findAuthority(
-  { cluster, secrets, copies, obstacles }: Search,
+  { cluster, secrets, copies, obstacles }: CredentialSearch,
   surface: TlsSurface,
   ca: SecretKey,
 ): void {
@@ -152,7 +158,7 @@ function findAuthority(
 }
 
 /** Why the old members or their clients would refuse the files of a Secret, if they would. */
-export function misfitOf(
+export function certificateMismatch(
   surface: TlsSurface,
   old: OldSurface,
   data: Readonly<Record<string, string>> = {},
@@ -164,9 +170,11 @@ export function misfitOf(
   ].map((pem = '') => readCertificates(pem));
   const hosts = surface === 'client' ? old.hosts : [];
   const problem = [
-    verdictOn(chain, before),
+    verificationError(chain, before),
     ...hosts.map((host) =>
-      verdictOn(chain, before, { host: host.replace('*', old.serverName.split('.')[0] ?? '') }),
+      verificationError(chain, before, {
+        host: host.replace('*', old.serverName.split('.')[0] ?? ''),
+      }),
     ),
     without(before, trusted).length > 0 &&
       `${tlsFiles.caBundle} lacks a CA that the old members trust`,
@@ -181,7 +189,7 @@ function secretOf(source: CertificateSource | undefined): string | undefined {
 
 /** Only what an issuer will sign cannot be known before the confirmation. */
 function checkGiven(
-  { secrets, obstacles, found }: Search,
+  { secrets, obstacles, found }: CredentialSearch,
   surface: TlsSurface,
   old: OldSurface,
   source: CertificateSource,
@@ -192,7 +200,7 @@ function checkGiven(
   );
   const misfit =
     source.kind === 'secret'
-      ? misfitOf(surface, old, data)
+      ? certificateMismatch(surface, old, data)
       : source.kind === 'auto' &&
         without(before, signer).length > 0 &&
         `spec.tls.${surface} would sign with another CA than the old one: remove it, or name the old CA in auto.authoritySecret`;

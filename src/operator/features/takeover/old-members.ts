@@ -36,7 +36,7 @@ export function oldMembersOf(
     const id = newestList(reportsIn(observed))?.find((one) => one.peerUrls.includes(peerUrl))?.id;
     const isNoted = !hasLog && !hasRejoined(cluster, name, id);
     const [loss] = [
-      isGivenUp(claim) && `its volume has the label ${labelKeys.retained}`,
+      hasRetainedLabel(claim) && `its volume has the label ${labelKeys.retained}`,
       isNoted && isLost(claim, claimUid, found?.isReady) && 'its volume is lost',
       isRetired && isRecovering(cluster) && 'it is stopped for the recovery',
       !set && !found && 'its pod and its StatefulSet are deleted',
@@ -49,7 +49,7 @@ export function oldMembersOf(
   });
 }
 
-export function isGivenUp(claim: V1PersistentVolumeClaim | undefined): boolean {
+export function hasRetainedLabel(claim: V1PersistentVolumeClaim | undefined): boolean {
   return claim?.metadata?.labels?.[labelKeys.retained] === 'true';
 }
 

@@ -3,7 +3,7 @@ import type { OldService } from '../../api/cluster/takeover.ts';
 import type { Permit, StopOldMember } from '../../core/action.ts';
 import { change, type ObjectPatch, type TakeoverAction } from '../../core/observed/takeover.ts';
 import { exempt } from '../../core/operations/gate.ts';
-import { about, operationsIn } from '../../core/operations/request.ts';
+import { memberSubject, operationsIn } from '../../core/operations/request.ts';
 import { hasQuorum } from '../../core/state.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import {
@@ -16,11 +16,11 @@ import {
 } from '../../resources/labels.ts';
 import { oncePer } from '../../resources/memoize.ts';
 import { clientServiceName, fieldManager, ports } from '../../resources/names.ts';
-import { isMoving, isOver } from './carried-spec.ts';
-import { ownNames, replicasNote, takeoverMark } from './names.ts';
-import { isGivenUp } from './old-members.ts';
-import { isDeleted, isGated, isRecovering, managerOf, type Progress } from './progress.ts';
-import { anchor, savedRecord } from './safeguards.ts';
+import { isMoving, isTerminalPhase } from './inherited-spec.ts';
+import { ownNames, replicasAnnotation, takeoverMark } from './names.ts';
+import { hasRetainedLabel } from './old-members.ts';
+import { fieldManagerOf, isDeleted, isGated, isRecovering, type Progress } from './progress.ts';
+import { reconcileAnchor, savedRecord } from './safeguards.ts';
 
 /** What each phase wants of the objects around the members. None of it needs a quorum. */
 
@@ -33,24 +33,24 @@ function patching(what: string, object: KubernetesObject, patch: ObjectPatch): T
 /** The EtcdCluster's finalizer comes first and goes last, so that no other mark outlives it. */
 export const objectChanges = oncePer((progress: Progress): Changes => {
   const { phase, seen, source } = progress;
-  const own = finalizer(seen.stored, !isOver(phase));
-  if (own.length > 0 && !isOver(phase)) return own;
+  const own = finalizer(seen.stored, !isTerminalPhase(phase));
+  if (own.length > 0 && !isTerminalPhase(phase)) return own;
   // The StatefulSet is no longer ours: another takeover may have marked it.
   if (own.length === 0 && phase === 'GivenBack') return [];
   const set = seen.statefulSet?.metadata?.uid === source.uid ? seen.statefulSet : undefined;
   const isAbandoned =
     phase === 'Finished' && (isDeleted(seen.stored) || !progress.cluster.spec.bootstrap?.adopt);
-  const annotations = { [replicasNote]: null, [annotationKeys.writesRevokedAt]: null };
+  const annotations = { [replicasAnnotation]: null, [annotationKeys.writesRevokedAt]: null };
   const unnoted = phase === 'GivenBack' ? { annotations } : {};
   const others = [
     ...savedRecord(progress),
-    ...anchor(progress),
+    ...reconcileAnchor(progress),
     // Kubernetes keeps the pods of a deleted StatefulSet for as long as a finalizer holds it.
     ...finalizer(set, isMoving(phase), unnoted),
     ...hookGuard(progress),
     ...lostGate(progress),
-    ...spentLabels(progress),
-    ...(isOver(phase) ? [] : secretCopies(progress)),
+    ...removeUsedLabels(progress),
+    ...(isTerminalPhase(phase) ? [] : secretCopies(progress)),
     ...(isAbandoned
       ? []
       : [...aliases(progress), ...source.services.flatMap((one) => service(progress, one))]),
@@ -75,34 +75,34 @@ function shutdown(progress: Progress): Changes {
   const { cluster, state, phase, set, kept, old } = progress;
   if (phase !== 'Finished' && (!isRecovering(cluster) || hasQuorum(state))) return [];
   const permit = exempt(phase === 'Finished' ? 'TakenOver' : 'Recovery', undefined);
-  if (set && kept > 0) return [scalingDown(progress, set, 0, permit)];
+  if (set && kept > 0) return [scaleDownAction(progress, set, 0, permit)];
   return old
     .flatMap(({ pod, returnPod }) => [phase !== 'Finished' && pod, returnPod])
-    .flatMap((pod) => (pod && !isDeleted(pod) ? stopping(pod, permit) : []));
+    .flatMap((pod) => (pod && !isDeleted(pod) ? stopPodAction(pod, permit) : []));
 }
 
 /**
  * The label gives up one member. Bitnami's script then adds another on the same claim, perhaps
  * between two passes, and that one must not be removed as well.
  */
-export function spentLabels({ cluster, state, old }: Progress): Changes {
+export function removeUsedLabels({ cluster, state, old }: Progress): Changes {
   const patch = { metadata: { labels: { [labelKeys.retained]: null } } };
   return (hasQuorum(state) ? old : []).flatMap(({ name, member, claim, claimName }) => {
     const removed = operationsIn(cluster.status).find(
       (one) => one.kind === 'Rebuild' && one.member === name,
     );
-    const hasLeft = !member || (removed && removed.memberID !== about(member).memberID);
-    return claim && isGivenUp(claim) && hasLeft
+    const hasLeft = !member || (removed && removed.memberID !== memberSubject(member).memberID);
+    return claim && hasRetainedLabel(claim) && hasLeft
       ? patching(`using claim ${claimName} again`, claim, patch)
       : [];
   });
 }
 
-export function stopping(pod: KubernetesObject, permit: Permit): StopOldMember {
+export function stopPodAction(pod: KubernetesObject, permit: Permit): StopOldMember {
   return { ...change(`stopping pod ${pod.metadata?.name}`, { do: 'delete', object: pod }), permit };
 }
 
-export function scalingDown(
+export function scaleDownAction(
   progress: Progress,
   set: V1StatefulSet,
   replicas: number,
@@ -111,17 +111,17 @@ export function scalingDown(
   return { ...scaling(progress, set, replicas), permit };
 }
 
-export function scalingUp(progress: Progress, set: V1StatefulSet): TakeoverAction {
+export function scaleUpAction(progress: Progress, set: V1StatefulSet): TakeoverAction {
   return scaling(progress, set, progress.kept + 1);
 }
 
 /** The first and the last scaling down. They have no permit, so they are only for a dry run. */
-export function scalingsToTry(progress: Progress, set: V1StatefulSet): Changes {
+export function dryRunScaleActions(progress: Progress, set: V1StatefulSet): Changes {
   return [progress.kept - 1, 0].map((replicas) => scaling(progress, set, replicas));
 }
 
 /** Takes the scheduling gate off a StatefulSet that has no pods. */
-export function ungating(progress: Progress, set: V1StatefulSet): TakeoverAction {
+export function removeGateAction(progress: Progress, set: V1StatefulSet): TakeoverAction {
   const what = `restoring the template of StatefulSet ${progress.source.name}`;
   return { ...scaling(progress, set, 0, false), what };
 }
@@ -139,7 +139,7 @@ function secretCopies({ source, seen }: Progress): Changes {
 function hookGuard({ cluster, state, phase, source, seen: { hookJob: job } }: Progress): Changes {
   const { hookJob: name } = source;
   const isOurs = job?.metadata?.labels?.[labelKeys.cluster] === cluster.metadata.name;
-  if (name === undefined || isOurs !== isOver(phase)) return [];
+  if (name === undefined || isOurs !== isTerminalPhase(phase)) return [];
   if (job !== undefined) {
     const removal = change(`deleting Job ${name}`, { do: 'delete', object: job });
     return isOurs && isDeleted(job) ? finalizer(job, false) : [removal];
@@ -196,7 +196,7 @@ function service({ cluster, phase, source, seen }: Progress, old: OldService): C
   const by =
     isLike(old.spec.selector) || isLike(clusterSelector(cluster))
       ? ''
-      : `, after ${managerOf(live, 'selector')} changed it`;
+      : `, after ${fieldManagerOf(live, 'selector')} changed it`;
   const what = isLike(selector)
     ? `marking Service ${name} to be kept`
     : `pointing Service ${name} at the ${ours.includes(phase) ? 'new' : 'old'} members${by}`;
@@ -281,7 +281,7 @@ function scaling(
       ? { type: 'RollingUpdate', rollingUpdate: { partition: replicas } }
       : { rollingUpdate: null, ...source.updateStrategy };
   return patching(`scaling StatefulSet ${source.name} to ${replicas}`, set, {
-    metadata: { annotations: { [replicasNote]: String(replicas) } },
+    metadata: { annotations: { [replicasAnnotation]: String(replicas) } },
     spec: {
       replicas,
       updateStrategy,

@@ -2,7 +2,7 @@ import type { Source, TakeoverStatus } from '../../api/cluster/takeover.ts';
 import { alarmsOf } from '../../core/alarms.ts';
 import { hasQuorum, withReason } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
-import { carriedSpecOf } from './carried-spec.ts';
+import { inheritedSpecOf } from './inherited-spec.ts';
 import { oldName, ownNames } from './names.ts';
 import { slotsOf } from './progress.ts';
 import { refusal } from './survey.ts';
@@ -33,7 +33,7 @@ export function planOf(input: PlanInput): Plan {
     clusterID,
     obstacles,
     steps: stepsOf(input, source, needsPassword),
-    carriedSpec: carriedSpecOf(cluster, source),
+    carriedSpec: inheritedSpecOf(cluster, source),
     found: lines(
       ...said.found,
       ...state.members.map((one) => `member ${one.name}, etcd ${one.report?.version ?? 'unknown'}`),

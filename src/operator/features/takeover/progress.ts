@@ -11,18 +11,18 @@ import { isRunning } from '../../core/member-health.ts';
 import type { ObservedTakeover } from '../../core/observed/takeover.ts';
 import {
   type ClusterState,
+  haltReasonOf,
   hasQuorum,
   type MemberState,
   ownMembers,
-  standstillOf,
   voters,
   withReason,
 } from '../../core/state.ts';
 import { type Decision, fail, type PlanInput } from '../../core/step.ts';
 import { oncePer } from '../../resources/memoize.ts';
 import { fieldManager } from '../../resources/names.ts';
-import { isOver, takeoverOf } from './carried-spec.ts';
-import { isMarked, oldName, replicasNote, returnPodName, takeoverMark } from './names.ts';
+import { isTerminalPhase, takeoverOf } from './inherited-spec.ts';
+import { isMarked, oldName, replicasAnnotation, returnPodName, takeoverMark } from './names.ts';
 import { mountOf } from './old-settings.ts';
 
 /** Where a confirmed takeover stands. All but its phase is derived anew in every pass. */
@@ -87,7 +87,7 @@ export function slotsOf(source: Source, { statefulSet, pods, claims }: ObservedT
     };
   });
   const kept = set
-    ? Number(set.metadata?.annotations?.[replicasNote] ?? count)
+    ? Number(set.metadata?.annotations?.[replicasAnnotation] ?? count)
     : slots.findLastIndex(({ pod }) => pod && !isDeleted(pod)) + 1;
   return { set, slots, kept };
 }
@@ -120,7 +120,7 @@ export const progressOf = oncePer((input: PlanInput): Progress | undefined => {
 /** A phase is recorded before anything is done in it. */
 export function nextPhase(progress: Progress): Phase {
   const { phase, state } = progress;
-  if (isOver(phase) || standstillOf(progress.cluster) === 'Paused') return phase;
+  if (isTerminalPhase(phase) || haltReasonOf(progress.cluster) === 'Paused') return phase;
   // A recovery stops all old pods, so clients must turn to the survivor.
   if (isRecovering(progress.cluster) && !hasQuorum(state) && phase !== 'Held') return 'Retiring';
   return (
@@ -158,7 +158,8 @@ function askedPhase({ cluster, state, phase, set, seen, old, kept }: Progress): 
 
 function reachedPhase(progress: Progress): Phase | undefined {
   const { cluster, phase, state, old, kept, nowMs } = progress;
-  const isSound = !hindranceOf(progress) && !ownerStrike(progress) && differenceOf(progress) === '';
+  const isSound =
+    !blockerOf(progress) && !ownerConflict(progress) && storeMismatchOf(progress) === '';
   const own = ownMembers(state);
   const allVote = own.every(({ isLearner, workload }) => !isLearner && workload);
   const hasOld = kept > 0 || old.some(({ mayRun, member }) => mayRun || member);
@@ -173,12 +174,12 @@ function reachedPhase(progress: Progress): Phase | undefined {
 }
 
 /** Names an old pod that should serve and does not, or any unhealthy voter. */
-export function hindranceOf(progress: Progress): string | undefined {
+export function blockerOf(progress: Progress): string | undefined {
   const ill = voters(progress.state).find(({ health }) => !health.isHealthy);
-  return oldHindranceOf(progress) ?? (ill && withReason(ill));
+  return oldMemberBlockerOf(progress) ?? (ill && withReason(ill));
 }
 
-export function oldHindranceOf({ old, kept }: Progress): string | undefined {
+export function oldMemberBlockerOf({ old, kept }: Progress): string | undefined {
   for (const { name, member, hasFailed } of old.slice(0, kept)) {
     if (hasFailed) continue;
     if (member === undefined || member.isLearner) return `pod ${name} is not a voter`;
@@ -195,7 +196,7 @@ export function votersKey(state: ClusterState): string {
 }
 
 /** How the stores of the present voters differ: '' if not at all, undefined if not compared. */
-export function differenceOf({ phase, old, source, seen, state }: Progress): string | undefined {
+export function storeMismatchOf({ phase, old, source, seen, state }: Progress): string | undefined {
   // A member that never left has the original data, and a difference is a reason to return to it.
   if (phase === 'GivingBack' && old[0]?.member?.listed?.id.toString(16) === source.members[0]?.id)
     return '';
@@ -203,11 +204,17 @@ export function differenceOf({ phase, old, source, seen, state }: Progress): str
 }
 
 /** Says who has changed the StatefulSet against the takeover, and what undoes it. */
-export function ownerStrike({ cluster, source, seen, set, kept }: Progress): Decision | undefined {
+export function ownerConflict({
+  cluster,
+  source,
+  seen,
+  set,
+  kept,
+}: Progress): Decision | undefined {
   const { statefulSet: found } = seen;
   const target = `-n ${cluster.metadata.namespace} statefulset ${source.name}`;
   if (found === undefined || isDeleted(found)) return undefined;
-  const who = managerOf(found, 'replicas');
+  const who = fieldManagerOf(found, 'replicas');
   const strike = (what: string, command: string) =>
     advised(fail('OwnerInterferes', `${who} has ${what}`), {
       object: `statefulset/${source.name}`,
@@ -224,7 +231,7 @@ export function ownerStrike({ cluster, source, seen, set, kept }: Progress): Dec
 }
 
 /** The field manager that last wrote a field of the spec. */
-export function managerOf({ metadata }: KubernetesObject, field: string): string {
+export function fieldManagerOf({ metadata }: KubernetesObject, field: string): string {
   const entry = metadata?.managedFields?.findLast(({ manager, fieldsV1 }) => {
     const fields = fieldsV1 as { readonly 'f:spec'?: Record<string, unknown> } | undefined;
     return manager !== fieldManager && fields?.['f:spec']?.[`f:${field}`] !== undefined;

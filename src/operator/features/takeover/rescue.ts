@@ -11,9 +11,9 @@ import { newestList, reportsIn } from '../../core/observed.ts';
 import { restoreSuggestions } from '../../core/restore-advice.ts';
 import { firstBy, type MemberState, quorumOf, recordedVoters } from '../../core/state.ts';
 import type { PlanInput, Report } from '../../core/step.ts';
-import { hasOldPassword } from './carried-spec.ts';
+import { hasOldPassword } from './inherited-spec.ts';
 import { oldName } from './names.ts';
-import { finishing } from './what-next.ts';
+import { finishCommands } from './what-next.ts';
 
 /** Names the way at once if the quorum cannot return, and otherwise once the outage lasts. */
 export function rescueReport(input: PlanInput, source: Source, soFar: EtcdClusterStatus): Report {
@@ -59,7 +59,7 @@ function rescueSteps(
   const { cluster, observed, state } = input;
   if (isRestoreAsked(input)) {
     const action = 'To let the restore begin, which closes the way back and keeps the old volumes';
-    const command = finishing(cluster, source).join(' && ');
+    const command = finishCommands(cluster, source).join(' && ');
     return [{ object: `statefulset/${source.name}`, action, command }];
   }
   const when = isPermanent ? '' : 'Only if the quorum cannot return. ';

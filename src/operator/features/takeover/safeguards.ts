@@ -6,7 +6,7 @@ import { oversize } from '../../api/oversize.ts';
 import { change, type TakeoverAction } from '../../core/observed/takeover.ts';
 import { clusterSelector, ownerReference } from '../../resources/labels.ts';
 import { takeoverBounds } from './bounds.ts';
-import { isOver, takeoverOf } from './carried-spec.ts';
+import { isTerminalPhase, takeoverOf } from './inherited-spec.ts';
 import { isMarked, ownNames } from './names.ts';
 import { isDeleted, type Progress } from './progress.ts';
 
@@ -24,7 +24,7 @@ const soundRecord = z.object({
     .max(takeoverBounds.replicas),
 });
 
-export function ownerless(cluster: EtcdCluster, kind: string, name: string): KubernetesObject {
+export function unownedObject(cluster: EtcdCluster, kind: string, name: string): KubernetesObject {
   const { namespace } = cluster.metadata;
   return {
     apiVersion: 'v1',
@@ -37,14 +37,14 @@ export function ownerless(cluster: EtcdCluster, kind: string, name: string): Kub
  * A foreground deletion collects the children before any finalizer has run, but spares those with a
  * second owner. That is this empty ConfigMap. In the end it becomes a child itself.
  */
-export function anchor({ cluster, phase, seen }: Progress): readonly TakeoverAction[] {
+export function reconcileAnchor({ cluster, phase, seen }: Progress): readonly TakeoverAction[] {
   const { anchor: object } = seen;
   const { safeguard: name } = ownNames(cluster);
   if (object === undefined) {
-    const creation = { do: 'create', object: ownerless(cluster, 'ConfigMap', name) } as const;
-    return isOver(phase) ? [] : [change(`creating ConfigMap ${name}`, creation)];
+    const creation = { do: 'create', object: unownedObject(cluster, 'ConfigMap', name) } as const;
+    return isTerminalPhase(phase) ? [] : [change(`creating ConfigMap ${name}`, creation)];
   }
-  if (!isOver(phase) || object.metadata?.ownerReferences?.length) return [];
+  if (!isTerminalPhase(phase) || object.metadata?.ownerReferences?.length) return [];
   const patch = { metadata: { ownerReferences: [ownerReference(cluster)] } };
   return [change(`releasing ConfigMap ${name}`, { do: 'patch', object, patch })];
 }
@@ -64,7 +64,12 @@ export function savedRecord({ cluster, seen }: Progress): readonly TakeoverActio
   const what = `saving the record in Secret ${name}`;
   return object
     ? [change(what, { do: 'patch', object, patch })]
-    : [change(what, { do: 'create', object: { ...ownerless(cluster, 'Secret', name), ...patch } })];
+    : [
+        change(what, {
+          do: 'create',
+          object: { ...unownedObject(cluster, 'Secret', name), ...patch },
+        }),
+      ];
 }
 
 function versionOf({ clusterID, takeover }: Partial<Saved>): string {

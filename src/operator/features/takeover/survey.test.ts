@@ -12,8 +12,8 @@ import {
 import { clusterOf, planOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import type { Phase, TakeoverStatus } from '../../api/cluster/takeover.ts';
 import { memberPodTemplate } from '../../resources/member-pod.ts';
-import { carriedSpecOf, takeoverOf, withCarriedSpec } from './carried-spec.ts';
-import { replicasNote } from './names.ts';
+import { inheritedSpecOf, takeoverOf, withInheritedSpec } from './inherited-spec.ts';
+import { replicasAnnotation } from './names.ts';
 import { withSavedRecord } from './safeguards.ts';
 import { survey } from './survey.ts';
 import { whatNext } from './what-next.ts';
@@ -33,7 +33,7 @@ function surveyOf(kind: OldOptions['kind'], edit: Edit = () => {}) {
 
 function carried(kind: OldOptions['kind'], phase: Phase, spec = {}) {
   const takeover = { phase, source: surveyOf(kind).source } as TakeoverStatus;
-  return withCarriedSpec(clusterOf(spec, { status: { takeover } }));
+  return withInheritedSpec(clusterOf(spec, { status: { takeover } }));
 }
 
 for (const kind of oldKinds) {
@@ -146,7 +146,7 @@ test('a password is found in a file of a projected volume', () => {
 
 test('a cluster without a takeover is not touched', () => {
   const cluster = clusterOf({});
-  assert.equal(withCarriedSpec(cluster), cluster);
+  assert.equal(withInheritedSpec(cluster), cluster);
 });
 
 test('what would separate old and new members waits, with a warning', () => {
@@ -170,7 +170,7 @@ test('a saved record is not applied to a chart that was installed again', () => 
     return takeoverOf(withSavedRecord(cluster, record, metadata && { metadata }, hasVolumes))
       ?.source?.uid;
   };
-  const restored = { uid: 'restored', annotations: { [replicasNote]: '0' } };
+  const restored = { uid: 'restored', annotations: { [replicasAnnotation]: '0' } };
   assert.equal(recalled('Held', restored, true), 'restored');
   assert.equal(recalled('Finished', undefined, true), 'first');
   assert.equal(recalled('Held', { uid: 'fresh' }, true), undefined);
@@ -229,13 +229,16 @@ test('volumes hold the carried quota twice, until the manifest asks for another 
     source: surveyOf('preStop', large).source,
   } as TakeoverStatus;
   const sizeWith = (storageSpec: object) =>
-    withCarriedSpec(clusterOf({ storageSpec }, { status: { takeover } })).spec.storageSpec
+    withInheritedSpec(clusterOf({ storageSpec }, { status: { takeover } })).spec.storageSpec
       .volumeSizeRequest;
   assert.deepEqual([{}, { volumeSizeRequest: '4Gi' }].map(sizeWith), ['14Gi', '4Gi']);
 });
 
 test('settings that are written into the manifest are no longer in the record', () => {
-  const written = carriedSpecOf(clusterOf({}), surveyOf('preStop', large).source ?? assert.fail());
+  const written = inheritedSpecOf(
+    clusterOf({}),
+    surveyOf('preStop', large).source ?? assert.fail(),
+  );
   assert.match(JSON.stringify(written), /quota-backend-bytes=6442450944.*"14Gi"/);
   const { source } = surveyOf('preStop', (...all) => [large(...all), inSpec(written)(...all)]);
   assert.deepEqual(

@@ -19,11 +19,11 @@ import { clientServiceName, peerServiceName, ports } from '../../resources/names
 import { volumeBytesFor } from '../../resources/store-quota.ts';
 import { isMarked } from './names.ts';
 import {
+  type CredentialSearch,
   type Findings,
   findLogin,
   findPassword,
   findSurface,
-  type Search,
   secretText,
   tokenOption,
 } from './old-credentials.ts';
@@ -49,7 +49,7 @@ export function survey(cluster: EtcdCluster, installation: Installation): Survey
   if (container === undefined) return refusal(`StatefulSet ${name} has no container named etcd`);
   const said: Findings = { found: [], carriedOver: [], dropped: [], obstacles: [] };
   const settings = settingsOf(set, container, installation);
-  const search: Search = { ...settings, ...said, cluster, name, secrets, copies: {} };
+  const search: CredentialSearch = { ...settings, ...said, cluster, name, secrets, copies: {} };
   const { flags, copies } = search;
   const unreadable = whyUnreadable(search);
   if (unreadable !== undefined)
@@ -92,7 +92,7 @@ export function survey(cluster: EtcdCluster, installation: Installation): Survey
   return { ...said, source };
 }
 
-function whyUnreadable({ container, flags }: Search): string | undefined {
+function whyUnreadable({ container, flags }: CredentialSearch): string | undefined {
   const [program = 'etcd'] = [...(container.command ?? []), ...(container.args ?? [])];
   if (!/^-|(^|\/)etcd$/.test(program))
     return `the pods run ${program}, whose settings cannot be read`;
@@ -103,7 +103,7 @@ function whyUnreadable({ container, flags }: Search): string | undefined {
   return hasFile ? 'etcd has a configuration file' : undefined;
 }
 
-function ofStatefulSet({ cluster, name }: Search, set: V1StatefulSet) {
+function ofStatefulSet({ cluster, name }: CredentialSearch, set: V1StatefulSet) {
   const { metadata, spec, status } = set;
   const owner = metadata?.ownerReferences?.find(({ controller }) => controller);
   const { replicas = 1, persistentVolumeClaimRetentionPolicy: retention } = spec ?? {};
@@ -131,7 +131,7 @@ function ofStatefulSet({ cluster, name }: Search, set: V1StatefulSet) {
   ];
 }
 
-function ofFlags({ flags }: Search) {
+function ofFlags({ flags }: CredentialSearch) {
   const unsafe = {
     'disaster-recovery':
       'a restarting pod could restore an old snapshot: set disasterRecovery.enabled=false',
@@ -165,7 +165,7 @@ const unlisted =
 const quotaFlag = 'quota-backend-bytes';
 
 /** What the spec sets is left out, here and in the pod, so that the manifest can also remove it. */
-function optionsOf(search: Search, quotaBytes: number): readonly string[] {
+function optionsOf(search: CredentialSearch, quotaBytes: number): readonly string[] {
   const { flags, carriedOver, dropped } = search;
   const options: string[] = [];
   for (const [flag, old] of flags) {
@@ -186,7 +186,7 @@ function optionsOf(search: Search, quotaBytes: number): readonly string[] {
 }
 
 function podOf(
-  { cluster, container, carriedOver, dropped }: Search,
+  { cluster, container, carriedOver, dropped }: CredentialSearch,
   { spec }: V1StatefulSet,
 ): object {
   const {
@@ -231,7 +231,7 @@ function podOf(
 }
 
 function volumeOf(
-  { cluster, container, flags, carriedOver, obstacles }: Search,
+  { cluster, container, flags, carriedOver, obstacles }: CredentialSearch,
   { spec }: V1StatefulSet,
 ): Source['volume'] & { readonly quotaBytes: number } {
   const mount = mountOf(container, flags.get('data-dir') ?? '');
@@ -260,7 +260,7 @@ function volumeOf(
 }
 
 function servicesOf(
-  search: Search,
+  search: CredentialSearch,
   { services, pods, statefulSet }: Installation,
 ): readonly OldService[] {
   const { cluster, container, found, obstacles } = search;
@@ -294,7 +294,7 @@ function servicesOf(
   return old;
 }
 
-function checkCopies({ copies, secrets, carriedOver, obstacles }: Search): void {
+function checkCopies({ copies, secrets, carriedOver, obstacles }: CredentialSearch): void {
   for (const [name, keys] of Object.entries(copies)) {
     for (const [key, from] of Object.entries(keys)) {
       const text = secretText(secrets, from);
@@ -317,7 +317,7 @@ type PolicyRule = Partial<Record<'from' | 'to', V1NetworkPolicyPeer[]>> & {
 
 /** The new pods have other labels, so a policy that admits only the old ones would part them. */
 function checkPolicies(
-  { obstacles, dropped }: Search,
+  { obstacles, dropped }: CredentialSearch,
   { policies, statefulSet }: Installation,
 ): void {
   const applying = policies.filter(({ spec }) =>

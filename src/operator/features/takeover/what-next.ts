@@ -4,19 +4,22 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { isName } from '../../api/name-rules.ts';
 import { clusterSelectorText } from '../../resources/labels.ts';
 import { ports } from '../../resources/names.ts';
-import { isOver } from './carried-spec.ts';
+import { isTerminalPhase } from './inherited-spec.ts';
 import { ownNames } from './names.ts';
 
 /** The command that sets fields of `spec.bootstrap.adopt`. */
-export function setting({ metadata: { namespace, name } }: EtcdCluster, adopt: object): string {
+export function adoptPatchCommand(
+  { metadata: { namespace, name } }: EtcdCluster,
+  adopt: object,
+): string {
   const patch = JSON.stringify({ spec: { bootstrap: { adopt } } });
   return `kubectl patch etcdclusters.etcd-ts.dev -n ${namespace} ${name} --type=merge -p '${patch}'`;
 }
 
-export function finishing(cluster: EtcdCluster, source: Source): readonly string[] {
+export function finishCommands(cluster: EtcdCluster, source: Source): readonly string[] {
   return [
     `kubectl delete -n ${cluster.metadata.namespace} statefulset ${source.name} --ignore-not-found --wait=false`,
-    setting(cluster, { finish: true }),
+    adoptPatchCommand(cluster, { finish: true }),
   ];
 }
 
@@ -29,9 +32,9 @@ export function whatNext(
 ): readonly string[] {
   const { namespace, name } = cluster.metadata;
   const remove = `kubectl delete -n ${namespace}`;
-  const back = ['# Only to give the cluster back:', setting(cluster, { giveBack: true })];
-  const finish = finishing(cluster, source);
-  if (isQuorumLost && !isOver(phase))
+  const back = ['# Only to give the cluster back:', adoptPatchCommand(cluster, { giveBack: true })];
+  const finish = finishCommands(cluster, source);
+  if (isQuorumLost && !isTerminalPhase(phase))
     return [
       '# The quorum is lost. If it does not return within a minute, status.remedies has the next step.',
     ];

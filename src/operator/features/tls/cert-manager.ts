@@ -48,7 +48,7 @@ type Certificate = KubernetesObject & {
 };
 
 /** What cert-manager says about the Certificate `name`. */
-export function issuingOf(managed: readonly Certificate[], name: string) {
+export function issuanceStatusOf(managed: readonly Certificate[], name: string) {
   const conditions = managed.find(({ metadata }) => metadata?.name === name)?.status?.conditions;
   const issuing = conditions?.find(({ type }) => type === 'Issuing');
   // After a failed attempt `Issuing` is False; after a success cert-manager removes it.
@@ -57,10 +57,14 @@ export function issuingOf(managed: readonly Certificate[], name: string) {
   return { name, failure, state: conditions?.find(({ type }) => type === 'Ready')?.message };
 }
 
-type Issuing = ReturnType<typeof issuingOf>;
+type Issuing = ReturnType<typeof issuanceStatusOf>;
 
 /** Adds that to the problem of the Secret that cert-manager issues. */
-export function explained(problem: TlsProblem, secret: TlsSecret, issuing: Issuing): TlsProblem {
+export function withIssuanceStatus(
+  problem: TlsProblem,
+  secret: TlsSecret,
+  issuing: Issuing,
+): TlsProblem {
   const { name, failure, state = 'cert-manager has not answered yet' } = issuing;
   if (secret.found?.refusal !== undefined) return problem;
   if (secret.pair.certificate === '' || secret.pair.key === '') {

@@ -5,7 +5,7 @@ import { anchorsOf, type Demands, trustProblem } from '../../../base/x509/verify
 import type { ObservedSecret } from '../../core/observed/tls.ts';
 import { memoized, oncePer } from '../../resources/memoize.ts';
 import type { Pair } from '../../resources/secret-plan.ts';
-import { secretNotes, tlsFiles } from '../../resources/tls-names.ts';
+import { secretAnnotations, tlsFiles } from '../../resources/tls-names.ts';
 
 const block = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 
@@ -37,7 +37,7 @@ export function tlsSecret(secrets: readonly ObservedSecret[], name: string) {
   const chain = readCertificates(pair.certificate);
   const caText = text('caBundle');
   const bundle = readCertificates(caText);
-  const changedMs = Number(found?.annotations[secretNotes.changed]) || 0;
+  const changedMs = Number(found?.annotations[secretAnnotations.changed]) || 0;
   return { name, found, pair, chain, own: chain[0], caText, bundle, changedMs };
 }
 
@@ -67,11 +67,11 @@ export function union(
 export const isTrusted = memoized(
   (chain: readonly X509Certificate[], caBundle: readonly X509Certificate[]) =>
     [chain, caBundle].map((list) => list.map((one) => one.fingerprint256)).join(' '),
-  (chain, caBundle) => verdictOn(chain, caBundle) === undefined,
+  (chain, caBundle) => verificationError(chain, caBundle) === undefined,
 );
 
 /** Returns why a member would refuse the first certificate. */
-export function verdictOn(
+export function verificationError(
   chain: readonly X509Certificate[],
   caBundle: readonly X509Certificate[],
   demands: Omit<Demands, 'anchors'> = {},

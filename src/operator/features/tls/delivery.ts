@@ -5,7 +5,7 @@
 import type { ObservedInstance } from '../../core/observed.ts';
 
 /** By then a kubelet has refreshed the files without being prompted. */
-export const KUBELET_MS = 120_000;
+export const KUBELET_SYNC_MS = 120_000;
 /** A pod is annotated a second time, because the first may overtake the kubelet's Secret watch. */
 const AGAIN_MS = 10_000;
 /** The time that a prompted kubelet gets to write the files, and the member to read them. */
@@ -23,7 +23,7 @@ export function deliveryOf(
   instances: readonly ObservedInstance[],
   nowMs: number,
 ): Delivery {
-  const [againMs, latestMs] = [writtenMs + AGAIN_MS, writtenMs + KUBELET_MS];
+  const [againMs, latestMs] = [writtenMs + AGAIN_MS, writtenMs + KUBELET_SYNC_MS];
   const pods = instances.filter(
     ({ container, refreshedMs }) =>
       refreshedMs !== undefined && container.state === 'running' && container.startedMs < againMs,

@@ -3,14 +3,14 @@ import { replaceCaAnnotation } from '../../api/cluster/tls.ts';
 import { conditionIn, type Verdict } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
-import { isOverdue } from '../../core/member-health.ts';
-import { standstillOf } from '../../core/state.ts';
+import { isStuckTerminating } from '../../core/member-health.ts';
+import { haltReasonOf } from '../../core/state.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { commonStage, hasCertificates } from '../../core/template/tls-stages.ts';
 import { tlsText } from '../../resources/tls-flags.ts';
 import { securedSurfaces } from './secret-names.ts';
 import { certificatesOf } from './steps.ts';
-import { askedToReplace } from './trust-record.ts';
+import { caIdsToReplace } from './trust-record.ts';
 
 export const tls: Feature = {
   report: (input, _, soFar) => ({
@@ -35,7 +35,7 @@ function tlsReady(input: PlanInput): Verdict | undefined {
   const { stages } = state.tls;
   const { tls } = cluster.spec;
   const problem = certificates?.problem;
-  const isPaused = standstillOf(cluster) === 'Paused';
+  const isPaused = haltReasonOf(cluster) === 'Paused';
   if (certificates?.replacement) {
     const parts = [
       certificates.replacement,
@@ -113,7 +113,7 @@ function membersBehind({ cluster, observed, state, nowMs }: PlanInput): readonly
     ({ tls }) => (tls?.clientCertAuth === true) !== asksClients,
   );
   const pods = observed.instances.filter((pod) => {
-    if (pod.container.state === 'terminated' || isOverdue(pod, nowMs)) return false;
+    if (pod.container.state === 'terminated' || isStuckTerminating(pod, nowMs)) return false;
     const workload = observed.workloads.find(({ memberName }) => memberName === pod.memberName);
     const has = pod.tls && tlsText(pod.tls);
     if (has && stages) return [stages, workload?.tls].some((next) => next && tlsText(next) !== has);
@@ -127,7 +127,7 @@ function membersBehind({ cluster, observed, state, nowMs }: PlanInput): readonly
 function authoritiesOf(input: PlanInput): EtcdClusterStatus['tlsAuthorities'] {
   const before = input.cluster.status?.tlsAuthorities;
   const { records = {} } = certificatesOf(input) ?? {};
-  const isUnplanned = standstillOf(input.cluster) || Object.keys(records).length === 0;
+  const isUnplanned = haltReasonOf(input.cluster) || Object.keys(records).length === 0;
   return isUnplanned ? before : { ...before, ...records };
 }
 
@@ -136,7 +136,7 @@ function annotationWarnings(input: PlanInput): readonly string[] {
   const known = [peer, client].flatMap((record) =>
     record ? [...record.trusted, ...record.withdrawn] : [],
   );
-  const unknown = askedToReplace(input.cluster).find((id) => !known.includes(id));
+  const unknown = caIdsToReplace(input.cluster).find((id) => !known.includes(id));
   if (unknown === undefined) return [];
   return [
     `annotation ${replaceCaAnnotation}: ${JSON.stringify(unknown.slice(0, 64))} is not the ID of a CA in status.tlsAuthorities`,

@@ -12,7 +12,12 @@ import {
   certifiedHosts,
   issuedSecretName,
 } from '../../resources/tls-names.ts';
-import { explained, issuingOf, managedCertificate, renewalFailure } from './cert-manager.ts';
+import {
+  issuanceStatusOf,
+  managedCertificate,
+  renewalFailure,
+  withIssuanceStatus,
+} from './cert-manager.ts';
 import {
   isSelfSigned,
   isTrusted,
@@ -21,14 +26,14 @@ import {
   union,
   without,
 } from './certificate-text.ts';
-import { type Delivery, KUBELET_MS } from './delivery.ts';
+import { type Delivery, KUBELET_SYNC_MS } from './delivery.ts';
 import { mountedSecrets, securedSurfaces, sourceSecrets } from './secret-names.ts';
-import { planSurface, type SurfacePlan, type WantedSecret } from './surface-secrets.ts';
+import { type DesiredSecret, planSurface, type SurfacePlan } from './surface-secrets.ts';
 import { caId, caIds, recordIn, Trust } from './trust-record.ts';
 import {
   caProblem,
   expiryWarning,
-  type LeafNeeds,
+  type LeafRequirements,
   leafProblem,
   type TlsProblem,
 } from './validate-secret.ts';
@@ -61,7 +66,7 @@ export type CertificatePlan = {
 const backdatedMs = 300_000;
 const caMsMin = 10 * 365 * 86_400_000;
 /** The time that pods get to pick up a changed Secret. */
-const settling = { minMs: KUBELET_MS, maxMs: 3_600_000 };
+const settling = { minMs: KUBELET_SYNC_MS, maxMs: 3_600_000 };
 
 /**
  * Computes the next content of the Secrets from their current content, the resource and the time.
@@ -131,7 +136,7 @@ function planOf(input: CertificateInput, surface: TlsSurface, spec: SurfaceSpec)
     return { requests, problem: { reason: 'AuthorityWithdrawn', message } };
   }
   const wanted = mounted.map(
-    ({ name }, at): WantedSecret => ({
+    ({ name }, at): DesiredSecret => ({
       ...tlsSecret(secrets, name),
       leaf: sources.leaves[at] ?? { kind: 'none' },
     }),
@@ -169,7 +174,7 @@ function recordRemoval(
  * Users' certificates are signed, renewed and rotated together with the members' `leaf`. A Secret
  * with a problem is left out, so that it cannot block the renewal of the others.
  */
-function userSecrets(input: CertificateInput, leaf: PairPlan | undefined): WantedSecret[] {
+function userSecrets(input: CertificateInput, leaf: PairPlan | undefined): DesiredSecret[] {
   if (leaf?.kind !== 'issue') return [];
   return (input.users?.wanted ?? [])
     .filter(({ secretName }) => userProblem(input, secretName) === undefined)
@@ -230,7 +235,7 @@ function managedSources(
     const hosts = isForMembers ? hostsOf(input, surface, spec) : [];
     const request = managedCertificate(cluster, name, spec, issuer, hosts);
     const secret = tlsSecret(input.secrets, issuedSecretName(name));
-    const issuing = issuingOf(managed, name);
+    const issuing = issuanceStatusOf(managed, name);
     const problem = leafProblem(
       secret,
       isForMembers ? needsOf(input, surface) : clientNeeds,
@@ -238,7 +243,12 @@ function managedSources(
     );
     const warning =
       renewalFailure(secret, issuing) ?? expiryWarning(secret, nowMs, spec.renewBeforeMs / 2);
-    return { request, secret, warning, problem: problem && explained(problem, secret, issuing) };
+    return {
+      request,
+      secret,
+      warning,
+      problem: problem && withIssuanceStatus(problem, secret, issuing),
+    };
   });
   const requests = found.map(({ request }) => request);
   const problem = found.find((one) => one.problem !== undefined)?.problem;
@@ -251,7 +261,7 @@ function managedSources(
   };
 }
 
-const clientNeeds: LeafNeeds = { hosts: [], usages: ['client'] };
+const clientNeeds: LeafRequirements = { hosts: [], usages: ['client'] };
 
 /**
  * Signs with a CA whose key the operator holds: the user's, or its own, which is created
@@ -339,7 +349,7 @@ function hostsOf(
 }
 
 /** The operator also presents the server certificate when it calls a member. */
-function needsOf({ cluster }: CertificateInput, surface: TlsSurface): LeafNeeds {
+function needsOf({ cluster }: CertificateInput, surface: TlsSurface): LeafRequirements {
   const { namespace, name } = cluster.metadata;
   const members = `*.${peerServiceName(cluster)}.${namespace}.svc`;
   const service = `${name}.${namespace}.svc`;

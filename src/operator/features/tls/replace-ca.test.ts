@@ -8,7 +8,7 @@ import { seededRandom } from '../../../base/random.ts';
 import { replaceCaAnnotation } from '../../api/cluster/tls.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { reconcileAnnotation } from '../../api/etcd-cluster.ts';
-import { secretNotes } from '../../resources/tls-names.ts';
+import { secretAnnotations } from '../../resources/tls-names.ts';
 import { isTrusted, readCertificates } from './certificate-text.ts';
 import { caIds } from './trust-record.ts';
 
@@ -107,7 +107,7 @@ test('the Secrets of 0.4.0 are not rewritten, also in the middle of a rotation',
   const world = issued();
   world.secrets.delete(ca);
   for (const [name, secret] of settle(world).secrets) {
-    const { [secretNotes.trust]: _, ...annotations } = secret.annotations;
+    const { [secretAnnotations.trust]: _, ...annotations } = secret.annotations;
     world.secrets.set(name, { ...secret, annotations });
   }
   world.cluster = { ...world.cluster, status: undefined };

@@ -2,7 +2,7 @@ import { type Action, event } from '../../core/action.ts';
 import { planObjects } from '../../core/apply-objects.ts';
 import { plainUrl, securedUrl } from '../../core/member-plan.ts';
 import { requester } from '../../core/operations/request.ts';
-import { ownMembers, via } from '../../core/state.ts';
+import { membersToCall, ownMembers } from '../../core/state.ts';
 import {
   act,
   blockedBy,
@@ -47,7 +47,7 @@ export const changePeerUrls = requester(
     const member = { memberName: next.name, memberId: next.listed.id };
     const peerUrls = [...new Set(next.listed.peerUrls.map(wanted))];
     return act('ChangingTls', [
-      { kind: 'update-member', ...member, peerUrls, via: via(state) },
+      { kind: 'update-member', ...member, peerUrls, via: membersToCall(state) },
       event('Normal', 'PeerUrlChanged', `members reach ${next.name} at ${peerUrls.join(', ')} now`),
     ]);
   },

@@ -3,7 +3,7 @@ import type { TrustRecord } from '../../api/cluster/tls.ts';
 import type { ObservedInstance } from '../../core/observed.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import type { PairPlan, SecretPlan } from '../../resources/secret-plan.ts';
-import { secretNotes } from '../../resources/tls-names.ts';
+import { secretAnnotations } from '../../resources/tls-names.ts';
 import {
   isKeyFor,
   isTrusted,
@@ -17,7 +17,7 @@ import { type Delivery, deliveryOf } from './delivery.ts';
 import { caId, caIds, type Trust } from './trust-record.ts';
 
 /** A Secret, and the certificate that it should have now. */
-export type WantedSecret = TlsSecret & { readonly leaf: PairPlan };
+export type DesiredSecret = TlsSecret & { readonly leaf: PairPlan };
 
 export type SurfacePlan = {
   readonly writes: readonly SecretPlan[];
@@ -32,8 +32,8 @@ export type SurfacePlan = {
 
 type Surface = {
   /** The members' Secret comes first. */
-  readonly mounted: readonly WantedSecret[];
-  readonly users: readonly WantedSecret[];
+  readonly mounted: readonly DesiredSecret[];
+  readonly users: readonly DesiredSecret[];
   /** The CAs of the source. */
   readonly caBundle: readonly X509Certificate[];
   readonly trust: Trust;
@@ -63,7 +63,7 @@ export function planSurface(surface: Surface, nowMs: number): SurfacePlan {
     without(members.bundle, known).length > 0 ||
     (members.isUseless && trust.ids.some((id) => !caIds(caBundle).includes(id)));
   const isUrgent = isWithdrawing || isAbrupt;
-  const wasUrgent = members.found?.annotations[secretNotes.urgent] === 'true';
+  const wasUrgent = members.found?.annotations[secretAnnotations.urgent] === 'true';
   const delivery = deliveryOf(members.changedMs, surface.instances, nowMs);
   const atMs = isWithdrawing
     ? delivery.doneMs
@@ -128,13 +128,13 @@ function nextStep(
   return { contents, trusted: caBundle };
 }
 
-type State = WantedSecret & {
+type State = DesiredSecret & {
   readonly recipe: string;
   /** Whether the Secret holds nothing that its readers can still use. */
   readonly isUseless: boolean;
 };
 
-function stateOf(wanted: WantedSecret, known: readonly X509Certificate[], nowMs: number): State {
+function stateOf(wanted: DesiredSecret, known: readonly X509Certificate[], nowMs: number): State {
   const { found, leaf, pair, own, chain, bundle } = wanted;
   const isExpired = own === undefined || nowMs >= own.validToDate.getTime();
   // A CA's own constraints may refuse what it signs. Reissuing would not mend that.
@@ -143,7 +143,7 @@ function stateOf(wanted: WantedSecret, known: readonly X509Certificate[], nowMs:
   const isPairUseless = isExpired || !isKeyFor(pair) || isOrphaned;
   return {
     ...wanted,
-    recipe: found?.annotations[secretNotes.recipe] ?? '',
+    recipe: found?.annotations[secretAnnotations.recipe] ?? '',
     isUseless: bundle.length === 0 || (leaf.kind !== 'none' && isPairUseless),
   };
 }

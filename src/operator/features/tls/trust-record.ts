@@ -13,7 +13,7 @@ import {
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { ObservedSecret } from '../../core/observed/tls.ts';
 import { oncePer } from '../../resources/memoize.ts';
-import { caSecretName, secretNotes } from '../../resources/tls-names.ts';
+import { caSecretName, secretAnnotations } from '../../resources/tls-names.ts';
 import { CERTIFICATES_MAX, type TlsSecret, tlsSecret } from './certificate-text.ts';
 import { mountedSecrets } from './secret-names.ts';
 
@@ -33,7 +33,7 @@ export function caIds(bundle: readonly X509Certificate[]): readonly string[] {
 }
 
 /** The annotation names CAs and not an occasion, so an older value of it starts nothing. */
-export function askedToReplace({ metadata }: EtcdCluster): readonly string[] {
+export function caIdsToReplace({ metadata }: EtcdCluster): readonly string[] {
   const text = metadata.annotations[replaceCaAnnotation] ?? '';
   return text
     .toLowerCase()
@@ -67,7 +67,7 @@ export class Trust {
       withdrawn: [],
     };
     this.#nextMs = Math.max(nowMs, this.#record.version + 1, ca.changedMs + 1);
-    this.#asked = askedToReplace(cluster);
+    this.#asked = caIdsToReplace(cluster);
   }
 
   get ids(): readonly string[] {
@@ -103,7 +103,8 @@ const wholeRecord = trustRecord.required();
 
 export function recordIn({ found }: TlsSecret): TrustRecord | undefined {
   try {
-    return wholeRecord.safeParse(JSON.parse(found?.annotations[secretNotes.trust] ?? 'null')).data;
+    return wholeRecord.safeParse(JSON.parse(found?.annotations[secretAnnotations.trust] ?? 'null'))
+      .data;
   } catch {
     return undefined; // The annotation is not validated, so it may hold anything.
   }

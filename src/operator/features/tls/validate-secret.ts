@@ -6,10 +6,10 @@ import {
   isSelfSigned,
   isTrusted,
   type TlsSecret,
-  verdictOn,
+  verificationError,
 } from './certificate-text.ts';
 
-export type LeafNeeds = {
+export type LeafRequirements = {
   /** The hosts that the certificate must cover: a name to test, and its form for messages. */
   readonly hosts: readonly (readonly [probe: string, name: string])[];
   readonly usages: readonly (keyof typeof usageIds)[];
@@ -18,7 +18,7 @@ export type LeafNeeds = {
 /** Returns why an externally issued certificate is unusable, or undefined if it is usable. */
 export function leafProblem(
   secret: TlsSecret,
-  needs: LeafNeeds,
+  needs: LeafRequirements,
   nowMs: number,
 ): TlsProblem | undefined {
   const problem = pairProblem(secret, nowMs);
@@ -27,7 +27,7 @@ export function leafProblem(
   if (secret.bundle.length === 0) {
     return tell('SecretIncomplete', `${tlsFiles.caBundle} contains no CA certificate`);
   }
-  const verdict = (demands = {}) => verdictOn(secret.chain, secret.bundle, demands);
+  const verdict = (demands = {}) => verificationError(secret.chain, secret.bundle, demands);
   const untrusted = verdict({ nowMs });
   if (untrusted !== undefined) {
     const what = `it is not signed by a CA in ${tlsFiles.caBundle} (${untrusted})`;

@@ -6,18 +6,22 @@ import {
 import { advised, type Cause, isoSeconds, sentences } from '../../api/conditions.ts';
 import { describeAction } from '../../core/action.ts';
 import { memberPlan } from '../../core/member-plans.ts';
-import { otherImage } from '../../core/operations/remedy.ts';
+import { otherImagePatch } from '../../core/operations/remedy.ts';
 import { hasQuorum, type MemberState } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
-import { hasAllButImage, refusesData, requiredImage } from '../../core/template/data-format.ts';
+import {
+  isUpdatedExceptImage,
+  refusesData,
+  requiredImage,
+} from '../../core/template/data-format.ts';
 import { failsAtMs, staysDown } from './judge-members.ts';
-import { backupOf, backupPlaceOf, startWait } from './update.ts';
+import { backupOf, backupTargetOf, startWaitReason } from './update.ts';
 
 /** What a failed update needs from a person; undefined unless it has failed. */
 export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefined {
   const { cluster, state, settings } = input;
   const { failure, phase, specHash, backup } = update;
-  if (phase === 'BackingUp' && (backupPlaceOf(input) ?? backupOf(input, update)) === undefined) {
+  if (phase === 'BackingUp' && (backupTargetOf(input) ?? backupOf(input, update)) === undefined) {
     const name = cluster.spec.updateStrategy?.backup?.scheduleRef;
     const message = `the update has not begun: this cluster has no EtcdBackupSchedule ${name}`;
     return advised(
@@ -47,7 +51,7 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
     return advised({ reason: 'RollbackBlocked', message }, retry);
   }
   const blocked = blockedByData(input, `the update has failed: ${failure}`, backup, command);
-  const undone = input.askedUpdate?.undone.join(' and ') || 'their template';
+  const undone = input.requestedUpdate?.undone.join(' and ') || 'their template';
   const good = `The members go back to ${undone} (status.lastGoodTemplate)`;
   return blocked === undefined
     ? advised(
@@ -70,7 +74,7 @@ export function blockedByData(
   const { state } = input;
   if (hasQuorum(state)) return undefined;
   const blocked = state.members.find((one) =>
-    hasAllButImage(input, one) ? staysDown(input, one) : one.isUpdated && refusesData(one),
+    isUpdatedExceptImage(input, one) ? staysDown(input, one) : one.isUpdated && refusesData(one),
   );
   if (blocked === undefined) return undefined;
   const newer = requiredImage(input, blocked);
@@ -79,7 +83,7 @@ export function blockedByData(
     what,
     `${state.template.image} ${why}, and there is no quorum to rebuild ${blocked.name} from`,
   );
-  const setImage = input.settings.advice.patch(input.cluster, otherImage);
+  const setImage = input.settings.advice.patch(input.cluster, otherImagePatch);
   return advised(
     { reason: 'RollbackBlocked', message },
     {
@@ -93,8 +97,8 @@ export function blockedByData(
 /** A policy may be newer than the last good template. */
 function isRefusedOldTemplate(input: PlanInput, member: MemberState): boolean {
   const { name, workload, isUpdated } = member;
-  if (input.askedUpdate?.isHeld !== true || workload === undefined) return false;
-  if (isUpdated || hasAllButImage(input, member)) return workload.refusal !== undefined;
+  if (input.requestedUpdate?.isHeld !== true || workload === undefined) return false;
+  if (isUpdated || isUpdatedExceptImage(input, member)) return workload.refusal !== undefined;
   const start = describeAction({
     kind: 'ensure-member',
     member: memberPlan(input, name, workload),
@@ -104,7 +108,8 @@ function isRefusedOldTemplate(input: PlanInput, member: MemberState): boolean {
 
 export function progressOf(input: PlanInput, update: UpdateStatus): string {
   const { phase, members } = update;
-  if (phase === 'Pending') return `the update waits for ${startWait(input) ?? 'the operator'}`;
+  if (phase === 'Pending')
+    return `the update waits for ${startWaitReason(input) ?? 'the operator'}`;
   if (phase === 'BackingUp') {
     const detail = backupOf(input, update)?.message;
     return `the update waits for backup ${update.backup}${detail ? `: ${detail}` : ''}`;

@@ -2,7 +2,7 @@ import type { Remedy } from '../../api/cluster/remedies.ts';
 import type { UpdateStatus } from '../../api/cluster/upgrades.ts';
 import type { Cause } from '../../api/conditions.ts';
 import { type Action, event } from '../../core/action.ts';
-import { troublesOf } from '../../core/member-reason.ts';
+import { describeMemberProblems } from '../../core/member-reason.ts';
 import { remediesOf } from '../../core/operations/remedy.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { type Feature } from '../../core/step.ts';
@@ -17,14 +17,14 @@ export function newerData(input: PlanInput): Cause | undefined {
   if (input.cluster.spec.hibernate || updateOf(input)?.phase === 'RolledBack') return undefined;
   return blockedByData(
     input,
-    ['no quorum of members answers', ...troublesOf(input.state)].join('; '),
+    ['no quorum of members answers', ...describeMemberProblems(input.state)].join('; '),
   );
 }
 
 export const upgrades: Feature = {
   prepare: withHeldSpec,
   report: (input, outcome, soFar) => {
-    const { cluster, state, askedUpdate } = input;
+    const { cluster, state, requestedUpdate } = input;
     const dataImages = dataImagesOf(input);
     const next = updateOf(input);
     if (next === undefined) return { status: { dataImages } };
@@ -43,7 +43,7 @@ export const upgrades: Feature = {
         update,
         // A template is good only after its canary time, also in a cluster of one.
         lastGoodTemplate: cluster.status?.lastGoodTemplate,
-        ...(askedUpdate?.isHeld && { updatedMembers: 0 }),
+        ...(requestedUpdate?.isHeld && { updatedMembers: 0 }),
       },
       events: notices(cluster.status?.update, update),
     };

@@ -3,10 +3,10 @@ import { changedOptions } from '../../api/cluster/maintenance.ts';
 import { retryAnnotation } from '../../api/cluster/upgrades.ts';
 import { isInMemory } from '../../core/state.ts';
 import type { StepInput } from '../../core/step.ts';
-import { memberImage, presentImage } from '../../core/template/image.ts';
+import { currentImage, memberImage } from '../../core/template/image.ts';
 import {
   hasSameSettings,
-  isUnderWay,
+  isRollingOut,
   lastGoodOf,
   withSettings,
 } from '../../core/template/last-good.ts';
@@ -34,7 +34,7 @@ export function withHeldSpec(input: StepInput): StepInput {
     updateStrategy,
     retry,
   });
-  const present = presentImage(observed.workloads) ?? good.image;
+  const present = currentImage(observed.workloads) ?? good.image;
   const image = memberImage(cluster, settings.defaultImage, present);
   const before = status?.update;
   const isGated =
@@ -42,7 +42,7 @@ export function withHeldSpec(input: StepInput): StepInput {
   // A change during a rollout may be its correction, and waits for nothing.
   const isHeld =
     (before?.phase === 'RolledBack' && before.specHash === specHash) ||
-    (isGated && !isUnderWay(before) && !hasSameSettings({ ...asked, image }, good));
+    (isGated && !isRollingOut(before) && !hasSameSettings({ ...asked, image }, good));
   // The values of options and pod templates may be secret, and messages become events.
   const undone = [
     memberImage(cluster, settings.defaultImage, good.image) !== good.image && `image ${good.image}`,
@@ -56,7 +56,7 @@ export function withHeldSpec(input: StepInput): StepInput {
   return {
     ...input,
     cluster: isHeld ? withSettings(cluster, good) : cluster,
-    askedUpdate: { specHash, isHeld, isNewImage: image !== good.image, isNewQuota, undone },
+    requestedUpdate: { specHash, isHeld, isNewImage: image !== good.image, isNewQuota, undone },
   };
 }
 

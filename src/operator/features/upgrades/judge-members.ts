@@ -2,18 +2,18 @@ import { type ChangedMember, strategyByDefault } from '../../api/cluster/upgrade
 import { reconcileLimits } from '../../core/limits.ts';
 import {
   awaitsRestart,
-  endsAsAsked,
-  isOverdue,
+  cannotPullImage,
+  exitsCleanly,
   isStuck,
-  lacksImage,
-  needsNode,
+  isStuckTerminating,
+  isUnschedulable,
 } from '../../core/member-health.ts';
-import { reasonOf } from '../../core/member-reason.ts';
-import { isAlive, listedVoters } from '../../core/standing.ts';
+import { unhealthyReason } from '../../core/member-reason.ts';
 import { hasQuorum, isServing, type MemberState, quorumOf } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { requiredImage } from '../../core/template/data-format.ts';
 import { hasSameSettings, isUnproven } from '../../core/template/last-good.ts';
+import { isAlive, listedVoters } from '../../core/voting-status.ts';
 
 /** Decides whether a member's trouble is the fault of its new template. */
 
@@ -27,7 +27,8 @@ export function changedMembers(
     // A template whose pods are evicted, or deleted by hand, before they come up must still fail.
     const wasIll = before.some(({ name, isHealthy }) => name === one.name && !isHealthy);
     const { instance } = one;
-    const isReplaced = wasIll && instance?.isBeingDeleted === true && !isOverdue(instance, nowMs);
+    const isReplaced =
+      wasIll && instance?.isBeingDeleted === true && !isStuckTerminating(instance, nowMs);
     const seen = isReplaced ? { ...one, instance: undefined } : one;
     return isChanged(input, one) && !hasOtherCause(input, seen);
   });
@@ -45,7 +46,8 @@ export function changedMembers(
   return judged.flatMap(({ name, instance, report, health: { isHealthy } }) => {
     // Without a quorum a voter answers but does not get ready, and a new member exits.
     const isJoining = mayJoin && isLearner(name);
-    const isExcused = report !== undefined || (isJoining && !(instance && lacksImage(instance)));
+    const isExcused =
+      report !== undefined || (isJoining && !(instance && cannotPullImage(instance)));
     if (lacksVoters && isExcused) return [];
     const last = before.find((one) => one.name === name);
     const restartCount = instance?.restartCount ?? 0;
@@ -80,13 +82,13 @@ function hasOtherCause(input: PlanInput, member: MemberState): boolean {
   if (liveness.state === 'Lost' || liveness.cause === 'Node' || liveness.cause === 'Volume')
     return true;
   if (instance === undefined) return false;
-  const isRestoring = instance.restoringSinceMs !== undefined && !lacksImage(instance);
+  const isRestoring = instance.restoringSinceMs !== undefined && !cannotPullImage(instance);
 
   // Without a quorum, a local list or the status shows that it ends because it was removed.
   const hasLeft =
     (input.state.membership.kind === 'local' && member.entry === undefined) ||
     input.cluster.status?.members.find(({ name }) => name === member.name)?.phase === 'Removing';
-  if (isRestoring || (hasLeft && endsAsAsked(instance)) || instance.isNodeGone) return true;
+  if (isRestoring || (hasLeft && exitsCleanly(instance)) || instance.isNodeGone) return true;
   return instance.isBeingDeleted || awaitsRestart(instance, workload);
 }
 
@@ -97,7 +99,7 @@ export function failureOf(input: PlanInput, changed: ChangedMember): string | un
     return undefined;
   const { name, instance } = member;
   const container = instance?.container;
-  const why = reasonOf(member);
+  const why = unhealthyReason(member);
   if (
     changed.crashes >= reconcileLimits.restartsMax &&
     container !== undefined &&
@@ -120,13 +122,13 @@ export function failsAtMs({ cluster, state }: PlanInput, { name, since }: Change
 /** A pod without a node is not, because an autoscaler may need minutes to add one. */
 function isUnstartable({ workload, instance }: MemberState): boolean {
   if (workload?.refusal !== undefined) return true;
-  return instance !== undefined && isStuck(instance) && !needsNode(instance);
+  return instance !== undefined && isStuck(instance) && !isUnschedulable(instance);
 }
 
 /** Whether the present pod has had its chance. A missing node or mount is not the image's fault. */
 export function staysDown(input: PlanInput, member: MemberState): boolean {
   const { instance, report, liveness } = member;
-  if (!instance || report || isServing(member) || needsNode(instance)) return false;
+  if (!instance || report || isServing(member) || isUnschedulable(instance)) return false;
   if (hasOtherCause(input, member)) return false;
   const { deadlineMs } = input.cluster.spec.updateStrategy ?? strategyByDefault;
   const hangs = liveness.cause === 'Hang' && input.nowMs - liveness.sinceMs >= deadlineMs;

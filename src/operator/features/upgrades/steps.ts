@@ -1,15 +1,23 @@
 import { strategyByDefault } from '../../api/cluster/upgrades.ts';
 import { event } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { withdrawing } from '../../core/operations/remedy.ts';
+import { withdrawalRemedy } from '../../core/operations/remedy.ts';
 import type { Requester } from '../../core/operations/request.ts';
-import { about } from '../../core/operations/request.ts';
-import { isResting } from '../../core/refusals.ts';
+import { memberSubject } from '../../core/operations/request.ts';
+import { isBackingOff } from '../../core/refusals.ts';
 import { ownMembers } from '../../core/state.ts';
-import { act, blockedBy, chore, fail, meets, proceed, waitFor } from '../../core/step.ts';
-import { isUnderWay } from '../../core/template/last-good.ts';
+import {
+  act,
+  blockedBy,
+  chore,
+  fail,
+  meetsPreconditions,
+  proceed,
+  waitFor,
+} from '../../core/step.ts';
+import { isRollingOut } from '../../core/template/last-good.ts';
 import { progressOf, stallOf } from './explain.ts';
-import { backupOf, backupPlaceOf, startWait, updateOf } from './update.ts';
+import { backupOf, backupTargetOf, startWaitReason, updateOf } from './update.ts';
 
 const subject = { kind: 'Update', cause: 'Template' } as const;
 
@@ -19,7 +27,7 @@ const subject = { kind: 'Update', cause: 'Template' } as const;
  */
 export const awaitCanary: Requester = (input) => {
   const { cluster, state } = input;
-  const update = meets(input, 'quorum') ? updateOf(input) : undefined;
+  const update = meetsPreconditions(input, 'quorum') ? updateOf(input) : undefined;
   const name = update?.members.find(({ isHealthy }) => isHealthy)?.name;
   const canary = state.members.find((one) => one.name === name);
   if (update?.phase !== 'Canary' || canary === undefined) return [];
@@ -27,17 +35,19 @@ export const awaitCanary: Requester = (input) => {
   const { canaryMs } = cluster.spec.updateStrategy ?? strategyByDefault;
   const limitMs = canaryMs + reconcileLimits.phaseMsMax;
   const outcome = waitFor('RollingOut', progressOf(input, update));
-  return [{ ...subject, ...about(canary), rank: 'Canary', phase: 'Verifying', limitMs, outcome }];
+  return [
+    { ...subject, ...memberSubject(canary), rank: 'Canary', phase: 'Verifying', limitMs, outcome },
+  ];
 };
 
 /** The backup's name is in the status before it is created, so a crash here makes no second one. */
 export const backUpFirst = chore({ needs: ['quorum'] }, (input) => {
   const update = updateOf(input);
-  const place = backupPlaceOf(input);
+  const place = backupTargetOf(input);
   if (update?.phase !== 'BackingUp' || update.failure !== undefined) return proceed;
   if (place === undefined || backupOf(input, update) !== undefined) return proceed;
   const save = { kind: 'save-backup', name: update.backup ?? '', place } as const;
-  if (isResting(input, save)) return proceed;
+  if (isBackingOff(input, save)) return proceed;
   return act('BackingUp', [
     save,
     event('Normal', 'BackupStarted', `backup ${save.name} precedes the update`),
@@ -46,21 +56,21 @@ export const backUpFirst = chore({ needs: ['quorum'] }, (input) => {
 
 /** An update that has not begun or has failed holds up no other work. */
 export const awaitUpdate: Requester = (input) => {
-  const update = meets(input, 'quorum') ? updateOf(input) : undefined;
+  const update = meetsPreconditions(input, 'quorum') ? updateOf(input) : undefined;
   if (update === undefined) return [];
   const request = { ...subject, rank: 'Last', phase: 'Waiting' } as const;
   const stall = stallOf(input, update);
   if (stall !== undefined) return [{ ...request, outcome: fail(stall.reason, stall.message) }];
   const outcome = blockedBy('BackingUp', progressOf(input, update));
   if (update.phase === 'Pending')
-    return [{ ...request, outcome, window: startWait(input) ?? 'its turn' }];
+    return [{ ...request, outcome, window: startWaitReason(input) ?? 'its turn' }];
   if (update.phase === 'BackingUp' && backupOf(input, update) !== undefined) {
-    const withdrawal = withdrawing(input, 'remove spec.updateStrategy.backup', {
+    const withdrawal = withdrawalRemedy(input, 'remove spec.updateStrategy.backup', {
       updateStrategy: { backup: null },
     });
     return [{ ...request, phase: 'Verifying', outcome, limitMs: backupMsMax, withdrawal }];
   }
-  if (!isUnderWay(update) || input.askedUpdate?.isHeld !== true) return [];
+  if (!isRollingOut(update) || input.requestedUpdate?.isHeld !== true) return [];
   const begins = waitFor('RollingOut', 'the update begins', reconcileLimits.recordWaitMs);
   return [{ ...request, outcome: begins }];
 };

@@ -1,13 +1,13 @@
 import { strategyByDefault, type UpdateStatus } from '../../api/cluster/upgrades.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { isOutOfSpace } from '../../core/alarms.ts';
-import { needsTemplate } from '../../core/liveness.ts';
+import { mayNeedNewTemplate } from '../../core/liveness.ts';
 import type { UpdateBackup } from '../../core/observed/upgrades.ts';
-import { hasQuorum, standstillOf, voters } from '../../core/state.ts';
+import { haltReasonOf, hasQuorum, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
-import { meets } from '../../core/step.ts';
+import { meetsPreconditions } from '../../core/step.ts';
 import { refusesData, requiredImage } from '../../core/template/data-format.ts';
-import { hasSameSettings, isUnderWay, lastGoodOf } from '../../core/template/last-good.ts';
+import { hasSameSettings, isRollingOut, lastGoodOf } from '../../core/template/last-good.ts';
 import { oncePer } from '../../resources/memoize.ts';
 import { windowWait } from '../maintenance/windows.ts';
 import { changedMembers, failureOf, startsAlone } from './judge-members.ts';
@@ -22,13 +22,13 @@ import { changedMembers, failureOf, startsAlone } from './judge-members.ts';
  * before the status is written has done nothing, and its successor decides again.
  */
 export const updateOf = oncePer((input: PlanInput): UpdateStatus | undefined => {
-  const { cluster, state, askedUpdate } = input;
+  const { cluster, state, requestedUpdate } = input;
   const good = lastGoodOf(cluster);
   const before = cluster.status?.update;
-  if (askedUpdate === undefined || good === undefined) return undefined;
+  if (requestedUpdate === undefined || good === undefined) return undefined;
   // What happens to the members of a paused cluster is not the template's doing.
-  if (standstillOf(cluster) !== undefined) return before && { ...before, members: [] };
-  const { specHash, isHeld } = askedUpdate;
+  if (haltReasonOf(cluster) !== undefined) return before && { ...before, members: [] };
+  const { specHash, isHeld } = requestedUpdate;
   const same = before?.specHash === specHash ? before : undefined;
   if (same?.phase === 'RolledBack') return same;
   if (isHeld) return awaitStart(input, same ?? { specHash, phase: 'Pending', members: [] });
@@ -37,18 +37,18 @@ export const updateOf = oncePer((input: PlanInput): UpdateStatus | undefined => 
     specHash,
     phase: 'Canary',
     members: [],
-    backup: isUnderWay(before) ? before?.backup : undefined,
+    backup: isRollingOut(before) ? before?.backup : undefined,
   } as const;
-  return follow(input, same && isUnderWay(same) ? same : fresh);
+  return follow(input, same && isRollingOut(same) ? same : fresh);
 });
 
 function awaitStart(input: PlanInput, update: UpdateStatus): UpdateStatus {
-  const { cluster, state, nowMs, askedUpdate } = input;
+  const { cluster, state, nowMs, requestedUpdate } = input;
   const begun = { ...update, phase: 'Canary', failure: undefined } as const;
   // A cluster that is down can give no backup, and more memory, say, may be what it lacks.
   // A new image still waits for its backup, unless the old one cannot run on the data anyway.
   const needsBackup =
-    askedUpdate?.isNewImage === true &&
+    requestedUpdate?.isNewImage === true &&
     cluster.spec.updateStrategy?.backup !== undefined &&
     !state.members.some((one) => requiredImage(input, one) ?? refusesData(one));
   if (mayRestoreQuorum(input) && !needsBackup) return { ...begun, backup: undefined };
@@ -58,7 +58,7 @@ function awaitStart(input: PlanInput, update: UpdateStatus): UpdateStatus {
     if (backup?.state !== 'failed') return backup?.state === 'verified' ? begun : update;
     return { ...update, failure: `backup ${backup.name} failed (${backup.message})` };
   }
-  if (startWait(input) !== undefined) return update;
+  if (startWaitReason(input) !== undefined) return update;
   if (cluster.spec.updateStrategy?.backup === undefined) return begun;
   return {
     ...update,
@@ -73,29 +73,29 @@ export function mayRestoreQuorum(input: PlanInput): boolean {
   if (hasQuorum(state) || state.isElecting) return false;
   // A restore's founder and a recovery's survivor start only once their workload is admitted.
   if (startsAlone(input) && observed.refusedWrites?.length) return true;
-  return state.members.some(needsTemplate);
+  return state.members.some(mayNeedNewTemplate);
 }
 
 /** What a pending update waits for. Begun beside an absent member, it would outlast its window. */
-export function startWait(input: PlanInput): string | undefined {
+export function startWaitReason(input: PlanInput): string | undefined {
   const { cluster, state } = input;
   // While the template in force cannot start, a lost voter's successor may need the update.
-  const isNeeded = state.members.some(needsTemplate);
+  const isNeeded = state.members.some(mayNeedNewTemplate);
   const absent = voters(state).find(
-    (one) => !one.health.isHealthy && !needsTemplate(one) && !(isNeeded && one.loss),
+    (one) => !one.health.isHealthy && !mayNeedNewTemplate(one) && !(isNeeded && one.loss),
   );
   // So may a successor that a hibernation waits for.
   const staysUp = isNeeded && conditionIn(cluster.status, 'Hibernated')?.reason === 'Waiting';
-  const isServing = (staysUp || !cluster.spec.hibernate) && meets(input, 'quorum');
+  const isServing = (staysUp || !cluster.spec.hibernate) && meetsPreconditions(input, 'quorum');
   if (mayRestoreQuorum(input))
     return 'a backup, which needs a quorum: keep the old image, or remove spec.updateStrategy.backup';
   // A full store refuses all writes, so its new quota waits for no window.
-  const isUrgent = input.askedUpdate?.isNewQuota === true && isOutOfSpace(state);
+  const isUrgent = input.requestedUpdate?.isNewQuota === true && isOutOfSpace(state);
   return (isUrgent ? undefined : windowWait(input)) ?? (isServing ? absent?.name : 'a quorum');
 }
 
 /** Undefined if the schedule that the spec names does not exist. */
-export function backupPlaceOf({ cluster, observed }: PlanInput): string | undefined {
+export function backupTargetOf({ cluster, observed }: PlanInput): string | undefined {
   const { scheduleRef, path } = cluster.spec.updateStrategy?.backup ?? {};
   const isThere = observed.backups?.schedules.some(({ metadata }) => metadata.name === scheduleRef);
   return isThere ? scheduleRef : path;

@@ -16,7 +16,7 @@ import type { ObservedInstance } from '../../core/observed.ts';
 import type { ReconcileResult } from '../../core/pass.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { dataImagesOf } from '../../core/template/data-format.ts';
-import { asItRuns } from '../../core/template/last-good.ts';
+import { withRunningSettings } from '../../core/template/last-good.ts';
 
 const good = { image: 'etcd-ts:v0.3.0' };
 const next = { ...good, etcdOptions: ['--snapshot-count=5'] };
@@ -169,7 +169,7 @@ test('a rollback stays reported through other work, until the template changes',
   const passes = failed(next);
   assert.equal(doing(passes.after(0)), 'ensure-member main-2');
   assert.match(doing(passes.after(9_999, { 'main-2': on(good) })), /^fail: .*main-2 kept crashing/);
-  assert.deepEqual(asItRuns(passes.cluster).spec.etcdOptions, []);
+  assert.deepEqual(withRunningSettings(passes.cluster).spec.etcdOptions, []);
   passes.spec = { ...next, size: 5 };
   const scaling = passes.after(1);
   assert.deepEqual([doing(scaling), stalled(scaling)], ['add-learner main-3', 'RolledBack']);

@@ -5,19 +5,19 @@ import { changeId, type ObservedAccess, passwordId } from '../../core/observed/u
 import type { Advice } from '../../core/step.ts';
 import { kubectlAdvice } from '../../resources/pod-settings.ts';
 import { describeChange } from './describe-change.ts';
-import { type Gap, planAccess } from './plan-access.ts';
-import { rootSecret } from './wanted-access.ts';
+import { rootSecret } from './desired-access.ts';
+import { type AccessDiff, planAccess } from './plan-access.ts';
 
 /**
  * Whether authentication matches the cluster's manifest; undefined if the manifest does not mention
  * it. `isRefused` means that the members reject the operator's credentials.
  */
-export function authVerdict(
+export function authCondition(
   cluster: EtcdCluster,
   access: ObservedAccess | undefined,
   isRefused: boolean,
   advice?: Advice,
-): AccessVerdict | undefined {
+): AccessCondition | undefined {
   const { auth } = cluster.spec;
   if (isRefused) return refusedVerdict(cluster, access, advice);
   if (auth === undefined) return undefined;
@@ -31,7 +31,7 @@ export function authVerdict(
     access.found === undefined &&
     own.problem?.reason === 'SecretMissing' &&
     rootSecret(cluster).isOurs;
-  const verdict = gapVerdict(isEarly ? { ...own, problem: undefined } : own, access);
+  const verdict = diffCondition(isEarly ? { ...own, problem: undefined } : own, access);
   if (verdict !== undefined) {
     const isOpen = auth.enabled && access.found?.isEnabled === false;
     const danger = isOpen ? ' (until then every client has full access)' : '';
@@ -56,7 +56,10 @@ export function authVerdict(
 }
 
 /** Returns why one object differs from its declaration, or undefined if it matches. */
-export function gapVerdict(gap: Gap, access: ObservedAccess): AccessVerdict | undefined {
+export function diffCondition(
+  gap: AccessDiff,
+  access: ObservedAccess,
+): AccessCondition | undefined {
   if (gap.problem !== undefined) return { status: 'False', ...gap.problem };
   if (access.found === undefined) {
     const message = 'the users cannot be checked until a quorum of members answers the operator';
@@ -80,7 +83,7 @@ function refusedVerdict(
   cluster: EtcdCluster,
   access: ObservedAccess | undefined,
   advice = kubectlAdvice,
-): AccessVerdict {
+): AccessCondition {
   const secret = rootSecret(cluster);
   const isAsked = cluster.spec.auth !== undefined && access !== undefined;
   const problem = isAsked ? planAccess(cluster, access, advice).own.problem : undefined;
@@ -107,4 +110,4 @@ function refusedVerdict(
   });
 }
 
-export type AccessVerdict = Omit<Verdict, 'type'>;
+export type AccessCondition = Omit<Verdict, 'type'>;

@@ -4,7 +4,7 @@ import type { ObservedAccess } from '../../core/observed/users.ts';
 import type { Observed } from '../../core/observed.ts';
 import { tlsFiles } from '../../resources/tls-names.ts';
 import { readCertificates } from '../tls/certificate-text.ts';
-import { type WantedUser, wantedAccess } from './wanted-access.ts';
+import { type DesiredUser, desiredAccess } from './desired-access.ts';
 
 /** What shows how the client ports are secured. */
 export type ClientPorts = Pick<Observed, 'tls' | 'workloads'>;
@@ -25,12 +25,12 @@ export function connectionsOf(
   cluster: EtcdCluster,
   access: ObservedAccess,
   ports: ClientPorts,
-  passwordOf: (user: WantedUser) => string | undefined,
+  passwordOf: (user: DesiredUser) => string | undefined,
 ): readonly UserConnection[] {
   const endpoints = cluster.status?.endpoints.client ?? '';
   const url = URL.parse(endpoints);
   if (url === null) return [];
-  const { users } = wantedAccess(cluster, [], access.users);
+  const { users } = desiredAccess(cluster, [], access.users);
   return users.flatMap((wanted) => {
     const { by: user, name: username, secret } = wanted;
     if (user === undefined || user.metadata.isBeingDeleted) return [];
@@ -49,8 +49,8 @@ export function connectionsOf(
 function tlsTexts(
   { spec, status }: EtcdCluster,
   { tls, workloads }: ClientPorts,
-  user: WantedUser,
-  declared: readonly WantedUser[],
+  user: DesiredUser,
+  declared: readonly DesiredUser[],
 ): Texts {
   const copy = (secretName: string | undefined, file: string): Texts => {
     if (secretName === undefined) return { [file]: null };
@@ -65,7 +65,7 @@ function tlsTexts(
   const named = /^CN=(.*)/m.exec(readCertificates(pem)[0]?.subject ?? '')?.[1];
   // A request without a token acts as the certificate's user, who must have no further role.
   // cert-manager needs some name, and gets that of the Secret.
-  const addsNoRole = (one: WantedUser) =>
+  const addsNoRole = (one: DesiredUser) =>
     one.name === named && one.roles.every((role) => user.roles.includes(role));
   const lent =
     named === undefined || named === shared || declared.some(addsNoRole) ? shared : undefined;

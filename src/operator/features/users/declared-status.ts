@@ -2,12 +2,12 @@ import { type Cause, conditionIn, stamped, standingVerdicts } from '../../api/co
 import type { DeclaredStatus } from '../../api/users/declared-access.ts';
 import type { EtcdUser } from '../../api/users/etcd-user.ts';
 import type { ObservedAccess } from '../../core/observed/users.ts';
-import { type AccessVerdict, gapVerdict } from './auth-ready.ts';
+import { type AccessCondition, diffCondition } from './auth-ready.ts';
 import { describeChange } from './describe-change.ts';
 import type { Declared } from './parse-declared.ts';
-import type { AccessPlan, Gap } from './plan-access.ts';
+import type { AccessDiff, AccessPlan } from './plan-access.ts';
 
-const asDeclared: AccessVerdict = {
+const asDeclared: AccessCondition = {
   status: 'True',
   reason: 'AsDeclared',
   message: 'etcd matches the declaration',
@@ -23,7 +23,7 @@ export function declaredStatus(
 ): DeclaredStatus {
   const gap = plan.declared.get(declared.metadata.uid) ?? { changes: [], problem: undefined };
   const verdict =
-    gapVerdict(gap, access) ?? (noLogin ? { status: 'False', ...noLogin } : asDeclared);
+    diffCondition(gap, access) ?? (noLogin ? { status: 'False', ...noLogin } : asDeclared);
   const lastDrift = driftOf(declared, gap, now) ?? declared.status?.lastDrift;
   const login = declared.kind === 'EtcdUser' ? loginOf(declared, access) : undefined;
   return {
@@ -34,13 +34,17 @@ export function declaredStatus(
 }
 
 /** The status of an object whose cluster does not exist, so that its state in etcd is unknown. */
-export function clusterlessStatus(declared: Declared, now: string): DeclaredStatus {
+export function statusWithoutCluster(declared: Declared, now: string): DeclaredStatus {
   const message = `EtcdCluster ${declared.clusterRef} does not exist`;
   return statusWith(declared, { status: 'False', reason: 'ClusterMissing', message }, now);
 }
 
 /** Whether the object is being deleted and nothing of it remains to be removed from etcd. */
-export function isReleased(declared: Declared, access: ObservedAccess, plan: AccessPlan): boolean {
+export function canRemoveFinalizer(
+  declared: Declared,
+  access: ObservedAccess,
+  plan: AccessPlan,
+): boolean {
   if (!declared.metadata.isBeingDeleted) return false;
   const gap = plan.declared.get(declared.metadata.uid);
   if (declared.reclaimPolicy === 'Retain') return !gap?.changes.length;
@@ -54,7 +58,7 @@ const blockingReasons = [
   ...['NameTaken', 'NameReserved', 'Refused', 'NoCredentials'],
 ];
 
-function statusWith(declared: Declared, verdict: AccessVerdict, now: string): DeclaredStatus {
+function statusWith(declared: Declared, verdict: AccessCondition, now: string): DeclaredStatus {
   const isStalled = verdict.status === 'False' && blockingReasons.includes(verdict.reason);
   const standing = verdict.status === 'True' ? 'Ready' : isStalled ? 'Stalled' : 'Reconciling';
   const conditions = standingVerdicts(standing, verdict).map((one) =>
@@ -66,7 +70,7 @@ function statusWith(declared: Declared, verdict: AccessVerdict, now: string): De
 /** Drift is a mismatch in an object that matched before and whose spec has not changed since. */
 function driftOf(
   { metadata, status }: Declared,
-  { changes }: Gap,
+  { changes }: AccessDiff,
   now: string,
 ): DeclaredStatus['lastDrift'] {
   const before = conditionIn(status, 'Ready');

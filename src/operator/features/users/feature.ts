@@ -9,7 +9,7 @@ import {
   pauseUntil,
   proceed,
 } from '../../core/step.ts';
-import { authVerdict } from './auth-ready.ts';
+import { authCondition } from './auth-ready.ts';
 import { describeChange } from './describe-change.ts';
 import { planAccess } from './plan-access.ts';
 import { withPublicReports } from './public-reports.ts';
@@ -20,7 +20,7 @@ export const lockOutWarning =
 export const users: Feature = {
   prepare: withPublicReports,
   report: ({ cluster, observed, state: { isLoginRefused }, settings }, _, soFar) => {
-    const verdict = authVerdict(cluster, observed.access, isLoginRefused, settings.advice);
+    const verdict = authCondition(cluster, observed.access, isLoginRefused, settings.advice);
     const isWell = ['Healthy', 'Progressing'].includes(soFar.phase);
     const isDegraded = isLoginRefused && verdict?.status === 'False';
     const isOnlyFault = isDegraded && conditionIn(soFar, 'Degraded')?.status === 'False';
@@ -52,7 +52,7 @@ const LOGINS_MS = 30_000;
 /** Brings the next pass forward while a password is left to try. */
 function awaitLogin(input: PlanInput): ChoreOutcome | undefined {
   const { cluster, observed, nowMs } = input;
-  const verdict = authVerdict(cluster, observed.access, true);
+  const verdict = authCondition(cluster, observed.access, true);
   if (verdict?.reason !== 'LoggingIn') return undefined;
   const before = conditionIn(cluster.status, 'AuthReady');
   const sinceMs = before?.reason === verdict.reason ? Date.parse(before.lastTransitionTime) : nowMs;

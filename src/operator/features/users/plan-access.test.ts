@@ -10,8 +10,8 @@ import {
   type ObservedAccess,
   type PasswordState,
 } from '../../core/observed/users.ts';
-import { authVerdict } from './auth-ready.ts';
-import { declaredStatus, isReleased } from './declared-status.ts';
+import { authCondition } from './auth-ready.ts';
+import { canRemoveFinalizer, declaredStatus } from './declared-status.ts';
 import { describeChange } from './describe-change.ts';
 import { planAccess } from './plan-access.ts';
 
@@ -343,7 +343,7 @@ test('an object is not released until it has been removed from etcd', () => {
   const unknown = accessOf({ users: [leaving], found: false });
   const gone = accessOf({ users: [leaving] });
   const released = [held, unknown, gone].map((one) =>
-    isReleased(leaving, one, planAccess(on, one)),
+    canRemoveFinalizer(leaving, one, planAccess(on, one)),
   );
   assert.deepEqual(released, [false, false, true]);
 });
@@ -376,11 +376,11 @@ const verdicts: readonly [string, typeof on, ObservedAccess, isRefused: boolean,
 
 for (const [sentence, cluster, access, isRefused, expected] of verdicts) {
   test(`AuthReady says: ${sentence}`, () => {
-    const verdict = authVerdict(cluster, access, isRefused);
+    const verdict = authCondition(cluster, access, isRefused);
     assert.match(`${verdict?.status} ${verdict?.reason} ${verdict?.message}`, expected);
   });
 }
 
 test('a cluster without spec.auth has no such condition', () => {
-  assert.equal(authVerdict(untold, undefined, false), undefined);
+  assert.equal(authCondition(untold, undefined, false), undefined);
 });

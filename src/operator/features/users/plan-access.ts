@@ -10,11 +10,11 @@ import {
   type SecretSource,
 } from '../../core/observed/users.ts';
 import { kubectlAdvice } from '../../resources/pod-settings.ts';
+import { type DesiredRole, type DesiredUser, desiredAccess } from './desired-access.ts';
 import { UserRecord } from './user-record.ts';
-import { type WantedRole, type WantedUser, wantedAccess } from './wanted-access.ts';
 
 /** The difference between one declared object and its state in etcd. */
-export type Gap = {
+export type AccessDiff = {
   readonly changes: readonly AccessChange[];
   /** A problem that needs manual action; etcd is left unchanged. */
   readonly problem: { readonly reason: string; readonly message: string } | undefined;
@@ -24,9 +24,9 @@ export type AccessPlan = {
   /** The next mutation; undefined when nothing can or need be done. */
   readonly change: AccessChange | undefined;
   /** The gap in the cluster's built-in users and in whether authentication is enabled. */
-  readonly own: Gap;
+  readonly own: AccessDiff;
   /** The gap of each EtcdRole and EtcdUser, by UID. */
-  readonly declared: ReadonlyMap<string, Gap>;
+  readonly declared: ReadonlyMap<string, AccessDiff>;
 };
 
 /**
@@ -40,14 +40,17 @@ export function planAccess(
   advice = kubectlAdvice,
 ): AccessPlan {
   const { found, refused } = access;
-  const wanted = wantedAccess(cluster, access.roles, access.users);
+  const wanted = desiredAccess(cluster, access.roles, access.users);
   const howToCreate = ({ name, key }: SecretSource) => advice.createSecret(cluster, name, key);
-  const gapOf = (user: WantedUser): Gap => gapOfUser(user, access, howToCreate);
+  const gapOf = (user: DesiredUser): AccessDiff => gapOfUser(user, access, howToCreate);
   const record = found && access.hasAllUsers ? new UserRecord(found) : undefined;
-  const removed: Gap = { changes: record?.deletions(wanted.users) ?? [], problem: undefined };
+  const removed: AccessDiff = {
+    changes: record?.deletions(wanted.users) ?? [],
+    problem: undefined,
+  };
   const own = joined([removed, ...wanted.users.filter(({ by }) => by === undefined).map(gapOf)]);
   const entries: AccessChange[] = [];
-  const declared = new Map<string, Gap>();
+  const declared = new Map<string, AccessDiff>();
   for (const [uid, problem] of wanted.idle) declared.set(uid, { changes: [], problem });
   for (const role of wanted.roles) {
     declared.set(role.by.metadata.uid, { changes: changesOfRole(role, found), problem: undefined });
@@ -55,14 +58,14 @@ export function planAccess(
   for (const user of wanted.users) {
     if (user.by === undefined) continue;
     const { uid, isBeingDeleted } = user.by.metadata;
-    const entry: Gap = { changes: record?.changesFor(user) ?? [], problem: undefined };
+    const entry: AccessDiff = { changes: record?.changesFor(user) ?? [], problem: undefined };
     entries.push(...entry.changes);
     // A missing entry is no drift, but the finalizer waits for its removal.
     declared.set(uid, isBeingDeleted ? joined([gapOf(user), entry]) : gapOf(user));
   }
   const toSwitch = switching(cluster, found);
   const lockout = toSwitch?.do === 'enable' ? lockoutOf(cluster) : undefined;
-  const whole: Gap = {
+  const whole: AccessDiff = {
     changes: [...own.changes, ...(toSwitch === undefined ? [] : [toSwitch])],
     problem: own.problem ?? lockout,
   };
@@ -88,14 +91,14 @@ function switching(
  * Detects the option with which etcd issues no tokens, so that authentication could never be
  * disabled again.
  */
-export function lockoutOf({ spec }: EtcdCluster): Gap['problem'] {
+export function lockoutOf({ spec }: EtcdCluster): AccessDiff['problem'] {
   if (!spec.etcdOptions.includes('--auth-token=')) return undefined;
   const message = 'spec.etcdOptions has --auth-token= and no user could log in: remove it first';
   return { reason: 'NoLogins', message };
 }
 
 function changesOfRole(
-  { name, permissions, by }: WantedRole,
+  { name, permissions, by }: DesiredRole,
   found: FoundAccess | undefined,
 ): readonly AccessChange[] {
   if (found === undefined) return [];
@@ -117,10 +120,10 @@ function changesOfRole(
 }
 
 function gapOfUser(
-  user: WantedUser,
+  user: DesiredUser,
   access: ObservedAccess,
   howToCreate: (secret: SecretSource) => string,
-): Gap {
+): AccessDiff {
   const { name, secret, by } = user;
   const { found, passwords } = access;
   const state = secret && (passwords.get(passwordId(name, secret)) ?? { kind: 'missing' });
@@ -139,18 +142,22 @@ function gapOfUser(
  * Whether a password may be generated. While etcd refuses the operator, an administrator may
  * supply root's password in its Secret, and a generated one would get in the way.
  */
-function mayMake({ name }: WantedUser, found: FoundAccess | undefined): boolean {
+function mayMake({ name }: DesiredUser, found: FoundAccess | undefined): boolean {
   return found !== undefined || name !== 'root';
 }
 
-function problemOf(secret: SecretSource, state: PasswordState, advice: string): Gap['problem'] {
+function problemOf(
+  secret: SecretSource,
+  state: PasswordState,
+  advice: string,
+): AccessDiff['problem'] {
   if (state.kind === 'unusable') return state;
   if (state.kind !== 'missing') return undefined;
   return { reason: 'SecretMissing', message: `Secret ${secret.name} does not exist: ${advice}` };
 }
 
 function changesOfUser(
-  { name, roles, secret, by }: WantedUser,
+  { name, roles, secret, by }: DesiredUser,
   state: PasswordState | undefined,
   found: FoundAccess,
 ): readonly AccessChange[] {
@@ -174,7 +181,7 @@ function changesOfUser(
   ];
 }
 
-function joined(gaps: readonly Gap[]): Gap {
+function joined(gaps: readonly AccessDiff[]): AccessDiff {
   return {
     changes: gaps.flatMap(({ changes }) => changes),
     problem: gaps.find(({ problem }) => problem !== undefined)?.problem,

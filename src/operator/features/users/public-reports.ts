@@ -1,6 +1,7 @@
+import { activeRestore, formedClusterId, isOfRestoredCluster } from '../../core/active-restore.ts';
 import { identityOf } from '../../core/identity.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { endsAsRemoved } from '../../core/member-health.ts';
+import { exitsAsRemoved } from '../../core/member-health.ts';
 import {
   type ListedMember,
   leaderOf,
@@ -10,7 +11,6 @@ import {
   type PublicReport,
   reportsIn,
 } from '../../core/observed.ts';
-import { formedId, isSuccessors, openRestore } from '../../core/open-restore.ts';
 import { quorumOf } from '../../core/state.ts';
 import type { StepInput } from '../../core/step.ts';
 
@@ -32,7 +32,8 @@ export function withPublicReports(input: StepInput): StepInput {
   // While there is a leader, a login is possible, and a member that grants none is unreachable.
   const isLed = reports.some((one) => one.leader !== 0n) || guarded.some((one) => one.hasLeader);
   // Adopted volumes have a cluster whose ID the status lacks until its first quorum.
-  const hasRun = formedId(cluster) !== '' || observed.volumes.some(({ origin }) => origin !== '');
+  const hasRun =
+    formedClusterId(cluster) !== '' || observed.volumes.some(({ origin }) => origin !== '');
   const viewOf = (memberName: string, shown: PublicReport, more: Partial<MemberReport>) => {
     const { hasLeader, isLeader: _, hasQuorum, voterIds: __, members, ...same } = shown;
     const known = members ? [] : knownMembers(input);
@@ -95,7 +96,7 @@ function guess(input: StepInput, known: readonly ListedMember[], hasQuorum: bool
     return known.filter((one) => mayCount || !gone.includes(one));
   }
   const hasEnded = (name: string): boolean =>
-    observed.instances.some((one) => one.memberName === name && endsAsRemoved(one, nowMs));
+    observed.instances.some((one) => one.memberName === name && exitsAsRemoved(one, nowMs));
   const all = known.filter(({ id, name }) => id !== 0n && !hasEnded(name));
   const voters = votersIn(all);
   const { length } = (cluster.status?.members ?? []).filter(
@@ -111,9 +112,11 @@ function guess(input: StepInput, known: readonly ListedMember[], hasQuorum: bool
 /** The members that the operator knows of. The ID is 0 for one that has never answered. */
 function knownMembers(input: StepInput): readonly ListedMember[] {
   const { cluster, observed } = input;
-  const successors = observed.workloads.filter(({ bootstrap }) => isSuccessors(cluster, bootstrap));
+  const successors = observed.workloads.filter(({ bootstrap }) =>
+    isOfRestoredCluster(cluster, bootstrap),
+  );
   // During a restore, the recorded members belong to the old cluster but have the same names.
-  const isRestoring = openRestore(cluster) !== undefined && successors.length > 0;
+  const isRestoring = activeRestore(cluster) !== undefined && successors.length > 0;
   const recorded = isRestoring ? [] : (cluster.status?.members ?? []);
   // A founder votes from the start, even if it has no workload yet.
   const founders = observed.workloads.flatMap(({ bootstrap }) =>

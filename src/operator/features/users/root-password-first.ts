@@ -1,8 +1,8 @@
 import { rootUser } from '../../api/cluster/users.ts';
 import { changeId, passwordId } from '../../core/observed/users.ts';
 import { act, fail, type PlanInput, type StepOutcome, waitFor } from '../../core/step.ts';
+import { rootSecret } from './desired-access.ts';
 import { lockoutOf, planAccess } from './plan-access.ts';
-import { rootSecret } from './wanted-access.ts';
 
 /** Founders enable authentication with the password in root's Secret, so that comes before them. */
 export function rootPasswordFirst({

@@ -3,7 +3,7 @@ import type { Cause } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { EtcdUser } from '../../api/users/etcd-user.ts';
 import type { UserCertificates } from '../../core/observed/tls.ts';
-import { wantedAccess } from './wanted-access.ts';
+import { desiredAccess } from './desired-access.ts';
 
 /** Every pass reads each user's Secret by name. */
 const USERS_MAX = 64;
@@ -20,7 +20,7 @@ export function userCertificatesOf(
 ): UserCertificates {
   const client = cluster.spec.tls?.client;
   if (client?.source.kind !== 'auto' || !client.clientCertAuth) return { wanted: [], warnings: [] };
-  const all = wantedAccess(cluster, [], declared).users.flatMap(({ name, secret, by }) => {
+  const all = desiredAccess(cluster, [], declared).users.flatMap(({ name, secret, by }) => {
     if (by === undefined || by.metadata.isBeingDeleted || secret !== undefined) return [];
     return [
       { secretName: `${cluster.metadata.name}-${by.metadata.name}-certificate`, userName: name },

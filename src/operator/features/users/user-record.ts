@@ -6,7 +6,7 @@
  */
 import { userRecordRole as role } from '../../api/cluster/users.ts';
 import type { AccessChange, FoundAccess, Permission } from '../../core/observed/users.ts';
-import type { WantedUser } from './wanted-access.ts';
+import type { DesiredUser } from './desired-access.ts';
 
 const prefix = `${role}/`;
 
@@ -27,7 +27,7 @@ export class UserRecord {
   }
 
   /** Brings the entry of a declared user in line with its reclaim policy. */
-  changesFor({ name, by }: WantedUser): readonly AccessChange[] {
+  changesFor({ name, by }: DesiredUser): readonly AccessChange[] {
     if (by === undefined) return [];
     const isGone = by.metadata.isBeingDeleted && !this.#found.users.has(name);
     if (by.reclaimPolicy === 'Retain' || isGone)
@@ -38,7 +38,7 @@ export class UserRecord {
   }
 
   /** Deletes the recorded users that are no longer declared. */
-  deletions(wanted: readonly WantedUser[]): readonly AccessChange[] {
+  deletions(wanted: readonly DesiredUser[]): readonly AccessChange[] {
     const declared = new Set(wanted.map(({ name }) => name));
     const left = [...this.#names].filter((name) => !declared.has(name));
     return left.map((user) =>

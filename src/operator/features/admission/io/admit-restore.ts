@@ -1,9 +1,9 @@
 import { messageOf } from '../../../../base/error-text.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import { bytesOf } from '../../../api/quantity.ts';
+import { activeRestore, requestedRestore } from '../../../core/active-restore.ts';
 import type { ObservedTrial } from '../../../core/observed/restore.ts';
 import type { Observed } from '../../../core/observed.ts';
-import { openRestore, wantedRestore } from '../../../core/open-restore.ts';
 import { isInMemory } from '../../../core/state.ts';
 import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
@@ -22,7 +22,7 @@ export async function withClaimRefusal(
   { volumes, replacedVolumes = [] }: Pick<Observed, 'volumes' | 'replacedVolumes'>,
   trial: ObservedTrial | undefined,
 ): Promise<ObservedTrial | undefined> {
-  const isDue = wantedRestore(cluster) !== undefined && openRestore(cluster) === undefined;
+  const isDue = requestedRestore(cluster) !== undefined && activeRestore(cluster) === undefined;
   if (trial?.state !== 'passed' || !isDue || isInMemory(cluster)) return trial;
   const taken = [...volumes, ...replacedVolumes].map(({ name }) => name);
   const plan = memberVolumePlan(cluster, memberName(cluster, 0), taken);

@@ -2,7 +2,7 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
 import type { Log } from '../../../../base/log.ts';
 import { scheduleLabel } from '../../../api/backup/etcd-backup.ts';
-import { isMoreThanStatus } from '../../../kubernetes/cluster-caches.ts';
+import { hasNonStatusChange } from '../../../kubernetes/cluster-caches.ts';
 import {
   Informer,
   type InformerOptions,
@@ -74,7 +74,7 @@ function concernedBy(resource: Resource, change: ObjectChange<Changed>): Concern
   const { name, labels, ownerReferences } = metadata ?? {};
   const owner = ({ kind }: Resource) => ownerReferences?.find((one) => one.kind === kind)?.name;
   // An object's status does not queue the object itself, so that status writes cause no loop.
-  const itself = isMoreThanStatus(change) ? name : undefined;
+  const itself = hasNonStatusChange(change) ? name : undefined;
   if (resource === resources.etcdBackup)
     return { backup: itself, schedule: labels?.[scheduleLabel], cluster: spec?.clusterRef };
   if (resource === resources.etcdBackupSchedule)

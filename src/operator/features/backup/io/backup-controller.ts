@@ -3,17 +3,17 @@ import { readEtcdBackupSchedule } from '../../../api/backup/etcd-backup-schedule
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { SaveBackup, TrialAction } from '../../../core/action.ts';
 import type { Observed } from '../../../core/observed.ts';
-import { asItRuns } from '../../../core/template/last-good.ts';
+import { withRunningSettings } from '../../../core/template/last-good.ts';
 import { queueOptions, WorkQueue } from '../../../kubernetes/work-queue.ts';
 import { inNamespace, type ObjectClient } from '../../../kubernetes-client/namespaced-client.ts';
 import { type Resource, resources } from '../../../kubernetes-client/resources.ts';
 import { BackupCaches, type BackupCachesOptions } from './backup-caches.ts';
 import { BackupObjects } from './backup-objects.ts';
-import { type BackupEdge, reconcileBackup } from './backup-reconciler.ts';
+import { type BackupDependencies, reconcileBackup } from './backup-reconciler.ts';
 import { RestoreTrials } from './restore-trials.ts';
 import { reconcileSchedule, saveVerified } from './schedule-reconciler.ts';
 
-export type BackupControllerOptions = Omit<BackupEdge, 'objects'> &
+export type BackupControllerOptions = Omit<BackupDependencies, 'objects'> &
   BackupCachesOptions & {
     readonly client: ObjectClient;
     readonly assertMayAct: () => void;
@@ -55,9 +55,9 @@ export class BackupController {
         if (this.evictedIn(namespace).includes(own)) return { againAfterMs: undefined };
         const isKnown = this.#caches.knows(namespace) && knowsClusters(namespace);
         if (!isKnown) return { againAfterMs: UNKNOWN_MS };
-        const edge = { ...options, objects: this.#objectsIn(namespace) };
+        const deps = { ...options, objects: this.#objectsIn(namespace) };
         const reconcile = kind === 'backup' ? reconcileBackup : reconcileSchedule;
-        return { againAfterMs: await reconcile(edge, name.join('/')) };
+        return { againAfterMs: await reconcile(deps, name.join('/')) };
       },
       (key, error) => log.warn('the pass over a backup failed; trying again', { key, error }),
     );
@@ -97,6 +97,6 @@ export class BackupController {
     const objects = this.#objectsIn(cluster.metadata.namespace);
     return action.kind === 'save-backup'
       ? saveVerified(objects, action)
-      : this.#trials.execute(objects, asItRuns(cluster), action);
+      : this.#trials.execute(objects, withRunningSettings(cluster), action);
   }
 }

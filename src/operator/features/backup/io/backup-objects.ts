@@ -11,7 +11,7 @@ import {
   resources,
 } from '../../../kubernetes-client/resources.ts';
 import { contentHash } from '../../../resources/content-hash.ts';
-import { heldExitCode } from '../backup-pod.ts';
+import { exitCodeBehindSidecar } from '../backup-pod.ts';
 import type { BackupCaches } from './backup-caches.ts';
 
 /**
@@ -61,7 +61,7 @@ export class BackupObjects {
   async endFailedAttempts(pods: readonly V1Pod[]): Promise<void> {
     const spec = { activeDeadlineSeconds: 1 };
     for (const pod of pods) {
-      if (!heldExitCode(pod) || pod.spec?.activeDeadlineSeconds === 1) continue;
+      if (!exitCodeBehindSidecar(pod) || pod.spec?.activeDeadlineSeconds === 1) continue;
       const { name = '', uid } = pod.metadata ?? {};
       await this.patch(resources.pod, name, { metadata: { uid }, spec }).catch((error: unknown) => {
         if (!(error instanceof KubernetesError)) throw error;

@@ -5,19 +5,19 @@ import { type EtcdBackup, readEtcdBackup } from '../../../api/backup/etcd-backup
 import type { EtcdBackupSchedule } from '../../../api/backup/etcd-backup-schedule.ts';
 import { type Cause, isoSeconds } from '../../../api/conditions.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import { asItRuns } from '../../../core/template/last-good.ts';
+import { withRunningSettings } from '../../../core/template/last-good.ts';
 import type { EventRecorder } from '../../../kubernetes/event-recorder.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { isOwnedBy } from '../../../resources/labels.ts';
 import { podRefusalOf } from '../../admission/io/read-refusals.ts';
-import { hasOldPassword } from '../../takeover/carried-spec.ts';
-import { rootSecret } from '../../users/wanted-access.ts';
+import { hasOldPassword } from '../../takeover/inherited-spec.ts';
+import { rootSecret } from '../../users/desired-access.ts';
 import { type BackupSource, backupJob } from '../backup-job.ts';
-import { heldExitCode } from '../backup-pod.ts';
-import { backupStatus, endOf, joblessStatus, loginObstacleOf } from '../backup-status.ts';
+import { exitCodeBehindSidecar } from '../backup-pod.ts';
+import { backupStatus, jobResultOf, loginObstacleOf, statusWithoutJob } from '../backup-status.ts';
 import { type BackupObjects, refusalOf } from './backup-objects.ts';
 
-export type BackupEdge = {
+export type BackupDependencies = {
   readonly objects: BackupObjects;
   readonly clock: Clock;
   readonly events: Pick<EventRecorder, 'record'>;
@@ -34,30 +34,35 @@ const LOOK_MS = 2_000;
 /** The retry delay while the cluster is missing or the name is taken. */
 const WAIT_MS = 1_000;
 /** The retry delay after the API server rejects a Job. */
-export const REFUSED_MS = 15_000;
+export const REFUSED_RETRY_MS = 15_000;
 
 /** Marks an EtcdBackup that was created for an existing Job of a CronJob. */
-export const madeByJob = 'etcd-ts.dev/made-by-job';
+export const madeByJobKey = 'etcd-ts.dev/made-by-job';
 
 /**
  * Drives one EtcdBackup: a Job of the same name does the work, and its termination message becomes
  * the status. The fixed name makes it safe for the operator to die at any point. Resolves to the
  * delay before the next pass; undefined means wait for a change.
  */
-export async function reconcileBackup(edge: BackupEdge, name: string): Promise<number | undefined> {
-  const { objects, clock, events } = edge;
+export async function reconcileBackup(
+  deps: BackupDependencies,
+  name: string,
+): Promise<number | undefined> {
+  const { objects, clock, events } = deps;
   const object = objects.cached(resources.etcdBackup, name);
   const backup = object && readEtcdBackup(object);
   if (!backup || backup.metadata.isBeingDeleted) return undefined;
   if (isOver(backup.status)) return await deleteHeldJob(objects, backup);
-  const job = await jobOf(edge, backup);
+  const job = await jobOf(deps, backup);
   if (job === undefined) return WAIT_MS;
   const status =
-    'reason' in job ? joblessStatus(backup, job, clock.wallMs()) : await follow(edge, backup, job);
+    'reason' in job
+      ? statusWithoutJob(backup, job, clock.wallMs())
+      : await follow(deps, backup, job);
   if (!(await objects.writeStatus(backup, status))) return WAIT_MS;
   if (!isOver(status)) {
     if (!('reason' in job)) return LOOK_MS;
-    return job.reason === 'JobRefused' ? REFUSED_MS : WAIT_MS;
+    return job.reason === 'JobRefused' ? REFUSED_RETRY_MS : WAIT_MS;
   }
   const type = status.phase === 'Completed' ? 'Normal' : 'Warning';
   const message = status.conditions[0]?.message ?? '';
@@ -72,41 +77,44 @@ export async function reconcileBackup(edge: BackupEdge, name: string): Promise<n
 async function deleteHeldJob(objects: BackupObjects, backup: EtcdBackup): Promise<undefined> {
   const { name } = backup.metadata;
   const job: V1Job | undefined = objects.cached(resources.job, name);
-  if (job === undefined || !isJobOf(backup, job) || endOf(job, []) !== undefined) return;
-  if ((await objects.podsOf(job)).some((pod) => heldExitCode(pod) === 0))
+  if (job === undefined || !isJobOf(backup, job) || jobResultOf(job, []) !== undefined) return;
+  if ((await objects.podsOf(job)).some((pod) => exitCodeBehindSidecar(pod) === 0))
     await objects.delete(resources.job, name, job.metadata?.uid ?? '');
 }
 
 function isJobOf({ metadata }: EtcdBackup, job: V1Job): boolean {
-  return isOwnedBy(job, metadata.uid) || metadata.annotations[madeByJob] === job.metadata?.uid;
+  return isOwnedBy(job, metadata.uid) || metadata.annotations[madeByJobKey] === job.metadata?.uid;
 }
 
 /** Finds or creates the Job, or says why there is none. Undefined if one has just appeared. */
-async function jobOf(edge: BackupEdge, backup: EtcdBackup): Promise<V1Job | Cause | undefined> {
+async function jobOf(
+  deps: BackupDependencies,
+  backup: EtcdBackup,
+): Promise<V1Job | Cause | undefined> {
   const { name, annotations } = backup.metadata;
-  const job = await edge.objects.find<V1Job>(resources.job, name);
+  const job = await deps.objects.find<V1Job>(resources.job, name);
   if (job !== undefined) {
     if (isJobOf(backup, job)) return job;
     return { reason: 'NameTaken', message: `an unrelated Job is already named ${name}` };
   }
-  if (backup.status?.startTime !== undefined || madeByJob in annotations) {
+  if (backup.status?.startTime !== undefined || madeByJobKey in annotations) {
     const message =
       'its Job was deleted before the result was read; anything it saved is still stored';
     return { reason: 'JobDeleted', message };
   }
-  const source = sourceOf(edge, backup);
+  const source = sourceOf(deps, backup);
   if ('reason' in source) return source;
-  return await edge.objects
+  return await deps.objects
     .create(resources.job, backupJob(backup, source))
     .catch((error: unknown) => ({ reason: 'JobRefused', message: refusalOf(error) }));
 }
 
-async function follow(edge: BackupEdge, backup: EtcdBackup, job: V1Job) {
-  const { objects, clock } = edge;
+async function follow(deps: BackupDependencies, backup: EtcdBackup, job: V1Job) {
+  const { objects, clock } = deps;
   const pods = await objects.podsOf(job);
   await objects.endFailedAttempts(pods);
   const refusal = await podRefusalOf(objects.client, job, pods.at(-1));
-  const source = sourceOf(edge, backup);
+  const source = sourceOf(deps, backup);
   const noLogin =
     'password' in source && source.password ? loginObstacleOf(source.cluster) : undefined;
   return backupStatus(backup, job, pods, isoSeconds(clock.wallMs()), refusal, noLogin);
@@ -114,7 +122,7 @@ async function follow(edge: BackupEdge, backup: EtcdBackup, job: V1Job) {
 
 /** Returns what a Job needs to know about the cluster, or why it cannot start. */
 export function sourceOf(
-  { clusterOf, imageOf }: BackupEdge,
+  { clusterOf, imageOf }: BackupDependencies,
   { metadata, clusterRef, problems }: EtcdBackup | EtcdBackupSchedule,
 ): BackupSource | Cause {
   if (problems.length > 0) return { reason: 'Refused', message: problems.join('; ') };
@@ -129,7 +137,7 @@ export function sourceOf(
   const { name, key } = rootSecret(cluster);
   const password =
     (cluster.spec.auth?.enabled ?? hasOldPassword(cluster)) ? { name, key } : undefined;
-  const running = asItRuns(cluster);
+  const running = withRunningSettings(cluster);
   return { cluster: running, image: imageOf(running), password };
 }
 

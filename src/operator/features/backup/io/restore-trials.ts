@@ -2,16 +2,16 @@ import type { V1Job } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { TrialAction } from '../../../core/action.ts';
+import { activeRestore, requestedRestore } from '../../../core/active-restore.ts';
 import type { ObservedTrial } from '../../../core/observed/restore.ts';
-import { openRestore, wantedRestore } from '../../../core/open-restore.ts';
-import { standstillOf } from '../../../core/state.ts';
+import { haltReasonOf } from '../../../core/state.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { isOwnedBy } from '../../../resources/labels.ts';
 import { podRefusalOf } from '../../admission/io/read-refusals.ts';
 import { readTrial } from '../read-trial.ts';
 import { trialJob, trialName } from '../trial-job.ts';
 import { type BackupObjects, refusalOf } from './backup-objects.ts';
-import { REFUSED_MS } from './backup-reconciler.ts';
+import { REFUSED_RETRY_MS } from './backup-reconciler.ts';
 
 /** Bounds the remembered rejections; the map is cleared when full. */
 const REFUSED_MAX = 1_000;
@@ -32,7 +32,8 @@ export class RestoreTrials {
   async observe(objects: BackupObjects, cluster: EtcdCluster): Promise<ObservedTrial | undefined> {
     const { uid } = cluster.metadata;
     const name = trialName(cluster);
-    const isWanted = wantedRestore(cluster) !== undefined && openRestore(cluster) === undefined;
+    const isWanted =
+      requestedRestore(cluster) !== undefined && activeRestore(cluster) === undefined;
     if (!isWanted && objects.cached(resources.job, name) === undefined) return undefined;
     const refused = this.#refused.get(uid);
     if (refused && refused.untilMs > this.#clock.monotonicMs()) return refusal(refused.message);
@@ -42,7 +43,7 @@ export class RestoreTrials {
       if (job === undefined) return undefined;
       if (!isOwnedBy(job, uid)) return refusal(`an unrelated Job is already named ${name}`);
       const pods = await objects.podsOf(job);
-      if (standstillOf(cluster) === undefined) await objects.endFailedAttempts(pods);
+      if (haltReasonOf(cluster) === undefined) await objects.endFailedAttempts(pods);
       return readTrial(job, pods, this.#clock.wallMs(), await podRefusalOf(objects.client, job));
     } catch (error) {
       return this.#refuse(cluster, error);
@@ -63,7 +64,10 @@ export class RestoreTrials {
   #refuse({ metadata }: EtcdCluster, error: unknown): ObservedTrial {
     const message = refusalOf(error);
     if (this.#refused.size >= REFUSED_MAX) this.#refused.clear();
-    this.#refused.set(metadata.uid, { message, untilMs: this.#clock.monotonicMs() + REFUSED_MS });
+    this.#refused.set(metadata.uid, {
+      message,
+      untilMs: this.#clock.monotonicMs() + REFUSED_RETRY_MS,
+    });
     return refusal(message);
   }
 }

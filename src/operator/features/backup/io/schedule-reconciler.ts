@@ -12,15 +12,15 @@ import {
 import { isoSeconds } from '../../../api/conditions.ts';
 import { apiVersion } from '../../../api/etcd-cluster.ts';
 import type { SaveBackup } from '../../../core/action.ts';
-import { ownFields } from '../../../kubernetes-client/own-fields.ts';
+import { takeFieldOwnership } from '../../../kubernetes-client/field-ownership.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { isOwnedBy } from '../../../resources/labels.ts';
-import { backupCronJob, isAsWanted, templateAnnotation } from '../backup-job.ts';
+import { backupCronJob, isUpToDate, templateAnnotation } from '../backup-job.ts';
 import { isOrphan } from '../backup-pod.ts';
-import { newGaps, type ReadyVerdict, scheduleStatus } from '../schedule-status.ts';
+import { newGaps, type ReadyCondition, scheduleStatus } from '../schedule-status.ts';
 import { type BackupObjects, refusalOf } from './backup-objects.ts';
-import { type BackupEdge, madeByJob, sourceOf } from './backup-reconciler.ts';
-import { keepStream } from './stream-reconciler.ts';
+import { type BackupDependencies, madeByJobKey, sourceOf } from './backup-reconciler.ts';
+import { reconcileStream } from './stream-reconciler.ts';
 
 /** Marks a CronJob's Job once its EtcdBackup has been created. */
 const recorded = 'etcd-ts.dev/recorded';
@@ -34,23 +34,23 @@ const WAIT_MS = 1_000;
  * Jobs, so backups continue while no operator runs.
  */
 export async function reconcileSchedule(
-  edge: BackupEdge,
+  deps: BackupDependencies,
   name: string,
 ): Promise<number | undefined> {
-  const { objects, clock, events, clusterOf } = edge;
+  const { objects, clock, events, clusterOf } = deps;
   const object = objects.cached(resources.etcdBackupSchedule, name);
   const written = object && readEtcdBackupSchedule(object);
   if (!written || written.metadata.isBeingDeleted) return undefined;
   // Backups of a hibernated cluster could only fail.
   const isAsleep = clusterOf(`${written.metadata.namespace}/${written.clusterRef}`)?.spec.hibernate;
   const schedule = isAsleep ? { ...written, isSuspended: true } : written;
-  const { cronJob, verdict } = await keepCronJob(edge, schedule);
+  const { cronJob, verdict } = await keepCronJob(deps, schedule);
   if (cronJob !== undefined) await recordJobs(objects, schedule, cronJob);
   const isBegun = await beginAtOnce(objects, schedule);
   const backups = backupsOf(objects, schedule);
   for (const { metadata } of beyondHistory(schedule, backups))
     await objects.delete(resources.etcdBackup, metadata.name, metadata.uid);
-  const stream = await keepStream(edge, schedule);
+  const stream = await reconcileStream(deps, schedule);
   const { lastScheduleTime } = cronJob?.status ?? {};
   const facts = { verdict, lastScheduleTime, isBegun, stream, now: isoSeconds(clock.wallMs()) };
   const status = scheduleStatus(schedule, backups, facts);
@@ -70,10 +70,10 @@ export async function saveVerified(objects: BackupObjects, { name, place }: Save
 }
 
 async function keepCronJob(
-  edge: BackupEdge,
+  deps: BackupDependencies,
   schedule: EtcdBackupSchedule,
-): Promise<{ readonly cronJob: V1CronJob | undefined; readonly verdict: ReadyVerdict }> {
-  const { objects } = edge;
+): Promise<{ readonly cronJob: V1CronJob | undefined; readonly verdict: ReadyCondition }> {
+  const { objects } = deps;
   const { namespace, name, uid } = schedule.metadata;
   const present = await objects.find<V1CronJob>(resources.cronJob, name);
   const own = isOwnedBy(present, uid) ? present : undefined;
@@ -81,16 +81,17 @@ async function keepCronJob(
     ({ cronJob: own, verdict: { status: 'False', reason, message } }) as const;
   if (present && !own && !isOrphan(present))
     return no('NameTaken', `an unrelated CronJob is already named ${name}`);
-  const source = sourceOf(edge, schedule);
+  const source = sourceOf(deps, schedule);
   if ('reason' in source) return no(source.reason, source.message);
   const wanted = backupCronJob(schedule, source);
-  const verdict: ReadyVerdict = schedule.isSuspended
+  const verdict: ReadyCondition = schedule.isSuspended
     ? { status: 'True', reason: 'Suspended', message: 'no backups are started' }
     : { status: 'True', reason: 'Scheduled', message: 'a CronJob starts the backups' };
-  if (own && isAsWanted(own, wanted)) return { cronJob: own, verdict };
+  if (own && isUpToDate(own, wanted)) return { cronJob: own, verdict };
   try {
     const at = { namespace, name };
-    const fields = present && !own && (await ownFields(objects.client, resources.cronJob, at));
+    const fields =
+      present && !own && (await takeFieldOwnership(objects.client, resources.cronJob, at));
     if (fields) await objects.patch(resources.cronJob, name, { metadata: fields });
     return { cronJob: await objects.apply(resources.cronJob, wanted, present), verdict };
   } catch (error) {
@@ -114,7 +115,7 @@ async function recordJobs(objects: BackupObjects, schedule: EtcdBackupSchedule, 
     const template = annotations?.[templateAnnotation];
     if (!isThere && template !== undefined) {
       const run = JSON.parse(template) as object;
-      await createBackup(objects, schedule, name, run, { [madeByJob]: uid });
+      await createBackup(objects, schedule, name, run, { [madeByJobKey]: uid });
     }
     const mark = { metadata: { uid, annotations: { [recorded]: 'true' } } };
     await objects.patch(resources.job, name, mark);

@@ -3,7 +3,7 @@ import type { EtcdBackupSchedule } from '../../../api/backup/etcd-backup-schedul
 import { matching, resources } from '../../../kubernetes-client/resources.ts';
 import { isOwnedBy } from '../../../resources/labels.ts';
 import {
-  isAsWanted,
+  isUpToDate,
   streamDeployment,
   streamLabel,
   streamName,
@@ -13,11 +13,11 @@ import { containerOf, isOrphan } from '../backup-pod.ts';
 import {
   reportedStream,
   type StreamState,
-  silentStream,
   stoppedStream,
+  unresponsiveStream,
 } from '../schedule-status.ts';
 import { refusalOf } from './backup-objects.ts';
-import { type BackupEdge, sourceOf } from './backup-reconciler.ts';
+import { type BackupDependencies, sourceOf } from './backup-reconciler.ts';
 import { readStreamReport } from './read-stream-report.ts';
 
 /**
@@ -25,18 +25,18 @@ import { readStreamReport } from './read-stream-report.ts';
  * stream's state; undefined if the schedule has no `continuous`. A refusal by the API server is
  * reported in that state and does not hold up the schedule's snapshots.
  */
-export async function keepStream(edge: BackupEdge, schedule: EtcdBackupSchedule) {
-  const state = await keepDeployment(edge, schedule).catch((error: unknown) =>
+export async function reconcileStream(deps: BackupDependencies, schedule: EtcdBackupSchedule) {
+  const state = await keepDeployment(deps, schedule).catch((error: unknown) =>
     stoppedStream('StreamRefused', refusalOf(error)),
   );
   return schedule.continuous && state;
 }
 
 async function keepDeployment(
-  edge: BackupEdge,
+  deps: BackupDependencies,
   schedule: EtcdBackupSchedule,
 ): Promise<StreamState> {
-  const { objects } = edge;
+  const { objects } = deps;
   const { continuous, isSuspended, metadata } = schedule;
   const name = streamName(schedule);
   const present = await objects.find<V1Deployment>(resources.deployment, name);
@@ -53,17 +53,21 @@ async function keepDeployment(
   }
   if (present && !isOurs)
     return stoppedStream('NameTaken', `an unrelated Deployment is already named ${name}`);
-  const source = sourceOf(edge, schedule);
+  const source = sourceOf(deps, schedule);
   // The Deployment stays: its pod may still hold the last changes of a lost cluster.
   if ('reason' in source) return stoppedStream(source.reason, source.message);
   const wanted = streamDeployment(schedule, source, continuous.maxLagSeconds);
-  if (present?.spec?.replicas === 1 && isAsWanted(present, wanted))
-    return await observeStream(edge, schedule, present, source.cluster.status?.clusterID ?? '');
-  return silentStream(await objects.apply(resources.deployment, wanted, present), undefined, 0);
+  if (present?.spec?.replicas === 1 && isUpToDate(present, wanted))
+    return await observeStream(deps, schedule, present, source.cluster.status?.clusterID ?? '');
+  return unresponsiveStream(
+    await objects.apply(resources.deployment, wanted, present),
+    undefined,
+    0,
+  );
 }
 
 async function observeStream(
-  { objects: { client }, clock, readReport = readStreamReport }: BackupEdge,
+  { objects: { client }, clock, readReport = readStreamReport }: BackupDependencies,
   { metadata }: EtcdBackupSchedule,
   deployment: V1Deployment,
   clusterId: string,
@@ -75,7 +79,7 @@ async function observeStream(
   const report = address && (await readReport(address, streamStatusPort).catch(() => undefined));
   return report
     ? reportedStream(report, clusterId, pod)
-    : silentStream(deployment, pod, clock.wallMs());
+    : unresponsiveStream(deployment, pod, clock.wallMs());
 }
 
 /** An evicted pod stays listed beside its replacement. */

@@ -4,7 +4,7 @@ import { plainRandom } from '../../../../base/random.ts';
 import type { ObserveResponse } from '../../../../etcd/proto/generated/etcdtspb.ts';
 import type { FailoverReport, ObservedStream } from '../../../core/observed/failover.ts';
 import type { MemberClient } from '../../../member-client/member-client.ts';
-import { asksForUser, isAuthRefusal } from '../../../member-client/user-tokens.ts';
+import { isAccessDenied, isAuthRefusal } from '../../../member-client/user-tokens.ts';
 import { RunningTime, TICK_MS } from './running-time.ts';
 
 /** One instance of a member's process, and its address. */
@@ -315,5 +315,5 @@ function silentMsOf({ last }: Stream): number {
 function redialMs(error: Error, failures: number): number {
   const ms = Math.min(REDIAL_MS.first * 2 ** failures, REDIAL_MS.longest);
   const loginMs = isAuthRefusal(error) ? LOGIN_MS.refused : LOGIN_MS.unanswered;
-  return Math.max(ms - plainRandom.below(ms / 2), asksForUser(error) ? loginMs : 0);
+  return Math.max(ms - plainRandom.below(ms / 2), isAccessDenied(error) ? loginMs : 0);
 }

@@ -2,7 +2,7 @@ import type { Clock } from '../../../../base/clock.ts';
 import type { Log } from '../../../../base/log.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { Action, PlatformAction } from '../../../core/action.ts';
-import { standstillOf } from '../../../core/state.ts';
+import { haltReasonOf } from '../../../core/state.ts';
 import { hasStatus, KubernetesError } from '../../../kubernetes-client/kubernetes-client.ts';
 import type { Platform } from '../../../runner/platform.ts';
 
@@ -41,7 +41,7 @@ export class LateWrites {
     const sinceMs = this.#doubtSinceMs;
     if (sinceMs === undefined || !this.#isRevocationDue) return;
     // A deleted cluster may still have to stop the last pod of its takeover.
-    const isStill = standstillOf(cluster) !== undefined && !this.#isHoldingBack;
+    const isStill = haltReasonOf(cluster) !== undefined && !this.#isHoldingBack;
     this.#isHoldingBack = false;
     if (isStill || !platform.mayAct(cluster)) return;
     try {

@@ -3,7 +3,7 @@ import type { Clock } from '../../../../base/clock.ts';
 import { messageOf } from '../../../../base/error-text.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { MonitoringProblem, ObservedMonitoring } from '../../../core/observed/monitoring.ts';
-import { standstillOf } from '../../../core/state.ts';
+import { haltReasonOf } from '../../../core/state.ts';
 import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resourceOf } from '../../../kubernetes-client/resources.ts';
 import { driftOf } from '../../../resources/content-drift.ts';
@@ -44,7 +44,7 @@ export class MonitoringWriter {
    * `status.monitoring` is all that says that there may be objects to delete.
    */
   follow(cluster: EtcdCluster): void {
-    if (cluster.status?.monitoring === undefined || standstillOf(cluster) || this.#isBusy) return;
+    if (cluster.status?.monitoring === undefined || haltReasonOf(cluster) || this.#isBusy) return;
     const { clock, operatorNamespace, onChange } = this.#options;
     const { generation } = cluster.metadata;
     const all = monitoringObjects(cluster, operatorNamespace);

@@ -3,8 +3,8 @@ import { conditionIn } from '../../../api/conditions.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { EtcdUser } from '../../../api/users/etcd-user.ts';
 import type { Obstacle } from '../../../core/status.ts';
+import { takeFieldOwnership } from '../../../kubernetes-client/field-ownership.ts';
 import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
-import { ownFields } from '../../../kubernetes-client/own-fields.ts';
 import { type Resource, resourceOf, resources } from '../../../kubernetes-client/resources.ts';
 import { SECRET_READ_MS } from '../../tls/io/read-secrets.ts';
 import { mountedSecrets, secretNames, securedSurfaces } from '../../tls/secret-names.ts';
@@ -35,7 +35,7 @@ export async function adoptRestored(
     try {
       // The fields of pods and claims are never applied again.
       const fields =
-        'ownerReferences' in patch.metadata ? await ownFields(client, resource, at) : {};
+        'ownerReferences' in patch.metadata ? await takeFieldOwnership(client, resource, at) : {};
       await client.mergePatch(resource, at, {
         ...patch,
         metadata: { ...patch.metadata, ...fields },

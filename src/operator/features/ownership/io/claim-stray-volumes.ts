@@ -4,13 +4,13 @@ import type {
   V1PersistentVolumeClaim,
 } from '@kubernetes/client-node';
 import { messageOf } from '../../../../base/error-text.ts';
-import { wantedRestore } from '../../../core/open-restore.ts';
+import { requestedRestore } from '../../../core/active-restore.ts';
 import type { Obstacle } from '../../../core/status.ts';
 import { hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { belongsTo, labelKeys } from '../../../resources/labels.ts';
 import { memberOfClaim, planStrayVolumes, type StrayVolumes } from '../stray-volumes.ts';
-import { endReading, type Reader, readVolume } from './read-volume.ts';
+import { deleteReaderJob, type Reader, readVolume } from './read-volume.ts';
 
 /** Several times the claims of the largest cluster; more of these names are not read. */
 const CLAIMS_MAX = 64;
@@ -31,7 +31,7 @@ export async function claimStrayVolumes(
 ): Promise<Obstacle | undefined> {
   const { client, cluster } = reader;
   // A takeover and a restore in place both name the data that they are about.
-  if (cluster.spec.bootstrap?.adopt || wantedRestore(cluster)) return undefined;
+  if (cluster.spec.bootstrap?.adopt || requestedRestore(cluster)) return undefined;
   if (cached.some((object) => belongsTo(cluster, object))) return undefined;
   const found = await readStrayVolumes(reader);
   let plan = planStrayVolumes(cluster, found);
@@ -63,7 +63,7 @@ export async function claimStrayVolumes(
   try {
     if (plan.kind === 'create') await client.create(resources.volumeClaim, plan.claim);
     else {
-      await endReading(reader, plan.claim);
+      await deleteReaderJob(reader, plan.claim);
       await client.mergePatch(resources.volumeClaim, at, plan.claim);
     }
     return claiming;

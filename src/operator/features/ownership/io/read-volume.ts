@@ -7,8 +7,8 @@ import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import { splitReference } from '../../../core/template/image.ts';
 import { type ApiVerbs, hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
 import { matching, resources } from '../../../kubernetes-client/resources.ts';
-import { noPlace } from '../../../resources/backup-place.ts';
 import { contentHash } from '../../../resources/content-hash.ts';
+import { noDestination } from '../../../resources/destination-access.ts';
 import { annotationKeys, isOwnedBy, ownerReference } from '../../../resources/labels.ts';
 import { dataDirectory, dataMountPath, dataVolumeName } from '../../../resources/names.ts';
 import { podRefusalOf } from '../../admission/io/read-refusals.ts';
@@ -18,7 +18,7 @@ import {
   containerOf,
   terminationMessagePath,
 } from '../../backup/backup-pod.ts';
-import { lastLines, obstacleOf } from '../../backup/backup-status.ts';
+import { lastLines, podPendingReason } from '../../backup/backup-status.ts';
 import { parseContents } from '../volume-contents.ts';
 
 export type Reader = {
@@ -67,15 +67,18 @@ async function takeStep(reader: Reader, claim: V1PersistentVolumeClaim) {
       annotations: { [annotationKeys.contents]: result },
     };
     await client.mergePatch(resources.volumeClaim, nameOf(claim), { metadata });
-    await endReading(reader, claim);
+    await deleteReaderJob(reader, claim);
     return undefined;
   }
   if (nowMs - new Date(job.metadata?.creationTimestamp ?? nowMs).getTime() < PATIENCE_MS) return;
-  const why = (await podRefusalOf(client, job, pod)) ?? (pod && obstacleOf(pod)?.message);
+  const why = (await podRefusalOf(client, job, pod)) ?? (pod && podPendingReason(pod)?.message);
   return `Job ${at.name} has not finished${why ? `: ${shortened(why, 300)}` : ''}`;
 }
 
-export async function endReading(reader: Reader, claim: V1PersistentVolumeClaim): Promise<void> {
+export async function deleteReaderJob(
+  reader: Reader,
+  claim: V1PersistentVolumeClaim,
+): Promise<void> {
   const { client, cluster } = reader;
   const at = jobNameOf(reader, claim);
   // The roles of 0.1.0 allow no Jobs, so there is none to end.
@@ -112,7 +115,7 @@ function readingJob(reader: Reader, claim: V1PersistentVolumeClaim): V1Job {
   const { imageRegistry, podTemplate } = cluster.spec;
   const { resources: amounts, serviceAccountName } = podTemplate.spec;
   const claimName = claim.metadata?.name ?? '';
-  const template = backupPod(cluster, noPlace, {
+  const template = backupPod(cluster, noDestination, {
     image: imageRegistry === undefined ? image : `${imageRegistry}:${splitReference(image)[1]}`,
     command: ['db', 'identify'],
     args: [dataDirectory, `--result-file=${terminationMessagePath}`],

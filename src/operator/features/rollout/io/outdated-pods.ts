@@ -1,4 +1,4 @@
-import { isOfOldRevision } from '../../../core/member-health.ts';
+import { hasOutdatedRevision } from '../../../core/member-health.ts';
 import type { Observed } from '../../../core/observed.ts';
 
 /** A StatefulSet's controller deletes a pod as soon as it has seen the change. Caches lag a little. */
@@ -17,7 +17,7 @@ export class OutdatedPods {
     nowMs: number,
   ): readonly string[] {
     const outdated = instances.filter((pod) =>
-      workloads.some((set) => set.memberName === pod.memberName && isOfOldRevision(pod, set)),
+      workloads.some((set) => set.memberName === pod.memberName && hasOutdatedRevision(pod, set)),
     );
     this.#sinceMs = new Map(outdated.map(({ uid }) => [uid, this.#sinceMs.get(uid) ?? nowMs]));
     return [...this.#sinceMs].flatMap(([uid, ms]) => (nowMs - ms >= CONTROLLER_MS_MAX ? uid : []));

@@ -22,7 +22,7 @@ import type {
   TakeoverChange,
 } from '../../../core/observed/takeover.ts';
 import type { MemberView } from '../../../core/observed.ts';
-import { standstillOf } from '../../../core/state.ts';
+import { haltReasonOf } from '../../../core/state.ts';
 import type { ReconcileSettings } from '../../../core/step.ts';
 import { readInstance } from '../../../kubernetes/read-objects.ts';
 import { type ApiVerbs, hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
@@ -40,14 +40,14 @@ import { ports } from '../../../resources/names.ts';
 import type { MemberTarget, Platform } from '../../../runner/platform.ts';
 import { readHash } from '../../recovery/io/store-comparison.ts';
 import { assertWithin } from '../bounds.ts';
-import { isMoving, isPlanning, takeoverOf, withCarriedSpec } from '../carried-spec.ts';
+import { isMoving, isPlanning, takeoverOf, withInheritedSpec } from '../inherited-spec.ts';
 import { isOldName, ownNames } from '../names.ts';
 import { otherSecrets, secretText } from '../old-credentials.ts';
 import { referencesOf } from '../old-settings.ts';
 import { slotsOf } from '../progress.ts';
-import { ownerless, withSavedRecord } from '../safeguards.ts';
+import { unownedObject, withSavedRecord } from '../safeguards.ts';
 import { refusal, survey } from '../survey.ts';
-import { withRefusedWrites } from './try-writes.ts';
+import { withRefusedWrites } from './dry-run.ts';
 
 export type Client = ApiVerbs<'get' | 'list' | 'create' | 'mergePatch' | 'delete'>;
 
@@ -81,7 +81,7 @@ export function withTakeovers(
     record: inner.record.bind(inner),
     credentials: old.credentials.bind(old),
     async prepare(stored) {
-      const cluster = withCarriedSpec(await old.recall(stored));
+      const cluster = withInheritedSpec(await old.recall(stored));
       await old.read(cluster);
       return cluster;
     },
@@ -100,7 +100,7 @@ export function withTakeovers(
       const observed = { ...own, views: [], streams: [], failovers: [] };
       const input = { cluster, observed, nowMs: clock.wallMs(), settings };
       const takeover =
-        seen?.survey && !standstillOf(cluster)
+        seen?.survey && !haltReasonOf(cluster)
           ? await withRefusedWrites(input, seen, (write) => old.dryRun(cluster, write))
           : seen;
       const { container } = takeoverOf(cluster)?.source ?? takeover?.survey?.source ?? {};
@@ -217,7 +217,7 @@ class OldInstallation {
       failures: new Map(
         [...this.#failures].map(([what, { why, firstMs, lastMs }]) => [
           what,
-          { why, forMs: lastMs - firstMs, isResting: nowMs - lastMs < RETRY_MS },
+          { why, forMs: lastMs - firstMs, isBackingOff: nowMs - lastMs < RETRY_MS },
         ]),
       ),
     };
@@ -318,7 +318,7 @@ class OldInstallation {
       if (text === undefined) throw new Error(`Secret ${at.name} has no key ${at.key}`);
       data[key] = Buffer.from(text).toString('base64');
     }
-    return { ...ownerless(cluster, 'Secret', name), data };
+    return { ...unownedObject(cluster, 'Secret', name), data };
   }
 
   async #compare(

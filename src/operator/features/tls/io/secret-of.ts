@@ -4,7 +4,7 @@ import { issueCertificate } from '../../../../base/x509/issue-certificate.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import { clusterLabels, ownersOf } from '../../../resources/labels.ts';
 import type { Pair, PairPlan, SecretPlan } from '../../../resources/secret-plan.ts';
-import { secretNotes, tlsFiles } from '../../../resources/tls-names.ts';
+import { secretAnnotations, tlsFiles } from '../../../resources/tls-names.ts';
 
 const serialBytes = 16;
 
@@ -28,10 +28,10 @@ export function secretOf(cluster: EtcdCluster, plan: SecretPlan): V1Secret {
       namespace: cluster.metadata.namespace,
       labels: clusterLabels(cluster),
       annotations: {
-        [secretNotes.changed]: String(plan.changedMs),
-        [secretNotes.recipe]: plan.recipe,
-        [secretNotes.trust]: JSON.stringify(plan.record),
-        [secretNotes.urgent]: String(plan.isUrgent === true),
+        [secretAnnotations.changed]: String(plan.changedMs),
+        [secretAnnotations.recipe]: plan.recipe,
+        [secretAnnotations.trust]: JSON.stringify(plan.record),
+        [secretAnnotations.urgent]: String(plan.isUrgent === true),
       },
       ownerReferences: ownersOf(cluster),
     },

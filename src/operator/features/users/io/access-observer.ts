@@ -21,8 +21,8 @@ import type { UserCredentials } from '../../../member-client/member-credentials.
 import { UserTokens } from '../../../member-client/user-tokens.ts';
 import { fieldManager } from '../../../resources/names.ts';
 import { SECRET_READ_MS, type SecretReader } from '../../tls/io/read-secrets.ts';
+import { type DesiredUser, desiredAccess, operatorSecret, rootSecret } from '../desired-access.ts';
 import { type PasswordText, passwordText } from '../password-text.ts';
-import { operatorSecret, rootSecret, type WantedUser, wantedAccess } from '../wanted-access.ts';
 import { EtcdAccess } from './etcd-access.ts';
 import { OperatorLogins } from './operator-logins.ts';
 
@@ -54,7 +54,7 @@ export class AccessObserver {
   #readMs = -Infinity;
   #askedMs = -Infinity;
   #declaration = '';
-  #users: readonly WantedUser[] = [];
+  #users: readonly DesiredUser[] = [];
 
   constructor(reader: PasswordReader, clock: Clock) {
     this.#reader = reader;
@@ -72,7 +72,7 @@ export class AccessObserver {
   };
 
   /** The declared password, once etcd accepts it. With authentication off it accepts any. */
-  readonly passwordInEffect = ({ name, secret }: WantedUser): string | undefined => {
+  readonly passwordInEffect = ({ name, secret }: DesiredUser): string | undefined => {
     const password = secret && this.passwordOf(secret);
     const isOpen = this.etcd.found?.isEnabled === false;
     return password !== undefined && (isOpen || this.etcd.isProven(name, password))
@@ -91,7 +91,7 @@ export class AccessObserver {
     const isNew = declaration !== this.#declaration;
     if (!isNew && nowMs - this.#readMs < reconcileLimits.freshMs) return;
     const own = { operator: operatorSecret(cluster), root: rootSecret(cluster) };
-    const { users } = wantedAccess(cluster, declared.roles, declared.users);
+    const { users } = desiredAccess(cluster, declared.roles, declared.users);
     const sources = [own.operator, own.root, ...users.map(({ secret }) => secret)];
     const { namespace } = cluster.metadata;
     this.#made.clear();
@@ -118,7 +118,7 @@ export class AccessObserver {
     if (client !== undefined && nowMs - this.#askedMs < reconcileLimits.freshMs) return;
     this.#askedMs = -Infinity;
     if (client === undefined) return this.etcd.lose();
-    const wanted = wantedAccess(cluster, roles, users);
+    const wanted = desiredAccess(cluster, roles, users);
     await this.etcd.ask(wanted, client, (user) => user.secret && this.passwordOf(user.secret));
     this.#askedMs = nowMs;
     for (const { name, secret, by } of wanted.users) {
@@ -148,7 +148,7 @@ export class AccessObserver {
   }
 
   observed(cluster: EtcdCluster, declared: DeclaredAccess): ObservedAccess {
-    const { users } = wantedAccess(cluster, declared.roles, declared.users);
+    const { users } = desiredAccess(cluster, declared.roles, declared.users);
     const passwords = new Map<string, PasswordState>();
     for (const { name, secret } of users) {
       if (secret === undefined) continue;

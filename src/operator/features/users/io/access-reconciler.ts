@@ -19,7 +19,7 @@ import { contentHash } from '../../../resources/content-hash.ts';
 import { ownerReference } from '../../../resources/labels.ts';
 import type { Platform } from '../../../runner/platform.ts';
 import { type ClientPorts, connectionsOf } from '../connection.ts';
-import { clusterlessStatus, declaredStatus, isReleased } from '../declared-status.ts';
+import { canRemoveFinalizer, declaredStatus, statusWithoutCluster } from '../declared-status.ts';
 import { passwordSecret } from '../password-secret.ts';
 import { type AccessPlan, planAccess } from '../plan-access.ts';
 import { loginProblemOf, userCertificatesOf } from '../user-certificates.ts';
@@ -204,7 +204,7 @@ export class AccessReconciler {
     const now = isoSeconds(this.#options.clock.wallMs());
     for (const declared of [...roles, ...users]) {
       if (declared.metadata.isBeingDeleted) await this.#setFinalizer(declared, false);
-      else await this.#writeStatus(declared, clusterlessStatus(declared, now));
+      else await this.#writeStatus(declared, statusWithoutCluster(declared, now));
     }
   }
 
@@ -215,7 +215,8 @@ export class AccessReconciler {
     now: string,
     noLogin?: Cause,
   ): Promise<void> {
-    if (isReleased(declared, access, plan)) return await this.#setFinalizer(declared, false);
+    if (canRemoveFinalizer(declared, access, plan))
+      return await this.#setFinalizer(declared, false);
     if (!declared.metadata.isBeingDeleted) await this.#setFinalizer(declared, true);
     const connectionSecret = this.#connections.nameFor(declared);
     const status = {

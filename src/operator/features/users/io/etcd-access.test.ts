@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { clusterOf } from '../../../../../test/support/operator/operator-fixtures.ts';
 import { readEtcdUser } from '../../../api/users/etcd-user.ts';
 import type { MemberClient } from '../../../member-client/member-client.ts';
-import { wantedAccess } from '../wanted-access.ts';
+import { desiredAccess } from '../desired-access.ts';
 import { EtcdAccess } from './etcd-access.ts';
 
 /** A fake etcd that counts its calls. */
@@ -26,7 +26,7 @@ class Etcd {
 
 const spec = { clusterRef: 'main', passwordSecretRef: { name: 'login' } };
 const user = readEtcdUser({ metadata: { name: 'app', uid: 'u' }, ...{ spec } });
-const wanted = wantedAccess(clusterOf({}), [], [user]);
+const wanted = desiredAccess(clusterOf({}), [], [user]);
 
 async function ask(access: EtcdAccess, etcd: Etcd): Promise<string> {
   etcd.asked = [];

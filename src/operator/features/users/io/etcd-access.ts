@@ -7,8 +7,8 @@ import {
   type Permission,
 } from '../../../core/observed/users.ts';
 import type { MemberCalls } from '../../../member-client/member-client.ts';
+import type { DesiredAccess, DesiredUser } from '../desired-access.ts';
 import { recordedUsers } from '../user-record.ts';
-import type { WantedAccess, WantedUser } from '../wanted-access.ts';
 import { readAuthStatus, readRole, readUser } from './read-access.ts';
 
 /** A change that etcd has refused is tried again after this time. */
@@ -50,9 +50,9 @@ export class EtcdAccess {
   }
 
   async ask(
-    wanted: WantedAccess,
+    wanted: DesiredAccess,
     client: MemberCalls,
-    passwordOf: (user: WantedUser) => string | undefined,
+    passwordOf: (user: DesiredUser) => string | undefined,
   ): Promise<void> {
     this.#isKnown = false;
     const status = await readAuthStatus(client);
@@ -112,9 +112,9 @@ export class EtcdAccess {
   }
 
   async #tryPasswords(
-    { users }: WantedAccess,
+    { users }: DesiredAccess,
     client: MemberCalls,
-    passwordOf: (user: WantedUser) => string | undefined,
+    passwordOf: (user: DesiredUser) => string | undefined,
   ): Promise<void> {
     let tries = 0;
     for (const user of users) {

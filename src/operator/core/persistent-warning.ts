@@ -2,7 +2,7 @@ import { event } from './action.ts';
 import type { Report, StepInput } from './step.ts';
 
 /** A warning for as long as `text` is defined, and an event when it appears or changes. */
-export function standingWarning(
+export function persistentWarning(
   { cluster }: StepInput,
   reason: string,
   text: string | undefined,

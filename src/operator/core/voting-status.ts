@@ -5,30 +5,34 @@
 
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { maybeOrdinal } from '../resources/names.ts';
-import { recordOf } from './identity.ts';
+import { recordedMember } from './identity.ts';
 import { reconcileLimits } from './limits.ts';
 import { cannotStart } from './liveness.ts';
-import { awaitsRestart, isOverdue } from './member-health.ts';
+import { awaitsRestart, isStuckTerminating } from './member-health.ts';
 import { plainUrl } from './member-plan.ts';
 import type { Membership } from './membership.ts';
 import type { ListedMember } from './observed.ts';
-import type { Answer, ClusterState, JudgedMember, MemberState, Standing } from './state.ts';
+import type { AssessedMember, ClusterState, MemberState, Tristate, VotingStatus } from './state.ts';
 import type { StepInput } from './step.ts';
 
 type Around = Pick<ClusterState, 'membership' | 'tls'> & {
-  readonly members: readonly JudgedMember[];
+  readonly members: readonly AssessedMember[];
   /** 0n without a leader. */
   readonly leaderId: bigint;
 };
 
-export function standingOf(input: StepInput, member: JudgedMember, around: Around): Standing {
+export function votingStatusOf(
+  input: StepInput,
+  member: AssessedMember,
+  around: Around,
+): VotingStatus {
   const entry = member.listed ?? entryOf(member, around.membership);
   const hasData = dataOf(input.cluster, member, entry);
   return { entry, hasData, votes: voteOf(input, { ...member, entry, hasData }, around) };
 }
 
 /** A member that answers is found by its ID, because an outdated list may have an earlier namesake. */
-function entryOf({ name, report, identity, old }: JudgedMember, { kind, members }: Membership) {
+function entryOf({ name, report, identity, old }: AssessedMember, { kind, members }: Membership) {
   if (kind !== 'local') return undefined;
   if (report !== undefined) return members.find(({ id }) => id === report.memberId);
   const peerUrl = plainUrl((identity ?? old)?.peerUrl ?? '');
@@ -37,14 +41,14 @@ function entryOf({ name, report, identity, old }: JudgedMember, { kind, members 
   );
 }
 
-function dataOf(cluster: EtcdCluster, member: JudgedMember, entry?: ListedMember): Answer {
-  const { report, loss, volume, workload, instance, nodeTrouble, old } = member;
+function dataOf(cluster: EtcdCluster, member: AssessedMember, entry?: ListedMember): Tristate {
+  const { report, loss, volume, workload, instance, nodeProblem, old } = member;
   if (report !== undefined) {
     if (loss !== undefined) return 'no';
     const isSuspect = report.alarms.includes('CORRUPT') && report.store !== 'as-the-others';
     return isSuspect ? 'unknown' : 'yes';
   }
-  const runs = instance?.container.state === 'running' && !instance.isBeingDeleted && !nodeTrouble;
+  const runs = instance?.container.state === 'running' && !instance.isBeingDeleted && !nodeProblem;
   // A running pod holds its deleted claim, and with it the data, until it ends.
   if (loss !== undefined)
     return runs && volume?.state === 'deleting' && volume.id === workload?.volumeId
@@ -66,9 +70,9 @@ function hasStarted({ status }: EtcdCluster, id: bigint): boolean {
 
 function voteOf(
   { nowMs }: StepInput,
-  member: JudgedMember & Omit<Standing, 'votes'>,
+  member: AssessedMember & Omit<VotingStatus, 'votes'>,
   { membership, members, tls, leaderId }: Around,
-): Answer {
+): Tristate {
   const { name, entry, hasData, report, instance, workload, liveness } = member;
   const isVoter = entry?.isLearner === false;
   if (membership.kind === 'confirmed' && !isVoter) return 'no';
@@ -87,19 +91,19 @@ function voteOf(
 }
 
 /** A pod whose process has not started for long counts, whatever kubelet says. */
-function staysDown(member: JudgedMember, nowMs: number): boolean {
+function staysDown(member: AssessedMember, nowMs: number): boolean {
   const { isBeingDeleted, waitingSinceMs = Infinity } = member.instance ?? {};
   const isLate = !isBeingDeleted && nowMs - waitingSinceMs > reconcileLimits.downMsMin;
   return isLate || cannotStart(member);
 }
 
 /** A pod that a finalizer holds beyond its grace period may never restart. */
-function isRestarting({ instance, workload, liveness }: JudgedMember, nowMs: number): boolean {
+function isRestarting({ instance, workload, liveness }: AssessedMember, nowMs: number): boolean {
   if (instance === undefined || workload === undefined || liveness.state === 'Down') return false;
-  return awaitsRestart(instance, workload) && !isOverdue(instance, nowMs);
+  return awaitsRestart(instance, workload) && !isStuckTerminating(instance, nowMs);
 }
 
-export type Voter = Omit<Standing, 'entry'> & {
+export type Voter = Omit<VotingStatus, 'entry'> & {
   readonly entry: ListedMember;
   readonly member: MemberState | undefined;
 };
@@ -119,7 +123,8 @@ export function listedVoters(
     const { name } = entry;
     const member =
       members.find((one) => one.entry === entry) ?? (name === '' ? unlisted.shift() : undefined);
-    const isOurs = !name || (recordOf(cluster, name) ?? maybeOrdinal(cluster, name)) !== undefined;
+    const isOurs =
+      !name || (recordedMember(cluster, name) ?? maybeOrdinal(cluster, name)) !== undefined;
     const unseen = isOurs ? 'no' : 'unknown';
     return { entry, member, votes: member?.votes ?? unseen, hasData: member?.hasData ?? unseen };
   });

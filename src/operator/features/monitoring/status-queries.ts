@@ -15,7 +15,7 @@ function firstOf(...verdicts: readonly string[]): string {
 }
 
 /** Whether the cluster takes writes, and why not. */
-export function writesVerdict({ member, operator, healthyVoters }: Series): string {
+export function writeStatusQuery({ member, operator, healthyVoters }: Series): string {
   const alarms = `max by (alarm_type) (${member('etcd_debugging_server_alarms')})`;
   const available = (status: string) => {
     const matchers = ['type="Available"', `status="${status}"`];
@@ -32,7 +32,7 @@ export function writesVerdict({ member, operator, healthyVoters }: Series): stri
 }
 
 /** Each member that is down, has no leader or has raised an alarm. */
-export function membersVerdict({ member }: Series): string {
+export function memberStatusQuery({ member }: Series): string {
   const [id, hasLeader] = [member('etcd_server_id'), member('etcd_server_has_leader')];
   // A member without a pod is no target. Its name is in its past, and the others list its ID.
   const voters = `last_over_time(${id}[1d]) and on (server_id) ${member('etcd_ts_voter')}`;

@@ -5,27 +5,28 @@ import type { Action } from '../action.ts';
 import { event, volumeNamed } from '../action.ts';
 import { reconcileLimits } from '../limits.ts';
 import { hasData } from '../member-health.ts';
-import { lossWithNode } from '../node-trouble.ts';
-import { isEligible, matches, repels } from '../scheduling.ts';
+import { volumeLostWithNode } from '../node-problem.ts';
+import { hasAntiAffinityConflict, isEligible, matches } from '../scheduling.ts';
 import type { MemberState } from '../state.ts';
 import { ownMembers, voters } from '../state.ts';
 import type { PlanInput } from '../step.ts';
 import { gated, join, removal, retire } from './phases.ts';
 import type { OperationRequest, Turn } from './request.ts';
-import { about } from './request.ts';
+import { memberSubject } from './request.ts';
 
 type Exchange = Omit<OperationRequest, keyof Turn> & { readonly why?: string };
 
 /** The successor votes before the member leaves, so the cluster tolerates no fewer failures. */
-export function exchange(
+export function replaceMember(
   input: PlanInput,
   member: MemberState,
   { why = 'another member has taken its place', ...wanted }: Exchange,
 ): OperationRequest {
   const { cluster, state } = input;
   // A learner has no vote to hand on, and holds the place that a successor would need.
-  if (member.isLearner) return { ...wanted, ...about(member), ...retire(input, member, why) };
-  const request = { ...wanted, ...about(member), needsSuccessor: true } as const;
+  if (member.isLearner)
+    return { ...wanted, ...memberSubject(member), ...retire(input, member, why) };
+  const request = { ...wanted, ...memberSubject(member), needsSuccessor: true } as const;
   const { length } = ownMembers(state).filter(({ isLearner }) => !isLearner);
   if (length > cluster.spec.size) return { ...request, ...retire(input, member, why) };
   if (length < cluster.spec.size)
@@ -51,7 +52,9 @@ function holdsLastNode(input: PlanInput, member: MemberState): boolean {
   const rivals = [...(observed.nodes?.values() ?? [])]
     .filter((node) => isEligible(input, node) && matches(node, terms))
     .map((node) =>
-      observed.instances.filter((one) => repels(input, { ...one, memberName: learner.name }, node)),
+      observed.instances.filter((one) =>
+        hasAntiAffinityConflict(input, { ...one, memberName: learner.name }, node),
+      ),
     );
   return (
     rivals.every(({ length }) => length > 0) &&
@@ -63,7 +66,7 @@ function holdsLastNode(input: PlanInput, member: MemberState): boolean {
  * A member that has failed leaves first: the smaller quorum is safer, and etcd 3.6 adds no member
  * beside it. The successor then joins because the cluster lacks a member (size.ts).
  */
-export function rebuild(
+export function rebuildMember(
   input: PlanInput,
   member: MemberState,
   cause: string,
@@ -73,7 +76,7 @@ export function rebuild(
     ...keepDamagedVolume(input, member, why),
     ...removal(input, member, `${why}; a new member replaces it`, permit),
   ]);
-  return { kind: 'Rebuild', cause, ...about(member), phase: 'Leaving', outcome };
+  return { kind: 'Rebuild', cause, ...memberSubject(member), phase: 'Leaving', outcome };
 }
 
 /** The last time that RFC 3339 can express. */
@@ -92,7 +95,7 @@ function keepDamagedVolume(input: PlanInput, member: MemberState, why: string): 
   if (!isClaim || !hasData(member) || recovery.keepDamagedVolumeMs === 0) return [];
   if (storageSpec.retentionPolicy.whenScaled === 'Retain') return [];
   // A claim whose node was deleted can be mounted nowhere. It stays until the cluster is whole.
-  const keptMs = lossWithNode(input, member) === undefined ? recovery.keepDamagedVolumeMs : 0;
+  const keptMs = volumeLostWithNode(input, member) === undefined ? recovery.keepDamagedVolumeMs : 0;
   const until = new Date(Math.min(nowMs + keptMs, LATEST_MS)).toISOString();
   return [
     { kind: 'retain-volume', ...volumeNamed(volume), until },

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { backupDestination } from '../api/backup/backup-destination.ts';
-import { backupPlace } from './backup-place.ts';
+import { destinationAccess } from './destination-access.ts';
 
-const placeOf = (value: object) => backupPlace(backupDestination('').parse(value));
+const placeOf = (value: object) => destinationAccess(backupDestination('').parse(value));
 
 test('a volume is mounted, and the prefix is a folder in it', () => {
   const place = placeOf({ pvc: { claimName: 'old-disk' }, prefix: 'main' });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { seesBetter, type Views } from './better-view.ts';
+import { standbyReachesMore, type Views } from './standby-reachability.ts';
 
 const nowMs = 100_000;
 
@@ -30,6 +30,6 @@ for (const [when, all, expected] of [
   ],
 ] as const) {
   test(`a standby ${expected ? 'asks' : 'does not ask'} for the lease if ${when}`, () => {
-    assert.equal(seesBetter(all, nowMs), expected);
+    assert.equal(standbyReachesMore(all, nowMs), expected);
   });
 }

@@ -6,7 +6,7 @@ import type { MemberTemplate } from '../member-plan.ts';
  * The hash that 0.2.0 and earlier gave a template. It only recognises their members, which record
  * no template, and must never change. A field that they did not know makes the hash differ.
  */
-export function releasedHash(cluster: EtcdCluster, template: MemberTemplate): string {
+export function legacyTemplateHash(cluster: EtcdCluster, template: MemberTemplate): string {
   // Their members never fail over by themselves, so `fastFailover` outdates none.
   const { fastFailover: _, ...rest } = template;
   const { image, etcdOptions, podTemplate, memorySize: sizeLimit, tls, ...newer } = rest;

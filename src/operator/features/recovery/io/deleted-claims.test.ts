@@ -5,7 +5,7 @@ import { FakeApiServer } from '../../../../../test/support/operator/fake-api-ser
 import { clusterOf, planOf } from '../../../../../test/support/operator/operator-fixtures.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { memberStatefulSet } from '../../../resources/member-stateful-set.ts';
-import { LeftVolumes } from './left-volumes.ts';
+import { DeletedClaims } from './deleted-claims.ts';
 
 test("only the retained volume of a member's claim counts, until that is back", async () => {
   const [server, cluster, claimName] = [new FakeApiServer(), clusterOf({}), 'data-main-0-0'];
@@ -20,7 +20,7 @@ test("only the retained volume of a member's claim counts, until that is back", 
     const spec = { persistentVolumeReclaimPolicy, claimRef: { name: claimName, uid } };
     server.store(resources.volume, { metadata: { name }, ...{ spec } });
   }
-  const left = new LeftVolumes(server, new ManualClock());
+  const left = new DeletedClaims(server, new ManualClock());
   const read = (...volumeClaims: object[]) => left.read(cluster, { statefulSets, volumeClaims });
   assert.equal(await read({ metadata: { uid: 'disk-main-0' } }), undefined);
   assert.deepEqual(await read(), [{ kind: 'retained', claimName, volumeName: 'own' }]);

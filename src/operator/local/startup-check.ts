@@ -1,10 +1,10 @@
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import { whyEnded } from '../core/member-health.ts';
+import { lastExitReason } from '../core/member-health.ts';
 import type { ObservedInstance } from '../core/observed.ts';
 
 /** What `etcd-ts up -d` waits for. */
-export type FirstAnswer =
+export type StartupResult =
   | {
       readonly kind: 'serves';
       readonly clients: string;
@@ -25,7 +25,7 @@ const WAIT_MS_MAX = 300_000;
 const ENDS_MIN = 3;
 
 /** Evaluates each pass of a starting run until it has succeeded or failed. */
-export class FirstAnswerJudge {
+export class StartupCheck {
   readonly #startedMs: number;
   #servesSinceMs: number | undefined;
 
@@ -37,7 +37,7 @@ export class FirstAnswerJudge {
     status: EtcdClusterStatus,
     instances: readonly ObservedInstance[],
     nowMs: number,
-  ): FirstAnswer | undefined {
+  ): StartupResult | undefined {
     const available = conditionIn(status, 'Available');
     if (status.phase === 'Hibernated')
       return { kind: 'serves', clients: 'none', ready: status.ready };
@@ -54,7 +54,7 @@ export class FirstAnswerJudge {
     const isOver = failing.length > 0;
     if (!isOver && nowMs - this.#startedMs < WAIT_MS_MAX) return undefined;
     const reasons = failing.map((instance) => {
-      return `${instance.memberName}: ${whyEnded(instance) || 'keeps crashing'}`;
+      return `${instance.memberName}: ${lastExitReason(instance) || 'keeps crashing'}`;
     });
     const cause = isOver ? reasons.join('\n') : (available?.message ?? 'no answer');
     return { kind: 'fails', cause, isOver };

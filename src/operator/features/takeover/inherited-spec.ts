@@ -4,7 +4,7 @@ import { type SurfaceSpec, type TlsSurface, tlsFields } from '../../api/cluster/
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { anyMemberHost } from '../../resources/tls-names.ts';
-import { holdOption, ownNames, tokenKeysPath } from './names.ts';
+import { holdVersionOption, ownNames, tokenKeysPath } from './names.ts';
 
 type Spec = EtcdCluster['spec'];
 
@@ -22,7 +22,7 @@ export function isMoving(phase: Phase | undefined): boolean {
   return ['Joining', 'Retiring', 'GivingBack', 'Leaving'].includes(phase ?? '');
 }
 
-export function isOver(phase: Phase): boolean {
+export function isTerminalPhase(phase: Phase): boolean {
   return phase === 'Finished' || phase === 'GivenBack';
 }
 
@@ -35,7 +35,7 @@ export function hasOldPassword(cluster: EtcdCluster): boolean {
  * The cluster as every other feature sees it: with the settings of the source beneath the spec's
  * own, and without those that would part old and new members. Any other cluster is unchanged.
  */
-export function withCarriedSpec(cluster: EtcdCluster): EtcdCluster {
+export function withInheritedSpec(cluster: EtcdCluster): EtcdCluster {
   const { source, phase = 'Planned' } = takeoverOf(cluster) ?? {};
   if (source === undefined) return cluster;
   const { tls: _, ...given } = cluster.spec;
@@ -84,13 +84,13 @@ export function withCarriedSpec(cluster: EtcdCluster): EtcdCluster {
   // A deleted cluster is given back first, which takes all the usual steps.
   const metadata = {
     ...cluster.metadata,
-    isBeingDeleted: cluster.metadata.isBeingDeleted && isOver(phase),
+    isBeingDeleted: cluster.metadata.isBeingDeleted && isTerminalPhase(phase),
   };
   return { ...cluster, metadata, spec, warnings: [...cluster.warnings, ...warnings] };
 }
 
 /** The carried settings that a manifest can hold. Keys and certificates stay in the record. */
-export function carriedSpecOf({ spec }: EtcdCluster, source: Source): object {
+export function inheritedSpecOf({ spec }: EtcdCluster, source: Source): object {
   const { storageClassName, volumeSizeRequest } = storageOf(spec.storageSpec, source, 'Planned');
   const options = source.options.filter((one) => !one.startsWith('--auth-token='));
   const written = spec.etcdOptions.filter((one) => !compactionOptions(spec).includes(one));
@@ -106,7 +106,7 @@ function holding(cluster: EtcdCluster, { tls: { peer } }: Source): readonly stri
   const allowed = peer
     ? [`--peer-cert-allowed-hostname=${anyMemberHost(cluster)},${peer.serverName}`]
     : [];
-  return [holdOption, ...allowed];
+  return [holdVersionOption, ...allowed];
 }
 
 function surfaceOf(

@@ -9,7 +9,7 @@ import type { BackupDestination, CloudBucket } from '../api/backup/backup-destin
 import type { RestoredStatus } from '../api/etcd-cluster.ts';
 
 /** What a container needs to run `etcd-ts backup … PLACE` on a destination. */
-export type BackupPlace = {
+export type DestinationAccess = {
   /** The command's argument. */
   readonly location: string;
   readonly flags: readonly string[];
@@ -30,13 +30,13 @@ const nothing = {
   ...{ env: [], envFrom: [], volumes: [], volumeMounts: [] },
 };
 /** For a pod that opens no destination. */
-export const noPlace: BackupPlace = { ...nothing, location: '' };
+export const noDestination: DestinationAccess = { ...nothing, location: '' };
 /** Azure's webhook gives a token only to a pod with this label. */
 const azureIdentityLabels = { 'azure.workload.identity/use': 'true' };
 /** Where a node's identity comes from. The SDKs of Azure and Google would ask through the proxy. */
 const metadataServers = ['169.254.169.254', 'metadata.google.internal.'];
 
-export function backupPlace(destination: BackupDestination): BackupPlace {
+export function destinationAccess(destination: BackupDestination): DestinationAccess {
   const { place, prefix } = destination;
   if (place.kind === 'pvc') {
     return {
@@ -49,7 +49,7 @@ export function backupPlace(destination: BackupDestination): BackupPlace {
   const { secretName: name } = place;
   return {
     ...nothing,
-    location: placeUrl(destination),
+    location: destinationUrl(destination),
     ...cloudSettings(place),
     env: [...(name === undefined ? [] : secretVariables(place, name)), ...proxyVariables(place)],
     envFrom: name === undefined ? [] : [{ secretRef: { name } }],
@@ -57,7 +57,7 @@ export function backupPlace(destination: BackupDestination): BackupPlace {
 }
 
 /** The destination as a status shows it. */
-export function placeUrl({ place, prefix }: BackupDestination): string {
+export function destinationUrl({ place, prefix }: BackupDestination): string {
   switch (place.kind) {
     case 'pvc':
       return `pvc://${place.claimName}/${prefix}`;
@@ -74,10 +74,10 @@ export function placeUrl({ place, prefix }: BackupDestination): string {
 export function destinationKey(destination: BackupDestination): string {
   const at = destination.place;
   const server = at.kind === 'pvc' ? [] : [at.endpoint, at.kind === 'azure' && at.account];
-  return [placeUrl(destination), ...server].join(' ');
+  return [destinationUrl(destination), ...server].join(' ');
 }
 
-function cloudSettings(place: CloudBucket): Partial<BackupPlace> {
+function cloudSettings(place: CloudBucket): Partial<DestinationAccess> {
   const flagsOf = (values: Record<string, string | boolean | undefined>): readonly string[] =>
     Object.entries(values).flatMap(([name, value]) =>
       value === undefined ? [] : `--${place.kind}-${name}=${value}`,

@@ -9,16 +9,16 @@ import {
   streamOf,
 } from '../../../test/support/operator/operator-fixtures.ts';
 import type { MemberStatus } from '../api/etcd-cluster.ts';
-import { lostQuorumOf, silentMembers } from '../features/recovery/lost-quorum.ts';
+import { lostQuorumOf, unresponsiveMembers } from '../features/recovery/lost-quorum.ts';
 import { stateOf } from './derive-state.ts';
-import { gate, noVotePermit } from './operations/gate.ts';
-import { type Answer, quorumOf } from './state.ts';
+import { gate, nonVotingPermit } from './operations/gate.ts';
+import { quorumOf, type Tristate } from './state.ts';
 
 const unready = { isReady: false } as const;
 const crashLoop = { state: 'waiting', reason: 'CrashLoopBackOff' } as const;
 const silent = { report: false, instance: unready } as const;
 
-/** Each state has what the operator sees of a voter, and its standing. */
+/** Each state has what the operator sees of a voter, and its voting status. */
 const states = {
   answers: [{}, 'yes', 'yes'],
   differs: [{ report: { store: 'alone', alarms: ['CORRUPT'] } }, 'yes', 'no'],
@@ -28,7 +28,7 @@ const states = {
   'holds its deleted claim': [{ ...silent, volume: { state: 'deleting' } }, 'unknown', 'unknown'],
   crashes: [{ ...silent, instance: { ...unready, container: crashLoop } }, 'no', 'unknown'],
   lost: [{ ...silent, volume: false }, 'no', 'no'],
-} as const satisfies Record<string, readonly [MemberOptions, votes: Answer, hasData: Answer]>;
+} as const satisfies Record<string, readonly [MemberOptions, votes: Tristate, hasData: Tristate]>;
 type State = keyof typeof states;
 const names = Object.keys(states) as readonly State[];
 
@@ -88,7 +88,7 @@ test('the membership is confirmed with a quorum, local with any voter’s answer
   }
 });
 
-test('a voter has the standing of its state, and a learner never has a vote', () => {
+test('a voter has the voting status of its state, and a learner never has a vote', () => {
   for (const { voters, learner, isLed, input, name } of all) {
     const expected = voters.map((state) => states[state].slice(1));
     // A local list may lack the learner's promotion.
@@ -126,7 +126,7 @@ test('only a voter that is known not to vote restarts without the checks', () =>
     const expected = input.state.members.map((_, at) =>
       ['crashes', 'lost'].includes(`${voters[at]}`),
     );
-    const found = input.state.members.map((one) => noVotePermit(one) !== undefined);
+    const found = input.state.members.map((one) => nonVotingPermit(one) !== undefined);
     assert.deepEqual(found, expected, name);
   }
 });
@@ -143,7 +143,7 @@ test('a quorum is lost only if most voters are known to be gone, and all others 
     const verdict = lostQuorumOf(input.state, input.cluster);
     assert.equal(verdict !== undefined, isKnown && quiet.length === 0, name);
     assert.equal(
-      silentMembers(input.state, input.cluster).length,
+      unresponsiveMembers(input.state, input.cluster).length,
       isKnown ? quiet.length : 0,
       name,
     );

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { ObservedInstance } from '../core/observed.ts';
-import { FirstAnswerJudge } from './first-answer.ts';
+import { StartupCheck } from './startup-check.ts';
 
 function statusOf(phase: string, isAvailable: boolean): EtcdClusterStatus {
   const status = isAvailable ? 'True' : 'False';
@@ -22,7 +22,7 @@ const instances = (restartCount: number): readonly ObservedInstance[] => {
 };
 
 test('startup succeeds when the cluster is complete, or serves and stays incomplete', () => {
-  const judge = new FirstAnswerJudge(0);
+  const judge = new StartupCheck(0);
   assert.equal(judge.judge(statusOf('Creating', false), instances(0), 1_000), undefined);
   assert.equal(judge.judge(statusOf('Progressing', true), instances(0), 2_000), undefined);
   const serves = { kind: 'serves', clients: 'http://a,http://b', ready: '2/3' };
@@ -31,7 +31,7 @@ test('startup succeeds when the cluster is complete, or serves and stays incompl
 });
 
 test('a crash-looping member is reported as the cause', () => {
-  const judge = new FirstAnswerJudge(0);
+  const judge = new StartupCheck(0);
   const status = statusOf('Creating', false);
   assert.equal(judge.judge(status, instances(2), 5_000), undefined);
   const cause = 'm-0: no such file';
@@ -43,7 +43,7 @@ test('a crash-looping member is reported as the cause', () => {
 });
 
 test('a slow member does not end the run', () => {
-  const judge = new FirstAnswerJudge(0);
+  const judge = new StartupCheck(0);
   const status = statusOf('Creating', false);
   assert.equal(judge.judge(status, instances(0), 299_000), undefined);
   const answer = { kind: 'fails', cause: 'being formed', isOver: false };

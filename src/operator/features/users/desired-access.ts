@@ -13,13 +13,13 @@ import type { Permission, SecretSource } from '../../core/observed/users.ts';
 import type { Declared } from './parse-declared.ts';
 import { permissionOf } from './permissions.ts';
 
-export type WantedRole = {
+export type DesiredRole = {
   readonly name: string;
   readonly permissions: readonly Permission[];
   readonly by: EtcdRole;
 };
 
-export type WantedUser = {
+export type DesiredUser = {
   readonly name: string;
   readonly roles: readonly string[];
   readonly secret: SecretSource | undefined;
@@ -27,20 +27,20 @@ export type WantedUser = {
   readonly by: EtcdUser | undefined;
 };
 
-export type WantedAccess = {
-  readonly roles: readonly WantedRole[];
+export type DesiredAccess = {
+  readonly roles: readonly DesiredRole[];
   /** The built-in users come first, because reconciling the others depends on them. */
-  readonly users: readonly WantedUser[];
+  readonly users: readonly DesiredUser[];
   /** The reason why an object is ignored, by UID. */
   readonly idle: ReadonlyMap<string, Cause>;
 };
 
 /** The users and roles that etcd should have. If two objects declare the same, the older wins. */
-export function wantedAccess(
+export function desiredAccess(
   cluster: EtcdCluster,
   roles: readonly EtcdRole[],
   users: readonly EtcdUser[],
-): WantedAccess {
+): DesiredAccess {
   const idle = new Map<string, Cause>();
   const isFree = ({ metadata }: Declared, name: string, reserved: string[], owner: string) => {
     if (!reserved.includes(name)) return true;
@@ -76,7 +76,7 @@ export function wantedAccess(
 }
 
 /** The operator's own user, and root for administrators. */
-function ownUsers(cluster: EtcdCluster): readonly WantedUser[] {
+function ownUsers(cluster: EtcdCluster): readonly DesiredUser[] {
   if (cluster.spec.auth?.enabled !== true) return [];
   const roles = [rootRole];
   return [

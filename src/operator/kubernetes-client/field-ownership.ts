@@ -7,7 +7,11 @@ import type { ObjectName, Resource } from './resources.ts';
  * Makes the fields that a tool like Velero has written count as applied by the operator. Otherwise
  * a later apply could change them, but never remove one.
  */
-export async function ownFields(client: ApiVerbs<'get'>, resource: Resource, at: ObjectName) {
+export async function takeFieldOwnership(
+  client: ApiVerbs<'get'>,
+  resource: Resource,
+  at: ObjectName,
+) {
   const live = await client.get<KubernetesObject>(resource, at);
   const entries = live?.metadata?.managedFields ?? [];
   if (entries.some(({ manager, operation }) => manager === fieldManager && operation === 'Apply'))

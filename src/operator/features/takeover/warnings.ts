@@ -1,11 +1,11 @@
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { advised, type Cause } from '../../api/conditions.ts';
-import { reasonOf } from '../../core/member-reason.ts';
+import { unhealthyReason } from '../../core/member-reason.ts';
 import { quorumOf, voters, withReason } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
-import { isMoving } from './carried-spec.ts';
+import { isMoving } from './inherited-spec.ts';
 import { isDeleted, type Progress, progressOf } from './progress.ts';
-import { setting } from './what-next.ts';
+import { adoptPatchCommand } from './what-next.ts';
 
 /** What a person should know while members move, and no step can mend. */
 
@@ -18,7 +18,7 @@ export function failedJoin(input: PlanInput): Cause | undefined {
   const progress = progressOf(input);
   const { phase, old = [] } = progress ?? {};
   const learner = state.members.find(
-    ({ isLearner, report, nodeTrouble }) => isLearner && !report && !nodeTrouble,
+    ({ isLearner, report, nodeProblem }) => isLearner && !report && !nodeProblem,
   );
   if (learner === undefined || !isMoving(phase)) return undefined;
   const silentMs = nowMs - learner.liveness.sinceMs;
@@ -43,7 +43,7 @@ export function failedJoin(input: PlanInput): Cause | undefined {
   return advised(
     {
       reason,
-      message: `pod ${pod} has not joined (${reasonOf(learner)}); the cluster serves without it`,
+      message: `pod ${pod} has not joined (${unhealthyReason(learner)}); the cluster serves without it`,
     },
     {
       member,
@@ -64,7 +64,7 @@ export function failedJoin(input: PlanInput): Cause | undefined {
 export function withdrawalOf({ cluster, reason, set }: Progress): Suggestion | undefined {
   if (reason === 'GivingBack' || !set || cluster.spec.bootstrap?.adopt?.giveBack) return undefined;
   const action = 'To withdraw it, give the cluster back';
-  return { action, command: setting(cluster, { giveBack: true }) };
+  return { action, command: adoptPatchCommand(cluster, { giveBack: true }) };
 }
 
 /** Old and new voters may share a node, and four voters cannot spare two. */

@@ -11,7 +11,7 @@ const settled: readonly string[] = ['Ready', 'TLSReady', 'AuthReady', 'Monitorin
  * Whether a cluster whose members report every change needs no pass for `restMaxMs`. The planner is
  * asked what it would do by then, so no feature has to know when its next deadline comes.
  */
-export function mayRest(
+export function mayIdle(
   input: StepInput,
   result: ReconcileResult,
   plan: (input: StepInput) => ReconcileResult,
@@ -44,7 +44,7 @@ export function mayRest(
  * Slows the passes of a cluster that stays blocked, as a whole fleet is after the loss of a zone.
  * Watches and streams still wake it at once. What only a pass can see comes a tenth later at most.
  */
-export class BlockedPace {
+export class BlockedBackoff {
   #message: string | undefined;
   #sinceMs = 0;
 

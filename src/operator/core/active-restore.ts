@@ -9,8 +9,8 @@ import type { MemberBootstrap } from './member-plan.ts';
  * cluster id that it names; the restored cluster's new id ends it for good. It is open, and the
  * members stop, once the status also records a passed trial (restore/restore-trial.ts).
  */
-export function openRestore(cluster: EtcdCluster): RestoreSpec | undefined {
-  const restore = wantedRestore(cluster);
+export function activeRestore(cluster: EtcdCluster): RestoreSpec | undefined {
+  const restore = requestedRestore(cluster);
   const { restoring } = cluster.status ?? {};
   if (restore === undefined || restoring?.replaces !== restore.replaces) return undefined;
   const { bumpFrom } = restoring.source;
@@ -21,30 +21,30 @@ export function openRestore(cluster: EtcdCluster): RestoreSpec | undefined {
 }
 
 /** Returns the restore that targets this cluster, whether or not its trial has passed. */
-export function wantedRestore({ spec, status }: EtcdCluster): RestoreSpec | undefined {
+export function requestedRestore({ spec, status }: EtcdCluster): RestoreSpec | undefined {
   const { restore } = spec;
   return restore !== undefined && restore.replaces === status?.clusterID ? restore : undefined;
 }
 
 /** The managed cluster's id in hexadecimal; empty until it has formed. */
-export function formedId(cluster: EtcdCluster): string {
-  return openRestore(cluster) === undefined ? (cluster.status?.clusterID ?? '') : '';
+export function formedClusterId(cluster: EtcdCluster): string {
+  return activeRestore(cluster) === undefined ? (cluster.status?.clusterID ?? '') : '';
 }
 
 /** The backup from which an unformed cluster starts; undefined if it starts empty. */
-export function firstData(cluster: EtcdCluster): RestoreSource | undefined {
-  return openRestore(cluster) ?? cluster.spec.bootstrap?.restore;
+export function bootstrapSource(cluster: EtcdCluster): RestoreSource | undefined {
+  return activeRestore(cluster) ?? cluster.spec.bootstrap?.restore;
 }
 
 /** Ids derive from this token and the member names, so each restore needs a new token. */
-export function foundingToken(cluster: EtcdCluster): string {
+export function initialClusterToken(cluster: EtcdCluster): string {
   const { uid } = cluster.metadata;
-  const replaced = openRestore(cluster)?.replaces;
+  const replaced = activeRestore(cluster)?.replaces;
   return replaced === undefined ? uid : restoredToken(uid, replaced);
 }
 
 /** Whether a member belongs to the restored cluster, even if the restore was withdrawn. */
-export function isSuccessors(
+export function isOfRestoredCluster(
   { metadata, status }: EtcdCluster,
   bootstrap: MemberBootstrap,
 ): boolean {

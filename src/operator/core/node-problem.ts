@@ -3,17 +3,17 @@
 import type { Suggestion } from '../api/cluster/remedies.ts';
 import { isoSeconds } from '../api/conditions.ts';
 import type { MemberFacts } from './member-health.ts';
-import { needsNode } from './member-health.ts';
+import { isUnschedulable } from './member-health.ts';
 import type { ObservedNode } from './observed/placement.ts';
 import type { Observed } from './observed.ts';
-import { isEligible, matches, repels } from './scheduling.ts';
-import type { NodeTrouble } from './state.ts';
+import { hasAntiAffinityConflict, isEligible, matches } from './scheduling.ts';
+import type { NodeProblem } from './state.ts';
 import type { StepInput } from './step.ts';
 
 type Placed = Pick<MemberFacts, 'instance' | 'volume' | 'report'>;
 
 /** Says so if the volume is a disk of one node, and that Node was deleted. A zone's disk never is. */
-export function lossWithNode(
+export function volumeLostWithNode(
   { observed }: StepInput,
   { volume, report }: Placed,
 ): string | undefined {
@@ -36,16 +36,16 @@ export function lossWithNode(
 }
 
 /** Why a member's node or volume keeps it from serving, until a node returns. */
-export function nodeTroubleOf(
+export function nodeProblemOf(
   input: StepInput,
   { instance, volume }: Placed,
-): NodeTrouble | undefined {
+): NodeProblem | undefined {
   const { observed } = input;
   const node = observed.nodes?.get(instance?.nodeName ?? '');
   if (node?.silentSinceMs !== undefined) {
     return {
       node,
-      remedy: deletionOf(node),
+      remedy: nodeDeletionRemedy(node),
       why: `node ${node.name} has not responded since ${isoSeconds(node.silentSinceMs)}`,
     };
   }
@@ -56,7 +56,7 @@ export function nodeTroubleOf(
   const reaches = (one: ObservedNode): boolean =>
     terms === undefined ? (volume.selectedNode ?? one.name) === one.name : matches(one, terms);
   // No node that returns would help a claim that gets no volume.
-  if (!needsNode(instance) || volume.refusal !== undefined) return undefined;
+  if (!isUnschedulable(instance) || volume.refusal !== undefined) return undefined;
   const near = [...observed.nodes.values()].filter(reaches);
   const ready = near.filter(({ silentSinceMs }) => silentSinceMs === undefined);
   if (ready.length > 0) return crowdingOf(input, ready);
@@ -64,16 +64,16 @@ export function nodeTroubleOf(
   const cause = last === undefined ? '' : `: node ${last.name} does not respond`;
   return {
     node: last,
-    remedy: last && deletionOf(last),
+    remedy: last && nodeDeletionRemedy(last),
     why: `no ready node can reach its volume ${volume.name}${cause}`,
   };
 }
 
 /** While a pod is away, other members may take all nodes that reach its volume. */
-function crowdingOf(input: StepInput, near: readonly ObservedNode[]): NodeTrouble | undefined {
+function crowdingOf(input: StepInput, near: readonly ObservedNode[]): NodeProblem | undefined {
   const { cluster, observed } = input;
   const rivalOn = (node: ObservedNode) =>
-    observed.instances.find((one) => repels(input, one, node));
+    observed.instances.find((one) => hasAntiAffinityConflict(input, one, node));
   // A cordon ends, so such a node is waited for.
   const rivals = near.filter((one) => isEligible(input, uncordoned(one))).map(rivalOn);
   const [rival] = rivals;
@@ -92,7 +92,7 @@ function crowdingOf(input: StepInput, near: readonly ObservedNode[]): NodeTroubl
 }
 
 /** Only the Node's deletion frees the pod and its volume, or shows that the volume is lost. */
-export function deletionOf({ name }: Pick<ObservedNode, 'name'>): Suggestion {
+export function nodeDeletionRemedy({ name }: Pick<ObservedNode, 'name'>): Suggestion {
   return {
     cause: 'NodeSilent',
     object: `node/${name}`,

@@ -15,23 +15,25 @@ const silenceMsMax = 5_000;
  * Whether the standby reaches what the acting replica cannot, in most namespaces. Each namespace
  * has one vote, however many clusters it has, so one tenant's NetworkPolicy outvotes no other.
  */
-export function seesBetter(all: readonly Views[], nowMs: number): boolean {
+export function standbyReachesMore(all: readonly Views[], nowMs: number): boolean {
   const available = ({ cluster }: Views) => conditionIn(cluster.status, 'Available');
   const isGained = (one: Views) =>
-    isUnseen(one.cluster) &&
+    hasUnreachableMembers(one.cluster) &&
     nowMs - Date.parse(available(one)?.lastTransitionTime ?? '') >= unseenMsMin &&
     one.streams.some(
       ({ last }) =>
         last?.leader && nowMs - last.receivedMs + last.millisSinceLeaderHeard < silenceMsMax,
     );
-  const serving = all.filter((one) => isUnseen(one.cluster) || available(one)?.status === 'True');
+  const serving = all.filter(
+    (one) => hasUnreachableMembers(one.cluster) || available(one)?.status === 'True',
+  );
   const namespaces = [
     ...Map.groupBy(serving, ({ cluster }) => cluster.metadata.namespace).values(),
   ];
   return most(namespaces, (clusters) => most(clusters, isGained));
 }
 
-export function isUnseen({ status }: EtcdCluster): boolean {
+export function hasUnreachableMembers({ status }: EtcdCluster): boolean {
   return conditionIn(status, 'Available')?.reason === 'MembersUnreachable';
 }
 

@@ -5,7 +5,7 @@ import type {
 } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import type { LeftVolume } from '../../../core/observed/placement.ts';
+import type { DeletedClaim } from '../../../core/observed/placement.ts';
 import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { annotationKeys, belongsTo } from '../../../resources/labels.ts';
@@ -20,7 +20,7 @@ type Found = {
 };
 
 /** Looks for the data of deleted claims, so that no restore is advised while a newer copy exists. */
-export class LeftVolumes {
+export class DeletedClaims {
   readonly #client: ApiVerbs<'get' | 'list'>;
   readonly #clock: Clock;
   #listed: { readonly atMs: number; readonly items: readonly V1PersistentVolume[] } | undefined;
@@ -30,7 +30,7 @@ export class LeftVolumes {
     this.#clock = clock;
   }
 
-  async read(cluster: EtcdCluster, found: Found): Promise<readonly LeftVolume[] | undefined> {
+  async read(cluster: EtcdCluster, found: Found): Promise<readonly DeletedClaim[] | undefined> {
     const claims = found.statefulSets.filter((one) => belongsTo(cluster, one)).flatMap(claimOf);
     const isKept = found.volumeClaims.some(
       ({ metadata }) =>
@@ -42,7 +42,7 @@ export class LeftVolumes {
     }
     const { namespace } = cluster.metadata;
     const volumes = await this.#volumes();
-    const left = claims.map(async ({ name: claimName, uid }): Promise<readonly LeftVolume[]> => {
+    const left = claims.map(async ({ name: claimName, uid }): Promise<readonly DeletedClaim[]> => {
       const claim = await this.#client.get(resources.volumeClaim, { namespace, name: claimName });
       if (claim && !claim.metadata?.deletionTimestamp) return [{ kind: 'recreated', claimName }];
       // A volume that a person has freed names its claim without a UID.

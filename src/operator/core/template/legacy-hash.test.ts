@@ -5,7 +5,7 @@ import {
   podSettings,
   templateOf,
 } from '../../../../test/support/operator/operator-fixtures.ts';
-import { releasedHash } from './released-hash.ts';
+import { legacyTemplateHash } from './legacy-hash.ts';
 
 /** The hashes come from the first release, whose clusters must never look outdated. */
 const everyField = {
@@ -42,6 +42,9 @@ const rows = [
 
 for (const [what, spec, image, hash] of rows) {
   test(`members of the first release are up to date: ${what}`, () => {
-    assert.equal(releasedHash(clusterOf(spec), { ...templateOf(clusterOf(spec)), image }), hash);
+    assert.equal(
+      legacyTemplateHash(clusterOf(spec), { ...templateOf(clusterOf(spec)), image }),
+      hash,
+    );
   });
 }
