@@ -4,7 +4,7 @@ import { messageWithCauses } from './base/error-text.ts';
 import { type AnyCommand, type CommandLine, readCommandLine } from './command-line/command-line.ts';
 import { helpText, parseErrorText } from './command-line/help.ts';
 import { type DbCommand, DbInUse, DbRefusal, ExitCode } from './etcd/db/command.ts';
-import { placeOf } from './etcd/db/database.ts';
+import { locateData } from './etcd/db/database.ts';
 import { type DbStreams, runDbCommand } from './etcd/db/db.ts';
 import { defragCommand } from './etcd/db/defrag.ts';
 import { hashCommand } from './etcd/db/hash.ts';
@@ -136,7 +136,7 @@ async function defragment(
   defragmentOurs: () => Promise<number>,
 ): Promise<number> {
   try {
-    if ((await placeOf(dir)).kind !== 'etcd') return await defragmentOurs();
+    if ((await locateData(dir)).kind !== 'etcd') return await defragmentOurs();
   } catch (error) {
     throw new DbRefusal(`Failed to defragment etcd data[${dir}] (${messageWithCauses(error)})`);
   }

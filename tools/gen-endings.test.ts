@@ -50,7 +50,7 @@ const closest: Record<EndingReason, readonly [file: string, name: string]> = {
   'loading-snapshot': [api, 'ends within the request timeout'],
   'user-deleted': [api, 'outlasts a new password'],
   'watch-compacted': [
-    'src/etcd/watch/owed-history.test.ts',
+    'src/etcd/watch/compaction-hold.test.ts',
     'gets its events although they are compacted',
   ],
   'watch-replies-unread': [api, 'may leave the most replies unread'],

@@ -3,7 +3,7 @@ import type { Flag } from '../command-line/flag-values.ts';
 import { badArguments, exitCodes, Failure } from '../ctl/failure.ts';
 import type { Call, Command } from '../ctl/session/command.ts';
 import type { DbCall } from '../etcd/db/command.ts';
-import { type LaterHistory, OtherHistory } from '../etcd/db/later-history.ts';
+import { HistoryMismatchError, type LaterHistory } from '../etcd/db/later-history.ts';
 import { formatResult } from '../etcd/db/output.ts';
 import { restoreCommand, restoredIdentity, restoreSnapshot } from '../etcd/db/restore.ts';
 import { formatId } from '../etcd/proto/ids.ts';
@@ -119,7 +119,7 @@ export async function restoreWanted(
       say(`restored ${named}, saved at ${route.backup.note.savedAt}${changes}`);
       return { choice, route };
     } catch (error) {
-      const damage = error instanceof OtherHistory ? error : damageIn(error);
+      const damage = error instanceof HistoryMismatchError ? error : damageIn(error);
       if (damage === undefined) throw error;
       const before = damage instanceof DamagedBackup ? damage.soundRevision : undefined;
       const advice = before === undefined ? '' : `; --to-revision=${before} ends before it`;

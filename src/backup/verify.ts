@@ -1,6 +1,6 @@
 import { Failure } from '../ctl/failure.ts';
 import type { Command } from '../ctl/session/command.ts';
-import { hashAndCount } from '../etcd/db/bucket-figures.ts';
+import { hashAndCount } from '../etcd/db/bucket-stats.ts';
 import { DbRefusal, ExitCode } from '../etcd/db/command.ts';
 import { withLaterHistory } from '../etcd/db/later-history.ts';
 import type { BboltSource } from '../etcd/snap/bbolt-writer.ts';

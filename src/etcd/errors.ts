@@ -137,7 +137,7 @@ const table = {
 export type EtcdErrorName = keyof typeof table;
 
 /** A response without its header: `body`, followed by any `rest`. */
-export type LateAnswer = {
+export type LateResponse = {
   readonly body: Uint8Array;
   readonly rest?: readonly Uint8Array[] | undefined;
   readonly revision: number;
@@ -151,7 +151,7 @@ export class EtcdError extends Error {
    * Set if the request's entry may still be applied. The receiver of the error may call it before
    * it returns, to learn the answer if the entry is applied here after all.
    */
-  awaitLateAnswer?: (answered: (answer: LateAnswer) => void) => void;
+  awaitLateAnswer?: (answered: (answer: LateResponse) => void) => void;
 
   constructor(name: EtcdErrorName) {
     const [code, message] = table[name];
@@ -173,7 +173,7 @@ export class StatusError extends Error {
 }
 
 /** gRPC-Go's error for an oversized response; `bytes` may be the size collected so far. */
-export function answerTooLarge(bytes: number, bytesMax: number): StatusError {
+export function responseTooLarge(bytes: number, bytesMax: number): StatusError {
   const message = `grpc: trying to send message larger than max (${bytes} vs. ${bytesMax})`;
   return new StatusError(Code.resourceExhausted, message);
 }
@@ -244,7 +244,7 @@ const noRoomWords = {
 } as const;
 
 /** A response does not fit into the member's memory limit. The advice depends on the request. */
-export class NoRoomError extends StatusError {
+export class MemoryLimitError extends StatusError {
   readonly #builtBytes: number;
   readonly #limitBytes: number;
 
@@ -260,7 +260,7 @@ export class NoRoomError extends StatusError {
     this.#limitBytes = limitBytes;
   }
 
-  wordedFor(kind: keyof typeof noRoomWords): NoRoomError {
-    return new NoRoomError(this.#builtBytes, this.#limitBytes, kind);
+  wordedFor(kind: keyof typeof noRoomWords): MemoryLimitError {
+    return new MemoryLimitError(this.#builtBytes, this.#limitBytes, kind);
   }
 }

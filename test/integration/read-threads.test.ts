@@ -27,7 +27,7 @@ import {
   MaintenanceService,
   type MaintenanceServiceOptions,
 } from '../../src/etcd/service/maintenance.ts';
-import { ownClient, unrefusableJob } from '../../src/etcd/sharing/job.ts';
+import { internalClient, unrefusableJob } from '../../src/etcd/sharing/job.ts';
 import { unshared } from '../../src/etcd/sharing/sharing.ts';
 import type { ThreadPort, ThreadSource, Threads } from '../../src/etcd/sharing/threads.ts';
 import { writeChunks } from '../../src/etcd/snap/snapshot-file.ts';
@@ -88,9 +88,9 @@ class World {
     });
     world.state.identify(1n);
     for (let i = 0; i < keyCount; i++) world.write(i);
-    const seats = [threads.seat(listTask), threads.seat(listTask)];
-    await until('the threads have started', () => seats.every((seat) => seat?.isReady));
-    for (const seat of seats) seat?.leave();
+    const slots = [threads.slot(listTask), threads.slot(listTask)];
+    await until('the threads have started', () => slots.every((slot) => slot?.isReady));
+    for (const slot of slots) slot?.leave();
     await world.checkList();
     return world;
   }
@@ -328,7 +328,7 @@ test('a snapshot has the right checksum, also if its thread dies amid writes', a
   const service = new MaintenanceService(options as MaintenanceServiceOptions);
   const check = async (): Promise<void> => {
     const blobs: Uint8Array[] = [];
-    for await (const { blob } of service.snapshot(ownClient)) blobs.push(blob);
+    for await (const { blob } of service.snapshot(internalClient)) blobs.push(blob);
     const checksum = Buffer.from(blobs.pop() ?? []).toString('hex');
     assert.equal(checksum, hash('sha256', Buffer.concat(blobs)));
   };

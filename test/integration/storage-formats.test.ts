@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
 import { utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
 import { silentLog } from '../../src/base/log.ts';
-import { bucketFigures } from '../../src/etcd/db/bucket-figures.ts';
+import { bucketStats } from '../../src/etcd/db/bucket-stats.ts';
 import { nodeDisk } from '../../src/etcd/io/node-disk.ts';
 import { encodeInternalRaftRequest } from '../../src/etcd/proto/generated/etcdserverpb.ts';
 import { decodeKeyValue } from '../../src/etcd/proto/generated/mvccpb.ts';
@@ -49,7 +49,7 @@ test('etcdutl accepts a database of 100,000 keys and computes the same hash', {
   const path = join(dir, 'ours.db');
   await writeChunks(nodeDisk, path, withTrailer(streamBbolt(source, plan)));
   const status = JSON.parse(run('etcdutl', ['snapshot', 'status', path, '-w=json']));
-  assert.equal(status.hash, bucketFigures(source).hash);
+  assert.equal(status.hash, bucketStats(source).hash);
   assert.equal(status.revision, 100_001);
   assert.equal(status.totalKey, 100_000);
   assert.equal(status.totalSize, plan.sizeBytes);

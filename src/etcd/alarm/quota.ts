@@ -35,7 +35,7 @@ export function hasSpace(sizeBytes: number, cost: number, quotaBytes: number | u
 const mebibyte = 1024 * 1024;
 
 /** A quota to suggest, in whole MiB, of which the store fills `share` and at most four fifths. */
-export function quotaWithRoom(sizeBytes: number, share = 1): number {
+export function quotaWithHeadroom(sizeBytes: number, share = 1): number {
   return Math.ceil(sizeBytes / Math.min(share, 0.8) / mebibyte) * mebibyte;
 }
 
@@ -51,7 +51,7 @@ export function quotaAfterConversion(
 ): number | undefined {
   if (quotaBytes === undefined || etcdBytes >= quotaBytes) return undefined;
   if (ownBytes <= Math.max(etcdBytes, 0.95 * quotaBytes)) return undefined;
-  return quotaWithRoom(ownBytes, etcdBytes / quotaBytes);
+  return quotaWithHeadroom(ownBytes, etcdBytes / quotaBytes);
 }
 
 export type QuotaNotice = {

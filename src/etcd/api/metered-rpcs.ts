@@ -6,7 +6,7 @@ import { DecodeError } from '../proto/wire.ts';
 import { type RequestTiming, type TimedCall, untimed } from '../timing/timing.ts';
 import {
   type Call,
-  REPLY_ROOM_BYTES,
+  REPLY_HEADROOM_BYTES,
   type Reply,
   type Rpc,
   type RpcStream,
@@ -92,14 +92,14 @@ class MeteredReply implements Reply, TimedCall {
   }
 
   answer(head: Uint8Array, headEnd: number, body: Uint8Array): void {
-    const isSlow = this.#ended(0, headEnd - REPLY_ROOM_BYTES + body.length);
-    if (isSlow) this.#slow([head.subarray(REPLY_ROOM_BYTES, headEnd), body]);
+    const isSlow = this.#ended(0, headEnd - REPLY_HEADROOM_BYTES + body.length);
+    if (isSlow) this.#slow([head.subarray(REPLY_HEADROOM_BYTES, headEnd), body]);
     this.#reply.answer(head, headEnd, body);
   }
 
   answerInChunks(head: Uint8Array, headEnd: number, chunks: readonly Uint8Array[]): void {
-    const isSlow = this.#ended(0, headEnd - REPLY_ROOM_BYTES + sizeOf(chunks));
-    if (isSlow) this.#slow([head.subarray(REPLY_ROOM_BYTES, headEnd), ...chunks]);
+    const isSlow = this.#ended(0, headEnd - REPLY_HEADROOM_BYTES + sizeOf(chunks));
+    if (isSlow) this.#slow([head.subarray(REPLY_HEADROOM_BYTES, headEnd), ...chunks]);
     this.#reply.answerInChunks(head, headEnd, chunks);
   }
 

@@ -1,4 +1,4 @@
-/** Tells `top` and the audit log of calls. While neither listens, a call costs one check. */
+/** Reports calls to `top` and the audit log. While both are off, a call costs one check. */
 import { concatBytes, emptyBytes, sizeOf } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import { type Client } from '../calls/client.ts';
@@ -14,7 +14,7 @@ import type { CallObserver, EndedCall } from '../calls/observer.ts';
 import type { Access } from '../service/access.ts';
 import type { WatchStream } from '../service/watch.ts';
 import type { Traffic } from '../top/traffic.ts';
-import { type Call, REPLY_ROOM_BYTES, type Reply, type UnaryRpc } from '../transport/rpc.ts';
+import { type Call, REPLY_HEADROOM_BYTES, type Reply, type UnaryRpc } from '../transport/rpc.ts';
 
 type Result = ReturnType<UnaryRpc['handle']>;
 
@@ -124,7 +124,7 @@ class ObservedReply implements Reply, EndedCall {
   }
 
   answer(head: Uint8Array, headEnd: number, body: Uint8Array): void {
-    this.#answered(head, REPLY_ROOM_BYTES, body, headEnd + body.length);
+    this.#answered(head, REPLY_HEADROOM_BYTES, body, headEnd + body.length);
     this.#reply.answer(head, headEnd, body);
   }
 
@@ -132,7 +132,7 @@ class ObservedReply implements Reply, EndedCall {
     const first = isNested(this.#plan)
       ? concatBytes(chunks)
       : (chunks.find(({ length }) => length > 0) ?? emptyBytes);
-    this.#answered(head, REPLY_ROOM_BYTES, first, headEnd + sizeOf(chunks));
+    this.#answered(head, REPLY_HEADROOM_BYTES, first, headEnd + sizeOf(chunks));
     this.#reply.answerInChunks(head, headEnd, chunks);
   }
 

@@ -39,7 +39,7 @@ import {
 } from '../proto/generated/etcdserverpb.ts';
 import { decodeKeyValue, type KeyValue } from '../proto/generated/mvccpb.ts';
 import type { Entry } from '../proto/generated/raftpb.ts';
-import { answerParts, bytesOf, rangeResponse } from '../proto/kv-response.ts';
+import { bytesOf, rangeResponse, responseParts } from '../proto/kv-response.ts';
 import { unrefusableJob } from '../sharing/job.ts';
 import { untimed } from '../timing/timing.ts';
 import type { AppliedEntry, OwnRequest } from './applier.ts';
@@ -509,7 +509,7 @@ async function answerOf({ state }: StateMachine, { outcome }: AppliedEntry): Pro
   if (outcome.kind === 'error') return outcome.error.name;
   const { body, rest = [] } =
     outcome.kind === 'unread'
-      ? answerParts(await state.store.readAnswer(outcome.read, unrefusableJob('test')))
+      ? responseParts(await state.store.readAnswer(outcome.read, unrefusableJob('test')))
       : outcome;
   return `${outcome.revision} ${Buffer.concat([body, ...rest]).toString('hex')}`;
 }

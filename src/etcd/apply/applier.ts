@@ -22,14 +22,14 @@ import {
 import { type ConfChange, type Entry, EntryType } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
 import type { Encoded } from '../proto/kv-response.ts';
-import { answerParts } from '../proto/kv-response.ts';
+import { responseParts } from '../proto/kv-response.ts';
 import { requestKindOf } from '../proto/request-kind.ts';
 import { type RequestTiming, untimed } from '../timing/timing.ts';
 import { type Applied, readApplied, writeApplied } from './applied-index.ts';
 import { checkProposer } from './auth.ts';
 import { ApplyContext } from './context.ts';
-import { confChangeIn, requestIn, UnreadableEntryError } from './entry-request.ts';
-import { KeysAhead } from './keys-ahead.ts';
+import { confChangeIn, decodeRequest, UnreadableEntryError } from './entry-request.ts';
+import { PrefetchKeys } from './prefetch-keys.ts';
 import { applyRequest, type RequestEffect, stepsOf } from './request.ts';
 import type { State } from './state.ts';
 
@@ -172,7 +172,7 @@ export class Applier {
   readAhead(entries: readonly Entry[]): Promise<void> | undefined {
     const { ahead } = this.#state.store;
     if (!ahead.isWorthwhile) return undefined;
-    const { keys, valued, ranges, leases } = new KeysAhead(entries);
+    const { keys, valued, ranges, leases } = new PrefetchKeys(entries);
     return ahead.all(keys, valued, ranges, leases);
   }
 
@@ -235,7 +235,7 @@ export class Applier {
   beginLong(entry: Entry, parts: LongParts): LongEntry {
     const { backend, store } = this.#state;
     const { answerBytesMax = limits.answerBytesMax } = this.#options;
-    const request = requestIn(entry);
+    const request = decodeRequest(entry);
     assert(typeof request !== 'string' && backend.beginLongWrite !== undefined, 'it can be sliced');
     checkFollows(entry, this.#applied.index);
     const applied = new AppliedEntry(entry);
@@ -282,7 +282,7 @@ export class Applier {
         this.#refusalOf(context, request, sizeBytes, applied) ??
         (typeof body === 'function'
           ? { kind: 'unread', read: body, revision }
-          : { kind: 'answer', ...answerParts(body), revision });
+          : { kind: 'answer', ...responseParts(body), revision });
     } catch (error) {
       applied.outcome = rejection(context, error);
     }
@@ -308,7 +308,7 @@ export class Applier {
       if (isLong(batch, this.#own, applied)) return undefined;
       this.#applyRequest(batch, this.#own, applied);
     } else {
-      const request = requestIn(entry);
+      const request = decodeRequest(entry);
       if (request === 'v2-write') this.#warnOfV2Write(entry);
       if (typeof request === 'string') return applied;
       if (requestKindOf(request) === undefined) {

@@ -2,7 +2,7 @@ import { emptyBytes } from '../../base/bytes.ts';
 import type { AuthInfo } from '../auth/auth-info.ts';
 import type { AuthStore } from '../auth/auth-store.ts';
 import {
-  type Asking,
+  type AuthContext,
   checkDeleteAllowed,
   checkLeaseWriteAllowed,
   checkPutAllowed,
@@ -30,7 +30,7 @@ export function checkProposer(context: ApplyContext, request: InternalRaftReques
   const { auth } = context.state;
   const info = proposerOf(request);
   if (needsRoot(request)) auth.checkRoot(info);
-  const asking: Asking = {
+  const asking: AuthContext = {
     auth,
     info,
     attachedKeys: (...which) => attachedKeys(context.write.txn, ...which),

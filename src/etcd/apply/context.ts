@@ -1,5 +1,5 @@
 import type { Steps } from '../../base/steps.ts';
-import { answerTooLarge, NoRoomError, StatusError } from '../errors.ts';
+import { MemoryLimitError, responseTooLarge, StatusError } from '../errors.ts';
 import type { RangeQuery } from '../mvcc/read-point.ts';
 import type { RangeResult } from '../mvcc/read-view.ts';
 import type { ReadSteps } from '../mvcc/sliced-read.ts';
@@ -67,7 +67,7 @@ export class ApplyContext {
     this.#answerBytes += bytes;
     if (this.refusal !== undefined) return;
     if (this.#answerBytes > this.#answerBytesMax) {
-      this.refusal = answerTooLarge(this.#answerBytes, this.#answerBytesMax);
+      this.refusal = responseTooLarge(this.#answerBytes, this.#answerBytesMax);
       return;
     }
     try {
@@ -79,6 +79,6 @@ export class ApplyContext {
 
   #refuse(error: unknown): void {
     if (!(error instanceof StatusError)) throw error;
-    this.refusal = error instanceof NoRoomError ? error.wordedFor('write') : error;
+    this.refusal = error instanceof MemoryLimitError ? error.wordedFor('write') : error;
   }
 }

@@ -17,7 +17,7 @@ import {
 import { Reader } from '../proto/wire.ts';
 
 /** A request of etcd's v2 API that leaves the v3 state as it is. */
-export type PassedOver = 'v2-read' | 'v2-write';
+export type IgnoredV2Request = 'v2-read' | 'v2-write';
 
 /** A committed entry that this version cannot apply. Skipping it could make members differ. */
 export class UnreadableEntryError extends Error {
@@ -41,7 +41,7 @@ const secondTag = 0x12;
  * The request in a normal entry that is not empty. etcd 3.5 publishes its members' attributes and
  * the cluster version as v2 requests; they are translated, as etcd 3.6 does.
  */
-export function requestIn(entry: Entry): InternalRaftRequest | PassedOver {
+export function decodeRequest(entry: Entry): InternalRaftRequest | IgnoredV2Request {
   try {
     const v2 = maybeV2Request(entry.data);
     return v2 === undefined ? decodeInternalRaftRequest(entry.data) : translated(v2);
@@ -65,10 +65,10 @@ export function confChangeIn(entry: Entry): ConfChange {
 }
 
 /** For readers that only look ahead or back; undefined for anything but a readable request. */
-export function maybeRequestIn(entry: Entry): InternalRaftRequest | undefined {
+export function maybeDecodeRequest(entry: Entry): InternalRaftRequest | undefined {
   if (entry.type !== EntryType.EntryNormal || entry.data.length === 0) return undefined;
   try {
-    const request = requestIn(entry);
+    const request = decodeRequest(entry);
     return typeof request === 'string' ? undefined : request;
   } catch {
     return undefined;
@@ -94,7 +94,7 @@ function maybeV2Request(data: Uint8Array): V2Request | undefined {
 
 const attributesPath = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 
-function translated({ ID, method, path, val }: V2Request): InternalRaftRequest | PassedOver {
+function translated({ ID, method, path, val }: V2Request): InternalRaftRequest | IgnoredV2Request {
   // A health check of `--enable-v2` is a QGET; SYNC expires v2 keys.
   if (method === 'QGET' || method === 'SYNC') return 'v2-read';
   if (!['PUT', 'POST', 'DELETE'].includes(method)) {

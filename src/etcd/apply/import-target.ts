@@ -7,7 +7,10 @@ import { type IndexUpdate, isTombstoneRecord } from '../mvcc/index-record.ts';
 import { type KeyIndex, markTombstone } from '../mvcc/key-index.ts';
 import { shortKeyBytesMax } from '../mvcc/long-keys.ts';
 
-/** Where an import writes. Keys and values come as places, which saves a view for each. */
+/**
+ * Where an import writes. Keys and values come as offsets into buffers, which saves a view for
+ * each.
+ */
 export interface ImportTarget {
   /** For every bucket but the history and the index. */
   readonly txn: PointTxn;

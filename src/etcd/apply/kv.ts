@@ -40,7 +40,7 @@ export function* applyRange(
 }
 
 /** For a range before a transaction's first change or after its last: both see a whole revision. */
-export function rangeForLater({ write }: ApplyContext, request: RangeRequest): ResponseBody {
+export function deferRange({ write }: ApplyContext, request: RangeRequest): ResponseBody {
   const { revision } = write;
   write.asked.ranges += 1;
   return function* () {

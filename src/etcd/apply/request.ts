@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { emptyBytes } from '../../base/bytes.ts';
 import type { Steps } from '../../base/steps.ts';
 import { atOnce } from '../../base/steps.ts';
-import { moveStorageVersion } from '../membership/storage-version.ts';
+import { updateStorageVersion } from '../membership/storage-version.ts';
 import type { CompactionJob } from '../mvcc/compaction.ts';
 import type { Write } from '../mvcc/key-visit-estimator.ts';
 import type { InternalRaftRequest } from '../proto/generated/etcdserverpb.ts';
@@ -74,7 +74,7 @@ function applyClusterRequest(context: ApplyContext, request: InternalRaftRequest
   const { txn } = context.write;
   if (request.clusterVersionSet !== undefined) {
     const { ver } = request.clusterVersionSet;
-    moveStorageVersion(txn, membership.setClusterVersion(txn, ver));
+    updateStorageVersion(txn, membership.setClusterVersion(txn, ver));
     return { body: emptyBytes, clusterVersionChanged: true };
   }
   if (request.clusterMemberAttrSet !== undefined) {

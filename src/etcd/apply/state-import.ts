@@ -11,7 +11,7 @@ import { KeyIndex } from '../mvcc/key-index.ts';
 import { KeyValueOffsets } from '../mvcc/key-value.ts';
 import { historyKey, parseEtcdRevisionKey, writeHistoryKey } from '../mvcc/revision.ts';
 import { type ImportTarget, SeenKeys, TxnTarget } from './import-target.ts';
-import { hasNames, sameBuckets } from './state-transfer.ts';
+import { isKeyedByName, verbatimBuckets } from './state-transfer.ts';
 
 /** etcd's buckets, read from a bbolt file. */
 export interface BucketImport {
@@ -70,7 +70,7 @@ export class Importer {
     assert(isEmpty, 'buckets are imported into an empty backend');
     this.index = empty.read((txn) => new KeyIndex(txn));
     this.#source = source;
-    this.#names = source.buckets().filter((name) => ['key', ...sameBuckets].includes(name));
+    this.#names = source.buckets().filter((name) => ['key', ...verbatimBuckets].includes(name));
   }
 
   get isDone(): boolean {
@@ -154,5 +154,5 @@ export class Importer {
 function putPlain({ txn }: ImportTarget, bucket: Bucket, entry: PlacedCursor): void {
   const key = entry.bytes.subarray(entry.keyStart, entry.valueStart);
   const value = entry.bytes.subarray(entry.valueStart, entry.end);
-  txn.put(bucket, hasNames(bucket) ? authRecordKey(key) : key, value);
+  txn.put(bucket, isKeyedByName(bucket) ? authRecordKey(key) : key, value);
 }

@@ -23,7 +23,7 @@ export type BucketExport = {
 };
 
 /** Buckets that are the same here and in etcd; the tenth, `key`, is made from `history`. */
-export const sameBuckets: readonly Bucket[] = [
+export const verbatimBuckets: readonly Bucket[] = [
   'alarm',
   'auth',
   'authRoles',
@@ -44,7 +44,7 @@ const firstAuthRevision = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1);
  * used.
  */
 export function exportBuckets(txn: ReadTxn): BucketExport {
-  const buckets = sameBuckets.map((name) => ({
+  const buckets = verbatimBuckets.map((name) => ({
     name: name as string,
     entries: () => entriesOf(txn, name),
   }));
@@ -143,11 +143,13 @@ class KeyBucketCursor implements Cursor {
 
 function entriesOf(txn: ReadTxn, bucket: Bucket): Iterable<Entry> {
   if (bucket === 'auth') return exportAuth(txn);
-  return hasNames(bucket) ? authRecords(txn, bucket) : txn.range(bucket, emptyBytes, undefined);
+  return isKeyedByName(bucket)
+    ? authRecords(txn, bucket)
+    : txn.range(bucket, emptyBytes, undefined);
 }
 
 /** True for buckets keyed by names, which can exceed the backend's key length. */
-export function hasNames(bucket: Bucket): bucket is 'authUsers' | 'authRoles' {
+export function isKeyedByName(bucket: Bucket): bucket is 'authUsers' | 'authRoles' {
   return bucket === 'authUsers' || bucket === 'authRoles';
 }
 

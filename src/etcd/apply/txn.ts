@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts';
 import { compareBytes, emptyBytes } from '../../base/bytes.ts';
 import type { Steps } from '../../base/steps.ts';
 import { limits } from '../config/limits.ts';
-import { answerTooLarge, EtcdError } from '../errors.ts';
+import { EtcdError, responseTooLarge } from '../errors.ts';
 import { compareHolds } from '../mvcc/compare.ts';
 import type { LiveKey } from '../mvcc/index-record.ts';
 import { parseKeyValue } from '../mvcc/key-value.ts';
@@ -16,7 +16,7 @@ import type {
 } from '../proto/generated/etcdserverpb.ts';
 import { type OpResponse, OpTag, txnResponse } from '../proto/kv-response.ts';
 import type { ApplyContext, ResponseBody } from './context.ts';
-import { applyDeleteRange, applyPut, applyRange, checkPut, rangeForLater } from './kv.ts';
+import { applyDeleteRange, applyPut, applyRange, checkPut, deferRange } from './kv.ts';
 
 /** The branch a transaction takes, and the paths of its nested transactions in order. */
 type Path = {
@@ -143,7 +143,7 @@ function* runPath(
     } else if (requestRange !== undefined) {
       const isLater = context.mayReadLater && !(write.hasChanged && isBeforeWrite);
       const body = isLater
-        ? rangeForLater(context, requestRange)
+        ? deferRange(context, requestRange)
         : yield* applyRange(context, requestRange, 'in-txn');
       responses.push({ tag: OpTag.range, body });
     } else if (requestPut !== undefined) {
@@ -177,7 +177,7 @@ function responseOf(
     for (const response of responses) {
       const body = typeof response.body === 'function' ? yield* response.body() : response.body;
       bytes += body.length;
-      if (bytes > limits.answerBytesMax) throw answerTooLarge(bytes, limits.answerBytesMax);
+      if (bytes > limits.answerBytesMax) throw responseTooLarge(bytes, limits.answerBytesMax);
       read.push({ tag: response.tag, body });
     }
     return txnResponse(succeeded, read, isNested);

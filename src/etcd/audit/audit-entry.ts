@@ -1,7 +1,7 @@
-/** Decides which calls the audit log has, and what it says of them. */
+/** Decides which calls are audited, and builds their log entries. */
 import { messageOf } from '../../base/error-text.ts';
 import { isWrite, type KeyOperation, numberIn } from '../calls/key-operations.ts';
-import { nameBytesMax, shownKey, shownName } from '../calls/names.ts';
+import { escapedKey, escapedName, nameBytesMax } from '../calls/names.ts';
 import type { EndedCall } from '../calls/observer.ts';
 import { Code, EtcdError, isEtcdError, StatusError } from '../errors.ts';
 import type { methods } from '../proto/generated/descriptors.ts';
@@ -35,9 +35,9 @@ const urlsMax = 8;
 const DELETED_TAG = 0x10;
 
 const nothing = (): object => ({});
-const user = ({ name }: { readonly name: string }): object => ({ user: shownName(name) });
+const user = ({ name }: { readonly name: string }): object => ({ user: escapedName(name) });
 const member = ({ ID }: { readonly ID: bigint }): object => ({ member: formatId(ID) });
-const urls = (all: readonly string[]): string[] => all.slice(0, urlsMax).map(shownName);
+const urls = (all: readonly string[]): string[] => all.slice(0, urlsMax).map(escapedName);
 
 /**
  * The fields that are logged of each method without keys; a `read` is logged only if it is refused.
@@ -63,22 +63,22 @@ const targets: {
   UserAdd: user,
   UserDelete: user,
   UserChangePassword: user,
-  UserGrantRole: (asked) => ({ user: shownName(asked.user), role: shownName(asked.role) }),
-  UserRevokeRole: (asked) => ({ ...user(asked), role: shownName(asked.role) }),
+  UserGrantRole: (asked) => ({ user: escapedName(asked.user), role: escapedName(asked.role) }),
+  UserRevokeRole: (asked) => ({ ...user(asked), role: escapedName(asked.role) }),
   UserGet: 'read',
   UserList: 'read',
-  RoleAdd: ({ name }) => ({ role: shownName(name) }),
-  RoleDelete: ({ role }) => ({ role: shownName(role) }),
+  RoleAdd: ({ name }) => ({ role: escapedName(name) }),
+  RoleDelete: ({ role }) => ({ role: escapedName(role) }),
   RoleGrantPermission: ({ name, perm }) => ({
-    role: shownName(name),
+    role: escapedName(name),
     permission: perm && ['read', 'write', 'readwrite'][perm.permType],
-    key: perm && shownName(perm.key),
-    rangeEnd: perm && shownName(perm.rangeEnd),
+    key: perm && escapedName(perm.key),
+    rangeEnd: perm && escapedName(perm.rangeEnd),
   }),
   RoleRevokePermission: ({ role, key, rangeEnd }) => ({
-    role: shownName(role),
-    key: shownName(key),
-    rangeEnd: shownName(rangeEnd),
+    role: escapedName(role),
+    key: escapedName(key),
+    rangeEnd: escapedName(rangeEnd),
   }),
   RoleGet: 'read',
   RoleList: 'read',
@@ -95,7 +95,7 @@ const targets: {
   Defragment: nothing,
   Downgrade: ({ action, version }) => ({
     action: ['validate', 'enable', 'cancel'][action],
-    version: shownName(version),
+    version: escapedName(version),
   }),
   MoveLeader: ({ targetID }) => member({ ID: targetID }),
   // It changes nothing, but takes away a copy of everything.
@@ -125,7 +125,7 @@ export function auditEntry(call: EndedCall): AuditEntry | undefined {
     via: call.viaGateway ? 'http' : 'grpc',
     method,
     outcome,
-    error: error === undefined ? undefined : shownName(messageOf(error)),
+    error: error === undefined ? undefined : escapedName(messageOf(error)),
     revision: call.revision || undefined,
     target: row === 'read' ? undefined : row(request as never, response),
     keys:
@@ -161,8 +161,8 @@ function keyEntries(operations: readonly KeyOperation[], bytesMax: number): obje
 function keyEntry({ kind, key, rangeEnd, lease }: KeyOperation, keyBytesMax: number): object {
   return {
     op: kind,
-    key: shownKey(key, keyBytesMax),
-    rangeEnd: rangeEnd === '' ? undefined : shownKey(rangeEnd, keyBytesMax),
+    key: escapedKey(key, keyBytesMax),
+    rangeEnd: rangeEnd === '' ? undefined : escapedKey(rangeEnd, keyBytesMax),
     lease: lease === 0n ? undefined : formatPaddedId(lease),
   };
 }

@@ -28,8 +28,8 @@ const closeMs = 2_000;
  * too far behind, lines are dropped, and one line in their place says how many. A crash loses the
  * lines that were still waiting.
  *
- * A rejected request needs no rights, so its line counts against its caller's quota. Otherwise a
- * stranger could rotate every other line out of the files.
+ * A rejected request needs no rights, so its line counts against its caller's quota. Otherwise an
+ * unauthenticated client could rotate every other line out of the files.
  */
 export class AuditLog implements CallObserver {
   readonly #parts: AuditParts;

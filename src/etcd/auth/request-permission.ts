@@ -19,13 +19,13 @@ export type AttachedKeys = (
 /**
  * The caller and the rules to check. Checks throw UserEmpty, AuthOldRevision or PermissionDenied.
  */
-export type Asking = {
+export type AuthContext = {
   readonly auth: AuthStore;
   readonly info: AuthInfo;
   readonly attachedKeys: AttachedKeys;
 };
 
-export function checkRangeAllowed({ auth, info }: Asking, request: RangeRequest): void {
+export function checkRangeAllowed({ auth, info }: AuthContext, request: RangeRequest): void {
   auth.checkPermitted(info, 'read', request.key, request.rangeEnd);
 }
 
@@ -33,20 +33,20 @@ export function checkRangeAllowed({ auth, info }: Asking, request: RangeRequest)
  * Attaching a key to a lease requires write permission for all of the lease's keys, because they
  * are deleted together when it ends.
  */
-export function checkPutAllowed(asking: Asking, request: PutRequest): void {
+export function checkPutAllowed(asking: AuthContext, request: PutRequest): void {
   const { auth, info } = asking;
   auth.checkPermitted(info, 'write', request.key, emptyBytes);
   checkLeaseWriteAllowed(asking, request.lease);
   if (request.prevKv) auth.checkPermitted(info, 'read', request.key, emptyBytes);
 }
 
-export function checkDeleteAllowed({ auth, info }: Asking, request: DeleteRangeRequest): void {
+export function checkDeleteAllowed({ auth, info }: AuthContext, request: DeleteRangeRequest): void {
   auth.checkPermitted(info, 'write', request.key, request.rangeEnd);
   if (request.prevKv) auth.checkPermitted(info, 'read', request.key, request.rangeEnd);
 }
 
 /** Checks both branches and all nested transactions, regardless of which will run. */
-export function checkTxnAllowed(asking: Asking, request: TxnRequest): void {
+export function checkTxnAllowed(asking: AuthContext, request: TxnRequest): void {
   for (const { key, rangeEnd } of request.compare) {
     asking.auth.checkPermitted(asking.info, 'read', key, rangeEnd);
   }
@@ -54,7 +54,7 @@ export function checkTxnAllowed(asking: Asking, request: TxnRequest): void {
   for (const op of request.failure) checkOpAllowed(asking, op);
 }
 
-export function checkOpAllowed(asking: Asking, op: Partial<RequestOp>): void {
+export function checkOpAllowed(asking: AuthContext, op: Partial<RequestOp>): void {
   if (op.requestRange !== undefined) checkRangeAllowed(asking, op.requestRange);
   else if (op.requestPut !== undefined) checkPutAllowed(asking, op.requestPut);
   else if (op.requestDeleteRange !== undefined) checkDeleteAllowed(asking, op.requestDeleteRange);
@@ -62,17 +62,17 @@ export function checkOpAllowed(asking: Asking, op: Partial<RequestOp>): void {
 }
 
 /** Checks permission to revoke or renew a lease. */
-export function checkLeaseWriteAllowed(asking: Asking, lease: bigint): void {
+export function checkLeaseWriteAllowed(asking: AuthContext, lease: bigint): void {
   checkAttachedKeys(asking, lease, 'write');
 }
 
 /** Checks permission to list a lease's keys. */
-export function checkLeaseReadAllowed(asking: Asking, lease: bigint): void {
+export function checkLeaseReadAllowed(asking: AuthContext, lease: bigint): void {
   checkAttachedKeys(asking, lease, 'read');
 }
 
 /** Checks one key of each permitted range, so the cost does not grow with the lease. */
-function checkAttachedKeys(asking: Asking, lease: bigint, type: 'read' | 'write'): void {
+function checkAttachedKeys(asking: AuthContext, lease: bigint, type: 'read' | 'write'): void {
   const { auth, info, attachedKeys } = asking;
   if (lease === 0n || auth.isRoot(info)) return;
   for (let from: Uint8Array | undefined = emptyBytes; from !== undefined; ) {

@@ -2,7 +2,7 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Log } from '../../base/log.ts';
-import { maybeRequestIn } from '../apply/entry-request.ts';
+import { maybeDecodeRequest } from '../apply/entry-request.ts';
 import { type Disk, readWholeFile, replaceFile } from '../io/disk.ts';
 import { type Entry, EntryType } from '../proto/generated/raftpb.ts';
 import { type RequestKind, requestKindOf } from '../proto/request-kind.ts';
@@ -123,7 +123,7 @@ const writes: readonly (RequestKind | undefined)[] = [
 
 function isWrite(entry: Entry): boolean {
   if (entry.type !== EntryType.EntryNormal) return true;
-  return writes.includes(requestKindOf(maybeRequestIn(entry) ?? {}));
+  return writes.includes(requestKindOf(maybeDecodeRequest(entry) ?? {}));
 }
 
 async function filesOf(disk: Disk, member: string): Promise<string> {

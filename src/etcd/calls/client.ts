@@ -1,4 +1,4 @@
-import { shownName } from './names.ts';
+import { escapedName } from './names.ts';
 
 /** The sender of a call. All of it is safe to show. */
 export type Client = {
@@ -11,7 +11,7 @@ export type Client = {
 };
 
 export function clientOf(username: string | undefined, address = 'unix'): Client {
-  const user = shownName(username ?? '');
+  const user = escapedName(username ?? '');
   const host = address.replace(/:\d+$/, '');
   return { user, address, name: user === '' ? host : `${user}@${host}` };
 }

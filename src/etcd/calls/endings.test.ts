@@ -4,11 +4,11 @@ import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { ended } from '../../../test/support/member/ended.ts';
 import { type LogFields, silentLog } from '../../base/log.ts';
 import {
-  answerTooLarge,
   Code,
   EtcdError,
   LoadingError,
-  NoRoomError,
+  MemoryLimitError,
+  responseTooLarge,
   StatusError,
 } from '../errors.ts';
 import { Endings, endedFor } from './endings.ts';
@@ -37,8 +37,8 @@ test("a call's error is reported only if the member chose it", () => {
     [inLock(new EtcdError('Timeout')), 'request-timeout'],
     [new EtcdError('NoLeader'), 'no-leader'],
     [new LoadingError(), 'loading-snapshot'],
-    [new NoRoomError(1, 1), 'response-too-large'],
-    [answerTooLarge(2, 1), 'response-too-large'],
+    [new MemoryLimitError(1, 1), 'response-too-large'],
+    [responseTooLarge(2, 1), 'response-too-large'],
     [new EtcdError('PermissionDenied'), undefined],
     [new EtcdError('NoSpace'), undefined],
     [new EtcdError('Canceled'), undefined],

@@ -3,13 +3,13 @@ import { type Log, type LogFields, silentLog } from '../../base/log.ts';
 import { Code, isEtcdError, LoadingError, StatusError } from '../errors.ts';
 import { type EndingReason, endingRows } from './ending-reasons.ts';
 
-/** Any stranger can cause these lines, so each reason gets only a few in a period. */
+/** Unauthenticated clients can cause these lines, so they are rate-limited for each reason. */
 const PERIOD_MS = 10_000;
 const LINES_MAX = 3;
 
 type Period = { readonly startMs: number; lines: number; unlogged: number };
 
-/** Counts and logs what a member ends by its own choice; ending-reasons.ts has the reasons. */
+/** Counts and logs the connections and calls that the member itself ends (ending-reasons.ts). */
 export class Endings {
   /** For the metric. It has every reason from the start, so that the first one shows as a rise. */
   readonly totals = Object.fromEntries(

@@ -8,7 +8,7 @@ import type {
   TxnRequest,
 } from '../proto/generated/etcdserverpb.ts';
 import { OpTag } from '../proto/kv-response.ts';
-import { keptKey } from './names.ts';
+import { truncatedKey } from './names.ts';
 
 export type KeyOperation = {
   readonly kind: 'range' | 'put' | 'delete' | 'compare';
@@ -73,11 +73,23 @@ function collect(txn: Branches, response: Uint8Array | undefined, found: KeyOper
 }
 
 function put({ key, value, lease }: PutRequest): KeyOperation {
-  return { kind: 'put', key: keptKey(key), rangeEnd: '', bytes: key.length + value.length, lease };
+  return {
+    kind: 'put',
+    key: truncatedKey(key),
+    rangeEnd: '',
+    bytes: key.length + value.length,
+    lease,
+  };
 }
 
 function over(kind: KeyOperation['kind'], { key, rangeEnd }: Keys): KeyOperation {
-  return { kind, key: keptKey(key), rangeEnd: keptKey(rangeEnd), bytes: key.length, lease: 0n };
+  return {
+    kind,
+    key: truncatedKey(key),
+    rangeEnd: truncatedKey(rangeEnd),
+    bytes: key.length,
+    lease: 0n,
+  };
 }
 
 function branches({ compare, success, failure }: TxnRequest): Branches {

@@ -44,7 +44,7 @@ export function readAuthSettings(settings: Settings): Parsed<AuthSettings> {
 }
 
 /** etcd's warnings for settings that it accepts anyway. */
-export function authAdvice(settings: Settings): readonly string[] {
+export function authWarnings(settings: Settings): readonly string[] {
   const advice: string[] = [];
   const cost = settings.number('bcrypt-cost');
   if (!isCost(cost)) {

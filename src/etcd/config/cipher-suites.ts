@@ -55,7 +55,7 @@ export function cipherSuitesProblem(chosen: readonly string[]): string | undefin
   return unknown && `unexpected TLS cipher suite ${JSON.stringify(unknown)}`;
 }
 
-export function cipherSuitesAdvice(chosen: readonly string[]): readonly string[] {
+export function cipherSuitesWarnings(chosen: readonly string[]): readonly string[] {
   const left = chosen.filter((name) => broken.has(name));
   if (left.length === 0) return [];
   return [`--cipher-suites: ${left.join(', ')} can be broken and will not be offered`];

@@ -1,8 +1,14 @@
 import { mergeGates, parseGates } from './feature-gates.ts';
-import { type FileKey, type FileKeys, fileKeys, goPlace, placeOfSetting } from './file-keys.ts';
+import { type FileKey, type FileKeys, fileKeyOfSetting, fileKeys, goStruct } from './file-keys.ts';
 import { kindOf, mismatch, typeProblem, valueFor } from './file-types.ts';
 import type { Flag } from './flag.ts';
-import { currentName, experimentalGates, type FlagRefusal, notYet, oldPrefix } from './flags.ts';
+import {
+  currentName,
+  experimentalGates,
+  type FlagRefusal,
+  oldPrefix,
+  unsupportedSetting,
+} from './flags.ts';
 import { type Parsed, parsed, refused } from './go-values.ts';
 import { parseGoYaml } from './go-yaml.ts';
 import { ignoredWarning } from './ignored-flags.ts';
@@ -70,7 +76,7 @@ class FileReader {
       if (value === null) continue;
       if (known !== undefined) this.#readKnown(known, value, place, goType);
       else if (outer.length > 0 || !this.#readOld(key, value, goType)) {
-        const right = placeOfSetting(key);
+        const right = fileKeyOfSetting(key);
         const hint = right === undefined ? '' : `; the setting is ${right}`;
         const ignored = `${place.join('.')} in ${this.#path} is not a setting and is ignored`;
         this.#warnings.push(`${ignored}${hint}`);
@@ -79,7 +85,7 @@ class FileReader {
   }
 
   #readKnown(known: FileKey, value: unknown, place: readonly string[], goType: string): void {
-    const goField = `${goType.replace(/^.*\./, '')}.${goPlace(place[0] ?? '')}.${place.join('.')}`;
+    const goField = `${goType.replace(/^.*\./, '')}.${goStruct(place[0] ?? '')}.${place.join('.')}`;
     switch (known.kind) {
       case 'setting': {
         const flag = settingsByName.get(known.name);
@@ -96,7 +102,8 @@ class FileReader {
         } else this.#refuse({ exitCode: 1, message: mismatch(value, goField, known.goType) });
         return;
       case 'missing':
-        if (asksForSomething(value)) this.#refuse(notYet(`${place.join('.')} in ${this.#path}`));
+        if (asksForSomething(value))
+          this.#refuse(unsupportedSetting(`${place.join('.')} in ${this.#path}`));
         return;
       case 'always':
         return;

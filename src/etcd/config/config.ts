@@ -1,6 +1,6 @@
 import { adjustNumbers } from './adjusted-numbers.ts';
 import { type AuditSettings, readAuditSettings } from './audit-settings.ts';
-import { type AuthSettings, authAdvice, readAuthSettings } from './auth-settings.ts';
+import { type AuthSettings, authWarnings, readAuthSettings } from './auth-settings.ts';
 import { advertiseDefaultHost } from './default-host.ts';
 import {
   type DiscoverySettings,
@@ -18,8 +18,8 @@ import {
   listenerProblem,
   readSecurity,
   type Security,
-  securityAdvice,
   securityProblem,
+  securityWarnings,
 } from './tls-settings.ts';
 import { readTracing, type TracingSettings, tracingProblem } from './tracing-settings.ts';
 import {
@@ -146,7 +146,7 @@ export type ConfigRead =
   | { readonly kind: 'refused'; readonly exitCode: 1 | 2; readonly message: string };
 
 /** The inputs to a configuration other than its settings. */
-export type Surroundings = {
+export type ConfigInputs = {
   readonly argv: readonly string[];
   /** DNS servers to use instead of the system's, for tests and unusual networks. */
   readonly dnsServers: readonly string[];
@@ -168,7 +168,7 @@ export function peerDialTimeoutMs(config: Config): number {
 export function buildConfig(
   settings: Settings,
   source: 'flags' | 'file',
-  surroundings: Surroundings,
+  surroundings: ConfigInputs,
 ): ConfigRead {
   const fatal = (message: string): ConfigRead => ({ kind: 'refused', exitCode: 1, message });
   const levelProblem = logLevelProblem(settings);
@@ -330,7 +330,7 @@ function freeze(
   autoCompaction: AutoCompaction,
   auth: AuthSettings,
   initialCluster: readonly NamedPeerUrls[],
-  { argv, dnsServers }: Surroundings,
+  { argv, dnsServers }: ConfigInputs,
 ): Config {
   const heartbeatIntervalMs = settings.number('heartbeat-interval');
   const electionTimeoutMs = settings.number('election-timeout');
@@ -467,7 +467,7 @@ function advise(settings: Settings, config: Config): readonly string[] {
       'Detected that checkpointing is enabled without persistence. Consider enabling feature gate LeaseCheckpointPersist',
     );
   }
-  return [...warnings, ...securityAdvice(settings), ...authAdvice(settings)];
+  return [...warnings, ...securityWarnings(settings), ...authWarnings(settings)];
 }
 
 /** A negative limit means none. */

@@ -44,7 +44,7 @@ const commandLineOnly: ReadonlySet<string> = new Set([
 ]);
 
 /** The Go struct that etcd's errors name for a key. */
-export function goPlace(key: string): 'Config' | 'configJSON' {
+export function goStruct(key: string): 'Config' | 'configJSON' {
   return textKeys.has(key) ? 'configJSON' : 'Config';
 }
 
@@ -141,10 +141,10 @@ export const fileKeys: FileKeys = new Map<string, FileKey>([
  * Finds a flag's key in the file, for hints. A common mistake is `peer-client-cert-auth` in the
  * peer section, where it is ignored and leaves peers unauthenticated.
  */
-export function placeOfSetting(flag: string, keys: FileKeys = fileKeys): string | undefined {
+export function fileKeyOfSetting(flag: string, keys: FileKeys = fileKeys): string | undefined {
   for (const [key, known] of keys) {
     if (known.kind === 'setting' && known.name === flag) return key;
-    const inner = known.kind === 'section' ? placeOfSetting(flag, known.keys) : undefined;
+    const inner = known.kind === 'section' ? fileKeyOfSetting(flag, known.keys) : undefined;
     if (inner !== undefined) return `${key}.${inner}`;
   }
   return undefined;

@@ -172,7 +172,7 @@ export function environmentName(flagName: string): string {
 }
 
 /** A setting that etcd has and we do not. `from` is how the user spelled it. */
-export function notYet(from: string): FlagRefusal {
+export function unsupportedSetting(from: string): FlagRefusal {
   return {
     exitCode: 2,
     message: `${from} is a setting of etcd that this server does not have yet`,

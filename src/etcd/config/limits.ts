@@ -85,7 +85,7 @@ export const limits = Object.freeze({
     /** The event loop sends all that they read, and cannot keep up with more. */
     countMax: 3,
     /** Tasks that take turns on one thread. */
-    seatsMax: 4,
+    slotsMax: 4,
     /** A thread's heap, code and kept pages, and the share of the account that all may take. */
     bytes: 24 * 1024 * 1024,
     accountShare: 1 / 12,

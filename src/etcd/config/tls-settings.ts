@@ -1,4 +1,4 @@
-import { cipherSuites, cipherSuitesAdvice, cipherSuitesProblem } from './cipher-suites.ts';
+import { cipherSuites, cipherSuitesProblem, cipherSuitesWarnings } from './cipher-suites.ts';
 import { clientCommonNames, type Settings } from './settings.ts';
 import { isSecured, type MemberUrl } from './urls.ts';
 
@@ -104,8 +104,8 @@ export function readSecurity(settings: Settings): Security {
 }
 
 /** etcd's warnings for security settings that will have no effect. */
-export function securityAdvice(settings: Settings): readonly string[] {
-  const advice = [...cipherSuitesAdvice(filled(settings.list('cipher-suites')))];
+export function securityWarnings(settings: Settings): readonly string[] {
+  const advice = [...cipherSuitesWarnings(filled(settings.list('cipher-suites')))];
   if (settings.flag('auto-tls') && hasPair(settings, '')) {
     advice.push('ignoring client auto TLS since certs given');
   }

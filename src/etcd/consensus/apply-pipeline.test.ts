@@ -60,8 +60,8 @@ function setUp(results: readonly AppliedEntry[] | Error) {
     state: { loading: undefined, current: { applier, store: { currentRevision: 4 } } as OpenState },
     proposals,
     hub: {
-      foresee: () => {},
-      publishForeseen: () => {},
+      prepare: () => {},
+      publishPrepared: () => {},
       publish: (changes) => void done.push(`publish ${changes.map(({ main }) => main).join()}`),
     },
     policy: { applied: () => {} },

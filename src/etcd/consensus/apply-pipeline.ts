@@ -2,11 +2,11 @@ import type { Clock } from '../../base/clock.ts';
 import type { Turns } from '../../base/end-of-turn.ts';
 import type { AppliedEntry, Outcome, OwnRequest } from '../apply/applier.ts';
 import { limits } from '../config/limits.ts';
-import { EtcdError, isEtcdError, NoRoomError } from '../errors.ts';
+import { EtcdError, isEtcdError, MemoryLimitError } from '../errors.ts';
 import type { Change } from '../mvcc/store.ts';
 import type { AlarmRequest } from '../proto/generated/etcdserverpb.ts';
 import type { ConfChange, Entry } from '../proto/generated/raftpb.ts';
-import { answerParts } from '../proto/kv-response.ts';
+import { responseParts } from '../proto/kv-response.ts';
 import { requestKindOf } from '../proto/request-kind.ts';
 import { unrefusableJob } from '../sharing/job.ts';
 import type { Scheduler } from '../sharing/scheduler.ts';
@@ -33,7 +33,7 @@ type PipelineOptions = {
   readonly owner: PipelineOwner;
   readonly state: Pick<LiveState, 'current' | 'loading'>;
   readonly proposals: Proposals;
-  readonly hub: Pick<WatchHub, 'publish' | 'foresee' | 'publishForeseen'>;
+  readonly hub: Pick<WatchHub, 'publish' | 'prepare' | 'publishPrepared'>;
   readonly policy: Pick<SnapshotPolicy, 'applied'>;
   readonly clock: Clock;
   readonly turns: Pick<Turns, 'yieldToLoop'>;
@@ -102,7 +102,7 @@ export class ApplyPipeline implements StateMachine {
       nowMs,
       timing,
       changesMax: sliceKeysMax,
-      spilled: (changes) => hub.foresee(changes),
+      spilled: (changes) => hub.prepare(changes),
     });
     const what = `entry ${entry.index} (${requestKindOf(long.request)})`;
     const job = unrefusableJob(what, proposals.applying(long.requestId));
@@ -136,7 +136,7 @@ export class ApplyPipeline implements StateMachine {
       this.#finish(entry);
       for (const change of entry.changes) changes.push(change);
     }
-    if (applied[0]?.hasSpilled === true) hub.publishForeseen(store.currentRevision);
+    if (applied[0]?.hasSpilled === true) hub.publishPrepared(store.currentRevision);
     else if (changes.length > 0) hub.publish(changes, store.currentRevision);
     policy.applied(applier.appliedIndex, sumOfBytes(entries.slice(0, applied.length)));
   }
@@ -161,7 +161,7 @@ export class ApplyPipeline implements StateMachine {
     const job = unrefusableJob(`the response of entry ${index}`, caller.client);
     caller.waitsFor(job);
     state.current.store.readAnswer(read, job).then(
-      (body) => caller.answered({ ...answerParts(body), revision }),
+      (body) => caller.answered({ ...responseParts(body), revision }),
       (error: unknown) => caller.failed(afterWrite(error)),
     );
   }
@@ -187,6 +187,6 @@ export class ApplyPipeline implements StateMachine {
 
 /** The client must not take the failure of a read for a refusal of its write. */
 function afterWrite(error: unknown): unknown {
-  if (error instanceof NoRoomError) return error.wordedFor('write');
+  if (error instanceof MemoryLimitError) return error.wordedFor('write');
   return isEtcdError(error, 'RequestTooManyRequests') ? new EtcdError('Timeout') : error;
 }

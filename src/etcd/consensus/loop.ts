@@ -656,12 +656,12 @@ export class ConsensusLoop implements Consensus {
    */
   #scheduleCommitBroadcast(): void {
     const { raft, clock } = this.#options;
-    if (this.#commitBroadcastScheduled || !raft.commitIsUntold) return;
+    if (this.#commitBroadcastScheduled || !raft.hasUnsentCommit) return;
     this.#commitBroadcastScheduled = true;
     const index = raft.commitIndex;
     void clock.after(limits.raftCommitNewsMs).then(() => {
       this.#commitBroadcastScheduled = false;
-      this.#handIn(() => raft.tellCommit(index));
+      this.#handIn(() => raft.sendCommit(index));
     });
   }
 

@@ -13,7 +13,7 @@ import { historyKey, historyKeyBytes, mainOf, type Revision, subOf } from '../mv
 import { versionAt } from '../mvcc/version-walk.ts';
 import { type Findings, printable } from './findings.ts';
 
-export type KeysFigures = {
+export type KeyStats = {
   readonly keys: number;
   readonly deletedKeys: number;
   readonly revisions: number;
@@ -39,7 +39,7 @@ export function checkKeys(
   compactRevision: number,
   findings: Findings,
   progress: Progress,
-): KeysFigures {
+): KeyStats {
   return new KeysCheck(reads, compactRevision, findings, progress).run();
 }
 
@@ -65,7 +65,7 @@ class KeysCheck {
     this.#mayHoldOrphans = !findings.isDamaged && mayHoldOrphans(reads);
   }
 
-  run(): KeysFigures {
+  run(): KeyStats {
     const { keys, deletedKeys } = this.#checkIndex();
     const { revisions, lastRevision } = this.#checkHistory();
     this.#checkTombstones();

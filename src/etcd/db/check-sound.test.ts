@@ -21,12 +21,12 @@ import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts
 import { encodeKeyValue } from '../proto/generated/mvccpb.ts';
 import { Wal } from '../wal/wal.ts';
 import { checkDir } from './check.ts';
-import { checkTables, type TablesFigures } from './check-tables.ts';
+import { checkTables, type TableStats } from './check-tables.ts';
 import { Findings } from './findings.ts';
 
 type Buckets = Readonly<Record<string, readonly Entry[]>>;
 
-function assertSound(backend: Backend): TablesFigures {
+function assertSound(backend: Backend): TableStats {
   const findings = new Findings();
   const figures = backend.read((txn) => checkTables(txn, findings, noProgress));
   assert.deepEqual(findings.described, []);

@@ -14,11 +14,11 @@ import { decodeRole, decodeUser } from '../proto/generated/authpb.ts';
 import { decodeAlarmMember } from '../proto/generated/etcdserverpb.ts';
 import { decodeLease } from '../proto/generated/leasepb.ts';
 import { formatId } from '../proto/ids.ts';
-import { checkKeys, type KeysFigures } from './check-keys.ts';
+import { checkKeys, type KeyStats } from './check-keys.ts';
 import { type Findings, printable } from './findings.ts';
 import type { LmdbReads } from './lmdb-reads.ts';
 
-export type TablesFigures = KeysFigures & {
+export type TableStats = KeyStats & {
   readonly compactRevision: number;
   readonly appliedIndex: number;
   readonly appliedTerm: number;
@@ -48,7 +48,7 @@ export function checkLayout(reads: LmdbReads, findings: Findings): void {
  * Cross-checks the contents of all tables, in a file or in memory. Only a state that neither etcd
  * nor its tools can make is damage: a conversion, a restore or a peer may bring any other.
  */
-export function checkTables(reads: ReadTxn, findings: Findings, progress: Progress): TablesFigures {
+export function checkTables(reads: ReadTxn, findings: Findings, progress: Progress): TableStats {
   const compactRevision = checkMarks(reads, findings);
   const keys = checkKeys(reads, compactRevision, findings, progress);
   checkLeases(reads, findings);

@@ -6,7 +6,7 @@ import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { Entry } from '../proto/generated/raftpb.ts';
 import { Wal } from '../wal/wal.ts';
-import { checkAppliedAgainstWal, checkWal, type WalFigures } from './check-wal.ts';
+import { checkAppliedAgainstWal, checkWal, type WalStats } from './check-wal.ts';
 import { Findings } from './findings.ts';
 
 const dir = '/member/wal';
@@ -38,7 +38,7 @@ async function newLog(): Promise<{ disk: MemoryDisk; segments: readonly string[]
   return { disk, segments: segments.map((name) => `${dir}/${name}`) };
 }
 
-async function check(disk: MemoryDisk): Promise<{ findings: Findings; wal: WalFigures }> {
+async function check(disk: MemoryDisk): Promise<{ findings: Findings; wal: WalStats }> {
   const findings = new Findings();
   return { findings, wal: await checkWal(dir, disk, findings) };
 }
@@ -129,7 +129,7 @@ test('a snapshot of the leader counts only once the log goes on from it', async 
   );
 });
 
-const log: WalFigures = {
+const log: WalStats = {
   segments: 1,
   records: 100,
   firstIndex: 21,
@@ -139,7 +139,7 @@ const log: WalFigures = {
   memberId: '1',
 };
 
-const positions: readonly [string, number, Partial<WalFigures>, string][] = [
+const positions: readonly [string, number, Partial<WalStats>, string][] = [
   ['the state is within the log', 40, {}, ''],
   ['the log begins right behind the state', 20, {}, ''],
   ['the log begins later', 19, {}, 'state-log'],

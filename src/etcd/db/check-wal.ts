@@ -7,9 +7,9 @@ import { inspectTail } from '../wal/lost-records.ts';
 import { RecordType } from '../wal/record.ts';
 import { type Segment, segmentsAmong } from '../wal/segment.ts';
 import { SegmentReader } from '../wal/segment-reader.ts';
-import type { Findings, Place } from './findings.ts';
+import type { FindingLocation, Findings } from './findings.ts';
 
-export type WalFigures = {
+export type WalStats = {
   readonly segments: number;
   readonly records: number;
   /** The log is complete from this index on; 0 if it is empty. */
@@ -22,7 +22,7 @@ export type WalFigures = {
 };
 
 /** Reads every segment in order and verifies the checksum chain. */
-export async function checkWal(dir: string, disk: Disk, findings: Findings): Promise<WalFigures> {
+export async function checkWal(dir: string, disk: Disk, findings: Findings): Promise<WalStats> {
   const segments = segmentsAmong(await disk.list(dir));
   const log = new WalCheck(findings);
   if (segments.length === 0) findings.damage('wal', { file: dir }, 'there is no segment');
@@ -79,7 +79,7 @@ async function readSegment(
 
 function describeEnd(
   at: string,
-  place: Place,
+  place: FindingLocation,
   torn: string | undefined,
   loss: string | undefined,
   findings: Findings,
@@ -127,7 +127,7 @@ class WalCheck {
     }
   }
 
-  figures(segments: readonly Segment[]): WalFigures {
+  figures(segments: readonly Segment[]): WalStats {
     this.#dropUnconfirmedSnapshot();
     const markers = this.#markers.filter((index) => index <= this.#commit);
     return {
@@ -202,7 +202,7 @@ class WalCheck {
 /** Checks that the store and the log together cover every entry, without a gap. */
 export function checkAppliedAgainstWal(
   state: { readonly appliedIndex: number; readonly members: readonly string[] },
-  wal: WalFigures,
+  wal: WalStats,
   findings: Findings,
 ): void {
   const { appliedIndex, members } = state;

@@ -7,14 +7,14 @@ import { nodeDisk } from '../io/node-disk.ts';
 import { openBbolt } from '../snap/bbolt-reader.ts';
 import { parseSnapFileBytes } from '../snap/snap-file.ts';
 import { Wal } from '../wal/wal.ts';
-import { checkLayout, checkTables, type TablesFigures } from './check-tables.ts';
-import { checkAppliedAgainstWal, checkWal, type WalFigures } from './check-wal.ts';
+import { checkLayout, checkTables, type TableStats } from './check-tables.ts';
+import { checkAppliedAgainstWal, checkWal, type WalStats } from './check-wal.ts';
 import { type DbCommand, DbRefusal, ExitCode, operand } from './command.ts';
 import { walDirFlag } from './database.ts';
-import { type Finding, Findings, placeText } from './findings.ts';
+import { type Finding, Findings, locationText } from './findings.ts';
 import type { LmdbFile } from './lmdb-file.ts';
 import { LmdbReads } from './lmdb-reads.ts';
-import { checkStructure, type StructureFigures } from './lmdb-structure.ts';
+import { checkStructure, type StructureStats } from './lmdb-structure.ts';
 import type { Result } from './output.ts';
 import {
   type MetaChoice,
@@ -30,9 +30,9 @@ export type CheckReport = {
   readonly file: string;
   readonly metasFrom: 'file' | 'checkpoint';
   readonly transaction: number;
-  readonly structure: StructureFigures | undefined;
-  readonly tables: TablesFigures | undefined;
-  readonly wal: WalFigures | undefined;
+  readonly structure: StructureStats | undefined;
+  readonly tables: TableStats | undefined;
+  readonly wal: WalStats | undefined;
   /** The previous state, if the newest is damaged. Shows whether `revert-meta` would help. */
   readonly previous: { readonly transaction: number; readonly isWhole: boolean } | undefined;
 };
@@ -72,7 +72,7 @@ export async function checkDir(
     } finally {
       file.close();
     }
-    let wal: WalFigures | undefined;
+    let wal: WalStats | undefined;
     if (dir.member !== undefined) {
       wal = await checkLog(dir.member.wal, state, findings);
       if (wal !== undefined && state.tables !== undefined) {
@@ -138,7 +138,7 @@ async function checkLog(
   dir: string,
   { tables }: StateReport,
   findings: Findings,
-): Promise<WalFigures | undefined> {
+): Promise<WalStats | undefined> {
   if (await Wal.exists(dir, nodeDisk)) return await checkWal(dir, nodeDisk, findings);
   const elsewhere = 'if it is elsewhere, --wal-dir says where';
   // A first start makes the store before the log, and may have failed in between.
@@ -259,7 +259,7 @@ function checkText(report: CheckReport, verdict: string): string {
 }
 
 function findingText({ severity, kind, place, message }: Finding): string {
-  return `${severity} ${kind}: ${placeText(place)}: ${message}`;
+  return `${severity} ${kind}: ${locationText(place)}: ${message}`;
 }
 
 function pascal(name: string): string {

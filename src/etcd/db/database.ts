@@ -19,7 +19,7 @@ export type OpenDatabase = {
   readonly sizeBytes: () => number;
 };
 
-export type DataPlace =
+export type DataLocation =
   | { readonly kind: 'file'; readonly path: string }
   | { readonly kind: 'member'; readonly dataDir: string }
   /** A data directory of Go etcd. */
@@ -37,7 +37,7 @@ export async function withDatabase<T>(
   use: (database: OpenDatabase) => T | Promise<T>,
   { needsAll = false }: { readonly needsAll?: boolean } = {},
 ): Promise<T> {
-  const place = await placeOf(operand(call, 0));
+  const place = await locateData(operand(call, 0));
   const walDir = call.flags.text(walDirFlag.name);
   if (place.kind === 'file') return await withFile(place.path, use);
   if (place.kind === 'etcd') {
@@ -54,7 +54,7 @@ export async function withDatabase<T>(
   );
 }
 
-export async function placeOf(path: string): Promise<DataPlace> {
+export async function locateData(path: string): Promise<DataLocation> {
   if (!(await isDirectory(path))) {
     // Scripts for etcd name DATA_DIR/member/snap/db where they mean the member's data.
     const dataDir = await memberOfNotice(path);
@@ -82,7 +82,7 @@ async function memberOfNotice(path: string): Promise<string | undefined> {
 
 /** Explains why a Go etcd's database may be incomplete; undefined if it is complete. */
 async function missingFrom(
-  { dataDir, database }: DataPlace & { readonly kind: 'etcd' },
+  { dataDir, database }: DataLocation & { readonly kind: 'etcd' },
   walDir: string,
 ): Promise<string | undefined> {
   const position = await withBbolt(database, positionOf);
@@ -133,7 +133,7 @@ function sourceOf(file: BboltFile): BboltSource {
   };
 }
 
-/** Throws etcdutl's message if the path is not a file, and ours if it is only our notice. */
+/** Throws etcdutl's message if the path is not a file, and ours if it is only our placeholder. */
 export async function assertFile(path: string): Promise<void> {
   if (!(await nodeDisk.exists(path))) {
     throw new DbRefusal(`open ${path}: no such file or directory`);

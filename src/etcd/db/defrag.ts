@@ -6,8 +6,8 @@ import { nodeDisk } from '../io/node-disk.ts';
 import { LiveState } from '../state/live-state.ts';
 import { systemMachine } from '../state/machine.ts';
 import { type DbCommand, DbRefusal, operand } from './command.ts';
-import { placeOf } from './database.ts';
-import { lockMember, wholeState } from './stopped-member.ts';
+import { locateData } from './database.ts';
+import { loadedStatePath, lockMember } from './stopped-member.ts';
 
 /** docs/adr/0012-defragmentation.md describes the steps, and what a kill leaves at each. */
 export const defragCommand: DbCommand = {
@@ -17,7 +17,7 @@ export const defragCommand: DbCommand = {
   operandCount: 1,
   flags: [],
   run: async (call) => {
-    const place = await placeOf(operand(call, 0));
+    const place = await locateData(operand(call, 0));
     if (place.kind !== 'member') {
       throw new DbRefusal(`${operand(call, 0)} is not a data directory of etcd-ts`);
     }
@@ -44,7 +44,7 @@ export const defragCommand: DbCommand = {
 /** The log is not touched, so the next start replays the same entries as before. */
 async function defragment(dataDir: string): Promise<{ before: number; after: number }> {
   const dir = new DataDir(dataDir, '');
-  await wholeState(dir, nodeDisk);
+  await loadedStatePath(dir, nodeDisk);
   const state = await LiveState.open({
     ...systemMachine,
     dir,

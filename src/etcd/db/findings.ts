@@ -1,5 +1,5 @@
 /** The location of a problem, as far as it is known. */
-export type Place = {
+export type FindingLocation = {
   readonly file?: string;
   readonly page?: number;
   readonly table?: string;
@@ -17,7 +17,7 @@ export type Finding = {
   readonly severity: Severity;
   /** The category by which findings are counted. */
   readonly kind: string;
-  readonly place: Place;
+  readonly place: FindingLocation;
   readonly message: string;
 };
 
@@ -38,12 +38,12 @@ export class Findings {
     return this.described.find(({ severity }) => severity === 'damage') ?? this.described[0];
   }
 
-  damage(kind: string, place: Place, message: string): void {
+  damage(kind: string, place: FindingLocation, message: string): void {
     this.#damages += 1;
     this.#add({ severity: 'damage', kind, place, message });
   }
 
-  waste(kind: string, place: Place, message: string): void {
+  waste(kind: string, place: FindingLocation, message: string): void {
     this.#add({ severity: 'waste', kind, place, message });
   }
 
@@ -54,7 +54,7 @@ export class Findings {
   }
 }
 
-export function placeText({ file, page, table, key }: Place): string {
+export function locationText({ file, page, table, key }: FindingLocation): string {
   const parts = [
     file,
     page === undefined ? undefined : `page ${page}`,

@@ -5,7 +5,7 @@ import { memoryLimit } from '../../base/memory-share.ts';
 import type { Progress } from '../../base/progress.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { openBbolt } from '../snap/bbolt-reader.ts';
-import { checkTrailer, checkTrailerAside, type SnapshotCheck } from '../snap/snapshot-file.ts';
+import { checkTrailer, checkTrailerInWorker, type SnapshotCheck } from '../snap/snapshot-file.ts';
 import { DbRefusal } from './command.ts';
 
 /** A smaller file is hashed before a thread would have started. */
@@ -39,7 +39,7 @@ export async function withHashCheck<T>(
     return await read();
   }
   const stop = new AbortController();
-  const checking = judge(checkTrailerAside(path));
+  const checking = judge(checkTrailerInWorker(path));
   checking.catch((error: unknown) => stop.abort(error));
   try {
     return await read(stop.signal);

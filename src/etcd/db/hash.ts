@@ -1,4 +1,4 @@
-import { hashKvOfBuckets } from './bucket-figures.ts';
+import { hashKvOfBuckets } from './bucket-stats.ts';
 import type { DbCommand } from './command.ts';
 import { walDirFlag, withDatabase } from './database.ts';
 

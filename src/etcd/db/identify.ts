@@ -10,7 +10,7 @@ import { decodeMetadata } from '../proto/generated/etcdserverpb.ts';
 import { formatId } from '../proto/ids.ts';
 import { segmentsAmong } from '../wal/segment.ts';
 import { type DbCall, type DbCommand, DbRefusal, operand, textFlag } from './command.ts';
-import { placeOf, walDirFlag } from './database.ts';
+import { locateData, walDirFlag } from './database.ts';
 import type { Result } from './output.ts';
 import { readTail } from './replay-log.ts';
 import { withStoppedMember } from './stopped-member.ts';
@@ -36,7 +36,7 @@ export const identifyCommand: DbCommand = {
 };
 
 async function identify(call: DbCall): Promise<MemberData> {
-  const place = await placeOf(operand(call, 0));
+  const place = await locateData(operand(call, 0));
   if (place.kind !== 'member')
     throw new DbRefusal(`${operand(call, 0)} is not a data directory of etcd-ts`);
   const [{ dataDir }, walDir] = [place, call.flags.text(walDirFlag.name)];

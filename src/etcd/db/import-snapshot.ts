@@ -5,7 +5,7 @@ import { limits } from '../config/limits.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { clusterIdFor, type Member } from '../membership/member.ts';
 import { Membership } from '../membership/membership.ts';
-import { mendPromotions } from '../membership/roster.ts';
+import { repairPromotions } from '../membership/roster.ts';
 import { encodeMetadata } from '../proto/generated/etcdserverpb.ts';
 import type { ConfState } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
@@ -65,7 +65,7 @@ export async function importSnapshot(source: SnapshotSource, dir: NewDataDir): P
 }
 
 function identify(source: SnapshotSource, backend: LmdbBackend, position: Position): Found {
-  backend.write(mendPromotions);
+  backend.write(repairPromotions);
   const membership = Membership.load(backend.latest);
   const members = membership.members();
   const member = chooseMember(source, members);

@@ -10,7 +10,7 @@ import {
   skipHashCheckFlag,
   textFlag,
 } from './command.ts';
-import { placeOf } from './database.ts';
+import { locateData } from './database.ts';
 import { type Imported, importEtcd } from './import-etcd.ts';
 import { importSnapshot } from './import-snapshot.ts';
 import { NewDataDir } from './new-data-dir.ts';
@@ -67,7 +67,7 @@ export const importCommand: DbCommand = {
 };
 
 async function importerOf(call: DbCall): Promise<(dir: NewDataDir) => Promise<Imported>> {
-  const place = await placeOf(operand(call, 0));
+  const place = await locateData(operand(call, 0));
   const { flags: given, log, progress } = call;
   switch (place.kind) {
     case 'member':

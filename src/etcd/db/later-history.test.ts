@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { etcdRevisionKey, parseEtcdRevisionKey } from '../mvcc/revision.ts';
 import {
   type HistoryChange,
+  HistoryMismatchError,
   type LaterHistory,
-  OtherHistory,
   withLaterHistory,
 } from './later-history.ts';
 
@@ -107,7 +107,7 @@ test('changes of another history are refused, however little they differ', () =>
   ];
   for (const [i, changes] of others.entries()) {
     const history = historyOf(changes, { savedRevision: 5 });
-    assert.throws(() => [...withLaterHistory(snapshot, history)], OtherHistory, String(i));
+    assert.throws(() => [...withLaterHistory(snapshot, history)], HistoryMismatchError, String(i));
   }
 });
 
@@ -118,7 +118,10 @@ test('a partial first revision is compared only on common keys', () => {
   const found = [...withLaterHistory(snapshot, historyOf(some, partial))];
   assert.deepEqual(found, snapshotOf(all, 6));
   const other = [change(3, 'c', 'other'), ...all.slice(3)];
-  assert.throws(() => [...withLaterHistory(snapshot, historyOf(other, partial))], OtherHistory);
+  assert.throws(
+    () => [...withLaterHistory(snapshot, historyOf(other, partial))],
+    HistoryMismatchError,
+  );
 });
 
 test('a record without a key, which raises the revision, stays', () => {

@@ -38,7 +38,7 @@ export type LaterHistory = {
 };
 
 /** The snapshot and the changes disagree, perhaps because the cluster was restored in between. */
-export class OtherHistory extends DbRefusal {}
+export class HistoryMismatchError extends DbRefusal {}
 
 /** An entry of etcd's bucket `key`. */
 type Entry = readonly [Uint8Array, Uint8Array];
@@ -82,7 +82,7 @@ class Changes {
     }
   }
 
-  /** Throws OtherHistory if the snapshot's record differs from the matching change. */
+  /** Throws HistoryMismatchError if the snapshot's record differs from the matching change. */
   compare({ main, sub, entry }: Record): void {
     const { fromRevision, isFirstPartial } = this.#history;
     if (main < fromRevision) return;
@@ -154,8 +154,8 @@ function nameOf([, keyValue]: Entry): string {
   return Buffer.from(keyOf(keyValue)).toString('latin1');
 }
 
-function otherHistory(revision: number): OtherHistory {
-  return new OtherHistory(
+function otherHistory(revision: number): HistoryMismatchError {
+  return new HistoryMismatchError(
     `snapshot and changes are of different histories: they differ at revision ${revision}`,
   );
 }

@@ -35,17 +35,17 @@ export type ReadsOptions = {
   /** Called for unreadable data, which is then skipped. Without it `DamagedPage` is thrown. */
   readonly onDamage?: (damage: DamagedPage, table: string) => void;
   /** Data to skip even if it is readable. */
-  readonly cut?: Cut | undefined;
+  readonly cut?: SkippedElements | undefined;
 };
 
 /** A page, or some elements of a branch or leaf. A skipped page is reported as damage. */
-export type Cut = {
+export type SkippedElements = {
   readonly page: number;
   readonly elements: { readonly from: number; readonly to: number } | undefined;
 };
 
 /** A page that another one refers to. */
-export type Below = KeyBounds & { readonly number: number; readonly depth: number };
+export type ChildPage = KeyBounds & { readonly number: number; readonly depth: number };
 
 type Leaf = { readonly number: number; readonly page: Buffer };
 
@@ -123,7 +123,7 @@ export class LmdbReads implements ReadTxn {
     reverse: boolean,
   ): Iterable<Leaf> {
     if (root.page === undefined) return;
-    const stack: Below[] = [{ number: root.page, depth: 0, from: undefined, to: undefined }];
+    const stack: ChildPage[] = [{ number: root.page, depth: 0, from: undefined, to: undefined }];
     for (let at = stack.pop(); at !== undefined; at = stack.pop()) {
       const { number, depth } = at;
       const below = at;
@@ -133,7 +133,7 @@ export class LmdbReads implements ReadTxn {
         yield { number, page };
         continue;
       }
-      const children: Below[] = [];
+      const children: ChildPage[] = [];
       const count = keyCountOf(page);
       for (let i = 0; i < count; i++) {
         const bounds = childBounds(page, i, at);
@@ -166,7 +166,7 @@ export class LmdbReads implements ReadTxn {
     }
   }
 
-  #orderedPage(below: Below): Buffer {
+  #orderedPage(below: ChildPage): Buffer {
     try {
       const page = this.#nodePage(below.number, below.depth);
       const problem = keyOrderProblem(page, below, compareBytes);

@@ -24,9 +24,9 @@ import {
   valueLengthAt,
   valueStartAt,
 } from '../backend/lmdb-page.ts';
-import { Findings, type Place } from './findings.ts';
+import { type FindingLocation, Findings } from './findings.ts';
 import { DamagedPage, type LmdbFile } from './lmdb-file.ts';
-import { type Below, depthMax, readOverflow, tablesName } from './lmdb-reads.ts';
+import { type ChildPage, depthMax, readOverflow, tablesName } from './lmdb-reads.ts';
 
 const freeListName = 'free list';
 
@@ -34,7 +34,7 @@ const freeListName = 'free list';
 const used = 1;
 const free = 2;
 
-export type StructureFigures = {
+export type StructureStats = {
   /** The number of pages in this state. */
   readonly pages: number;
   readonly usedPages: number;
@@ -53,7 +53,7 @@ export function checkStructure(
   meta: Meta,
   findings: Findings,
   progress = noProgress,
-): StructureFigures {
+): StructureStats {
   return new StructureCheck(file, meta, findings, progress).run();
 }
 
@@ -84,7 +84,7 @@ class StructureCheck {
     this.#pages.fill(used, 0, 2);
   }
 
-  run(): StructureFigures {
+  run(): StructureStats {
     const { freeList, tables } = this.#meta;
     this.#checkEnd();
     const roots: { name: string; root: TreeRoot }[] = [];
@@ -121,7 +121,7 @@ class StructureCheck {
   #tree(name: string, root: TreeRoot, order: KeyOrder, visit: VisitEntry): void {
     const counts: Counts = { branches: 0, leaves: 0, overflow: 0, entries: 0 };
     if (root.page === undefined) return this.#compareCounts(name, root, counts);
-    const stack: Below[] = [{ number: root.page, depth: 1, from: undefined, to: undefined }];
+    const stack: ChildPage[] = [{ number: root.page, depth: 1, from: undefined, to: undefined }];
     let isWhole = true;
     for (let at = stack.pop(); at !== undefined; at = stack.pop()) {
       const page = this.#nodePage(name, root, at, order);
@@ -145,7 +145,7 @@ class StructureCheck {
   }
 
   /** Reports an invalid page and returns undefined; its subtree is then skipped. */
-  #nodePage(name: string, root: TreeRoot, at: Below, order: KeyOrder): Buffer | undefined {
+  #nodePage(name: string, root: TreeRoot, at: ChildPage, order: KeyOrder): Buffer | undefined {
     const place = { page: at.number, table: name };
     if (!this.#use(at.number, 1, place)) return undefined;
     const page = this.#read(at.number, place);
@@ -180,7 +180,11 @@ class StructureCheck {
   }
 
   /** Returns the value's page count, or 0 if it is damaged. */
-  #overflow(page: Buffer, node: number, place: Place & { readonly element: number }): number {
+  #overflow(
+    page: Buffer,
+    node: number,
+    place: FindingLocation & { readonly element: number },
+  ): number {
     const ref = overflowAt(page, node);
     const at = { table: place.table ?? '', page: ref.page };
     const from = `element ${place.element} of page ${place.page}`;
@@ -195,7 +199,7 @@ class StructureCheck {
   }
 
   /** Marks pages as used. Returns false if they do not exist or are already in use. */
-  #use(first: number, count: number, place: Place, from?: string): boolean {
+  #use(first: number, count: number, place: FindingLocation, from?: string): boolean {
     const by = from === undefined ? '' : ` (value of ${from})`;
     if (!(first >= 2 && count >= 1 && first + count <= this.#pages.length)) {
       const pages = this.#pages.length;
@@ -219,7 +223,7 @@ class StructureCheck {
     return true;
   }
 
-  #read(number: number, place: Place): Buffer | undefined {
+  #read(number: number, place: FindingLocation): Buffer | undefined {
     try {
       return this.#file.pages(number, 1);
     } catch (error) {
@@ -249,7 +253,7 @@ class StructureCheck {
     this.#findings.damage('count', { table: name }, message);
   }
 
-  #strayEntry(place: Place): void {
+  #strayEntry(place: FindingLocation): void {
     this.#findings.damage('stray-entry', place, 'an entry that is not a table');
   }
 
@@ -263,7 +267,7 @@ class StructureCheck {
    * A free list entry: transaction u64 → { count u64 | { page i64 }… }. A 0 is ignored; a negative
    * number −n means that the next page starts a run of n.
    */
-  #freeEntry(page: Buffer, node: number, place: Place): void {
+  #freeEntry(page: Buffer, node: number, place: FindingLocation): void {
     const key = keyAt(page, node);
     const transaction = key.length === 8 ? u64(key, 0) : Number.NaN;
     const where = { ...place, key: `transaction ${transaction}` };
@@ -282,7 +286,7 @@ class StructureCheck {
     }
   }
 
-  #freeNumbers(page: Buffer, node: number, where: Place): Buffer | undefined {
+  #freeNumbers(page: Buffer, node: number, where: FindingLocation): Buffer | undefined {
     let bytes: Uint8Array;
     if (nodeFlagsAt(page, node) === nodeFlag.bigData) {
       bytes = readOverflow(this.#file, page, node);
@@ -299,7 +303,7 @@ class StructureCheck {
     return undefined;
   }
 
-  #freePages(first: number, count: number, where: Place): void {
+  #freePages(first: number, count: number, where: FindingLocation): void {
     for (let number = first; number < first + count; number++) {
       if (number < 2 || number > this.#meta.lastPage) {
         const message = `it names page ${number}, there are ${this.#meta.lastPage + 1}`;
@@ -319,7 +323,7 @@ class StructureCheck {
     }
   }
 
-  #sum(): Omit<StructureFigures, 'entries'> {
+  #sum(): Omit<StructureStats, 'entries'> {
     let usedPages = 0;
     let freePages = 0;
     let leakedPages = 0;
@@ -339,7 +343,11 @@ function pagesOf({ branchPages, leafPages, overflowPages }: TreeRoot): number {
   return branchPages + leafPages + overflowPages;
 }
 
-type VisitEntry = (page: Buffer, node: number, place: Place & { readonly element: number }) => void;
+type VisitEntry = (
+  page: Buffer,
+  node: number,
+  place: FindingLocation & { readonly element: number },
+) => void;
 
 function depthProblem(page: Buffer, depth: number, treeDepth: number): string | undefined {
   if (treeDepth > depthMax) return `the tree says that it is ${treeDepth} pages deep`;

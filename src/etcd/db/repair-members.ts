@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Log } from '../../base/log.ts';
 import { readApplied, writeApplied } from '../apply/applied-index.ts';
-import { confChangeIn, maybeRequestIn } from '../apply/entry-request.ts';
+import { confChangeIn, maybeDecodeRequest } from '../apply/entry-request.ts';
 import type { ReadTxn } from '../backend/backend.ts';
 import type { LmdbBackend } from '../backend/lmdb-backend.ts';
 import { EtcdError } from '../errors.ts';
@@ -13,12 +13,12 @@ import {
   maybeParseVersion,
 } from '../membership/etcd-version.ts';
 import { Membership, type MembershipWriter } from '../membership/membership.ts';
-import { trueRoster } from '../membership/roster.ts';
+import { effectiveRoster } from '../membership/roster.ts';
 import { readStorageVersion } from '../membership/storage-version.ts';
 import { ConfChangeType, type Entry, EntryType, type Snapshot } from '../proto/generated/raftpb.ts';
 import type { Snapshot as WalSnapshot } from '../proto/generated/walpb.ts';
 import { parseSnapFileBytes, snapFileName } from '../snap/snap-file.ts';
-import { takeMembers, treeOf } from '../state/snapshot-members.ts';
+import { applyMembers, storeV2Of } from '../state/snapshot-members.ts';
 import { Wal } from '../wal/wal.ts';
 
 /** The first etcd version that reads the cluster's members from its database. */
@@ -54,7 +54,7 @@ export async function repairMembers(source: LogSource, backend: LmdbBackend): Pr
     for (const entry of entries) if (entry.index <= index) replay(membership, entry, stored);
   }
   if (membership !== undefined && membership.confState().voters.length > 0) {
-    takeMembers(backend, membership.roster(), membership.confState(), log);
+    applyMembers(backend, membership.roster(), membership.confState(), log);
   } else if (index > 0) {
     log.warn('the log of etcd does not list the voters: using those in its database');
   }
@@ -80,9 +80,9 @@ async function membershipAt(
     (found) => found !== undefined && found.voters.length > 0,
   );
   if (confState === undefined) return undefined;
-  const tree = snapshot && treeOf(snapshot, source.log);
+  const tree = snapshot && storeV2Of(snapshot, source.log);
   // The database is ahead of the marker, so its removals must not count yet.
-  const { members } = trueRoster(Membership.load(txn).roster(), tree, confState);
+  const { members } = effectiveRoster(Membership.load(txn).roster(), tree, confState);
   return Membership.of({ members, removed: tree?.removed ?? [] });
 }
 
@@ -98,7 +98,7 @@ async function maybeReadSnapshot(
 
 /** Changes that etcd rejected are rejected here, too. */
 function replay(membership: Membership, entry: Entry, stored: Membership): void {
-  const published = maybeRequestIn(entry)?.clusterMemberAttrSet;
+  const published = maybeDecodeRequest(entry)?.clusterMemberAttrSet;
   if (published?.memberAttributes !== undefined) {
     membership.setAttributes(nowhere, published.memberID, published.memberAttributes);
   }

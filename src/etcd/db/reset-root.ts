@@ -4,11 +4,11 @@ import { consumeResetFile, writeResetFile } from '../bootstrap/root-reset-files.
 import { limits } from '../config/limits.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { type DbCommand, DbInUse, DbRefusal, ExitCode, operand } from './command.ts';
-import { placeOf } from './database.ts';
+import { locateData } from './database.ts';
 import { givenRootPassword, rootPasswordFlag } from './root-password.ts';
 import { lockMember } from './stopped-member.ts';
 
-/** Enough for the member's next look, and for a read and a write that both nearly time out. */
+/** Enough for the member's next poll, and for a read and a write that both nearly time out. */
 const ANSWER_MS = 30_000;
 const POLL_MS = 100;
 
@@ -26,7 +26,7 @@ export const resetRootCommand: DbCommand = {
       const exitCode = ExitCode.badArguments;
       throw new DbRefusal(`--${rootPasswordFlag.name} is required`, { exitCode });
     }
-    const place = await placeOf(operand(call, 0));
+    const place = await locateData(operand(call, 0));
     if (place.kind !== 'member') {
       throw new DbRefusal(`${operand(call, 0)} is not a data directory of etcd-ts`);
     }

@@ -72,7 +72,7 @@ export const restoreCommand: DbCommand = {
   run: (call) => restoreSnapshot(call),
 };
 
-/** What a backup's place knows about a snapshot. */
+/** What a backup destination adds to a snapshot. */
 export type FromBackup = {
   readonly historyId: string;
   /** The restored data reaches at least this revision, even if compaction left no record of it. */

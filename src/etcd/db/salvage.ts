@@ -20,7 +20,7 @@ import { checkTables } from './check-tables.ts';
 import { DbRefusal } from './command.ts';
 import { Findings, printable } from './findings.ts';
 import type { LmdbFile } from './lmdb-file.ts';
-import { type Cut, LmdbReads } from './lmdb-reads.ts';
+import { LmdbReads, type SkippedElements } from './lmdb-reads.ts';
 
 /** Data that is missing from the copy. */
 export type Loss = {
@@ -36,12 +36,12 @@ const entriesPerStep = 500;
 export type SalvagePlan = {
   /** Tables to leave empty. */
   readonly cleared: readonly Bucket[];
-  readonly cut: Cut | undefined;
+  readonly cut: SkippedElements | undefined;
   /** Whether to rewrite the history and rebuild the derived tables. */
   readonly rebuilds: boolean;
 };
 
-export type Salvaged = {
+export type SalvageResult = {
   readonly losses: readonly Loss[];
   /** The number of unreadable pages and records, excluding those cleared on request. */
   readonly unreadable: number;
@@ -49,7 +49,7 @@ export type Salvaged = {
   readonly lostEntries: Readonly<Record<string, number>>;
 };
 
-export type SalvageCourse = {
+export type SalvageOptions = {
   readonly yieldToLoop: () => Promise<void>;
   readonly progress: Progress;
 };
@@ -60,8 +60,8 @@ export async function salvage(
   meta: Meta,
   plan: SalvagePlan,
   backend: Backend,
-  course: SalvageCourse,
-): Promise<Salvaged> {
+  course: SalvageOptions,
+): Promise<SalvageResult> {
   if (plan.rebuilds) refuseOrphans(file, meta);
   const run = new Salvage(file, meta, plan, backend, course);
   return await run.run();
@@ -85,7 +85,7 @@ function refuseOrphans(file: LmdbFile, meta: Meta): void {
 class Salvage {
   readonly #plan: SalvagePlan;
   readonly #backend: Backend;
-  readonly #course: SalvageCourse;
+  readonly #course: SalvageOptions;
   readonly #reads: LmdbReads;
   readonly #losses: Loss[] = [];
   readonly #lostEntries: Record<string, number> = {};
@@ -100,7 +100,7 @@ class Salvage {
     meta: Meta,
     plan: SalvagePlan,
     backend: Backend,
-    course: SalvageCourse,
+    course: SalvageOptions,
   ) {
     this.#plan = plan;
     this.#backend = backend;
@@ -121,7 +121,7 @@ class Salvage {
     this.#wholeUpTo = partialMark(this.#reads);
   }
 
-  async run(): Promise<Salvaged> {
+  async run(): Promise<SalvageResult> {
     const { cleared, rebuilds } = this.#plan;
     if (this.#losses.some(({ table }) => table !== 'local')) {
       throw new DbRefusal('the table of tables cannot be read; surgery revert-meta may help');

@@ -1,5 +1,5 @@
 import { humanBytes } from '../../base/human-bytes.ts';
-import { bucketFigures } from './bucket-figures.ts';
+import { bucketStats } from './bucket-stats.ts';
 import type { DbCommand } from './command.ts';
 import { walDirFlag, withDatabase } from './database.ts';
 import type { Result } from './output.ts';
@@ -12,14 +12,14 @@ export const statusCommand: DbCommand = {
   flags: [walDirFlag],
   run: async (call) => {
     const result = await withDatabase(call, (database) => {
-      const figures = bucketFigures(database.source);
+      const figures = bucketStats(database.source);
       return statusResult({ ...figures, totalSize: database.sizeBytes() });
     });
     call.printResult(result);
   },
 };
 
-type Status = ReturnType<typeof bucketFigures> & { readonly totalSize: number };
+type Status = ReturnType<typeof bucketStats> & { readonly totalSize: number };
 
 function statusResult({ hash, revision, totalKey, totalSize, version }: Status): Result {
   return {

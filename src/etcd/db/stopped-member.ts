@@ -40,7 +40,7 @@ export async function withStoppedMember<T>(member: StoppedMember, use: UseState<
   const lock = await lockMember(member.dataDir, member.disk);
   try {
     const dir = new DataDir(member.dataDir, member.walDir);
-    const path = await wholeState(dir, member.disk);
+    const path = await loadedStatePath(dir, member.disk);
     if (await isReadable(member.disk, path)) {
       const pin = openLmdbToRead(path);
       try {
@@ -58,7 +58,7 @@ export async function withStoppedMember<T>(member: StoppedMember, use: UseState<
 }
 
 /** The folder of the state that the next start would open, unless that has yet to load its keys. */
-export async function wholeState(dir: DataDir, disk: Disk): Promise<string> {
+export async function loadedStatePath(dir: DataDir, disk: Disk): Promise<string> {
   const refusal = await formatRefusal(disk, dir.root);
   if (refusal !== undefined) throw new DbRefusal(refusal);
   const path = await dir.currentState(disk);

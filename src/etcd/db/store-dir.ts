@@ -10,7 +10,7 @@ import { nodeDisk } from '../io/node-disk.ts';
 import { DbRefusal, textFlag } from './command.ts';
 import type { Findings } from './findings.ts';
 import { LmdbFile } from './lmdb-file.ts';
-import { lockMember, refuseOutline, wholeState } from './stopped-member.ts';
+import { loadedStatePath, lockMember, refuseOutline } from './stopped-member.ts';
 
 /** A data directory, or just its state folder, that no member is using. */
 export type StoreDir = {
@@ -61,7 +61,7 @@ export async function openStoreDir(path: string, walDir: string): Promise<StoreD
   }
   const lock = await maybeLock(path);
   try {
-    const state = await wholeState(member, nodeDisk);
+    const state = await loadedStatePath(member, nodeDisk);
     if (!(await isThere(join(state, dataName)))) {
       throw new DbRefusal(`${member.state} has no ${dataName} in any of its folders`);
     }

@@ -17,8 +17,8 @@ import { checkDir, checkResult } from './check.ts';
 import { type DbCall, type DbCommand, DbRefusal, ExitCode, operand, textFlag } from './command.ts';
 import { Findings } from './findings.ts';
 import type { LmdbFile } from './lmdb-file.ts';
-import { type Cut, LmdbReads } from './lmdb-reads.ts';
-import { type Salvaged, type SalvagePlan, salvage } from './salvage.ts';
+import { LmdbReads, type SkippedElements } from './lmdb-reads.ts';
+import { type SalvagePlan, type SalvageResult, salvage } from './salvage.ts';
 import {
   metaFlag,
   openStateFile,
@@ -127,7 +127,7 @@ export const surgeryCommands: readonly DbCommand[] = [
   rebuildDerived,
 ];
 
-function elementsOf(call: DbCall): Cut['elements'] {
+function elementsOf(call: DbCall): SkippedElements['elements'] {
   const [from, to] = [call.flags.text('from'), call.flags.text('to')];
   if (from === '' && to === '') return undefined;
   const last = to === '' ? Number.MAX_SAFE_INTEGER : wholeNumber('--to', to);
@@ -158,7 +158,11 @@ async function salvageInto(call: DbCall, plan: SalvagePlan): Promise<void> {
   });
 }
 
-function withoutSilentLoss(salvaged: Salvaged, skips: boolean, howToSkip: string): Salvaged {
+function withoutSilentLoss(
+  salvaged: SalvageResult,
+  skips: boolean,
+  howToSkip: string,
+): SalvageResult {
   if (salvaged.unreadable === 0 || skips) return salvaged;
   const [first] = salvaged.losses;
   const where = first === undefined ? '' : ` (table ${first.table}, page ${first.page})`;
@@ -173,7 +177,7 @@ async function salvageState(
   meta: Meta,
   plan: SalvagePlan,
   state: string,
-): Promise<Salvaged> {
+): Promise<SalvageResult> {
   const backend = await LmdbBackend.open({ dir: state, disk: nodeDisk, log: silentLog });
   try {
     return await salvage(file, meta, plan, backend, { yieldToLoop, progress });
@@ -190,13 +194,13 @@ function isEmpty(record: Readonly<Record<string, number>>): boolean {
 async function operate(
   call: DbCall,
   choice: 'auto' | 'file' | 'checkpoint',
-  write: (file: LmdbFile, state: string) => Promise<Salvaged | undefined>,
+  write: (file: LmdbFile, state: string) => Promise<SalvageResult | undefined>,
 ): Promise<void> {
   const output = call.flags.text('output');
   if (output === '') throw new DbRefusal('--output is needed: nothing is changed in place');
   if (await lstat(output).catch(() => undefined)) throw new DbRefusal(`${output} is there already`);
   const dir = await openStoreDir(operand(call, 0), call.flags.text('wal-dir'));
-  let salvaged: Salvaged | undefined;
+  let salvaged: SalvageResult | undefined;
   try {
     const { file } = await openStateFile(dir.state, choice, new Findings());
     try {
@@ -271,7 +275,7 @@ async function revertTo(file: LmdbFile, meta: Meta, state: string): Promise<void
 async function printOutcome(
   call: DbCall,
   output: string,
-  salvaged: Salvaged | undefined,
+  salvaged: SalvageResult | undefined,
 ): Promise<void> {
   const report = await checkDir(output, '', 'auto', call.progress);
   const checked = checkResult(report);

@@ -12,7 +12,7 @@ import {
   versionText,
 } from '../membership/etcd-version.ts';
 import type { Downgrade } from '../membership/membership.ts';
-import type { Leadership } from './leader-duties.ts';
+import type { Leadership } from './leader-tasks.ts';
 
 type VersionMonitorOptions = Leadership & {
   readonly clock: Clock;

@@ -2,11 +2,11 @@ import { requestTimeoutMs } from '../config/config.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
 import { CorruptionChecker } from '../leader/corruption-checker.ts';
 import { CorruptionMonitor } from '../leader/corruption-monitor.ts';
-import { LeaderDuties, type Leadership } from '../leader/leader-duties.ts';
+import { type Leadership, LeaderTasks } from '../leader/leader-tasks.ts';
 import { VersionMonitor } from '../leader/version-monitor.ts';
 import { versionForPeers, versionText } from '../membership/etcd-version.ts';
 import type { Member } from '../membership/member.ts';
-import { isStorageBehind, moveStorageVersion } from '../membership/storage-version.ts';
+import { isStorageBehind, updateStorageVersion } from '../membership/storage-version.ts';
 import { serverVersions } from '../peer/peer-client.ts';
 import { peerHashes } from '../peer/peer-hashes.ts';
 import { AlarmRequest_AlarmAction, AlarmType } from '../proto/generated/etcdserverpb.ts';
@@ -41,9 +41,9 @@ export class BackgroundTasks {
   }
 }
 
-function createLeaderDuties(member: OpenedMember, replicatedLog: ReplicatedLog): LeaderDuties {
+function createLeaderDuties(member: OpenedMember, replicatedLog: ReplicatedLog): LeaderTasks {
   const { config, state, metrics, log } = member;
-  return new LeaderDuties({
+  return new LeaderTasks({
     ...leadershipOf(member, replicatedLog),
     clock: member.environment.clock,
     log: log.child('leader'),
@@ -86,7 +86,7 @@ function createVersionMonitor(member: OpenedMember, replicatedLog: ReplicatedLog
     followClusterVersion: (cluster) => {
       const { backend } = state.current;
       if (!backend.read((txn) => isStorageBehind(txn, cluster))) return;
-      backend.write((txn) => moveStorageVersion(txn, cluster));
+      backend.write((txn) => updateStorageVersion(txn, cluster));
       log.info('updated storage version', { 'new-storage-version': versionText(cluster) });
     },
   });

@@ -4,15 +4,15 @@ import type { Log } from '../../base/log.ts';
 import type { HttpServer } from '../api/http/server.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
 import { clientAddress, isSecured, type MemberUrl, peerAddress } from '../config/urls.ts';
-import { closeFor } from '../transport/close-for.ts';
+import { closeWithReason } from '../transport/close-connection.ts';
 import type { ConnectionLimit } from '../transport/connection-limit.ts';
-import type { GrpcServer, ServeOther } from '../transport/grpc-server.ts';
+import type { GrpcServer, NonGrpcHandler } from '../transport/grpc-server.ts';
 import { bridgeToHttp1 } from '../transport/http2/http1-bridge.ts';
 import { addressText, type ListenAddress } from '../transport/listen.ts';
 import {
+  type PortAdmission,
   PortMux,
-  type PortMuxSides,
-  type PortRoom,
+  type PortMuxHandlers,
   type PortSecurity,
 } from '../transport/port-mux.ts';
 import { certificateSubject } from '../transport/tls/tls-acceptor.ts';
@@ -64,16 +64,16 @@ export class ClientPorts {
     const { grpc, http, httpUrls, tls } = this.#options;
     const { endings } = this.#options.connections;
     const refuse = (socket: Socket): void =>
-      closeFor(endings, socket, 'wrong-protocol', { protocol: 'HTTP/1' });
+      closeWithReason(endings, socket, 'wrong-protocol', { protocol: 'HTTP/1' });
     const subjectOf = (socket: Socket): string | undefined =>
       tls.clientCertAuth ? certificateSubject(socket) : undefined;
-    const http1: PortMuxSides['http1'] = (socket) => http.accept(socket, subjectOf(socket));
+    const http1: PortMuxHandlers['http1'] = (socket) => http.accept(socket, subjectOf(socket));
     const isSplit = httpUrls.length > 0;
     const http2 = (socket: Socket): void => {
       if (!isTlsSocket(socket)) return grpc.accept(socket);
       const subject = subjectOf(socket);
       // As in etcd, HTTP/2 serves every route over TLS but only gRPC in plain text.
-      const bridge: ServeOther = (stream, request) =>
+      const bridge: NonGrpcHandler = (stream, request) =>
         bridgeToHttp1(stream, request, (pair) => void http.accept(pair, subject));
       const others = isSplit ? undefined : bridge;
       grpc.accept(socket, { others, certificateSubject: subject });
@@ -98,11 +98,12 @@ export class ClientPorts {
     await this.#options.stopped();
   }
 
-  async #listen(port: UrlPort, kind: 'client' | 'probe', sides: PortMuxSides): Promise<void> {
+  async #listen(port: UrlPort, kind: 'client' | 'probe', sides: PortMuxHandlers): Promise<void> {
     const { connections } = this.#options;
     try {
       const security = this.#securityOf(port);
-      const room: PortRoom = (socket) => connections.admit(socket, kind, security.kind !== 'plain');
+      const room: PortAdmission = (socket) =>
+        connections.admit(socket, kind, security.kind !== 'plain');
       const { endings } = connections;
       this.#muxes.push(await PortMux.listen(port.address, { ...sides, endings }, security, room));
     } catch (cause) {

@@ -15,7 +15,7 @@ import { HttpPeerTransport, type HttpPeerTransportOptions } from '../peer/http-t
 import type { PeerTransport } from '../peer/transport.ts';
 import type { ThreadSource } from '../sharing/threads.ts';
 import { type Machine, systemMachine } from '../state/machine.ts';
-import { PageWaits, processPageFacts } from '../state/page-waits.ts';
+import { PageFaultMonitor, processPageStats } from '../state/page-fault-monitor.ts';
 import { fileDescriptors } from '../state/state-meter.ts';
 import { readStorageFacts, type StorageFacts } from '../storage/storage-facts.ts';
 import type { VolumeSpace } from '../storage/volume-guard.ts';
@@ -76,7 +76,7 @@ export const systemEnvironment: Environment = {
   },
   claim,
   diskWaits: (storeBytes) => {
-    const waits = new PageWaits(systemMachine.clock, processPageFacts(storeBytes));
+    const waits = new PageFaultMonitor(systemMachine.clock, processPageStats(storeBytes));
     return () => waits.areFrequent;
   },
   storageFacts: readStorageFacts,

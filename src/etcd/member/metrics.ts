@@ -11,7 +11,7 @@ import { formatId } from '../proto/ids.ts';
 import type { Sharing } from '../sharing/sharing.ts';
 import type { LiveState } from '../state/live-state.ts';
 import { fileDescriptors } from '../state/state-meter.ts';
-import type { StorageWatch } from '../storage/storage-watch.ts';
+import type { StorageMonitor } from '../storage/storage-monitor.ts';
 import { MemberTiming } from '../timing/request-timing.ts';
 import type { RequestTiming } from '../timing/timing.ts';
 import type { Contention } from '../top/contention.ts';
@@ -166,7 +166,7 @@ function setTotal(counter: Total, total: number): void {
 }
 
 /** Reports WAL writes and syncs to the metrics and the storage watch. */
-export function walMetrics(metrics: EtcdMetrics, storage: StorageWatch) {
+export function walMetrics(metrics: EtcdMetrics, storage: StorageMonitor) {
   const { walFsyncSeconds, walWriteBytes, walWriteSeconds } = metrics.disk;
   return {
     onFsync: (seconds: number) => {

@@ -19,7 +19,7 @@ import type { Sharing } from '../sharing/sharing.ts';
 import { createSharing } from '../sharing/sharing.ts';
 import { LiveState } from '../state/live-state.ts';
 import { StateMeter } from '../state/state-meter.ts';
-import { StorageWatch } from '../storage/storage-watch.ts';
+import { StorageMonitor } from '../storage/storage-monitor.ts';
 import { Contention } from '../top/contention.ts';
 import { type MemberAuth, openAuth } from './auth.ts';
 import type { Environment } from './environment.ts';
@@ -41,7 +41,7 @@ export type OpenedMember = {
   readonly boot: Boot;
   readonly origin: Origin;
   readonly metrics: EtcdMetrics;
-  readonly storage: StorageWatch;
+  readonly storage: StorageMonitor;
   readonly contention: Contention;
 };
 
@@ -55,7 +55,7 @@ export async function openMember(
   const { dir, lock, security, isForced } = await environment.claim(config, log);
   const disk = config.isSynced ? environment.disk : unsyncedDisk(environment.disk);
   const metrics = new EtcdMetrics({ isExtensive: config.metrics === 'extensive' });
-  const storage = await StorageWatch.open({
+  const storage = await StorageMonitor.open({
     dataDir: dir.root,
     walDir: dir.wal,
     disk,

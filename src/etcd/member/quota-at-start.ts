@@ -1,5 +1,5 @@
 import type { Log } from '../../base/log.ts';
-import { hasSpace, leaseGrantCost, quotaWithRoom } from '../alarm/quota.ts';
+import { hasSpace, leaseGrantCost, quotaWithHeadroom } from '../alarm/quota.ts';
 import type { State } from '../apply/state.ts';
 import { AlarmType } from '../proto/generated/etcdserverpb.ts';
 
@@ -18,7 +18,7 @@ export function checkQuotaAtStart(
   if (hasSpace(sizeBytes, leaseGrantCost, quotaBytes) || alarms.has(AlarmType.NOSPACE)) return;
   const problem =
     `the store takes ${sizeBytes} bytes and its quota is ${quotaBytes} (data from etcd can take ` +
-    `more room here): start this member with --quota-backend-bytes=${quotaWithRoom(sizeBytes)} or more`;
+    `more room here): start this member with --quota-backend-bytes=${quotaWithHeadroom(sizeBytes)} or more`;
   if (membership.member(memberId)?.isLearner === true) throw new Error(problem);
   log.warn(`${problem}, or the next write raises the NOSPACE alarm`);
 }

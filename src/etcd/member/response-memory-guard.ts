@@ -1,5 +1,5 @@
 import type { Log } from '../../base/log.ts';
-import { NoRoomError } from '../errors.ts';
+import { MemoryLimitError } from '../errors.ts';
 import type { ResponseMemoryGuard } from '../sharing/memory-account.ts';
 import type { NodeMemory } from './process-memory.ts';
 
@@ -38,6 +38,6 @@ export function responseMemoryGuard(
     if (memory.anonymousBytes() + neededBytes + 2 * STEP_BYTES <= usableBytes) return;
     const fields = { 'response-bytes': answerBytes, 'memory-limit-bytes': limitBytes };
     log.warn('refused a response that does not fit into the memory limit', fields);
-    throw new NoRoomError(answerBytes, limitBytes);
+    throw new MemoryLimitError(answerBytes, limitBytes);
   };
 }

@@ -13,9 +13,9 @@ export const oldestClusterVersion: EtcdVersion = { major: 3, minor: 0 };
 export const oldestPeerVersion: EtcdVersion = { major: 3, minor: 5 };
 
 /**
- * The server version that a member tells its peers. Leaders of either server raise the cluster's
- * version to the lowest that they are told, so one member that tells the present one holds it. A
- * member that does not know it yet tells the lowest that may be in use.
+ * The server version that a member reports to its peers. Leaders of either server raise the
+ * cluster's version to the lowest that they are told, so one member that tells the present one
+ * holds it. A member that does not know it yet tells the lowest that may be in use.
  */
 export function versionForPeers(isHolding: boolean, clusterVersion: string | undefined): string {
   if (!isHolding) return servedEtcdVersion;

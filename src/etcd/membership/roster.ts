@@ -11,7 +11,7 @@ import { confStateKey, Membership, type Roster } from './membership.ts';
  * members. So raft's configuration decides who is a member and in which role, the tree gives the
  * rest, and the stored list only fills gaps. A member that neither describes has no peer URLs.
  */
-export function trueRoster(
+export function effectiveRoster(
   stored: Roster,
   tree: Roster | undefined,
   { voters, learners }: Pick<ConfState, 'voters' | 'learners'>,
@@ -41,13 +41,13 @@ export function trueRoster(
 }
 
 /** Replaces the stored members by the true ones. Returns the ids whose records have changed. */
-export function mendRoster(
+export function repairRoster(
   txn: WriteTxn,
   tree: Roster | undefined,
   confState: Pick<ConfState, 'voters' | 'learners'>,
 ): readonly bigint[] {
   const stored = Membership.load(txn);
-  const { members, removed } = trueRoster(stored.roster(), tree, confState);
+  const { members, removed } = effectiveRoster(stored.roster(), tree, confState);
   const unknown = members.find(({ peerUrls }) => peerUrls.length === 0);
   if (unknown !== undefined) {
     throw new Error(`raft lists member ${idHex(unknown.id)}, whose peer URLs are stored nowhere`);
@@ -76,12 +76,12 @@ export function mendRoster(
  * For a snapshot file, which has no tree. Its copy of raft's configuration may date from before a
  * restore, so it is trusted only for the promotion of members that are listed.
  */
-export function mendPromotions(txn: WriteTxn): void {
+export function repairPromotions(txn: WriteTxn): void {
   const text = txn.get('meta', confStateKey);
   if (text === undefined) return;
   const { voters, learners } = Membership.load(txn).confState();
   const promoted = parseConfStateJson(utf8Text(text)).voters.filter((id) => learners.includes(id));
   if (promoted.length === 0) return;
   const left = learners.filter((id) => !promoted.includes(id));
-  mendRoster(txn, undefined, { voters: [...voters, ...promoted], learners: left });
+  repairRoster(txn, undefined, { voters: [...voters, ...promoted], learners: left });
 }

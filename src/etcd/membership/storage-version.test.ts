@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { versionText } from './etcd-version.ts';
-import { isStorageBehind, moveStorageVersion, readStorageVersion } from './storage-version.ts';
+import { isStorageBehind, readStorageVersion, updateStorageVersion } from './storage-version.ts';
 
 const v = (minor: number) => ({ major: 3, minor });
 
@@ -27,7 +27,7 @@ test('a store follows the cluster up and down', () => {
       backend.read((txn) => isStorageBehind(txn, v(minor))),
       true,
     );
-    backend.write((txn) => moveStorageVersion(txn, v(minor)));
+    backend.write((txn) => updateStorageVersion(txn, v(minor)));
     assert.deepEqual(read(backend), v(minor));
     assert.equal(
       backend.read((txn) => isStorageBehind(txn, v(minor))),
@@ -39,21 +39,21 @@ test('a store follows the cluster up and down', () => {
 test('the storage version is recorded only from 3.6 on', () => {
   const backend = usedStore();
   const stored = () => backend.read((txn) => txn.get('meta', utf8Bytes('storageVersion')));
-  backend.write((txn) => moveStorageVersion(txn, v(6)));
+  backend.write((txn) => updateStorageVersion(txn, v(6)));
   assert.deepEqual(stored(), utf8Bytes(versionText(v(6))));
-  backend.write((txn) => moveStorageVersion(txn, v(5)));
+  backend.write((txn) => updateStorageVersion(txn, v(5)));
   assert.equal(stored(), undefined);
 });
 
 test('a cluster older than 3.5, or still forming, leaves the store unchanged', () => {
   const backend = usedStore();
-  backend.write((txn) => moveStorageVersion(txn, v(7)));
+  backend.write((txn) => updateStorageVersion(txn, v(7)));
   for (const minor of [0, 4]) {
     assert.equal(
       backend.read((txn) => isStorageBehind(txn, v(minor))),
       false,
     );
-    backend.write((txn) => moveStorageVersion(txn, v(minor)));
+    backend.write((txn) => updateStorageVersion(txn, v(minor)));
     assert.deepEqual(read(backend), v(7));
   }
 });

@@ -28,7 +28,7 @@ export function readStorageVersion(txn: ReadTxn): EtcdVersion | undefined {
  * accept this store's snapshots. No records need converting: everything this server writes is valid
  * for 3.5. A cluster version below 3.5 leaves the store unchanged.
  */
-export function moveStorageVersion(txn: WriteTxn, cluster: EtcdVersion): void {
+export function updateStorageVersion(txn: WriteTxn, cluster: EtcdVersion): void {
   if (compareVersions(cluster, firstWritten) >= 0) {
     txn.put('meta', storageVersionKey, utf8Bytes(versionText(cluster)));
   } else if (compareVersions(cluster, unwritten) === 0) {

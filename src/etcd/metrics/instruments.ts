@@ -228,6 +228,6 @@ function goFloat(value: number): string {
 }
 
 /** `count` bounds, each twice the one before: the shape of all of etcd's histograms. */
-export function doubling(start: number, count: number): readonly number[] {
+export function exponentialBuckets(start: number, count: number): readonly number[] {
   return Array.from({ length: count }, (_, i) => start * 2 ** i);
 }

@@ -1,11 +1,11 @@
 import { formatId } from '../proto/ids.ts';
-import { doubling, type Instruments } from './instruments.ts';
+import { exponentialBuckets, type Instruments } from './instruments.ts';
 
 export type NetworkMetrics = ReturnType<typeof networkMetrics>;
 
 /** Traffic with clients and with other members. */
 export function networkMetrics(make: Instruments) {
-  const transfer = doubling(0.1, 10);
+  const transfer = exponentialBuckets(0.1, 10);
   return {
     // Never counted, and not by etcd 3.7 either: docs/reference/metrics.md says why.
     streamFailures: make.counter(
@@ -47,7 +47,7 @@ export function networkMetrics(make: Instruments) {
     peerRoundTripSeconds: make.histogram(
       'etcd_network_peer_round_trip_time_seconds',
       'Round trips between members.',
-      doubling(0.0001, 16),
+      exponentialBuckets(0.0001, 16),
       ['To'],
     ),
     ...sent(make, transfer),

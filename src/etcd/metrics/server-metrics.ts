@@ -1,4 +1,4 @@
-import { doubling, type Instruments } from './instruments.ts';
+import { exponentialBuckets, type Instruments } from './instruments.ts';
 
 export type ServerMetrics = ReturnType<typeof serverMetrics>;
 
@@ -111,19 +111,19 @@ function requestMetrics(make: Instruments) {
     applySeconds: make.histogram(
       'etcd_server_apply_duration_seconds',
       'How long applying a request took.',
-      doubling(0.0001, 20),
+      exponentialBuckets(0.0001, 20),
       ['version', 'op', 'success'],
     ),
     rangeSeconds: make.histogram(
       'etcd_server_range_duration_seconds',
       'How long a range took in the store.',
-      doubling(0.0001, 20),
+      exponentialBuckets(0.0001, 20),
       ['success'],
     ),
     requestSeconds: make.histogram(
       'etcd_server_request_duration_seconds',
       'How long a request took from its arrival in the server to its answer.',
-      doubling(0.001, 14),
+      exponentialBuckets(0.001, 14),
       ['type', 'success'],
     ),
     proposalsCommitted: make.gauge('etcd_server_proposals_committed_total', 'The commit index.'),

@@ -1,11 +1,11 @@
-import { doubling, type Instruments } from './instruments.ts';
+import { exponentialBuckets, type Instruments } from './instruments.ts';
 
 export type DiskMetrics = ReturnType<typeof diskMetrics>;
 export type StoreMetrics = ReturnType<typeof storeMetrics>;
 
 /** The write-ahead log, the backend's commits and snapshots. */
 export function diskMetrics(make: Instruments) {
-  const fast = doubling(0.001, 14);
+  const fast = exponentialBuckets(0.001, 14);
   return {
     walFsyncSeconds: make.histogram(
       'etcd_disk_wal_fsync_duration_seconds',
@@ -29,12 +29,12 @@ export function diskMetrics(make: Instruments) {
     backendSnapshotSeconds: make.histogram(
       'etcd_disk_backend_snapshot_duration_seconds',
       'How long writing out the whole backend took.',
-      doubling(0.01, 17),
+      exponentialBuckets(0.01, 17),
     ),
     defragSeconds: make.histogram(
       'etcd_disk_backend_defrag_duration_seconds',
       'How long defragmenting took.',
-      doubling(0.1, 13),
+      exponentialBuckets(0.1, 13),
     ),
     defragInflight: make.gauge('etcd_disk_defrag_inflight', '1 while defragmenting.'),
     snapDbFsyncSeconds: make.histogram(
@@ -45,7 +45,7 @@ export function diskMetrics(make: Instruments) {
     snapDbSaveSeconds: make.histogram(
       'etcd_snap_db_save_total_duration_seconds',
       'How long saving a received database took.',
-      doubling(0.1, 10),
+      exponentialBuckets(0.1, 10),
     ),
     storageWarnings: make.gauge(
       'etcd_ts_storage_warning',
@@ -84,12 +84,12 @@ export function storeMetrics(make: Instruments) {
     hashSeconds: make.histogram(
       'etcd_mvcc_hash_duration_seconds',
       'How long hashing the backend took.',
-      doubling(0.01, 15),
+      exponentialBuckets(0.01, 15),
     ),
     hashRevisionSeconds: make.histogram(
       'etcd_mvcc_hash_rev_duration_seconds',
       'How long hashing the store at a revision took.',
-      doubling(0.01, 15),
+      exponentialBuckets(0.01, 15),
     ),
     keys: make.gauge('etcd_debugging_mvcc_keys_total', 'Keys that are alive.'),
     currentRevision: make.gauge('etcd_debugging_mvcc_current_revision', 'The newest revision.'),
@@ -118,12 +118,12 @@ function compactionMetrics(make: Instruments) {
     compactionPauseMs: make.histogram(
       'etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds',
       'How long one batch of a compaction held the store.',
-      doubling(1, 13),
+      exponentialBuckets(1, 13),
     ),
     compactionMs: make.histogram(
       'etcd_debugging_mvcc_db_compaction_total_duration_milliseconds',
       'How long a compaction took.',
-      doubling(100, 14),
+      exponentialBuckets(100, 14),
     ),
   };
 }
@@ -155,7 +155,7 @@ function leaseMetrics(make: Instruments) {
     leaseTtlSeconds: make.histogram(
       'etcd_debugging_lease_ttl_total',
       'Leases by the time they were granted for.',
-      doubling(1, 24),
+      exponentialBuckets(1, 24),
     ),
   };
 }

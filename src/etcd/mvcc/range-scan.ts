@@ -1,7 +1,7 @@
 import { compareBytes, isBefore } from '../../base/bytes.ts';
 import type { Budget } from '../../base/steps.ts';
 import type { Entry, ReadTxn } from '../backend/backend.ts';
-import { answerTooLarge } from '../errors.ts';
+import { responseTooLarge } from '../errors.ts';
 import { type EntryWriter, RunBuilder } from './entry-run.ts';
 import { copyKey, type EntryForm, ListBlock, span } from './list-block.ts';
 import { refresh, runOf } from './list-refresh.ts';
@@ -231,7 +231,7 @@ export class RangeScan {
   #collected(bytes: number): void {
     this.sizeBytes += bytes;
     const { bytesMax } = this.#query;
-    if (this.sizeBytes > bytesMax) throw answerTooLarge(this.sizeBytes, bytesMax);
+    if (this.sizeBytes > bytesMax) throw responseTooLarge(this.sizeBytes, bytesMax);
     this.#point.memoryGuard?.(this.sizeBytes, bytes);
   }
 

@@ -3,7 +3,7 @@ import type { Steps } from '../../base/steps.ts';
 import { Budget } from '../../base/steps.ts';
 import type { ReadTxn } from '../backend/backend.ts';
 import { limits } from '../config/limits.ts';
-import { answerTooLarge } from '../errors.ts';
+import { responseTooLarge } from '../errors.ts';
 import { type RangeScan } from './range-scan.ts';
 import type { ColdRead, KeyRange, RangeQuery, ReadPoint } from './read-point.ts';
 import { isPointRead, type RangeResult, readKey, readRange } from './read-view.ts';
@@ -148,7 +148,7 @@ export class SlicedRead<T> {
         ? readKey(point.txn, point.index, query.key, point.currentRevision)
         : yield* readRange(point, query, answerBytesMax, began);
       const bytes = sizeOf(result.chunks);
-      if (bytes > answerBytesMax) throw answerTooLarge(bytes, answerBytesMax);
+      if (bytes > answerBytesMax) throw responseTooLarge(bytes, answerBytesMax);
       budget.spend(1, isPointRead(query) ? bytes : 0);
       this.#query = undefined;
       this.#scan = undefined;

@@ -5,7 +5,7 @@ import { attachedKeys } from '../backend/lease-keys.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError } from '../errors.ts';
 import type { Job } from '../sharing/job.ts';
-import type { Build } from '../sharing/memory-account.ts';
+import type { ResponseReservation } from '../sharing/memory-account.ts';
 import type { Sharing } from '../sharing/sharing.ts';
 import type { ReadAhead } from './read-ahead.ts';
 import type { ReadBounds, ReadState, ReadSteps } from './sliced-read.ts';
@@ -88,7 +88,10 @@ export class StoreReads {
     const { backend, sharing, bounds, state } = this.#parts;
     const few = backend.read((txn) => attachedKeys(txn, lease, emptyBytes, bounds.keysMax));
     if (few.length < bounds.keysMax) return few;
-    const readAll = async (pin: PinnedRead, build: Build): Promise<Uint8Array[] | Outgrown> => {
+    const readAll = async (
+      pin: PinnedRead,
+      build: ResponseReservation,
+    ): Promise<Uint8Array[] | Outgrown> => {
       const keys: Uint8Array[] = [];
       for (let bytes = 0; ; ) {
         const from = keys.length === 0 ? emptyBytes : afterKey(keys.at(-1) as Uint8Array);
@@ -167,7 +170,7 @@ export class StoreReads {
   async #untilBuilt<T>(
     job: Job,
     bytesMin: number,
-    attempt: (build: Build) => Promise<T | Outgrown>,
+    attempt: (build: ResponseReservation) => Promise<T | Outgrown>,
   ): Promise<T> {
     for (let bytes = bytesMin; ; ) {
       // With room, the attempt begins in this turn, on the state that the caller has seen.
@@ -183,7 +186,11 @@ export class StoreReads {
     return await this.read(steps, job);
   }
 
-  #startOver<T>(steps: () => ReadSteps<T>, job: Job, build: Build): Promise<T | Outgrown> {
+  #startOver<T>(
+    steps: () => ReadSteps<T>,
+    job: Job,
+    build: ResponseReservation,
+  ): Promise<T | Outgrown> {
     return this.#later(steps, job, () => this.#finish(this.#begin(steps), job, build));
   }
 
@@ -201,7 +208,11 @@ export class StoreReads {
   }
 
   /** Call it directly after the first slice, so that the pin has that slice's state. */
-  async #finish<T>(read: SlicedRead<T>, job: Job, build: Build): Promise<T | Outgrown> {
+  async #finish<T>(
+    read: SlicedRead<T>,
+    job: Job,
+    build: ResponseReservation,
+  ): Promise<T | Outgrown> {
     if (!build.growTo(read.bytes)) return new Outgrown(read.bytes);
     if (read.isComplete) return this.#resultOf(read);
     const outgrown = await this.#holding(read, job, (pin) => this.#readRest(read, pin, job, build));
@@ -221,7 +232,7 @@ export class StoreReads {
     read: SlicedRead<unknown>,
     pin: PinnedRead,
     job: Job,
-    build: Build,
+    build: ResponseReservation,
   ): Promise<Outgrown | undefined> {
     const { ahead, sharing, bounds, compactRevision } = this.#parts;
     const { threads } = sharing.scheduler;
@@ -276,7 +287,10 @@ export class StoreReads {
   }
 }
 
-async function releasing<T>(build: Build, work: (build: Build) => Promise<T>): Promise<T> {
+async function releasing<T>(
+  build: ResponseReservation,
+  work: (build: ResponseReservation) => Promise<T>,
+): Promise<T> {
   try {
     return await work(build);
   } finally {

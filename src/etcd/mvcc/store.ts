@@ -266,7 +266,7 @@ export class MvccStore {
     });
   }
 
-  /** All keys of a lease as of now, in byte order. Rejects with NoRoomError if they do not fit. */
+  /** All keys of a lease as of now, in byte order. Rejects with MemoryLimitError if they do not fit. */
   async leaseKeys(lease: bigint, job: Job): Promise<Uint8Array[]> {
     this.#checkOpen();
     return await this.#reads.leaseKeys(lease, job);
@@ -281,10 +281,10 @@ export class MvccStore {
   }
 
   /** Counts one slice of keys. Throws Stopped if the store is closed. */
-  advanceCensus(census: { step(txn: ReadTxn, index: KeyIndex, recordsMax: number): void }): void {
+  advanceSpaceScan(scan: { step(txn: ReadTxn, index: KeyIndex, recordsMax: number): void }): void {
     this.#checkOpen();
     const { keysMax } = (this.#options.limits ?? limits).readSlice;
-    this.#backend.read((txn) => census.step(txn, this.#index, keysMax));
+    this.#backend.read((txn) => scan.step(txn, this.#index, keysMax));
   }
 
   /**

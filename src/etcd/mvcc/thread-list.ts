@@ -11,7 +11,7 @@ import type { FileCommit, PinnedRead } from '../backend/backend.ts';
 import { FileTxn } from '../backend/file-txn.ts';
 import { limits } from '../config/limits.ts';
 import type { Task } from '../sharing/thread-task.ts';
-import type { Seat, Threads } from '../sharing/threads.ts';
+import type { ThreadSlot, Threads } from '../sharing/threads.ts';
 import { KeyIndex } from './key-index.ts';
 import { RangeScan, type ScanPart, type ScanQuery } from './range-scan.ts';
 import type { ReadBounds } from './sliced-read.ts';
@@ -86,7 +86,7 @@ type ThreadListParts = {
 export class ThreadList {
   readonly #parts: ThreadListParts;
   #slices = 0;
-  #seat: Seat<ListRequest, ListReply> | undefined;
+  #slot: ThreadSlot<ListRequest, ListReply> | undefined;
   #file: { readonly commit: FileCommit; readonly compactRevision: number } | undefined;
 
   constructor(parts: ThreadListParts) {
@@ -103,9 +103,9 @@ export class ThreadList {
     // A thread is no faster than an event loop that has nothing else to do.
     const { alone, besideOthers } = limits.threads.listSlicesMin;
     const slicesMin = this.#parts.isAlone() ? alone : besideOthers;
-    if (++this.#slices >= slicesMin && this.#seat === undefined) this.#begin();
+    if (++this.#slices >= slicesMin && this.#slot === undefined) this.#begin();
     const file = this.#file;
-    return this.#seat?.isReady === true && file !== undefined && revision >= file.compactRevision;
+    return this.#slot?.isReady === true && file !== undefined && revision >= file.compactRevision;
   }
 
   /** Call it after `takes`. Resolves with undefined if the thread has gone. */
@@ -116,7 +116,7 @@ export class ThreadList {
     const buffers = Array.from({ length }, () => memoryOf(borrowBuffer()));
     // Entries do not fill a buffer to its end.
     const bytesMax = (this.sliceBytes * 31) / 32;
-    const reply = await this.#seat?.run({ commit, query, keysMax, bytesMax, buffers }, buffers);
+    const reply = await this.#slot?.run({ commit, query, keysMax, bytesMax, buffers }, buffers);
     if (reply === undefined) return undefined;
     for (const buffer of reply.unused) returnBuffer(Buffer.from(buffer));
     for (const chunk of reply.lent) lendUntil(chunk, Buffer.from(chunk.buffer));
@@ -125,13 +125,13 @@ export class ThreadList {
 
   /** Call it before the pin closes, with no slice under way. */
   close(): void {
-    this.#seat?.leave();
+    this.#slot?.leave();
   }
 
   #begin(): void {
     const { threads, pin, compactRevision } = this.#parts;
-    this.#seat = threads.seat(listTask);
-    if (this.#seat === undefined) return;
+    this.#slot = threads.slot(listTask);
+    if (this.#slot === undefined) return;
     void pin.laterCommit?.().then((commit) => {
       this.#file = commit && { commit, compactRevision: compactRevision() };
     });

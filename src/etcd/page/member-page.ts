@@ -10,7 +10,7 @@ import { formatId } from '../proto/ids.ts';
 import type { LiveState } from '../state/live-state.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 import { RecentHistory } from './history.ts';
-import { RecentEvents, shownName } from './recent-events.ts';
+import { displayName, RecentEvents } from './recent-events.ts';
 
 type MemberPageParts = {
   readonly consensus: Consensus;
@@ -135,7 +135,7 @@ export class MemberPage implements PageSource {
     return state.current.alarms.list().map(({ alarm, memberID }) => ({
       alarm,
       name: Object.entries(AlarmType).find(([, value]) => value === alarm)?.[0] ?? String(alarm),
-      member: shownName(all.find(({ id }) => id === memberID) ?? { id: memberID, name: '' }),
+      member: displayName(all.find(({ id }) => id === memberID) ?? { id: memberID, name: '' }),
     }));
   }
 

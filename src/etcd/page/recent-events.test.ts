@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Member } from '../membership/member.ts';
-import { type Moment, RecentEvents } from './recent-events.ts';
+import { type ClusterSample, RecentEvents } from './recent-events.ts';
 
 const member = (id: bigint, name = `m${id}`): Member => ({
   id,
@@ -10,7 +10,7 @@ const member = (id: bigint, name = `m${id}`): Member => ({
   clientUrls: [],
   isLearner: false,
 });
-const calm: Moment = {
+const calm: ClusterSample = {
   atMs: 1,
   leader: 1n,
   term: 2,
@@ -20,7 +20,7 @@ const calm: Moment = {
 };
 
 /** The events reported for the change from the first state to the second. */
-function told(before: Partial<Moment>, now: Partial<Moment>): readonly string[] {
+function told(before: Partial<ClusterSample>, now: Partial<ClusterSample>): readonly string[] {
   const events = new RecentEvents();
   events.look({ ...calm, ...before });
   events.look({ ...calm, ...now });

@@ -4,7 +4,7 @@ import type { Member } from '../membership/member.ts';
 import { formatId } from '../proto/ids.ts';
 
 /** The state that is compared between samples. */
-export type Moment = {
+export type ClusterSample = {
   readonly atMs: number;
   /** 0n while the leader is unknown. */
   readonly leader: bigint;
@@ -18,13 +18,13 @@ export type Moment = {
 /** Recent cluster events seen by this member, as sentences for its page, newest first. */
 export class RecentEvents {
   readonly #list: RecentEvent[] = [];
-  #last: Moment | undefined;
+  #last: ClusterSample | undefined;
 
   get list(): readonly RecentEvent[] {
     return this.#list;
   }
 
-  look(now: Moment): void {
+  look(now: ClusterSample): void {
     const before = this.#last;
     this.#last = now;
     if (before === undefined) return;
@@ -34,16 +34,17 @@ export class RecentEvents {
 }
 
 /** A member's name, or its id if it has never started and so has no name. */
-export function shownName({ id, name }: Pick<Member, 'id' | 'name'>): string {
+export function displayName({ id, name }: Pick<Member, 'id' | 'name'>): string {
   return name === '' ? formatId(id) : name;
 }
 
-function* changes(before: Moment, now: Moment): Iterable<string> {
+function* changes(before: ClusterSample, now: ClusterSample): Iterable<string> {
   const nameOf = (id: bigint): string => {
     const member = [...now.members, ...before.members].find((one) => one.id === id);
-    return member === undefined ? formatId(id) : shownName(member);
+    return member === undefined ? formatId(id) : displayName(member);
   };
-  const isIn = ({ members }: Moment, id: bigint): boolean => members.some((one) => one.id === id);
+  const isIn = ({ members }: ClusterSample, id: bigint): boolean =>
+    members.some((one) => one.id === id);
   for (const { id } of now.members) {
     if (!isIn(before, id)) yield `${nameOf(id)} was added`;
     else if (now.silent.has(id) && !before.silent.has(id)) yield `${nameOf(id)} stopped answering`;

@@ -13,7 +13,7 @@ import { limits } from '../config/limits.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
-import { handOverByFirstByte } from '../transport/first-byte.ts';
+import { routeByFirstByte } from '../transport/first-byte.ts';
 import { type ListenAddress, listenOn } from '../transport/listen.ts';
 import { RefusalLog } from '../transport/tls/refusal-log.ts';
 import { TlsAcceptor } from '../transport/tls/tls-acceptor.ts';
@@ -264,7 +264,7 @@ export class HttpPeerTransport implements PeerTransport {
         secured: () => acceptor.accept(socket),
         plain: () => server.emit('connection', socket),
       };
-      return handOverByFirstByte(socket, clock, to, endings);
+      return routeByFirstByte(socket, clock, to, endings);
     });
   }
 

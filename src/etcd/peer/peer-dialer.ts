@@ -15,7 +15,7 @@ import { parseSocketUrl, peerSocketFile } from '../../base/socket-url.ts';
 import { limits } from '../config/limits.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
 import { CertificateFiles } from '../transport/tls/certificate-files.ts';
-import { tellRefusedDial } from '../transport/tls/dial-refusals.ts';
+import { logFailedDial } from '../transport/tls/dial-refusals.ts';
 import { OpenConnections } from '../transport/tls/open-connections.ts';
 import { allowListProblem } from '../transport/tls/peer-certificate.ts';
 import { RefusalLog } from '../transport/tls/refusal-log.ts';
@@ -189,7 +189,7 @@ export class PeerDialer {
     });
     socket.once('secureConnect', () => this.#open?.add(socket, context));
     const place = to.path ?? `${to.host}:${to.port}`;
-    if (this.#refusals !== undefined) tellRefusedDial(socket, place, this.#refusals);
+    if (this.#refusals !== undefined) logFailedDial(socket, place, this.#refusals);
     return socket;
   }
 

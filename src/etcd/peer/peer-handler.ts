@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import type { Endings } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
 import { formatId } from '../proto/ids.ts';
-import { connectionEnds } from '../transport/connection-ends.ts';
+import { socketAddresses } from '../transport/socket-addresses.ts';
 import type { Endpoint, PeerEndpointContext } from './endpoint.ts';
 import { sendError, sendMethodNotAllowed, sendNotFound, sendResponse } from './http-responses.ts';
 import { serveLeaseRenewal, serveLeaseTimeToLive } from './lease-endpoints.ts';
@@ -100,7 +100,7 @@ export const peerServerOptions = {
 
 /** Reports when Node's HTTP server closes this connection. It only listens. */
 export function reportServerClose(socket: Socket, endings: Endings): void {
-  const { remote } = connectionEnds(socket);
+  const { remote } = socketAddresses(socket);
   socket.on('timeout', () => endings.report('peer-idle', { remote }));
   socket.on('error', (error: NodeJS.ErrnoException) => {
     const { code = '' } = error;

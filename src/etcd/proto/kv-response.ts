@@ -122,9 +122,9 @@ export function bytesOf(message: Encoded): Uint8Array {
 const COPIED_ANSWER_BYTES = 16 * 1024;
 
 /** `rest` is sent after `body` without being copied, so it must not change. */
-export type AnswerParts = { readonly body: Uint8Array; readonly rest?: readonly Uint8Array[] };
+export type ResponseParts = { readonly body: Uint8Array; readonly rest?: readonly Uint8Array[] };
 
-export function answerParts(message: Encoded): AnswerParts {
+export function responseParts(message: Encoded): ResponseParts {
   const isShort = !(message instanceof SplicedMessage) || message.length <= COPIED_ANSWER_BYTES;
   return isShort ? { body: bytesOf(message) } : { body: emptyBytes, rest: message.chunks() };
 }

@@ -24,7 +24,7 @@ export type RaftConfig = InflightLimits & {
   /** Reads that wait for a quorum or for the first commit of the term; more are dropped. */
   readonly maxPendingReads: number;
   /**
-   * If false, a new commit index waits for the next entries, a heartbeat or `tellCommit`, unless
+   * If false, a new commit index waits for the next entries, a heartbeat or `sendCommit`, unless
    * the follower is waiting for it. Under load this saves a round trip per follower and write.
    */
   readonly tellsCommitAtOnce: boolean;

@@ -68,7 +68,7 @@ export class Core {
   /** Followers are told at once of a commit up to here, see `tellsCommitAtOnce`. */
   commitToTell = 0;
   /** A follower could commit more than it was told. */
-  commitIsUntold = false;
+  hasUnsentCommit = false;
   readOnly: ReadOnly;
   /** A read was accepted: the next flush sends heartbeats with its number. */
   readsWaiting = false;
@@ -161,7 +161,7 @@ export class Core {
     this.pendingConfIndex = 0;
     this.uncommittedBytes = 0;
     this.commitToTell = 0;
-    this.commitIsUntold = false;
+    this.hasUnsentCommit = false;
     this.readOnly = new ReadOnly(this.config.maxPendingReads);
     this.readsWaiting = false;
     if (this.suspicion !== undefined) this.suspicion.isAsking = false;

@@ -52,7 +52,7 @@ export function countVote(core: Core, from: bigint, granted: boolean): void {
  * been promoted without knowing it yet, and its vote may then be needed. The lease was checked
  * before.
  */
-export function answerVote(core: Core, m: Message): void {
+export function handleVoteRequest(core: Core, m: Message): void {
   const isPreVote = m.type === MessageType.MsgPreVote;
   const type = isPreVote ? MessageType.MsgPreVoteResp : MessageType.MsgVoteResp;
   const canVote =
@@ -77,7 +77,7 @@ export function answerVote(core: Core, m: Message): void {
 }
 
 /** Logs a vote request that is ignored because a leader is alive. */
-export function noteIgnoredVote(core: Core, m: Message): void {
+export function logIgnoredVote(core: Core, m: Message): void {
   const remaining = core.config.electionTicks - core.electionElapsed;
   const reason = `: lease is not expired (remaining ticks: ${remaining})`;
   core.note(voteText(core, m, 'ignored') + reason);

@@ -3,9 +3,9 @@ import { receiveAppend, receiveHeartbeat, receiveSnapshot } from './append-entri
 import { type Core, idText } from './core.ts';
 import { startElection } from './election.ts';
 import type { StepResult } from './ready.ts';
-import { countSupport, tickSuspicion } from './suspicion.ts';
+import { countPreVote, tickSuspicion } from './suspicion.ts';
 
-/** Election timeouts that a loading member waits longer, which gives the others two attempts. */
+/** Extra election timeouts while loading a snapshot, which give the other members two attempts. */
 const LOADING_ELECTIONS = 4;
 
 /** Answers leader and candidates; learners are followers that never campaign. */
@@ -32,7 +32,7 @@ export function stepFollower(core: Core, m: Message): StepResult {
       receiveReadIndex(core, m);
       return 'accepted';
     case MessageType.MsgPreVoteResp:
-      countSupport(core, m);
+      countPreVote(core, m);
       return 'accepted';
     case MessageType.MsgTimeoutNow:
       if (core.isLoading) return 'accepted';

@@ -20,7 +20,7 @@ export function acceptTransfer(core: Core, to: bigint): void {
   // The target has a whole election timeout, whenever the last quorum check was.
   core.electionElapsed = 0;
   if (progress.match === core.log.lastIndex) sendTimeoutNow(core, to);
-  else progress.wishToSend('always');
+  else progress.scheduleSend('always');
 }
 
 /** The target acknowledged entries. */

@@ -86,7 +86,7 @@ function awaitCommit(core: Core, from: bigint, index: number): void {
   const progress = from === core.id ? undefined : core.tracker.progress.get(from);
   if (progress === undefined) return;
   progress.awaitedCommit = index;
-  progress.wishToSend('news');
+  progress.scheduleSend('news');
 }
 
 function checkQuorum(core: Core): void {
@@ -113,7 +113,7 @@ function appendAccepted(core: Core, m: Message, progress: Progress): void {
     progress.becomeReplicate();
   }
   maybeCommit(core);
-  progress.wishToSend('news');
+  progress.scheduleSend('news');
   if (m.from === core.transferee) continueTransfer(core, progress);
 }
 
@@ -126,14 +126,14 @@ function appendRefused(core: Core, m: Message, progress: Progress): void {
     m.logTerm > 0 ? core.log.findConflictByTerm(m.rejectHint, m.logTerm).index : m.rejectHint;
   if (!progress.maybeDecrease(m.index, hint)) return;
   if (progress.state === 'replicate') progress.becomeProbe();
-  progress.wishToSend('always');
+  progress.scheduleSend('always');
 }
 
 /** Handles a heartbeat response. A follower that lags or is being probed gets the next append. */
 function heardHeartbeat(core: Core, m: Message, progress: Progress): void {
   progress.isPaused = false;
   if (progress.match < core.log.lastIndex || progress.state === 'probe') {
-    progress.wishToSend('always');
+    progress.scheduleSend('always');
   }
   if (m.context.length > 0) confirmReads(core, m.from, m.context);
 }

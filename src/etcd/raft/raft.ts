@@ -172,15 +172,15 @@ export class Raft {
     return this.#core.log.hasCommitted;
   }
 
-  /** A follower could commit more than it was told: `tellCommit` should be called soon. */
-  get commitIsUntold(): boolean {
-    return this.#core.commitIsUntold;
+  /** A follower could commit more than it was told: `sendCommit` should be called soon. */
+  get hasUnsentCommit(): boolean {
+    return this.#core.hasUnsentCommit;
   }
 
   /** Tells followers that commits up to `index` happened, if nothing told them meanwhile. */
-  tellCommit(index: number): void {
+  sendCommit(index: number): void {
     const core = this.#core;
-    core.commitIsUntold = false;
+    core.hasUnsentCommit = false;
     if (core.role !== 'leader') return;
     core.commitToTell = Math.max(core.commitToTell, index);
     broadcastAppends(core, 'news');

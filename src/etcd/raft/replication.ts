@@ -8,7 +8,7 @@ import { releasePostponedReads } from './read-index.ts';
 
 /**
  * The leader's sending half (paper, 5.3). Handlers send nothing themselves. They set a follower's
- * `sendWish`, and one flush per Ready turns those into as few messages as possible.
+ * `pendingSend`, and one flush per Ready turns those into as few messages as possible.
  */
 
 /**
@@ -29,9 +29,9 @@ export function appendAsLeader(core: Core, proposals: readonly Entry[]): void {
 }
 
 /** Schedules an append to every other member. */
-export function broadcastAppends(core: Core, wish: 'news' | 'always'): void {
+export function broadcastAppends(core: Core, mode: 'news' | 'always'): void {
   for (const [id, progress] of core.tracker.progress) {
-    if (id !== core.id) progress.wishToSend(wish);
+    if (id !== core.id) progress.scheduleSend(mode);
   }
 }
 
@@ -66,10 +66,10 @@ function isUrgent(core: Core, index: number): boolean {
  */
 export function flushAppends(core: Core): void {
   for (const [id, progress] of core.tracker.progress) {
-    const wish = progress.sendWish;
-    if (wish === 'none') continue;
-    progress.sendWish = 'none';
-    let evenIfEmpty = wish === 'always';
+    const mode = progress.pendingSend;
+    if (mode === 'none') continue;
+    progress.pendingSend = 'none';
+    let evenIfEmpty = mode === 'always';
     while (maybeSendAppend(core, id, progress, evenIfEmpty)) evenIfEmpty = false;
   }
   core.sharedEntries = noEntries;
@@ -82,7 +82,7 @@ export function replicatedIndexOf({ log, tracker }: Core): number {
   return index;
 }
 
-/** The lowest index after which a follower that answers and takes entries is still to get them. */
+/** The lowest index sent so far, among the followers that are active and accept entries. */
 export function sentIndexOf({ id: self, log, tracker }: Core): number {
   let index = log.lastIndex;
   for (const [id, { state, recentActive, wasActive, next }] of tracker.progress) {
@@ -165,7 +165,7 @@ function mayTellCommit(core: Core, progress: Progress): boolean {
   if (core.config.tellsCommitAtOnce) return true;
   const awaited = Math.max(core.commitToTell, progress.awaitedCommit);
   if (awaited > progress.sentCommit) return true;
-  core.commitIsUntold = true;
+  core.hasUnsentCommit = true;
   return false;
 }
 

@@ -1,7 +1,7 @@
 import { unreachable } from '../../base/assert.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { type Core, idText } from './core.ts';
-import { answerVote, countVote, noteIgnoredVote } from './election.ts';
+import { countVote, handleVoteRequest, logIgnoredVote } from './election.ts';
 import { stepFollower } from './follower.ts';
 import { stepLeader } from './leader.ts';
 import {
@@ -13,7 +13,7 @@ import {
 } from './message.ts';
 import type { StepResult } from './ready.ts';
 import { becomeFollower } from './roles.ts';
-import { answerRival } from './suspicion.ts';
+import { handleRivalPreVote } from './suspicion.ts';
 
 /** Handles a message from another member. */
 export function stepRemote(core: Core, m: Message): StepResult {
@@ -29,8 +29,9 @@ export function step(core: Core, m: Message): StepResult {
     return 'accepted';
   }
   if (m.type === MessageType.MsgVote || m.type === MessageType.MsgPreVote) {
-    if (m.type === MessageType.MsgPreVote && core.suspicion !== undefined) answerRival(core, m);
-    else answerVote(core, m);
+    if (m.type === MessageType.MsgPreVote && core.suspicion !== undefined)
+      handleRivalPreVote(core, m);
+    else handleVoteRequest(core, m);
     return 'accepted';
   }
   switch (core.role) {
@@ -58,7 +59,7 @@ function isAdmissible(core: Core, m: Message): boolean {
 function admitNewerTerm(core: Core, m: Message): boolean {
   const asksForVote = m.type === MessageType.MsgVote || m.type === MessageType.MsgPreVote;
   if (asksForVote && core.isInLease && !isCampaignTransfer(m.context)) {
-    noteIgnoredVote(core, m);
+    logIgnoredVote(core, m);
     return false;
   }
   // A pre-vote, and the response that grants it, carry a future term that must not be adopted.

@@ -1,7 +1,7 @@
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { hasUnappliedConfChange } from './conf-change.ts';
 import { type Core, idText } from './core.ts';
-import { answerVote, requestVotes, startElection } from './election.ts';
+import { handleVoteRequest, requestVotes, startElection } from './election.ts';
 import { becomeFollower } from './roles.ts';
 
 /*
@@ -42,20 +42,20 @@ export function tickSuspicion(core: Core): void {
 }
 
 /** Answers a pre-vote while this member suspects its leader. */
-export function answerRival(core: Core, m: Message): void {
-  if (m.term <= core.term) return answerVote(core, m);
+export function handleRivalPreVote(core: Core, m: Message): void {
+  if (m.term <= core.term) return handleVoteRequest(core, m);
   if (mayStand(core) && isBetterThan(core, m)) {
     core.emit({ type: MessageType.MsgPreVoteResp, to: m.from, reject: true });
     return ask(core);
   }
-  answerVote(core, m);
+  handleVoteRequest(core, m);
   if (!core.log.isUpToDate(m.logTerm, m.index)) return;
   if (core.role === 'pre-candidate') becomeFollower(core, core.term, 0n);
   waitForElection(core);
 }
 
 /** Counts a pre-vote for a follower. Refusals do not count: it has no candidacy to lose. */
-export function countSupport(core: Core, m: Message): void {
+export function countPreVote(core: Core, m: Message): void {
   if (core.suspicion?.isAsking !== true || m.reject || m.term !== core.term + 1) return;
   core.tracker.recordVote(m.from, true);
   if (core.tracker.tallyVotes().result === 'won' && mayStand(core)) startElection(core, 'election');

@@ -4,7 +4,7 @@ import type { LogFields } from '../../base/log.ts';
 import { type AuthInfo, anonymous, rootName } from '../auth/auth-info.ts';
 import type { AuthStore } from '../auth/auth-store.ts';
 import type { JwtTokens } from '../auth/jwt-token.ts';
-import type { Asking, AttachedKeys } from '../auth/request-permission.ts';
+import type { AttachedKeys, AuthContext } from '../auth/request-permission.ts';
 import { type SimpleTokens, simpleTokenIndex } from '../auth/simple-token.ts';
 import type { Client } from '../calls/client.ts';
 import { clientOf } from '../calls/client.ts';
@@ -35,8 +35,8 @@ export type Tokens =
   /** An empty `--auth-token` disables login. */
   | { readonly kind: 'none' };
 
-/** A log that samples its lines, because any stranger can cause them. */
-export type RefusalLines = Record<
+/** A log that samples its lines, because unauthenticated clients can cause them. */
+export type SampledLogger = Record<
   'info' | 'warn',
   (message: string, fields: () => LogFields) => void
 >;
@@ -50,7 +50,7 @@ export type AccessOptions = {
   readonly appliedIndex: () => number;
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
-  readonly log: RefusalLines;
+  readonly log: SampledLogger;
 };
 
 type Identified = AuthInfo | undefined;
@@ -204,7 +204,7 @@ export class Access {
   }
 
   /** Returns the client's identity and the current rules, to check a request served locally. */
-  async asking(call: ServiceCall): Promise<Asking> {
+  async asking(call: ServiceCall): Promise<AuthContext> {
     return this.#askingAs((await this.identify(call)) ?? anonymous);
   }
 
@@ -214,7 +214,7 @@ export class Access {
    */
   readFor<T>(
     call: ServiceCall,
-    check: (asking: Asking) => void,
+    check: (asking: AuthContext) => void,
     caller: Caller<T>,
     read: (caller: Caller<T>) => void,
   ): void {
@@ -230,7 +230,7 @@ export class Access {
   }
 
   /** Logs the two causes for which every check will fail. The applier logs those of writes. */
-  #askingAs(info: AuthInfo): Asking {
+  #askingAs(info: AuthInfo): AuthContext {
     const { log, attachedKeys } = this.#options;
     const auth = this.#options.auth();
     const { username, revision } = info;

@@ -16,7 +16,7 @@ import {
 import { FairGate } from '../sharing/fair-gate.ts';
 import { Job } from '../sharing/job.ts';
 import type { Sharing } from '../sharing/sharing.ts';
-import type { Access, RefusalLines, ServiceCall, Tokens } from './access.ts';
+import type { Access, SampledLogger, ServiceCall, Tokens } from './access.ts';
 
 export type AuthServiceOptions = {
   readonly consensus: Consensus;
@@ -27,7 +27,7 @@ export type AuthServiceOptions = {
   readonly sharing: Sharing;
   readonly random: Random;
   readonly clock: Clock;
-  readonly log: RefusalLines;
+  readonly log: SampledLogger;
 };
 
 /** A stranger chooses the name, and may send megabytes. */

@@ -17,7 +17,7 @@ import {
 } from '../proto/generated/etcdserverpb.ts';
 import { ConfChangeType } from '../proto/generated/raftpb.ts';
 import { type Access, type ServiceCall, tokenOf } from './access.ts';
-import { type LeaderAnswer, untilLeaderAnswers } from './at-leader.ts';
+import { type LeaderAttempt, retryOnLeader } from './leader-retry.ts';
 import { checkAdd, checkPromote, checkRemove, type ReconfigView } from './reconfig-check.ts';
 
 export type ClusterServiceOptions = {
@@ -110,7 +110,7 @@ export class ClusterService {
 
   async promote(request: MemberPromoteRequest, call: ServiceCall): Promise<Answer> {
     const attempt = (outdated: () => AbortSignal) => this.#tryPromote(request.ID, call, outdated());
-    return membersAnswer(await untilLeaderAnswers(this.#options, attempt, call.signal));
+    return membersAnswer(await retryOnLeader(this.#options, attempt, call.signal));
   }
 
   /** Promotes at the leader, for its own clients and for forwarding members. Throws NotLeader. */
@@ -147,7 +147,7 @@ export class ClusterService {
     id: bigint,
     call: ServiceCall,
     outdated: AbortSignal,
-  ): Promise<LeaderAnswer<readonly Member[]>> {
+  ): Promise<LeaderAttempt<readonly Member[]>> {
     try {
       return { kind: 'answer', value: await this.promoteHere(id, call) };
     } catch (error) {

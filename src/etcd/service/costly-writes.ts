@@ -28,8 +28,9 @@ const bytesPerKey = 512;
 const requestBytesMin = 4 * 1024;
 
 /**
- * Lets large writes, and those that visit many keys, into the log a few at a time and fairly. The
- * log is first come, first served, so every later write waits for whatever has got in.
+ * Admission control for writes that are large or visit many keys: they queue fairly, and only a few
+ * are proposed at a time. The log is first come, first served, so every later write waits for
+ * those already proposed.
  */
 export class CostlyWrites {
   readonly #options: CostlyWritesOptions;

@@ -1,6 +1,6 @@
 import { putCost, txnCost } from '../alarm/quota.ts';
 import { checkRangeAllowed, checkTxnAllowed } from '../auth/request-permission.ts';
-import { shownName } from '../calls/names.ts';
+import { escapedName } from '../calls/names.ts';
 import { type Caller, type Cancelable } from '../consensus/caller.ts';
 import type { Answer, Consensus } from '../consensus/consensus.ts';
 import type { RangeResult, ReadSteps } from '../mvcc/store.ts';
@@ -193,7 +193,7 @@ export class KvService {
 }
 
 function rangeTitle({ key, rangeEnd, limit, sortOrder }: RangeRequest): string {
-  const [from, to] = [key, rangeEnd].map(shownName);
+  const [from, to] = [key, rangeEnd].map(escapedName);
   return `Range from ${from} to ${to}, limit ${limit}${sortOrder === 0 ? '' : ', sorted'}`;
 }
 

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Budget, Steps } from '../../base/steps.ts';
 import { leaseGrantCost } from '../alarm/quota.ts';
 import {
-  type Asking,
+  type AuthContext,
   checkLeaseReadAllowed,
   checkLeaseWriteAllowed,
 } from '../auth/request-permission.ts';
@@ -26,11 +26,11 @@ import {
   type LeaseTimeToLiveRequest,
   type LeaseTimeToLiveResponseInit,
 } from '../proto/generated/etcdserverpb.ts';
-import { Job, ownClient } from '../sharing/job.ts';
+import { internalClient, Job } from '../sharing/job.ts';
 import type { Sharing } from '../sharing/sharing.ts';
 import type { Access, ServiceCall } from './access.ts';
-import { type LeaderAnswer, untilLeaderAnswers } from './at-leader.ts';
 import type { CostlyWrites } from './costly-writes.ts';
+import { type LeaderAttempt, retryOnLeader } from './leader-retry.ts';
 import { LeaseOwners } from './lease-owners.ts';
 import type { SpaceGuard } from './space-guard.ts';
 
@@ -139,12 +139,12 @@ export class LeaseService {
    * error of `check`. Forwarded renewals have no `check`, because the peer has already run it.
    */
   async renew(id: bigint, signal?: AbortSignal, check?: () => Promise<void>): Promise<number> {
-    const attempt = async (outdated: () => AbortSignal): Promise<LeaderAnswer<number>> => {
+    const attempt = async (outdated: () => AbortSignal): Promise<LeaderAttempt<number>> => {
       if (this.#isLeader()) return await this.#tryRenew(id, signal, check);
       if (check !== undefined) await check();
       return await this.#forward(() => this.#options.renewAtLeader(id, outdated()));
     };
-    return await untilLeaderAnswers(this.#options, attempt, signal);
+    return await retryOnLeader(this.#options, attempt, signal);
   }
 
   /** Listing the keys of a lease requires read permission for all of them. */
@@ -165,7 +165,7 @@ export class LeaseService {
   async timeToLiveForPeer(
     request: LeaseTimeToLiveRequest,
     signal?: AbortSignal,
-    client = ownClient,
+    client = internalClient,
   ): Promise<Answer> {
     const { timeToLiveAtLeader, currentRevision } = this.#options;
     const revision = currentRevision();
@@ -173,12 +173,10 @@ export class LeaseService {
       this.#isLeader()
         ? this.#tryTimeToLive(request, client, signal)
         : this.#forward(() => timeToLiveAtLeader(request.ID, request.keys, outdated()));
-    const response = await untilLeaderAnswers(this.#options, attempt, signal).catch(
-      (error: unknown) => {
-        if (!isEtcdError(error, 'LeaseNotFound')) throw error;
-        return { ID: request.ID, TTL: -1 };
-      },
-    );
+    const response = await retryOnLeader(this.#options, attempt, signal).catch((error: unknown) => {
+      if (!isEtcdError(error, 'LeaseNotFound')) throw error;
+      return { ID: request.ID, TTL: -1 };
+    });
     return { body: encodeLeaseTimeToLiveResponse({ ...response, header: undefined }), revision };
   }
 
@@ -206,7 +204,7 @@ export class LeaseService {
     id: bigint,
     signal: AbortSignal | undefined,
     check: (() => Promise<void>) | undefined,
-  ): Promise<LeaderAnswer<number>> {
+  ): Promise<LeaderAttempt<number>> {
     if (!(await this.#options.consensus.ensureLeadership(signal))) {
       if (!this.#isLeader()) return 'try-again';
       throw new EtcdError('NotPrimaryLessor');
@@ -237,7 +235,7 @@ export class LeaseService {
     }
   }
 
-  async #forward<T>(ask: () => Promise<T>): Promise<LeaderAnswer<T>> {
+  async #forward<T>(ask: () => Promise<T>): Promise<LeaderAttempt<T>> {
     if (this.#options.consensus.status().leader === 0n) return 'try-again';
     try {
       return { kind: 'answer', value: await ask() };
@@ -251,7 +249,7 @@ export class LeaseService {
     request: LeaseTimeToLiveRequest,
     client: Client,
     signal?: AbortSignal,
-  ): Promise<LeaderAnswer<LeaseTimeToLiveResponseInit>> {
+  ): Promise<LeaderAttempt<LeaseTimeToLiveResponseInit>> {
     const { consensus, lessor, clock, attachedKeys } = this.#options;
     const { ID, keys } = request;
     await consensus.readBarrier(signal);
@@ -291,7 +289,7 @@ function zeroWhenNotFound(error: unknown): number {
 function* listLeases(
   all: readonly LeaseExpiry[],
   revision: number,
-  asking: Asking | undefined,
+  asking: AuthContext | undefined,
   budget: Budget,
 ): Steps<Answer> {
   const { keysMax } = limits.readSlice;

@@ -150,9 +150,9 @@ export class MaintenanceService {
     const version = this.#options.storageVersion() ?? '';
     const source = await this.#options.openSnapshot(client, signal);
     const isLarge = source.sizeBytes >= limits.threads.snapshotBytesMin;
-    const seat = isLarge ? this.#options.threads?.seat(checksumTask) : undefined;
+    const slot = isLarge ? this.#options.threads?.slot(checksumTask) : undefined;
     try {
-      const hash = seat === undefined ? createHash('sha256') : new ThreadChecksum(seat);
+      const hash = slot === undefined ? createHash('sha256') : new ThreadChecksum(slot);
       let remainingBytes = source.sizeBytes;
       for await (const blob of inBlobs(source.chunks, SNAPSHOT_BLOB_BYTES)) {
         await hash.update(blob);
@@ -163,7 +163,7 @@ export class MaintenanceService {
       if (remainingBytes !== 0) throw new Error('the snapshot is smaller than its announced size');
       yield snapshotMessage(0, (await hash.digest()) ?? (await checksumOf(source)), version);
     } finally {
-      seat?.leave();
+      slot?.leave();
       source.close();
     }
   }

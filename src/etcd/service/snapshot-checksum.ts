@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Task } from '../sharing/thread-task.ts';
-import type { Seat } from '../sharing/threads.ts';
+import type { ThreadSlot } from '../sharing/threads.ts';
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -25,14 +25,14 @@ const batchesMax = 8;
 
 /** A snapshot's SHA-256, computed on a thread while the event loop builds and sends the file. */
 export class ThreadChecksum {
-  readonly #seat: Seat<Bytes | undefined, Bytes>;
+  readonly #slot: ThreadSlot<Bytes | undefined, Bytes>;
   /** Oldest first. */
   readonly #sent: Promise<Bytes | undefined>[] = [];
   #batch = new Uint8Array(batchBytes);
   #filled = 0;
 
-  constructor(seat: Seat<Bytes | undefined, Bytes>) {
-    this.#seat = seat;
+  constructor(slot: ThreadSlot<Bytes | undefined, Bytes>) {
+    this.#slot = slot;
   }
 
   /** Copies a blob, which must be no larger than a batch. */
@@ -49,11 +49,11 @@ export class ThreadChecksum {
   /** Undefined if the thread has gone. */
   digest(): Promise<Uint8Array | undefined> {
     this.#send();
-    return this.#seat.run(undefined);
+    return this.#slot.run(undefined);
   }
 
   #send(): void {
-    this.#sent.push(this.#seat.run(this.#batch.subarray(0, this.#filled), [this.#batch.buffer]));
+    this.#sent.push(this.#slot.run(this.#batch.subarray(0, this.#filled), [this.#batch.buffer]));
     this.#filled = 0;
   }
 }

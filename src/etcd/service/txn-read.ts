@@ -1,7 +1,7 @@
 import { emptyBytes } from '../../base/bytes.ts';
 import { limits } from '../config/limits.ts';
 import type { Answer } from '../consensus/consensus.ts';
-import { answerTooLarge, EtcdError } from '../errors.ts';
+import { EtcdError, responseTooLarge } from '../errors.ts';
 import { compareHolds } from '../mvcc/compare.ts';
 import { keyValuesIn } from '../mvcc/entry-run.ts';
 import type { ReadSteps } from '../mvcc/store.ts';
@@ -12,13 +12,13 @@ import {
   type TxnRequest,
 } from '../proto/generated/etcdserverpb.ts';
 import { decodeKeyValue, type KeyValue } from '../proto/generated/mvccpb.ts';
-import type { AnswerParts } from '../proto/kv-response.ts';
+import type { ResponseParts } from '../proto/kv-response.ts';
 import {
-  answerParts,
   type OpResponse,
   OpTag,
   opResponseBytes,
   rangeResponse,
+  responseParts,
   txnResponse,
 } from '../proto/kv-response.ts';
 
@@ -43,7 +43,7 @@ export type StoreState = {
   readonly compactRevision: number;
 };
 
-export type TxnAnswer = Answer & AnswerParts;
+export type TxnAnswer = Answer & ResponseParts;
 
 /**
  * Runs a read-only transaction against one state. Throws Compacted or FutureRev if a range in the
@@ -70,10 +70,10 @@ export function* txnSteps(
     if (asked < 0 && asked < compactRevision) throw new EtcdError('Compacted');
     const body = rangeResponse(yield op.requestRange, revision);
     size += opResponseBytes(body);
-    if (size > bytesMax) throw answerTooLarge(size, bytesMax);
+    if (size > bytesMax) throw responseTooLarge(size, bytesMax);
     responses.push({ tag: OpTag.range, body });
   }
-  return { ...answerParts(txnResponse(succeeded, responses, false)), revision };
+  return { ...responseParts(txnResponse(succeeded, responses, false)), revision };
 }
 
 function* holds(compare: Compare, chunks: readonly Uint8Array[]): ReadSteps<boolean> {

@@ -1,8 +1,8 @@
 import type { Client } from '../calls/client.ts';
 import { EtcdError } from '../errors.ts';
 
-/** Stands for work that no single client has asked for. */
-export const ownClient: Client = { user: '', address: '(member)', name: '(member)' };
+/** The client that background and shared work is charged to. */
+export const internalClient: Client = { user: '', address: '(member)', name: '(member)' };
 
 /** One piece of costly work on behalf of a client. It waits in one queue at a time. */
 export class Job {
@@ -47,7 +47,7 @@ export class Job {
 }
 
 /** A job that no queue refuses. Its maker bounds the number of such jobs. */
-export function unrefusableJob(what: string, client = ownClient): Job {
+export function unrefusableJob(what: string, client = internalClient): Job {
   const job = new Job(client, () => what);
   job.isRefusable = false;
   return job;

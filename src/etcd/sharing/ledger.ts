@@ -4,9 +4,9 @@ type ConnectionRow = { readonly client: Client; bytes: number };
 type HostRow = { bytes: number; readonly connections: Map<string, ConnectionRow> };
 
 /** The largest connection of the host that holds the most; of equal ones, the newest. */
-export type Largest = Readonly<ConnectionRow> & { readonly hostBytes: number };
+export type LargestConsumer = Readonly<ConnectionRow> & { readonly hostBytes: number };
 
-/** How much of one kind of memory each host holds, and each of its connections. */
+/** Tracks the usage of one kind of memory by host and by connection. */
 export class Ledger {
   bytes = 0;
   /** The part of `bytes` whose connections are being closed. It is in no host's row. */
@@ -48,7 +48,7 @@ export class Ledger {
     return own.bytes + bytes <= shareBytes / host.connections.size;
   }
 
-  largest(): Largest | undefined {
+  largest(): LargestConsumer | undefined {
     const host = largestOf(this.#hosts.values());
     if (host === undefined) return undefined;
     return { ...(largestOf(host.connections.values()) as ConnectionRow), hostBytes: host.bytes };

@@ -12,7 +12,7 @@ import { SharedBytes } from './shared-bytes.ts';
 
 /**
  * Is told that a response has grown by `addedBytes` to `answerBytes`, and is about to allocate
- * `neededBytes`. Throws NoRoomError if the member has no memory for it.
+ * `neededBytes`. Throws MemoryLimitError if the member has no memory for it.
  */
 export type ResponseMemoryGuard = (
   answerBytes: number,
@@ -37,21 +37,21 @@ export interface Backlog {
   shed(): void;
 }
 
-/** Memory that is counted without asking. Its owner sets it to 0 in the end. */
-export interface Hold {
+/** Memory that is counted but never refused. Its owner sets it to 0 in the end. */
+export interface MemoryHold {
   readonly bytes: number;
   set(bytes: number): void;
 }
 
 /** The requests of one connection that are still arriving. Its owner releases all in the end. */
-export interface Arrivals {
+export interface InboundMemory {
   readonly bytes: number;
   /** Negative `bytes` release. Returns false, and adds nothing, if the request must be refused. */
   add(bytes: number): boolean;
 }
 
 /** The memory of a response that takes more than one slice to build. */
-export interface Build {
+export interface ResponseReservation {
   /** False if there is no room for `bytes` in all. The work must then drop what it has. */
   growTo(bytes: number): boolean;
   /** May be called more than once. */
@@ -101,10 +101,10 @@ export class MemoryAccount {
     leases: new Ledger(),
     open: new Ledger(),
   };
-  readonly #backlogs = new Map<Backlog, { readonly client: Client; readonly hold: Hold }>();
+  readonly #backlogs = new Map<Backlog, { readonly client: Client; readonly hold: MemoryHold }>();
   readonly #builders: Client[] = [];
   /** The build that may have any size. */
-  #oversized: Build | undefined;
+  #oversized: ResponseReservation | undefined;
   #backlogBytes = 0;
   #otherBytes = 0;
   #isWakeDue = false;
@@ -152,7 +152,7 @@ export class MemoryAccount {
   }
 
   /** Counts the responses that wait for the client to read them. */
-  backlog(client: Client, backlog: Backlog): Hold {
+  backlog(client: Client, backlog: Backlog): MemoryHold {
     const hold = newHold((added) => {
       if (hold.bytes === added) this.#backlogs.set(backlog, { client, hold });
       if (hold.bytes === 0) this.#backlogs.delete(backlog);
@@ -164,7 +164,7 @@ export class MemoryAccount {
   }
 
   /** Counts memory that has a bound of its own. It leaves less to rule 1, and is no client's. */
-  hold(): Hold {
+  hold(): MemoryHold {
     return newHold((added) => {
       this.#otherBytes += added;
       if (added < 0) this.#wakeLater();
@@ -172,7 +172,7 @@ export class MemoryAccount {
   }
 
   /** The only connection that is sending is never refused: its own limits bound it. */
-  arrivals(client: Client): Arrivals {
+  arrivals(client: Client): InboundMemory {
     const arrivals = {
       bytes: 0,
       add: (bytes: number): boolean => {
@@ -201,7 +201,7 @@ export class MemoryAccount {
   }
 
   /** Takes the memory for a response whose size is known, if there is room now. */
-  reserve(client: Client, bytes: number): Build | undefined {
+  reserve(client: Client, bytes: number): ResponseReservation | undefined {
     const build = this.#newBuild(client, () => {});
     return build.growTo(bytes) ? build : undefined;
   }
@@ -210,13 +210,13 @@ export class MemoryAccount {
    * Begins a response of at least `bytes`. Returns a promise only if the job has to wait. Beyond
    * its share it begins with room for twice as much, so that it seldom has to start over.
    */
-  build(job: Job, bytes: number): Build | Promise<Build> {
+  build(job: Job, bytes: number): ResponseReservation | Promise<ResponseReservation> {
     const { client } = job;
     const hasPlenty = (): boolean => this.#isFree('responses', 2 * bytes);
     const isReady = (): boolean =>
       this.#hasPlace(client) &&
       (hasPlenty() || this.#mayOversize() || this.#isFairResponse(client, bytes));
-    const begin = (): Build => {
+    const begin = (): ResponseReservation => {
       const isFair = this.#isFairResponse(client, bytes);
       const build = this.#takePlace(job);
       build.growTo(isFair ? bytes : 2 * bytes);
@@ -253,7 +253,7 @@ export class MemoryAccount {
   }
 
   /** Rule 3. `responseMemoryGuard` refuses what the process cannot hold. */
-  #mayOversize(build?: Build): boolean {
+  #mayOversize(build?: ResponseReservation): boolean {
     return !this.isTight && (this.#oversized === undefined || this.#oversized === build);
   }
 
@@ -324,7 +324,7 @@ export class MemoryAccount {
     );
   }
 
-  #takePlace(job: Job): Build {
+  #takePlace(job: Job): ResponseReservation {
     const { clock } = this.#parts;
     const { client, isRefusable } = job;
     const startMs = clock.monotonicMs();
@@ -337,10 +337,10 @@ export class MemoryAccount {
     });
   }
 
-  #newBuild(client: Client, released: () => void): Build {
+  #newBuild(client: Client, released: () => void): ResponseReservation {
     const hold = newHold((added) => this.#count('responses', client, added));
     let isReleased = false;
-    const build: Build = {
+    const build: ResponseReservation = {
       growTo: (bytes) => {
         if (bytes <= hold.bytes) return true;
         if (!this.#fits(client, bytes - hold.bytes)) {
@@ -417,7 +417,7 @@ export class MemoryAccount {
   }
 }
 
-function newHold(changed: (addedBytes: number) => void): Hold {
+function newHold(changed: (addedBytes: number) => void): MemoryHold {
   const hold = {
     bytes: 0,
     set: (bytes: number): void => {

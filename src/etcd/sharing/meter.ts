@@ -7,7 +7,7 @@ export const resources = ['time', 'memory', 'writes', 'logins'] as const;
 /** What clients queue for. */
 export type Resource = (typeof resources)[number];
 
-/** Is told who used the member and who waited, for the metrics, the log and `top`. */
+/** Records each client's usage and waiting time, for the metrics, the log and `top`. */
 export interface SharingMeter {
   /** `ms` is the time for which the client had all of the resource, or its equivalent. */
   used(resource: Resource, client: Client, ms: number): void;

@@ -5,7 +5,7 @@ import type { Client } from '../calls/client.ts';
 import { clientOf } from '../calls/client.ts';
 import { limits } from '../config/limits.ts';
 import type { Job } from './job.ts';
-import { ownClient, unrefusableJob } from './job.ts';
+import { internalClient, unrefusableJob } from './job.ts';
 import { unmetered } from './meter.ts';
 import { Scheduler } from './scheduler.ts';
 
@@ -65,7 +65,7 @@ test('a newcomer runs within two turns, and time spent alone is no debt', () => 
 
 test('a turn ends when its time is used, and a long slice is reported', () => {
   const { scheduler, clock, keepBusy, turn, long } = setUp();
-  for (let i = 0; i < 100; i += 1) keepBusy('short', 1, () => ownClient);
+  for (let i = 0; i < 100; i += 1) keepBusy('short', 1, () => internalClient);
   turn();
   assert.equal(clock.monotonicMs(), 1_000 + limits.sharing.turnMs);
   scheduler.now(unrefusableJob('a slow list'), () => clock.advance(51));

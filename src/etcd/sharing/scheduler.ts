@@ -14,10 +14,10 @@ export type SchedulerParts = Metered & Pick<Turns, 'atEndOfTurn'>;
 type Slice = Waiter & { readonly run: () => void; readonly isPassed?: true };
 
 /**
- * Shares out the event loop. Work whose cost depends on data runs in slices of a few milliseconds.
- * A turn of the loop takes `turnMs` of first slices as their requests arrive, and as much of queued
- * ones at its end. All else (raft's messages, renewals, probes, small requests) never queues, and
- * so waits for one turn at most.
+ * Divides the event loop's time fairly among clients. Work whose cost depends on data runs in
+ * slices of a few milliseconds. A turn of the loop takes `turnMs` of first slices as their requests
+ * arrive, and as much of queued ones at its end. All else (raft's messages, renewals, probes, small
+ * requests) never queues, and so waits for one turn at most.
  */
 export class Scheduler {
   /** Where heavy reads can run instead. Undefined on a machine without threads. */

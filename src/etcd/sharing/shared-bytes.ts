@@ -1,4 +1,4 @@
-/** Shorter chunks are not worth a look-up, and count for each response. */
+/** Shorter chunks are not deduplicated: each response is charged for them in full. */
 const chunkBytesMin = 4 * 1024;
 
 /**

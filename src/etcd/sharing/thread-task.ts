@@ -1,22 +1,22 @@
 /** A value for another thread. The buffers in `moved` go with it, and all else is copied. */
-export type Parcel<T> = { readonly value: T; readonly moved: readonly ArrayBuffer[] };
+export type ThreadMessage<T> = { readonly value: T; readonly moved: readonly ArrayBuffer[] };
 
 /** Work that a thread does in slices. It changes nothing, so the event loop can always redo it. */
 export type Task<In, Out> = {
   readonly name: string;
-  begin(): { slice(input: In): Parcel<Out>; end?(): void };
+  begin(): { slice(input: In): ThreadMessage<Out>; end?(): void };
 };
 
 /** Asks for a slice of the work `id`, or ends that work. */
-export type Order =
+export type TaskRequest =
   | { readonly kind: 'slice'; readonly id: number; readonly task: string; readonly input: unknown }
   | { readonly kind: 'end'; readonly id: number };
 
 /** A thread's side. Its first reply says that it has started, and each later one ends a slice. */
 export function serveTasks(
   tasks: readonly Task<never, unknown>[],
-  reply: (parcel: Parcel<unknown>) => void,
-): (order: Order) => void {
+  reply: (parcel: ThreadMessage<unknown>) => void,
+): (order: TaskRequest) => void {
   const begun = new Map<number, ReturnType<Task<never, unknown>['begin']>>();
   reply({ value: undefined, moved: [] });
   return (order) => {

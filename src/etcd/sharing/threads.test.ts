@@ -8,7 +8,7 @@ import { unshared } from './sharing.ts';
 import type { Task } from './thread-task.ts';
 import type { ThreadSource, Threads } from './threads.ts';
 
-const { bytes, idleMs, silentMs, retryMs, seatsMax } = limits.threads;
+const { bytes, idleMs, silentMs, retryMs, slotsMax } = limits.threads;
 const task: Task<number, number> = { name: 'none', begin: () => assert.fail('no thread is real') };
 
 function machine(cores: number, memoryMib?: number) {
@@ -40,10 +40,10 @@ test('the number of threads follows the cores and the memory limit', () => {
   for (const [cores, memoryMib, count] of rows) {
     const { threads, memory } = machine(cores, memoryMib);
     assert.equal(threads.count, 0);
-    const seats = Array.from({ length: 100 }, () => threads.seat(task)).filter(Boolean);
+    const slots = Array.from({ length: 100 }, () => threads.slot(task)).filter(Boolean);
     assert.deepEqual(
-      [threads.count, seats.length, memory.heldBytes],
-      [count, count * seatsMax, count * bytes],
+      [threads.count, slots.length, memory.heldBytes],
+      [count, count * slotsMax, count * bytes],
     );
   }
 });
@@ -52,19 +52,19 @@ test('no thread starts while clients hold half of the account, or after a stop',
   const { threads, memory } = machine(4);
   const hold = memory.hold();
   hold.set(memory.capacityBytes / 2);
-  assert.equal(threads.seat(task), undefined);
+  assert.equal(threads.slot(task), undefined);
   hold.set(0);
   threads.stop();
-  assert.equal(threads.seat(task), undefined);
+  assert.equal(threads.slot(task), undefined);
 });
 
-test('a thread stays for its seats, and leaves no memory or timer once it is idle', async () => {
+test('a thread stays for its slots, and leaves no memory or timer once it is idle', async () => {
   const { threads, memory, clock, started } = machine(2);
-  const seat = threads.seat(task);
+  const slot = threads.slot(task);
   started[0]?.reply();
   clock.advance(2 * silentMs);
-  assert.equal(seat?.isReady, true);
-  seat.leave();
+  assert.equal(slot?.isReady, true);
+  slot.leave();
   clock.advance(idleMs);
   started[0]?.exit();
   await turns();
@@ -74,23 +74,23 @@ test('a thread stays for its seats, and leaves no memory or timer once it is idl
 
 test('a silent thread is ended, and its slices come back only when it has exited', async () => {
   const { threads, clock, started } = machine(2);
-  const seat = threads.seat(task);
+  const slot = threads.slot(task);
   started[0]?.reply();
   const results: unknown[] = [];
-  void seat?.run(1).then((result) => results.push(result));
+  void slot?.run(1).then((result) => results.push(result));
   clock.advance(silentMs);
   started[0]?.reply(2);
   await turns();
   assert.equal(results.length, 0);
   started[0]?.exit();
   await turns();
-  assert.deepEqual([results, await seat?.run(3)], [[undefined], undefined]);
+  assert.deepEqual([results, await slot?.run(3)], [[undefined], undefined]);
 });
 
 test('a thread that cannot start is tried again after a pause', (t) => {
   const { threads, clock, source } = machine(2);
   t.mock.method(source, 'start', () => assert.fail('EAGAIN'), { times: 1 });
-  assert.deepEqual([threads.seat(task), threads.seat(task)], [undefined, undefined]);
+  assert.deepEqual([threads.slot(task), threads.slot(task)], [undefined, undefined]);
   clock.advance(retryMs);
-  assert.ok(threads.seat(task));
+  assert.ok(threads.slot(task));
 });

@@ -1,8 +1,8 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
-import type { Hold, MemoryAccount } from './memory-account.ts';
-import type { Order, Parcel, Task } from './thread-task.ts';
+import type { MemoryAccount, MemoryHold } from './memory-account.ts';
+import type { Task, TaskRequest, ThreadMessage } from './thread-task.ts';
 
 /** The machine's threads, each of which runs `serveTasks`. */
 export interface ThreadSource {
@@ -13,7 +13,7 @@ export interface ThreadSource {
 }
 
 export interface ThreadPort {
-  send(order: Parcel<Order>): void;
+  send(order: ThreadMessage<TaskRequest>): void;
   /** Resolves when the thread runs no more. */
   stop(): Promise<unknown>;
 }
@@ -26,7 +26,7 @@ export type ThreadsParts = {
 };
 
 /** One task's place on a thread. Its slices run in order. */
-export interface Seat<In, Out> {
+export interface ThreadSlot<In, Out> {
   /** False while the thread starts, and once it has gone. */
   readonly isReady: boolean;
   /** Resolves with undefined if the thread has gone. Never rejects. */
@@ -36,18 +36,18 @@ export interface Seat<In, Out> {
 
 type Thread = {
   readonly port: ThreadPort;
-  readonly hold: Hold;
+  readonly hold: MemoryHold;
   readonly stopChecks: () => void;
   /** Those that await a reply, oldest first. */
   readonly waiting: ((value: unknown) => void)[];
-  readonly seats: Set<number>;
+  readonly slots: Set<number>;
   isReady: boolean;
   /** Checks since it last replied, or got work while it had none. */
   quietChecks: number;
 };
 
 /**
- * The threads for heavy reads (docs/adr/0015-serving-threads.md). Nothing queues for a seat: work
+ * The threads for heavy reads (docs/adr/0015-serving-threads.md). Nothing queues for a slot: work
  * that gets none, or loses its thread, goes on in the event loop's slices.
  */
 export class Threads {
@@ -66,24 +66,24 @@ export class Threads {
     return this.#threads.size;
   }
 
-  seat<In, Out>(task: Task<In, Out>): Seat<In, Out> | undefined {
+  slot<In, Out>(task: Task<In, Out>): ThreadSlot<In, Out> | undefined {
     const thread = this.#choose();
     if (thread === undefined) return undefined;
     const id = ++this.#lastId;
-    thread.seats.add(id);
+    thread.slots.add(id);
     return {
       get isReady() {
         return thread.isReady;
       },
       run: (input, moved = []) =>
         new Promise((resolve) => {
-          if (!thread.seats.has(id)) return resolve(undefined);
+          if (!thread.slots.has(id)) return resolve(undefined);
           if (thread.waiting.length === 0) thread.quietChecks = 0;
           thread.waiting.push(resolve as (value: unknown) => void);
           this.#send(thread, { value: { kind: 'slice', id, task: task.name, input }, moved });
         }),
       leave: () => {
-        if (thread.seats.delete(id)) this.#send(thread, { value: { kind: 'end', id }, moved: [] });
+        if (thread.slots.delete(id)) this.#send(thread, { value: { kind: 'end', id }, moved: [] });
       },
     };
   }
@@ -97,15 +97,15 @@ export class Threads {
   /** One core stays with the event loop. Older threads are preferred, so that spare ones end. */
   #choose(): Thread | undefined {
     const { source, memory, clock } = this.#parts;
-    const { countMax, seatsMax, bytes, accountShare } = limits.threads;
+    const { countMax, slotsMax, bytes, accountShare } = limits.threads;
     const affordable = (memory.capacityBytes * accountShare) / bytes;
     const allowed = Math.floor(Math.min(countMax, source.cores() - 1, affordable));
     if (allowed < 1) return undefined;
-    const [least] = [...this.#threads].sort((a, b) => a.seats.size - b.seats.size);
-    if (least?.seats.size === 0) return least;
+    const [least] = [...this.#threads].sort((a, b) => a.slots.size - b.slots.size);
+    if (least?.slots.size === 0) return least;
     const hasRoom = this.count < allowed && memory.heldBytes + bytes <= memory.capacityBytes / 2;
     if (hasRoom && clock.monotonicMs() >= this.#startsFromMs) return this.#start();
-    return least !== undefined && least.seats.size < seatsMax ? least : undefined;
+    return least !== undefined && least.slots.size < slotsMax ? least : undefined;
   }
 
   #start(): Thread | undefined {
@@ -119,7 +119,7 @@ export class Threads {
         hold: memory.hold(),
         stopChecks: clock.every(limits.threads.checkMs, () => this.#check(thread)),
         waiting: [() => {}],
-        seats: new Set(),
+        slots: new Set(),
         isReady: false,
         quietChecks: 0,
       };
@@ -132,7 +132,7 @@ export class Threads {
     }
   }
 
-  #send(thread: Thread, order: Parcel<Order>): void {
+  #send(thread: Thread, order: ThreadMessage<TaskRequest>): void {
     try {
       thread.port.send(order);
     } catch (error) {
@@ -152,7 +152,7 @@ export class Threads {
     const { checkMs, idleMs, silentMs } = limits.threads;
     const quietMs = ++thread.quietChecks * checkMs;
     if (thread.waiting.length === 0) {
-      if (thread.seats.size === 0 && quietMs >= idleMs) this.#end(thread);
+      if (thread.slots.size === 0 && quietMs >= idleMs) this.#end(thread);
     } else if (quietMs >= silentMs) {
       this.#lose(thread, new Error(`it has not replied for ${quietMs} ms`));
     }
@@ -174,7 +174,7 @@ export class Threads {
   #end(thread: Thread): void {
     this.#threads.delete(thread);
     thread.isReady = false;
-    thread.seats.clear();
+    thread.slots.clear();
     thread.stopChecks();
     // A slice's pin must stay open for as long as the thread may read.
     void thread.port.stop().then(() => {

@@ -6,7 +6,7 @@ import { gunzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { byteSourceOf } from '../../../test/support/storage/byte-source.ts';
 import { yieldToLoop } from '../../base/end-of-turn.ts';
-import { bucketFigures } from '../db/bucket-figures.ts';
+import { bucketStats } from '../db/bucket-stats.ts';
 import { PAGE_BYTES, readPageHeader, writeMetaPage } from './bbolt-format.ts';
 import { BboltCorruptError, BboltFile } from './bbolt-reader.ts';
 import { type BboltSource, planBbolt, planBboltInTurns, streamBbolt } from './bbolt-writer.ts';
@@ -81,7 +81,7 @@ test('a file written by etcd is read as etcd reads it', () => {
 
 test('both hashes of a file are those that etcd computes', async () => {
   const source = asSource(new BboltFile(byteSourceOf(goldenDb)));
-  assert.equal(bucketFigures(source).hash, golden.snapshotStatusHash);
+  assert.equal(bucketStats(source).hash, golden.snapshotStatusHash);
   const hash = await hashBucketsInTurns(source, yieldToLoop, () => false);
   assert.equal(hash, golden.maintenanceHash);
 });

@@ -113,7 +113,7 @@ export async function checkTrailer(
 }
 
 /** Runs `checkTrailer` on a thread of its own, which takes 30 ms to start and about 15 MB. */
-export async function checkTrailerAside(path: string): Promise<SnapshotCheck> {
+export async function checkTrailerInWorker(path: string): Promise<SnapshotCheck> {
   const { Worker } = process.getBuiltinModule('node:worker_threads');
   // The thread's file has this file's extension: .ts in a checkout, .js in the bundle.
   const file = `./trailer-thread.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`;

@@ -1,4 +1,4 @@
-/** The thread of `checkTrailerAside`. A failure to read ends it with that error. */
+/** The thread of `checkTrailerInWorker`. A failure to read ends it with that error. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { nodeDisk } from '../io/node-disk.ts';
 import { checkTrailer } from './snapshot-file.ts';

@@ -17,7 +17,7 @@ import {
   withApplier,
 } from './open-state.ts';
 import { SnapshotInbox } from './snapshot-inbox.ts';
-import { keepMembers, takeSnapshotMembers } from './snapshot-members.ts';
+import { applySnapshotMembers, copyMembers } from './snapshot-members.ts';
 import { type OpenedDatabase, StateReaders } from './state-readers.ts';
 
 /**
@@ -126,7 +126,7 @@ export class LiveState {
   async install(snapshot: Snapshot, replaced: () => void): Promise<AppliedPosition> {
     const { dir, log } = this.#settings;
     const path = dir.outlinePath(snapshot.metadata?.index ?? 0);
-    const mend = (backend: Backend): void => takeSnapshotMembers(backend, snapshot, log);
+    const mend = (backend: Backend): void => applySnapshotMembers(backend, snapshot, log);
     await this.#replace(path, outlineOf, mend, replaced);
     return this.position();
   }
@@ -153,7 +153,7 @@ export class LiveState {
         );
         this.#leftBytes = roomBytes - neededBytes;
       }
-      const mend = (backend: Backend): void => keepMembers(this.#current.backend, backend);
+      const mend = (backend: Backend): void => copyMembers(this.#current.backend, backend);
       await this.#replace(dir.statePath(index), (file) => file, mend, replaced);
     } catch (cause) {
       if (this.#closing.signal.aborted) return false;

@@ -7,10 +7,10 @@ import type { WriteTxn } from '../backend/backend.ts';
 import { idHex, type Member } from '../membership/member.ts';
 import { memberJson } from '../membership/member-json.ts';
 import { confStateKey, Membership } from '../membership/membership.ts';
-import { mendPromotions } from '../membership/roster.ts';
+import { repairPromotions } from '../membership/roster.ts';
 import { decodeSnapshot, encodeSnapshot } from '../proto/generated/raftpb.ts';
 import { encodeStoreV2 } from '../snap/store-v2.ts';
-import { takeSnapshotMembers } from './snapshot-members.ts';
+import { applySnapshotMembers } from './snapshot-members.ts';
 
 function member(id: bigint, more: Partial<Member> = {}): Member {
   const urls = { peerUrls: [`http://m${id}:2380`], clientUrls: [`http://m${id}:2379`] };
@@ -34,7 +34,7 @@ function received(
     for (const one of stored) put(txn, one);
   });
   const metadata = { index: 9, term: 2, confState: { voters, learners } };
-  takeSnapshotMembers(backend, decodeSnapshot(encodeSnapshot({ data, metadata })), silentLog);
+  applySnapshotMembers(backend, decodeSnapshot(encodeSnapshot({ data, metadata })), silentLog);
   const confState = backend.read((txn) => txn.get('meta', confStateKey));
   return { ...backend.read((txn) => Membership.load(txn).roster()), confState };
 }
@@ -74,7 +74,7 @@ test('a snapshot file of etcd 3.5 has its promotions in the stored configuration
   const found = backend.write((txn) => {
     for (const one of stored) put(txn, one);
     txn.put('meta', confStateKey, utf8Bytes('{"voters":[1,9],"learners":[2]}'));
-    mendPromotions(txn);
+    repairPromotions(txn);
     return Membership.load(txn).members();
   });
   assert.deepEqual(found, [member(1n), ...stored.slice(1)]);

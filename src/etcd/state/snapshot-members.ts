@@ -2,7 +2,7 @@ import { emptyBytes } from '../../base/bytes.ts';
 import type { Log } from '../../base/log.ts';
 import type { Backend } from '../backend/backend.ts';
 import type { Roster } from '../membership/membership.ts';
-import { mendRoster } from '../membership/roster.ts';
+import { repairRoster } from '../membership/roster.ts';
 import type { ConfState, Snapshot } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
 import { maybeDecodeStoreV2 } from '../snap/store-v2.ts';
@@ -11,14 +11,14 @@ import { maybeDecodeStoreV2 } from '../snap/store-v2.ts';
  * Gives a database that came with a raft snapshot the members of that snapshot. It changes nothing
  * unless the sender was etcd 3.5. Call it before the store gets its final name.
  */
-export function takeSnapshotMembers(backend: Backend, snapshot: Snapshot, log: Log): void {
+export function applySnapshotMembers(backend: Backend, snapshot: Snapshot, log: Log): void {
   const confState = snapshot.metadata?.confState;
   if (confState === undefined || confState.voters.length === 0) return;
-  takeMembers(backend, treeOf(snapshot, log), confState, log);
+  applyMembers(backend, storeV2Of(snapshot, log), confState, log);
 }
 
 /** Copies an outline's members to its whole state: the snapshot's message is not stored. */
-export function keepMembers(outline: Backend, whole: Backend): void {
+export function copyMembers(outline: Backend, whole: Backend): void {
   whole.write((txn) => {
     for (const bucket of ['members', 'members_removed', 'meta'] as const) {
       for (const [key] of [...txn.range(bucket, emptyBytes, undefined)]) txn.delete(bucket, key);
@@ -29,7 +29,7 @@ export function keepMembers(outline: Backend, whole: Backend): void {
 }
 
 /** The members in the snapshot's v2 tree, if it has any. */
-export function treeOf({ data }: Snapshot, log: Log): Roster | undefined {
+export function storeV2Of({ data }: Snapshot, log: Log): Roster | undefined {
   const tree = maybeDecodeStoreV2(data);
   if (tree?.hasKeys === true) {
     log.warn('etcd has keys of its v2 API; etcd-ts neither keeps nor serves them');
@@ -37,13 +37,13 @@ export function treeOf({ data }: Snapshot, log: Log): Roster | undefined {
   return tree;
 }
 
-export function takeMembers(
+export function applyMembers(
   backend: Backend,
   tree: Roster | undefined,
   confState: ConfState,
   log: Log,
 ): void {
-  const changed = backend.write((txn) => mendRoster(txn, tree, confState));
+  const changed = backend.write((txn) => repairRoster(txn, tree, confState));
   if (changed.length === 0) return;
   log.info("corrected the member list in etcd's database from raft's configuration", {
     'member-ids': changed.map(formatId),

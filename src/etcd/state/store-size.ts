@@ -1,5 +1,5 @@
 import { type BucketImport, placedEntries } from '../apply/state-import.ts';
-import { sameBuckets } from '../apply/state-transfer.ts';
+import { verbatimBuckets } from '../apply/state-transfer.ts';
 import {
   bodyBytes,
   nodeBytesMax,
@@ -41,7 +41,7 @@ export async function estimateStoreBytes(
   const found = new KeyValueOffsets();
   let stepBytes = 0;
   let heldBytes = 0;
-  for (const bucket of ['key', ...sameBuckets]) {
+  for (const bucket of ['key', ...verbatimBuckets]) {
     for (const entry = placedEntries(source, bucket); entry.next(); ) {
       const { bytes, keyStart, valueStart, end } = entry;
       if (bucket === 'key') {

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { StorageFacts } from './storage-facts.ts';
 import {
-  cannotKnowFastCommit,
   fileSystemWarnings,
+  isFastCommitUnknown,
   SyncTimes,
   slowDiskWarning,
 } from './storage-warnings.ts';
@@ -76,7 +76,7 @@ for (const [kernel, hasProblem] of kernels) {
     assert.equal(namesFor({ kernel, fastCommit: 'on' }), warning);
     assert.equal(namesFor({ kernel, fastCommit: 'off' }), '');
     assert.equal(namesFor({ kernel, fastCommit: 'unknown' }), '');
-    assert.equal(cannotKnowFastCommit({ ...plain, kernel, fastCommit: 'unknown' }), hasProblem);
+    assert.equal(isFastCommitUnknown({ ...plain, kernel, fastCommit: 'unknown' }), hasProblem);
   });
 }
 

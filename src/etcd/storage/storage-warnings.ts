@@ -68,7 +68,7 @@ export function fileSystemWarnings(facts: StorageFacts): readonly StorageWarning
 }
 
 /** True if the fast-commit bug may apply but only root could confirm it. */
-export function cannotKnowFastCommit(facts: StorageFacts): boolean {
+export function isFastCommitUnknown(facts: StorageFacts): boolean {
   return facts.fastCommit === 'unknown' && hasFastCommitBugs(facts.kernel);
 }
 

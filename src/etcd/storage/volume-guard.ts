@@ -241,7 +241,7 @@ function advice({ dir, freeBytes, reserveBytes }: Room): string {
   );
 }
 
-/** Puts what to do in front of an error, if a volume has too little room to run on. */
+/** Prefixes an error with advice if a volume has too little free space for the member. */
 export async function withSpaceAdvice(
   error: unknown,
   dirs: readonly string[],

@@ -16,7 +16,7 @@ import { formatPaddedId } from '../proto/ids.ts';
 /** Longer texts are cut: a transaction may hold megabytes of keys. */
 const textLengthMax = 4_096;
 
-export function cut(text: string): string {
+export function truncate(text: string): string {
   return text.length <= textLengthMax ? text : `${text.slice(0, textLengthMax)}…`;
 }
 

@@ -19,12 +19,12 @@ import {
 } from '../proto/generated/etcdserverpb.ts';
 import type { RequestKind } from '../proto/request-kind.ts';
 import {
-  cut,
   durationText,
   entryText,
   messageText,
   putText,
   timeText,
+  truncate,
   txnText,
 } from './request-text.ts';
 import type { SampledLog } from './sampled-log.ts';
@@ -65,7 +65,7 @@ export class SlowRequests {
     error: unknown,
   ): void {
     this.#tookTooLong(tookMs, error, 'read-only range ', () => ({
-      request: cut(messageText('etcdserverpb.RangeRequest', request)),
+      request: truncate(messageText('etcdserverpb.RangeRequest', request)),
       response:
         result === undefined
           ? ''
@@ -80,7 +80,7 @@ export class SlowRequests {
     error: unknown,
   ): void {
     this.#tookTooLong(tookMs, error, 'read-only txn ', () => ({
-      request: cut(txnText(request)),
+      request: truncate(txnText(request)),
       response: answer === undefined ? '' : `size:${sizeOfAnswer(answer)}`,
     }));
   }
@@ -229,7 +229,7 @@ const tracedKinds: Partial<Record<RequestKind, string>> = {
 
 function applied(request: InternalRaftRequest, body: Uint8Array | undefined): LogFields {
   return {
-    request: cut(entryText(request)),
+    request: truncate(entryText(request)),
     response: body === undefined ? '' : `size:${body.length + headerBytes}`,
   };
 }
@@ -239,7 +239,7 @@ function sizeOfAnswer({ body, rest = [] }: TimedAnswer): number {
 }
 
 function textOf(bytes: Uint8Array): string {
-  return cut(Buffer.from(bytes).toString());
+  return truncate(Buffer.from(bytes).toString());
 }
 
 type CallContent = {
@@ -271,13 +271,13 @@ function contentOf({ path, request }: TimedCall, response: readonly Uint8Array[]
     case '/etcdserverpb.KV/Range': {
       const content = messageText('etcdserverpb.RangeRequest', decodeRangeRequest(request));
       const responseCount = counted((bytes) => decodeRangeResponse(bytes).count);
-      return { ...common, requestCount: 0, responseCount, content: cut(content) };
+      return { ...common, requestCount: 0, responseCount, content: truncate(content) };
     }
     case '/etcdserverpb.KV/Put':
-      return { ...common, requestCount: 1, content: cut(putText(decodePutRequest(request))) };
+      return { ...common, requestCount: 1, content: truncate(putText(decodePutRequest(request))) };
     case '/etcdserverpb.KV/DeleteRange': {
       const decoded = decodeDeleteRangeRequest(request);
-      const content = cut(messageText('etcdserverpb.DeleteRangeRequest', decoded));
+      const content = truncate(messageText('etcdserverpb.DeleteRangeRequest', decoded));
       const responseCount = counted((bytes) => decodeDeleteRangeResponse(bytes).deleted);
       return { ...common, requestCount: 0, responseCount, content };
     }
@@ -286,7 +286,7 @@ function contentOf({ path, request }: TimedCall, response: readonly Uint8Array[]
       const succeeded = counted((bytes) => Number(decodeTxnResponse(bytes).succeeded)) === 1;
       const ops = succeeded ? decoded.success : decoded.failure;
       const requestBytes = ops.reduce((sum, op) => sum + encodeRequestOp(op).length, 0);
-      const content = cut(txnText(decoded));
+      const content = truncate(txnText(decoded));
       return { ...common, requestCount: ops.length, requestBytes, content };
     }
     default:

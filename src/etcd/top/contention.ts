@@ -3,7 +3,7 @@ import type { Log, LogFields } from '../../base/log.ts';
 import type { Client } from '../calls/client.ts';
 import type { Share } from '../proto/generated/etcdtspb.ts';
 import type { Job } from '../sharing/job.ts';
-import { ownClient } from '../sharing/job.ts';
+import { internalClient } from '../sharing/job.ts';
 import type { Resource, SharingMeter } from '../sharing/meter.ts';
 import { resources } from '../sharing/meter.ts';
 import { HeavyHitters, largest } from './heavy-hitters.ts';
@@ -44,7 +44,7 @@ export class Contention implements SharingMeter {
   }
 
   used(resource: Resource, client: Client, ms: number): void {
-    if (client !== ownClient) this.#table(resource).hit(client.name, ms).usedMs += ms;
+    if (client !== internalClient) this.#table(resource).hit(client.name, ms).usedMs += ms;
   }
 
   waited(resource: Resource, client: Client, ms: number): void {

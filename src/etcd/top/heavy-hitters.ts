@@ -1,8 +1,8 @@
 /**
- * Keeps the heaviest of any number of names in a fixed number of rows (Misra and Gries, 1982).
- * When the table is full, every row loses the median weight, and those with nothing left go. So a
- * name with more than 2 / `rowsMax` of all weight is always there, whenever it came. A row lacks
- * what its name did before it last came in: counts may be too low, never too high.
+ * Keeps the heaviest of any number of names in a fixed number of rows (Misra and Gries, 1982). When
+ * the table is full, every row loses the median weight, and rows that reach zero are evicted. So a
+ * name with more than 2 / `rowsMax` of all weight is always present. An evicted name starts again
+ * from zero, so counts may be too low, never too high.
  */
 export class HeavyHitters<Row> {
   readonly #entries = new Map<string, { weight: number; readonly row: Row }>();

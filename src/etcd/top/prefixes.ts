@@ -1,5 +1,5 @@
-/** How kept keys (calls/names.ts) are grouped. */
-import { nameBytesMax, shownKey } from '../calls/names.ts';
+/** Groups truncated keys (calls/names.ts) by prefix. */
+import { escapedKey, nameBytesMax } from '../calls/names.ts';
 
 export const depthByDefault = 3;
 
@@ -20,7 +20,7 @@ export function prefixesOf(key: string, depth: number, from = 0): string[] {
 }
 
 export function shownPrefix(prefix: string): string {
-  return prefix === '' ? '(no prefix)' : shownKey(prefix);
+  return prefix === '' ? '(no prefix)' : escapedKey(prefix);
 }
 
 /** Names a range. The pages of a list begin at different keys, and all get the list's name. */

@@ -1,13 +1,13 @@
 import type { Clock } from '../../base/clock.ts';
 import { Pace } from '../../base/pace.ts';
-import { keptKey, nameBytesMax } from '../calls/names.ts';
+import { nameBytesMax, truncatedKey } from '../calls/names.ts';
 import { limits } from '../config/limits.ts';
 import { Code, EtcdError, LoadingError, StatusError } from '../errors.ts';
 import type { MvccStore } from '../mvcc/store.ts';
 import type { SpaceReport, SpaceRequest, SpaceResponseInit } from '../proto/generated/etcdtspb.ts';
 import { depthByDefault } from './prefixes.ts';
-import { SpaceCensus } from './space-census.ts';
-import { watchedMs } from './traffic.ts';
+import { SpaceScan } from './space-scan.ts';
+import { idleTimeoutMs } from './traffic.ts';
 
 type SpaceParts = {
   /** The current store; a snapshot from the leader replaces it. */
@@ -28,7 +28,7 @@ const pauseMsMin = 10_000;
 type Question = {
   askedMs: number;
   /** Set while a scan waits or runs. */
-  census?: SpaceCensus | undefined;
+  scan?: SpaceScan | undefined;
   failure?: Error | undefined;
   last?: { readonly report: SpaceReport; readonly compacted: number; readonly dueMs: number };
 };
@@ -51,23 +51,23 @@ export class Space {
     }
     if (this.#parts.store().isLoading) throw new LoadingError();
     const depth = asked || depthByDefault;
-    const question = this.#ask(`${depth} ${keptKey(prefix)}`);
+    const question = this.#ask(`${depth} ${truncatedKey(prefix)}`);
     const { failure } = question;
     question.failure = undefined;
     if (failure !== undefined) throw failure;
-    if (question.census === undefined && this.#isDue(question, fresh)) {
-      const census = new SpaceCensus(Uint8Array.from(prefix), depth);
-      question.census = census;
+    if (question.scan === undefined && this.#isDue(question, fresh)) {
+      const scan = new SpaceScan(Uint8Array.from(prefix), depth);
+      question.scan = scan;
       this.#scans = this.#scans.then(async () => {
-        await this.#scan(question, census).catch((error: unknown) => {
+        await this.#scan(question, scan).catch((error: unknown) => {
           if (!(error instanceof LoadingError)) question.failure = error as Error;
         });
-        question.census = undefined;
+        question.scan = undefined;
       });
     }
     return {
-      isScanning: question.census !== undefined,
-      scannedKeys: question.census?.total.liveKeys ?? 0,
+      isScanning: question.scan !== undefined,
+      scannedKeys: question.scan?.total.liveKeys ?? 0,
       ...(question.last && { report: question.last.report }),
     };
   }
@@ -76,7 +76,7 @@ export class Space {
     const questions = this.#questions;
     const question = questions.get(name) ?? { askedMs: 0 };
     if (!questions.delete(name) && questions.size >= questionsMax) {
-      const idle = [...questions].find(([, { census }]) => census === undefined);
+      const idle = [...questions].find(([, { scan }]) => scan === undefined);
       if (idle === undefined) throw new EtcdError('RequestTooManyRequests');
       questions.delete(idle[0]);
     }
@@ -97,35 +97,35 @@ export class Space {
     return true;
   }
 
-  async #scan(question: Question, census: SpaceCensus): Promise<void> {
+  async #scan(question: Question, scan: SpaceScan): Promise<void> {
     const { store, clock, yieldToLoop } = this.#parts;
     const writes = (): number => store().currentRevision;
     const pace = new Pace({ clock, yieldToLoop, writes, ...pacing });
     const startMs = clock.monotonicMs();
     const { currentRevision: firstRevision, compactRevision: compacted } = store();
-    while (!census.isComplete) {
+    while (!scan.isComplete) {
       await pace.rest();
-      if (clock.monotonicMs() - question.askedMs > watchedMs) return;
-      if (store().ahead.isWorthwhile) await store().ahead.query(census, limits.slowGetKeysMax);
-      this.#step(census);
+      if (clock.monotonicMs() - question.askedMs > idleTimeoutMs) return;
+      if (store().ahead.isWorthwhile) await store().ahead.query(scan, limits.slowGetKeysMax);
+      this.#step(scan);
     }
     const endMs = clock.monotonicMs();
     question.last = {
-      report: { firstRevision, lastRevision: writes(), ...census.result },
+      report: { firstRevision, lastRevision: writes(), ...scan.result },
       compacted,
       dueMs: endMs + Math.max(pauseMsMin, (endMs - startMs) * pausePerScan),
     };
   }
 
-  #step(census: SpaceCensus): void {
+  #step(scan: SpaceScan): void {
     const { clock } = this.#parts;
     const store = this.#parts.store();
     let records = 0;
     // The time runs from the first record, so that a slow seek does not use up every step.
     let endMs: number | undefined;
-    store.advanceCensus({
+    store.advanceSpaceScan({
       step: (txn, index, recordsMax) =>
-        census.step(txn, index, store.compactRevision, () => {
+        scan.step(txn, index, store.compactRevision, () => {
           const nowMs = clock.monotonicMs();
           endMs ??= nowMs + stepMs;
           return ++records >= recordsMax || nowMs > endMs;

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { shownName } from '../calls/names.ts';
+import { escapedName } from '../calls/names.ts';
 import type { Answer } from '../consensus/consensus.ts';
 import type { Lessor } from '../lease/lessor.ts';
 import type { MvccStore } from '../mvcc/store.ts';
@@ -27,7 +27,7 @@ type TopParts = {
   readonly log: Log;
 };
 
-/** Answers `etcd-ts top` from this member alone. It has no way to the log, and needs no quorum. */
+/** Answers `etcd-ts top` from this member alone. It does not use raft, and needs no quorum. */
 export class TopService {
   readonly traffic: Traffic;
   readonly #space: Space;
@@ -44,7 +44,9 @@ export class TopService {
       ...(await this.traffic.report(request)),
       shares: this.#parts.contention.report(),
     };
-    return this.#answer(encodeTrafficResponse({ member: shownName(this.#parts.name), ...report }));
+    return this.#answer(
+      encodeTrafficResponse({ member: escapedName(this.#parts.name), ...report }),
+    );
   }
 
   answerSpace(request: SpaceRequest): Answer {

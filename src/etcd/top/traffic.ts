@@ -2,15 +2,15 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { Client } from '../calls/client.ts';
 import { isWrite, type KeyOperation } from '../calls/key-operations.ts';
-import { keptKey, shownKey } from '../calls/names.ts';
+import { escapedKey, truncatedKey } from '../calls/names.ts';
 import type { CallObserver, EndedCall } from '../calls/observer.ts';
 import type { TrafficRequest, TrafficResponseInit, Usage } from '../proto/generated/etcdtspb.ts';
 import { HeavyHitters, largest } from './heavy-hitters.ts';
 import type { Holders } from './holders.ts';
 import { depthByDefault, prefixesOf, rangeName, shownPrefix } from './prefixes.ts';
 
-/** Counting and scanning end this long after the last question. */
-export const watchedMs = 60_000;
+/** Counting and scanning end this long after the last request from `top`. */
+export const idleTimeoutMs = 60_000;
 /** Five minutes are kept. With six tables a period, that is at most 32,256 rows. */
 const periodMs = 15_000;
 const periodsMax = 21;
@@ -136,7 +136,7 @@ export class Traffic implements CallObserver {
     const sinceMs = nowMs - (request.windowSeconds || 60) * 1_000;
     const oldest = this.#periods.findIndex(({ startMs }) => startMs <= sinceMs);
     const periods = this.#periods.slice(0, oldest < 0 ? undefined : oldest + 1).reverse();
-    const prefix = keptKey(request.prefix);
+    const prefix = truncatedKey(request.prefix);
     const depth = request.depth || depthByDefault;
     const isBelow = (name: string): boolean => name.startsWith(prefix);
     const isShallow = (name: string): boolean =>
@@ -150,8 +150,8 @@ export class Traffic implements CallObserver {
       clients: summed(periods, 'clients', String),
       connections: summed(periods, 'connections', String),
       prefixes: summed(periods, 'prefixes', shownPrefix, isShallow),
-      keys: summed(periods, 'keys', shownKey, isBelow),
-      ranges: summed(periods, 'ranges', shownKey, isBelow),
+      keys: summed(periods, 'keys', escapedKey, isBelow),
+      ranges: summed(periods, 'ranges', escapedKey, isBelow),
       holders: await this.holders.report(),
     };
   }
@@ -163,7 +163,7 @@ export class Traffic implements CallObserver {
     const stop = this.#clock.every(periodMs, () => {
       const nowMs = this.#clock.monotonicMs();
       this.#periods = [new Period(nowMs), ...this.#periods].slice(0, periodsMax);
-      if (nowMs - this.#askedMs < watchedMs) return;
+      if (nowMs - this.#askedMs < idleTimeoutMs) return;
       stop();
       this.isOn = false;
       this.#periods = [];

@@ -5,8 +5,8 @@ import type { Endings } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
 import { Ledger } from '../sharing/ledger.ts';
 import type { Sharing } from '../sharing/sharing.ts';
-import { closeFor } from './close-for.ts';
-import { connectionEnds } from './connection-ends.ts';
+import { closeWithReason } from './close-connection.ts';
+import { socketAddresses } from './socket-addresses.ts';
 
 /**
  * Limits client connections across all ports, so that file descriptors always remain for the log,
@@ -41,7 +41,7 @@ export class ConnectionLimit {
   /** Gives the socket a slot until it closes. Returns false if that is a spare one. */
   admit(socket: Socket, port: 'client' | 'probe', isTls: boolean): boolean {
     const { memory } = this.#sharing;
-    const client = clientOf(undefined, connectionEnds(socket).remote);
+    const client = clientOf(undefined, socketAddresses(socket).remote);
     const bytes = limits.openBytes[isTls ? 'tlsConnection' : 'connection'];
     const hasDescriptor = this.#freeDescriptor(client);
     const isAdmitted = hasDescriptor && memory.open(client, bytes);
@@ -84,7 +84,7 @@ export class ConnectionLimit {
     const byOwner = Map.groupBy(spare.keys(), (other) => spare.get(other));
     const oldest = [...byOwner.values()].sort((a, b) => b.length - a.length)[0]?.[0] as Socket;
     spare.delete(oldest);
-    closeFor(this.#sharing.endings, oldest, 'connection-limit');
+    closeWithReason(this.#sharing.endings, oldest, 'connection-limit');
   }
 
   #close({ address }: Client): void {
@@ -106,7 +106,7 @@ export class ConnectionLimit {
 }
 
 /**
- * Returns the descriptor limit minus the member's own reserve, as etcd computes it. Throws in
+ * Returns the descriptor limit minus the member's own reserve, as etcd computes it. Throws with
  * etcd's message if nothing is left.
  */
 export function clientConnectionsMax(descriptorsMax: number | undefined): number {

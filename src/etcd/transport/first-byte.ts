@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.ts';
 import { Endings } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
-import { closeFor } from './close-for.ts';
+import { closeWithReason } from './close-connection.ts';
 
 /** The first byte of every TLS connection: a handshake record. */
 export const tlsHandshake = 0x16;
@@ -11,7 +11,7 @@ export const tlsHandshake = 0x16;
  * Routes a connection to the plain or the TLS handler by its first byte, without consuming that
  * byte. A silent connection times out.
  */
-export function handOverByFirstByte(
+export function routeByFirstByte(
   socket: Socket,
   clock: Clock,
   to: { readonly secured: () => void; readonly plain: () => void },
@@ -20,7 +20,7 @@ export function handOverByFirstByte(
   const decided = new AbortController();
   socket.once('close', () => decided.abort());
   clock.after(limits.firstBytesTimeoutMs, decided.signal).then(
-    () => closeFor(endings, socket, 'silent-connection'),
+    () => closeWithReason(endings, socket, 'silent-connection'),
     () => {},
   );
   socket.once('data', (chunk: Buffer) => {

@@ -27,10 +27,10 @@ export type GrpcServerOptions = {
 };
 
 /** Handles a request that is not gRPC. */
-export type ServeOther = (stream: Http2Stream, request: RequestFields) => StreamReader;
+export type NonGrpcHandler = (stream: Http2Stream, request: RequestFields) => StreamReader;
 
 export type AcceptOptions = {
-  readonly others?: ServeOther | undefined;
+  readonly others?: NonGrpcHandler | undefined;
   /** The CommonName of the client's verified certificate, when it may stand for a user. */
   readonly certificateSubject?: string | undefined;
 };

@@ -4,8 +4,8 @@ import type { Log } from '../../base/log.ts';
 import { Endings } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
-import { closeFor, closeOnError } from './close-for.ts';
-import { handOverByFirstByte, tlsHandshake } from './first-byte.ts';
+import { closeOnError, closeWithReason } from './close-connection.ts';
+import { routeByFirstByte, tlsHandshake } from './first-byte.ts';
 import { type ListenAddress, listenOn } from './listen.ts';
 import { serveOnlyProbe } from './probe-only.ts';
 import { TlsAcceptor } from './tls/tls-acceptor.ts';
@@ -28,7 +28,7 @@ const http2Preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
  */
 const tcpKeepalive = { idleMs: 30_000, intervalMs: 15_000, probes: 9 };
 
-export type PortMuxSides = {
+export type PortMuxHandlers = {
   /** Omitted on HTTP/1-only ports; TLS then does not offer HTTP/2. */
   readonly http2?: (socket: Socket) => void;
   /** May be asynchronous: the connection stays paused until it resolves. */
@@ -38,9 +38,9 @@ export type PortMuxSides = {
 };
 
 /** Admits a new connection, or returns false if it may only be a probe. */
-export type PortRoom = (socket: Socket) => boolean;
+export type PortAdmission = (socket: Socket) => boolean;
 
-const endless: PortRoom = () => true;
+const endless: PortAdmission = () => true;
 
 export type PortSecurity =
   | { readonly kind: 'plain' }
@@ -50,17 +50,22 @@ const plain: PortSecurity = { kind: 'plain' };
 
 export class PortMux {
   readonly #server: Server;
-  readonly #sides: PortMuxSides;
+  readonly #sides: PortMuxHandlers;
   readonly #clock: Clock;
   readonly #open = new Set<Socket>();
   readonly #security: PortSecurity;
   readonly #tls: TlsAcceptor | undefined;
   /** For connections over the limit. It offers no HTTP/2, so that a probe shows in its first bytes. */
   #probeTls: TlsAcceptor | undefined;
-  readonly #room: PortRoom;
+  readonly #room: PortAdmission;
   readonly #endings: Endings;
 
-  private constructor(sides: PortMuxSides, security: PortSecurity, room: PortRoom, clock: Clock) {
+  private constructor(
+    sides: PortMuxHandlers,
+    security: PortSecurity,
+    room: PortAdmission,
+    clock: Clock,
+  ) {
     this.#sides = sides;
     this.#endings = sides.endings ?? new Endings();
     this.#clock = clock;
@@ -76,9 +81,9 @@ export class PortMux {
    */
   static async listen(
     address: ListenAddress,
-    sides: PortMuxSides,
+    sides: PortMuxHandlers,
     security: PortSecurity = plain,
-    room: PortRoom = endless,
+    room: PortAdmission = endless,
     clock: Clock = systemClock,
   ): Promise<PortMux> {
     const mux = new PortMux(sides, security, room, clock);
@@ -117,7 +122,7 @@ export class PortMux {
     const decided = new AbortController();
     socket.once('close', () => decided.abort());
     this.#clock.after(limits.firstBytesTimeoutMs, decided.signal).then(
-      () => closeFor(this.#endings, socket, 'silent-connection'),
+      () => closeWithReason(this.#endings, socket, 'silent-connection'),
       () => {},
     );
     this.#decide(socket, [], () => decided.abort());
@@ -140,17 +145,12 @@ export class PortMux {
         });
       } catch {
         // The certificate files are unusable just now, which the port's own acceptor logs.
-        return closeFor(this.#endings, socket, 'connection-limit');
+        return closeWithReason(this.#endings, socket, 'connection-limit');
       }
       this.#probeTls.accept(socket);
     };
     if (security.kind === 'tls') return secured();
-    handOverByFirstByte(
-      socket,
-      this.#clock,
-      { secured, plain: () => serve(socket) },
-      this.#endings,
-    );
+    routeByFirstByte(socket, this.#clock, { secured, plain: () => serve(socket) }, this.#endings);
   }
 
   #decide(socket: Socket, seen: readonly Buffer[], decided: () => void): void {
@@ -183,7 +183,7 @@ export class PortMux {
   }
 
   #refuse(socket: Socket, protocol: string): void {
-    closeFor(this.#endings, socket, 'wrong-protocol', { protocol });
+    closeWithReason(this.#endings, socket, 'wrong-protocol', { protocol });
   }
 
   #acceptor(settings: TlsSettings, log: Log): TlsAcceptor {

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.ts';
 import type { Endings } from '../calls/endings.ts';
-import { closeFor } from './close-for.ts';
+import { closeWithReason } from './close-connection.ts';
 
 const probeRequest = /^(GET|HEAD) \/(health|livez|readyz|metrics|version)\b/;
 /** A client that waits for the server to speak first must soon learn that it was refused. */
@@ -14,7 +14,7 @@ export function serveOnlyProbe(
   http1: (socket: Socket) => Promise<void> | void,
   endings: Endings,
 ): void {
-  const refuse = (): void => closeFor(endings, socket, 'connection-limit');
+  const refuse = (): void => closeWithReason(endings, socket, 'connection-limit');
   const stopTimer = clock.every(requestTimeoutMs, refuse);
   socket.once('close', stopTimer);
   socket.once('data', (chunk: Buffer) => {

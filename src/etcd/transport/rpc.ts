@@ -26,13 +26,13 @@ export type UnaryRpc = {
 };
 
 /** Bytes reserved at the start of a reply's head for the transport's framing. */
-export const REPLY_ROOM_BYTES = 5;
+export const REPLY_HEADROOM_BYTES = 5;
 
 /** Receives a unary response that is not returned. Exactly one of its methods is called, once. */
 export interface Reply {
   /**
-   * Sends `head` from `REPLY_ROOM_BYTES` to `headEnd`, then `body`. `head` may be a scratch buffer;
-   * `body` must not change afterwards.
+   * Sends `head` from `REPLY_HEADROOM_BYTES` to `headEnd`, then `body`. `head` may be a scratch
+   * buffer; `body` must not change afterwards.
    */
   answer(head: Uint8Array, headEnd: number, body: Uint8Array): void;
   /**
@@ -70,10 +70,10 @@ export function callInParts(
   return new Promise((resolve, reject) => {
     const result = rpc.handle(request, call, {
       answer: (head, headEnd, body) => {
-        resolve([concatBytes([head.subarray(REPLY_ROOM_BYTES, headEnd), body])]);
+        resolve([concatBytes([head.subarray(REPLY_HEADROOM_BYTES, headEnd), body])]);
       },
       answerInChunks: (head, headEnd, chunks) => {
-        resolve([head.slice(REPLY_ROOM_BYTES, headEnd), ...chunks]);
+        resolve([head.slice(REPLY_HEADROOM_BYTES, headEnd), ...chunks]);
       },
       fail: reject,
     });

@@ -39,7 +39,7 @@ export function statusOf(error: unknown): Status {
  * Whether an error is unexpected and should be logged. etcd's own refusals without a code are
  * expected: there may be thousands a second.
  */
-export function isUnforeseen({ code, message }: Status): boolean {
+export function isUnexpectedError({ code, message }: Status): boolean {
   return code === Code.unknown && !message.startsWith('etcdserver: ');
 }
 

@@ -3,16 +3,16 @@ import type { Clock } from '../../base/clock.ts';
 import type { Budget, Steps } from '../../base/steps.ts';
 import { limits } from '../config/limits.ts';
 import {
-  answerTooLarge,
   EtcdError,
   isEtcdError,
   LoadingError,
-  NoRoomError,
+  MemoryLimitError,
+  responseTooLarge,
   StatusError,
 } from '../errors.ts';
 import type { Job } from '../sharing/job.ts';
 import { unrefusableJob } from '../sharing/job.ts';
-import type { Build, Hold } from '../sharing/memory-account.ts';
+import type { MemoryHold, ResponseReservation } from '../sharing/memory-account.ts';
 import type { Sharing } from '../sharing/sharing.ts';
 import type { Events } from './event-run.ts';
 import { Fragments } from './fragments.ts';
@@ -49,7 +49,7 @@ class Audience implements Events {
   joined: Uint8Array = emptyBytes;
   filled = 0;
   /** The memory of `joined` until it is first offered. */
-  build: Build | undefined;
+  build: ResponseReservation | undefined;
 
   constructor(fragmentBytesMax: number) {
     this.fragments = new Fragments(fragmentBytesMax);
@@ -68,9 +68,10 @@ const batchBytesMax = 16 * 1024 * 1024;
 const offers = { triesMax: 100, apartMs: 10 };
 
 /**
- * Sends revisions that are too large for one slice. A first pass over the history measures each
- * audience's events. When the account has room for them, a second pass encodes them. A watcher
- * that has to wait, for memory or for its client, leaves the round and joins a later one.
+ * Sends revisions that are too large for one slice. A first pass over the history measures the
+ * events for each group of watchers. When the memory account has room for them, a second pass
+ * encodes them. A watcher that has to wait, for memory or for its client, leaves the round and
+ * joins a later one.
  */
 export class LargeRevisions {
   readonly #host: LargeHost;
@@ -81,7 +82,7 @@ export class LargeRevisions {
   #running = 0;
   readonly #batchBytesMax: number;
   /** The events that are kept for full streams: about a batch. */
-  readonly #kept: Hold;
+  readonly #kept: MemoryHold;
 
   constructor(host: LargeHost) {
     const { memory } = host.sharing;
@@ -221,7 +222,7 @@ export class LargeRevisions {
     const { memory } = this.#host.sharing;
     const bytes = batch.reduce((sum, { fragments }) => sum + fragments.bytes, 0);
     try {
-      if (bytes > limits.answerBytesMax) throw answerTooLarge(bytes, limits.answerBytesMax);
+      if (bytes > limits.answerBytesMax) throw responseTooLarge(bytes, limits.answerBytesMax);
       memory.responseMemoryGuard?.(bytes, 0, bytes);
       await this.#inSlices(round, (budget) =>
         visitEvents(source, batch, budget, (audience, field) => {
@@ -234,7 +235,7 @@ export class LargeRevisions {
       round.offers.push(this.#offerAgain(round, batch, bytes));
     } catch (error) {
       if (error instanceof EtcdError || !(error instanceof StatusError)) throw error;
-      const refusal = error instanceof NoRoomError ? error.wordedFor('watch') : error;
+      const refusal = error instanceof MemoryLimitError ? error.wordedFor('watch') : error;
       for (const watcher of batch.flatMap(({ watchers }) => watchers)) {
         if (round.watchers.has(watcher)) watcher.stream.fail(refusal);
       }

@@ -5,10 +5,10 @@ import type { Endings } from '../calls/endings.ts';
 import type { MemoryAccount } from '../sharing/memory-account.ts';
 import type { Sharing } from '../sharing/sharing.ts';
 import { CatchUp, type CatchUpLimits } from './catch-up.ts';
-import { Crowds } from './crowds.ts';
+import { CompactionHold } from './compaction-hold.ts';
 import { EventRun } from './event-run.ts';
+import { LargeFanOuts } from './large-fan-outs.ts';
 import { LargeRevisions } from './large-revisions.ts';
-import { OwedHistory } from './owed-history.ts';
 import { SharedEvent } from './shared-event.ts';
 import type { WatchedChange, WatchStore } from './watch-store.ts';
 import { type WatchSink, WatchStream, type WatchStreamLimits } from './watch-stream.ts';
@@ -43,12 +43,12 @@ export class WatchHub {
   #revision: number;
   readonly #options: WatchHubOptions;
   readonly #synced = new WatcherGroup();
-  readonly #crowds: Crowds;
+  readonly #fanOuts: LargeFanOuts;
   readonly #catchUp: CatchUp;
   readonly #large: LargeRevisions;
-  readonly #owed: OwedHistory;
-  /** Defined from `foresee` until `publishForeseen`. */
-  #foreseen: Set<Watcher> | undefined;
+  readonly #owed: CompactionHold;
+  /** Defined from `prepare` until `publishPrepared`. */
+  #prepared: Set<Watcher> | undefined;
   readonly #streams = new Set<WatchStream>();
   /** For metrics: events handed to streams. */
   eventsSent = 0;
@@ -65,18 +65,18 @@ export class WatchHub {
       admit: (watcher: Watcher) => this.admit(watcher),
       scheduler: options.sharing.scheduler,
     };
-    this.#crowds = new Crowds({
+    this.#fanOuts = new LargeFanOuts({
       scheduler: host.scheduler,
       sliceSize: options.fanOutMax,
-      isPaused: () => this.#foreseen !== undefined,
+      isPaused: () => this.#prepared !== undefined,
       behind: (watcher, revision) => this.#fellBehind(watcher, revision),
     });
     this.#catchUp = new CatchUp(host, options.catchUpLimits);
     this.#large = new LargeRevisions({ ...options, ...options.streamLimits, ...host });
-    this.#owed = new OwedHistory({
+    this.#owed = new CompactionHold({
       clock: options.clock,
       behind: () => this.#behind(),
-      crowdRevision: () => this.#crowds.revision,
+      fanOutRevision: () => this.#fanOuts.revision,
     });
     this.#use(options.store);
   }
@@ -88,9 +88,9 @@ export class WatchHub {
 
   /** For metrics. `catchingUp` includes the watchers that wait for a client that does not read. */
   get counts(): { readonly streams: number; readonly synced: number; readonly catchingUp: number } {
-    let catchingUp = this.#crowds.size + this.#catchUp.size + this.#large.size;
+    let catchingUp = this.#fanOuts.size + this.#catchUp.size + this.#large.size;
     for (const stream of this.#streams) catchingUp += stream.waiting.size;
-    const synced = this.#synced.size + (this.#foreseen?.size ?? 0);
+    const synced = this.#synced.size + (this.#prepared?.size ?? 0);
     return { streams: this.#streams.size, synced, catchingUp };
   }
 
@@ -127,7 +127,7 @@ export class WatchHub {
       if (watcher.gathered === undefined) touched.push(watcher);
       watcher.gathered = EventRun.extend(watcher.gathered, event);
     };
-    const claim = (watchers: Set<Watcher>): boolean => this.#crowds.claim(watchers, first);
+    const claim = (watchers: Set<Watcher>): boolean => this.#fanOuts.claim(watchers, first);
     for (change of changes) {
       event = undefined;
       this.#synced.visitCovering(change.key, gather, claim);
@@ -137,10 +137,11 @@ export class WatchHub {
   }
 
   /** Notes which watchers some changes of a long entry concern. Nothing is sent yet. */
-  foresee(changes: readonly WatchedChange[]): void {
-    this.#foreseen ??= new Set();
+  prepare(changes: readonly WatchedChange[]): void {
+    this.#prepared ??= new Set();
     const found: Watcher[] = [];
-    const claim = (crowd: Set<Watcher>): boolean => this.#crowds.claim(crowd, this.#revision + 1);
+    const claim = (fanOut: Set<Watcher>): boolean =>
+      this.#fanOuts.claim(fanOut, this.#revision + 1);
     for (const change of changes) {
       if (this.#synced.size === 0) return;
       this.#synced.visitCovering(change.key, (watcher) => found.push(watcher), claim);
@@ -151,17 +152,17 @@ export class WatchHub {
     }
   }
 
-  /** Stands for `publish` after `foresee` has got all changes of the revision. */
-  publishForeseen(revision: number): void {
-    const watchers = this.#foreseen ?? [];
-    this.#foreseen = undefined;
+  /** Replaces `publish` once `prepare` has seen all changes of the revision. */
+  publishPrepared(revision: number): void {
+    const watchers = this.#prepared ?? [];
+    this.#prepared = undefined;
     this.#revision = revision;
     for (const watcher of watchers) {
       watcher.nextRevision = Math.max(watcher.nextRevision, revision);
       if (watcher.nextRevision > revision) this.#sync(watcher);
       else this.#stopped(watcher);
     }
-    this.#crowds.wake();
+    this.#fanOuts.wake();
   }
 
   /** Switches to a store restored from a snapshot. Watchers resume from their positions. */
@@ -169,7 +170,7 @@ export class WatchHub {
     const publishedBefore = this.#revision;
     this.#use(store);
     this.#revision = store.currentRevision;
-    this.#crowds.passOn(Number.POSITIVE_INFINITY);
+    this.#fanOuts.passOn(Number.POSITIVE_INFINITY);
     for (const stream of this.#streams) {
       for (const watcher of stream.watchers) {
         if (watcher.state !== 'synced') continue;
@@ -212,15 +213,15 @@ export class WatchHub {
 
   /** Synced, and not waiting for a revision that has yet to come (etcd issue 20221). */
   isUpToDate(watcher: Watcher): boolean {
-    const isSynced = watcher.state === 'synced' || watcher.state === 'foreseen';
-    return isSynced && watcher.startRevision <= this.#revision && !this.#crowds.has(watcher);
+    const isSynced = watcher.state === 'synced' || watcher.state === 'prepared';
+    return isSynced && watcher.startRevision <= this.#revision && !this.#fanOuts.has(watcher);
   }
 
   dismiss(watcher: Watcher): void {
-    if (watcher.state === 'synced' && !this.#crowds.remove(watcher)) this.#synced.remove(watcher);
+    if (watcher.state === 'synced' && !this.#fanOuts.remove(watcher)) this.#synced.remove(watcher);
     else if (watcher.state === 'catching-up') this.#catchUp.remove(watcher);
     else if (watcher.state === 'waiting') watcher.stream.stopWaiting(watcher);
-    else if (watcher.state === 'foreseen') this.#foreseen?.delete(watcher);
+    else if (watcher.state === 'prepared') this.#prepared?.delete(watcher);
     else if (watcher.state === 'at-large') this.#large.remove(watcher);
     watcher.state = 'gone';
   }
@@ -277,7 +278,7 @@ export class WatchHub {
   /** A watcher that comes during a long entry may have missed the changes that concern it. */
   #sync(watcher: Watcher): void {
     watcher.wasSynced = true;
-    watcher.state = this.#foreseen === undefined ? 'synced' : 'foreseen';
-    (this.#foreseen ?? this.#synced).add(watcher);
+    watcher.state = this.#prepared === undefined ? 'synced' : 'prepared';
+    (this.#prepared ?? this.#synced).add(watcher);
   }
 }

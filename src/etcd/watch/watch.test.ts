@@ -14,11 +14,11 @@ import { concatBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import { clientOf } from '../calls/client.ts';
-import { NoRoomError } from '../errors.ts';
+import { MemoryLimitError } from '../errors.ts';
 import { decodeWatchResponse, type WatchResponse } from '../proto/generated/etcdserverpb.ts';
 import { encodeKeyValue } from '../proto/generated/mvccpb.ts';
 import type { Job } from '../sharing/job.ts';
-import { ownClient } from '../sharing/job.ts';
+import { internalClient } from '../sharing/job.ts';
 import type { ResponseMemoryGuard } from '../sharing/memory-account.ts';
 import { unshared } from '../sharing/sharing.ts';
 import { WatchHub, type WatchHubOptions } from './watch-hub.ts';
@@ -124,7 +124,7 @@ class ModelStore implements WatchStore {
 type Received = { readonly revision: number; readonly response: WatchResponse };
 
 class TestSink implements WatchSink {
-  client = ownClient;
+  client = internalClient;
   room = Number.POSITIVE_INFINITY;
   readonly received: Received[] = [];
   failure: Error | undefined;
@@ -476,7 +476,7 @@ for (const [what, rangeEnd] of [
   ['key', ''],
   ['range', 'l'],
 ] as const) {
-  const crowded = () => {
+  const manyWatchers = () => {
     const world = new World({ fanOutMax: 4 });
     const [sink, other] = [new TestSink(), new TestSink()];
     const stream = world.hub.openStream(sink);
@@ -492,8 +492,8 @@ for (const [what, rangeEnd] of [
     return { world, sink, other, stream, inCatchUp, revisionsOf };
   };
 
-  test(`a crowd on one ${what} goes to catch-up in slices, and misses no event`, () => {
-    const { world, sink, other, stream, inCatchUp, revisionsOf } = crowded();
+  test(`a large fan-out on one ${what} goes to catch-up in slices, and misses no event`, () => {
+    const { world, sink, other, stream, inCatchUp, revisionsOf } = manyWatchers();
     world.apply([['k', 'first']]);
     assert.equal(other.received.at(-1)?.response.events.length, 1, 'others do not wait for it');
     assert.equal(inCatchUp(), 0);
@@ -509,18 +509,18 @@ for (const [what, rangeEnd] of [
     assert.deepEqual(world.hub.counts, { streams: 2, synced: 40, catchingUp: 0 });
   });
 
-  test(`a crowd on one ${what} waits for the end of a long entry`, async () => {
-    const { world, inCatchUp, revisionsOf } = crowded();
-    world.hub.foresee(world.store.apply([['k', 'long']]));
+  test(`a large fan-out on one ${what} waits for the end of a long entry`, async () => {
+    const { world, inCatchUp, revisionsOf } = manyWatchers();
+    world.hub.prepare(world.store.apply([['k', 'long']]));
     world.settle();
     assert.equal(inCatchUp(), 0);
-    world.hub.publishForeseen(2);
+    world.hub.publishPrepared(2);
     await world.settleAll();
     for (let id = 0; id < 40; id += 1) assert.deepEqual(revisionsOf(id), [2]);
   });
 
-  test(`a crowd on one ${what} keeps its position when a snapshot replaces the store`, () => {
-    const { world, revisionsOf } = crowded();
+  test(`a large fan-out on one ${what} keeps its position when a snapshot replaces the store`, () => {
+    const { world, revisionsOf } = manyWatchers();
     world.apply([['k', 'published']]);
     world.store.apply([['k', 'in the snapshot']]);
     world.hub.restored(world.store);
@@ -684,7 +684,7 @@ test('closing a stream frees its watchers in every state', () => {
 
 test('a revision that does not fit into memory ends its streams, live or catching up', async () => {
   const world = new World({}, () => {
-    throw new NoRoomError(1, 2);
+    throw new MemoryLimitError(1, 2);
   });
   const watch = (more: Partial<WatchCreate>): TestSink => {
     const sink = new TestSink();

@@ -23,13 +23,13 @@ export type WatcherOptions = {
  *       └──(it has seen everything published)── catching-up ◀─┘
  *
  * - synced: it has got every event up to the hub's revision; new ones go to it directly. The
- *   exception is a watcher in a crowd (crowds.ts).
+ *   exception is a watcher in a large fan-out (large-fan-outs.ts).
  * - catching-up: it reads events from `nextRevision` on out of the store's history.
  * - waiting: as catching-up, but its stream cannot take more; it costs nothing meanwhile.
- * - foreseen: as synced, but the long entry that is being applied may have events for it.
+ * - prepared: as synced, but the long entry that is being applied may have events for it.
  * - at-large: `nextRevision` is too large for one slice, and is being encoded for it.
  */
-export type WatcherState = 'synced' | 'catching-up' | 'waiting' | 'foreseen' | 'at-large' | 'gone';
+export type WatcherState = 'synced' | 'catching-up' | 'waiting' | 'prepared' | 'at-large' | 'gone';
 
 /** The stream that a watcher belongs to; see watch-stream.ts. */
 interface WatcherStream {
@@ -75,7 +75,7 @@ export class Watcher {
   gathered: EventRun | undefined;
   /** Whether it got events since the last progress tick. */
   wasActive = false;
-  /** Whether it has ever been up to date; see owed-history.ts. */
+  /** Whether it has ever been up to date; see compaction-hold.ts. */
   wasSynced = false;
 
   constructor(

@@ -30,7 +30,7 @@ const shortBodies: Http2Application<undefined> = {
       stream.sendData(noPrefix, 0, body);
       stream.sendTrailers(trailers);
     },
-    roomAgain: () => {},
+    onWritable: () => {},
     aborted: () => {},
   }),
 };

@@ -4,7 +4,7 @@ import { CallError } from '../../../src/client/call-error.ts';
 import type { Connection } from '../../../src/client/connection.ts';
 import type { Session } from '../../../src/ctl/session/session.ts';
 import type { Origin } from '../../../src/etcd/bootstrap/origin.ts';
-import { hashKvOfBuckets } from '../../../src/etcd/db/bucket-figures.ts';
+import { hashKvOfBuckets } from '../../../src/etcd/db/bucket-stats.ts';
 import { Code, etcdMessage } from '../../../src/etcd/errors.ts';
 import { parseEtcdRevisionKey } from '../../../src/etcd/mvcc/revision.ts';
 import { decodeKeyValue } from '../../../src/etcd/proto/generated/mvccpb.ts';

@@ -17,7 +17,7 @@ import type { GrpcServer, GrpcServerOptions } from '../../../src/etcd/transport/
 import {
   type Call,
   type Cancelable,
-  REPLY_ROOM_BYTES,
+  REPLY_HEADROOM_BYTES,
   type Rpc,
   type RpcStream,
   type StreamRpc,
@@ -26,7 +26,7 @@ import {
 import {
   callCanceled,
   callDeadlineExceeded,
-  isUnforeseen,
+  isUnexpectedError,
   statusOf,
 } from '../../../src/etcd/transport/status.ts';
 
@@ -135,9 +135,9 @@ export class GrpcJsServer implements GrpcServer {
         const { request } = grpc as ServerUnaryCall<Bytes, Bytes>;
         const result = rpc.handle(request, call, {
           answer: (head, headEnd, body) =>
-            answer(Buffer.concat([head.subarray(REPLY_ROOM_BYTES, headEnd), body])),
+            answer(Buffer.concat([head.subarray(REPLY_HEADROOM_BYTES, headEnd), body])),
           answerInChunks: (head, headEnd, chunks) =>
-            answer(Buffer.concat([head.subarray(REPLY_ROOM_BYTES, headEnd), ...chunks])),
+            answer(Buffer.concat([head.subarray(REPLY_HEADROOM_BYTES, headEnd), ...chunks])),
           fail: refuse,
         });
         if (result instanceof Uint8Array) answer(result);
@@ -217,7 +217,7 @@ export class GrpcJsServer implements GrpcServer {
 
   #answerTo(error: unknown, path: string): { code: number; details: string } {
     const status = statusOf(error);
-    if (isUnforeseen(status)) this.#log.warn('a call failed unexpectedly', { path, error });
+    if (isUnexpectedError(status)) this.#log.warn('a call failed unexpectedly', { path, error });
     return { code: status.code, details: status.message };
   }
 }

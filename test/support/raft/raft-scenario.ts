@@ -112,7 +112,7 @@ export class RaftScenario {
       case 'read':
         return shown(raft.readIndex(utf8Bytes(argument(c, 'id') ?? '')));
       case 'tell-commit':
-        raft.tellCommit(Number(argument(c, 'index')));
+        raft.sendCommit(Number(argument(c, 'index')));
         return [];
       case 'compact':
         member.compact(Number(argument(c, 'index')));

@@ -115,7 +115,7 @@ export class RaftSimulation {
       this.#log(`${id} transfers`, () => raft.transferLeader(this.#anyMember().id));
     else if (roll < 32) this.#log(`${id} compacts`, () => this.#compact(member));
     else if (roll < 36) this.#cutOff(id);
-    else if (roll < 37) raft.tellCommit(raft.commitIndex);
+    else if (roll < 37) raft.sendCommit(raft.commitIndex);
     else if (roll < 38) raft.reportUnreachable(this.#anyMember().id);
     else if (roll < 40) this.#log('all cuts healed', () => this.#cut.clear());
     else for (let i = 0; i < 5; i += 1) raft.tick();

@@ -1,7 +1,7 @@
 import { emptyBytes, sizeOf } from '../../../base/bytes.ts';
 import { limits } from '../../config/limits.ts';
 import type { Caller } from '../../consensus/consensus.ts';
-import { answerTooLarge } from '../../errors.ts';
+import { responseTooLarge } from '../../errors.ts';
 import type { RangeRequest } from '../../proto/generated/etcdserverpb.ts';
 import {
   rangeBody,
@@ -14,13 +14,13 @@ import { type PageSource, rangeInPages } from '../../service/range-stream.ts';
 import {
   type Call,
   type Cancelable,
-  REPLY_ROOM_BYTES,
+  REPLY_HEADROOM_BYTES,
   type Reply,
   type RpcStream,
 } from '../../transport/rpc.ts';
 import { type ObservedCalls, ObservedStream } from '../observed-calls.ts';
 import { innerCall } from './local-client.ts';
-import { type ResponseHeader, SHORT_ANSWER_BYTES } from './response-header.ts';
+import { type ResponseHeader, SHORT_RESPONSE_BYTES } from './response-header.ts';
 
 export type RangeStreamParts = {
   readonly kv: KvService;
@@ -39,7 +39,7 @@ export async function serveRangeStream(
   const source = pageSource(request, innerCall(call), parts);
   const send = (page: readonly Uint8Array[]): void => {
     const bytes = sizeOf(page);
-    if (bytes > limits.answerBytesMax) throw answerTooLarge(bytes, limits.answerBytesMax);
+    if (bytes > limits.answerBytesMax) throw responseTooLarge(bytes, limits.answerBytesMax);
     stream.writeInChunks(rangeStreamResponse(page));
   };
   for await (const { pages, last } of rangeInPages(request, source, parts.pageBytesTarget)) {
@@ -97,10 +97,10 @@ export class RangeCaller implements Caller<RangeResult> {
     const header = this.#header;
     const headEnd = header.write(result.revision);
     const bodyBytes = rangeBodyBytes(result);
-    if (bodyBytes > SHORT_ANSWER_BYTES) {
-      const bytes = headEnd - REPLY_ROOM_BYTES + bodyBytes;
+    if (bodyBytes > SHORT_RESPONSE_BYTES) {
+      const bytes = headEnd - REPLY_HEADROOM_BYTES + bodyBytes;
       const bytesMax = limits.answerBytesMax;
-      if (bytes > bytesMax) return this.failed(answerTooLarge(bytes, bytesMax));
+      if (bytes > bytesMax) return this.failed(responseTooLarge(bytes, bytesMax));
       return this.#reply.answerInChunks(header.scratch, headEnd, rangeBody(result));
     }
     const end = writeRangeBody(header.scratch, headEnd, result);

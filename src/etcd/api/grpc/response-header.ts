@@ -1,11 +1,16 @@
 import { concatBytes, sizeOf } from '../../../base/bytes.ts';
 import { limits } from '../../config/limits.ts';
 import type { Answer, Caller, Consensus } from '../../consensus/consensus.ts';
-import { answerTooLarge } from '../../errors.ts';
+import { responseTooLarge } from '../../errors.ts';
 import { writeNumberField } from '../../proto/fields.ts';
 import { encodeResponseHeader } from '../../proto/generated/etcdserverpb.ts';
 import type { TxnAnswer } from '../../service/txn-read.ts';
-import { type Call, type Cancelable, REPLY_ROOM_BYTES, type Reply } from '../../transport/rpc.ts';
+import {
+  type Call,
+  type Cancelable,
+  REPLY_HEADROOM_BYTES,
+  type Reply,
+} from '../../transport/rpc.ts';
 
 /** Every response's field 1, length-delimited. */
 const HEADER_TAG = 0x0a;
@@ -13,17 +18,17 @@ const HEADER_TAG = 0x0a;
 const REVISION_TAG = 0x18;
 const TERM_TAG = 0x20;
 /** The cluster and member ids follow the tag and length. */
-const IDS_AT = REPLY_ROOM_BYTES + 2;
+const IDS_AT = REPLY_HEADROOM_BYTES + 2;
 /** Upper bound for the tag, length, two ids, revision and term. */
 export const HEADER_BYTES_MAX = 64;
 /** A body up to this size can be written into `scratch` after the header, without allocating. */
-export const SHORT_ANSWER_BYTES = 4 * 1024;
+export const SHORT_RESPONSE_BYTES = 4 * 1024;
 
 /** Prepends the response header to an encoded response. The ids are encoded only once. */
 export class ResponseHeader {
   readonly #consensus: Consensus;
   /** Holds the most recent header. Callers may use the space after it within a synchronous call. */
-  readonly scratch = new Uint8Array(REPLY_ROOM_BYTES + HEADER_BYTES_MAX + SHORT_ANSWER_BYTES);
+  readonly scratch = new Uint8Array(REPLY_HEADROOM_BYTES + HEADER_BYTES_MAX + SHORT_RESPONSE_BYTES);
   readonly #idsBytes: number;
   #writtenRevision = -1;
   #writtenTerm = -1;
@@ -36,21 +41,22 @@ export class ResponseHeader {
       memberId: consensus.memberId,
     });
     this.#idsBytes = ids.length;
-    this.scratch[REPLY_ROOM_BYTES] = HEADER_TAG;
+    this.scratch[REPLY_HEADROOM_BYTES] = HEADER_TAG;
     this.scratch.set(ids, IDS_AT);
   }
 
   prepend({ body, revision }: Answer): Uint8Array {
     const end = this.write(revision);
-    return concatBytes([this.scratch.subarray(REPLY_ROOM_BYTES, end), body]);
+    return concatBytes([this.scratch.subarray(REPLY_HEADROOM_BYTES, end), body]);
   }
 
   /** Begins a response in `out`; returns where the rest of it goes. */
   begin(out: Uint8Array, revision: number): number {
     const end = this.write(revision);
     const header = this.scratch;
-    for (let i = REPLY_ROOM_BYTES; i < end; i++) out[i - REPLY_ROOM_BYTES] = header[i] as number;
-    return end - REPLY_ROOM_BYTES;
+    for (let i = REPLY_HEADROOM_BYTES; i < end; i++)
+      out[i - REPLY_HEADROOM_BYTES] = header[i] as number;
+    return end - REPLY_HEADROOM_BYTES;
   }
 
   /**
@@ -89,9 +95,9 @@ export class AnswerCaller implements Caller<TxnAnswer> {
     const { scratch } = this.#header;
     const headEnd = this.#header.write(revision);
     const bytes =
-      headEnd - REPLY_ROOM_BYTES + body.length + (rest === undefined ? 0 : sizeOf(rest));
+      headEnd - REPLY_HEADROOM_BYTES + body.length + (rest === undefined ? 0 : sizeOf(rest));
     if (bytes > limits.answerBytesMax)
-      return this.failed(answerTooLarge(bytes, limits.answerBytesMax));
+      return this.failed(responseTooLarge(bytes, limits.answerBytesMax));
     if (rest === undefined) this.#reply.answer(scratch, headEnd, body);
     else this.#reply.answerInChunks(scratch, headEnd, [body, ...rest]);
   }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { crossOriginHeaders, unknownHostAnswer } from './cross-origin.ts';
+import { crossOriginHeaders, unknownHostMessage } from './cross-origin.ts';
 
 const shared = {
   'access-control-allow-headers': 'accept, content-type, authorization',
@@ -28,18 +28,18 @@ test('a listed origin is echoed, and any other gets no CORS headers', () => {
 
 test('host matching ignores the port and is case-sensitive', () => {
   const refused = (host: string | undefined): boolean =>
-    unknownHostAnswer(['good.example', '::1'], { host }) !== undefined;
+    unknownHostMessage(['good.example', '::1'], { host }) !== undefined;
   assert.equal(refused('good.example'), false);
   assert.equal(refused('good.example:99'), false);
   assert.equal(refused('[::1]:99'), false);
   assert.equal(refused('GOOD.example'), true);
   assert.equal(refused('bad.example:12'), true);
   assert.equal(refused(undefined), true);
-  assert.equal(unknownHostAnswer(['*'], { host: 'bad.example' }), undefined);
+  assert.equal(unknownHostMessage(['*'], { host: 'bad.example' }), undefined);
 });
 
 test('the refusal says which name would have to be allowed', () => {
-  const text = unknownHostAnswer(['a'], { host: 'bad.example:12' }) ?? '';
+  const text = unknownHostMessage(['a'], { host: 'bad.example:12' }) ?? '';
   assert.match(text, /^\netcd received your request, but the Host header was unrecognized\.\n/);
   assert.match(text, /--host-whitelist "bad\.example"\n/);
   assert.match(text, /\(CVE-2018-5702\)\.\n$/);

@@ -39,7 +39,7 @@ export function isForeignOrigin(
  * Returns the refusal text if the Host header is not on the list, otherwise undefined. As in etcd,
  * the comparison ignores the port and is case-sensitive.
  */
-export function unknownHostAnswer(
+export function unknownHostMessage(
   allowedHosts: readonly string[],
   headers: IncomingHttpHeaders,
 ): string | undefined {

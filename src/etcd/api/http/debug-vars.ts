@@ -1,6 +1,6 @@
 import { getHeapStatistics } from 'node:v8';
 import type { FastifyInstance } from 'fastify';
-import { refuse } from './plain-answer.ts';
+import { methodNotAllowed } from './text-response.ts';
 
 export type DebugSource = {
   /** The program and its arguments. */
@@ -14,7 +14,7 @@ export type DebugSource = {
  */
 export function registerDebugVars(app: FastifyInstance, source: DebugSource): void {
   app.all('/debug/vars', (request, reply) => {
-    if (request.method !== 'GET') return refuse(reply);
+    if (request.method !== 'GET') return methodNotAllowed(reply);
     const vars = {
       cmdline: source.commandLine,
       memstats: memoryStatistics(),

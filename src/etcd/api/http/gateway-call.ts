@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import type { Clock } from '../../../base/clock.ts';
 import { Code, StatusError } from '../../errors.ts';
-import { connectionEnds } from '../../transport/connection-ends.ts';
 import type { Call, Cancelable } from '../../transport/rpc.ts';
+import { socketAddresses } from '../../transport/socket-addresses.ts';
 import { callCanceled, callDeadlineExceeded } from '../../transport/status.ts';
 import type { Exchange } from './gateway-exchange.ts';
 
@@ -39,7 +39,7 @@ export class GatewayCall implements Call {
   constructor({ request, response }: Exchange, clock: Clock) {
     this.#clock = clock;
     this.#headers = request.headers;
-    const { local, remote } = connectionEnds(request.socket);
+    const { local, remote } = socketAddresses(request.socket);
     this.localAddress = local;
     this.remoteAddress = remote;
     const timeoutMs = parseTimeoutMs(this.#header('grpc-timeout'));

@@ -5,8 +5,8 @@ import type { RpcStream } from '../../transport/rpc.ts';
 import { type Status, statusOf } from '../../transport/status.ts';
 import type { GatewayResponse } from './gateway-exchange.ts';
 import { httpStatusOf, statusJson } from './http-status.ts';
+import { jsonChunks } from './json-chunks.ts';
 import type { JsonWriter } from './json-writer.ts';
-import { jsonChunks } from './long-answer.ts';
 import { messageToJson } from './protojson.ts';
 
 export const streamHeaders = {

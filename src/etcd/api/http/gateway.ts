@@ -22,7 +22,7 @@ import {
 } from '../../transport/rpc.ts';
 import {
   callCanceled,
-  isUnforeseen,
+  isUnexpectedError,
   messageTooLarge,
   type Status,
   statusOf,
@@ -31,9 +31,9 @@ import { GatewayCall } from './gateway-call.ts';
 import { type Exchange, type GatewayResponse, httpExchange } from './gateway-exchange.ts';
 import { GatewayStream, streamHeaders } from './gateway-stream.ts';
 import { httpStatusOf, statusJson } from './http-status.ts';
+import { jsonChunks } from './json-chunks.ts';
 import { JsonReader } from './json-reader.ts';
 import { JsonWriter } from './json-writer.ts';
-import { jsonChunks } from './long-answer.ts';
 import type { OpenCalls } from './open-calls.ts';
 import { messageFromJson, messageToJson, parseJson } from './protojson.ts';
 import { WebSockets } from './web-sockets.ts';
@@ -132,7 +132,7 @@ async function answerUnary(
     await call.untilAborted(writer.end());
   } catch (error) {
     const status = statusOf(error);
-    noteUnforeseen(options.log, method, status);
+    logIfUnexpected(options.log, method, status);
     options.sharing.endings.callFailed(error, method.path, call?.remoteAddress);
     if (response === undefined) sendStatus(exchange, status);
     // The client must not mistake what it has got for a complete response.
@@ -150,7 +150,7 @@ function writerFor(
 ): JsonWriter {
   const job = unrefusableJob(`the JSON of ${method.name}`, options.clientOf(call));
   const writer = new JsonWriter(response, options.sharing, job);
-  writer.onError = (error) => noteUnforeseen(options.log, method, statusOf(error));
+  writer.onError = (error) => logIfUnexpected(options.log, method, statusOf(error));
   return writer;
 }
 
@@ -187,7 +187,7 @@ function openStream(
   const writer = writerFor(options, method, call, response);
   const stream = new GatewayStream(response, writer, method, (status, error) => {
     options.sharing.endings.callFailed(error, method.path, call.remoteAddress);
-    if (status !== undefined) noteUnforeseen(options.log, method, status);
+    if (status !== undefined) logIfUnexpected(options.log, method, status);
     call.close();
   });
   const onAbort = () => {
@@ -277,8 +277,8 @@ function encodeRequest(
   return message;
 }
 
-function noteUnforeseen(log: Log, method: MethodDescriptor, status: Status): void {
-  if (!isUnforeseen(status)) return;
+function logIfUnexpected(log: Log, method: MethodDescriptor, status: Status): void {
+  if (!isUnexpectedError(status)) return;
   log.warn('a call failed unexpectedly', { path: method.path, error: status.message });
 }
 

@@ -3,7 +3,7 @@ import type { Clock } from '../../../base/clock.ts';
 import { messageOf } from '../../../base/error-text.ts';
 import type { Log } from '../../../base/log.ts';
 import { AlarmType } from '../../proto/generated/etcdserverpb.ts';
-import { type PlainAnswer, refuse, send } from './plain-answer.ts';
+import { methodNotAllowed, send, type TextResponse } from './text-response.ts';
 
 /** The member as the health endpoints see it. */
 export interface HealthSource {
@@ -115,7 +115,7 @@ async function readWithQuorum(options: HealthOptions, signal: AbortSignal): Prom
 
 export function registerHealth(app: FastifyInstance, options: HealthOptions): void {
   app.all('/health', async (request, reply) => {
-    if (request.method !== 'GET') return refuse(reply);
+    if (request.method !== 'GET') return methodNotAllowed(reply);
     const answer = await answerHealth(options, queryOf(request));
     return send(reply, answer);
   });
@@ -135,7 +135,7 @@ function registerProbe(
   options: HealthOptions,
 ): void {
   app.all(path, async (request, reply) => {
-    if (request.method !== 'GET') return refuse(reply);
+    if (request.method !== 'GET') return methodNotAllowed(reply);
     const query = queryOf(request);
     const excluded = path === `/${type}` ? query.getAll('exclude') : [];
     const isLeaving = path === '/readyz' && options.source.isLeaving();
@@ -156,7 +156,7 @@ async function runChecks(
   chosen: readonly Check[],
   signal: AbortSignal,
   verbose: boolean,
-): Promise<PlainAnswer> {
+): Promise<TextResponse> {
   let report = '';
   let ok = true;
   for (const check of chosen) {
@@ -196,7 +196,7 @@ export async function healthProblem(
   );
 }
 
-async function answerHealth(options: HealthOptions, query: URLSearchParams): Promise<PlainAnswer> {
+async function answerHealth(options: HealthOptions, query: URLSearchParams): Promise<TextResponse> {
   const reason = await healthProblem(options, query);
   options.observer.health(reason === undefined);
   if (reason === undefined) {

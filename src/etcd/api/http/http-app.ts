@@ -8,10 +8,10 @@ import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest }
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import { createServer } from '../../../base/node-http.ts';
 import { limits } from '../../config/limits.ts';
-import { closeFor } from '../../transport/close-for.ts';
+import { closeWithReason } from '../../transport/close-connection.ts';
 import { RefusalLog } from '../../transport/tls/refusal-log.ts';
 import { cleanTarget, redirectPage } from './clean-path.ts';
-import { crossOriginHeaders, isForeignOrigin, unknownHostAnswer } from './cross-origin.ts';
+import { crossOriginHeaders, isForeignOrigin, unknownHostMessage } from './cross-origin.ts';
 import { registerDebugVars } from './debug-vars.ts';
 import { type GatewayRoutes, registerGateway } from './gateway.ts';
 import { httpExchange } from './gateway-exchange.ts';
@@ -20,11 +20,11 @@ import type { HttpServerOptions, MetricsSource } from './http-options.ts';
 import { reportNodeEndings } from './node-endings.ts';
 import type { OpenCalls } from './open-calls.ts';
 import { registerPage } from './page.ts';
-import { notFound, refuse, send } from './plain-answer.ts';
 import { registerProfiles } from './profiles.ts';
+import { methodNotAllowed, notFound, send } from './text-response.ts';
 import { registerTopData } from './top-data.ts';
 import { registerVersion } from './version.ts';
-import { asksForWebSocket, GatewayRequest } from './web-sockets.ts';
+import { GatewayRequest, isWebSocketUpgrade } from './web-sockets.ts';
 
 /** The Fastify app with all routes, and the Node server that feeds it requests. */
 export type HttpApp = { readonly app: FastifyInstance; readonly server: Server };
@@ -172,7 +172,7 @@ function hostRefusal(
 ): string | undefined {
   // Probes and Prometheus reach a metrics port by IP address, which is not on any host list.
   const isOpen = isSecured(socket) || client === undefined;
-  return isOpen ? undefined : unknownHostAnswer(browsers.allowedHosts, headers);
+  return isOpen ? undefined : unknownHostMessage(browsers.allowedHosts, headers);
 }
 
 function mayBeUser(
@@ -207,7 +207,7 @@ function admit(
     send(reply, { status: 400, body: `${certificateIsIgnored}\n`, nosniff: true });
     return false;
   }
-  if (asksForWebSocket(request.raw) && isForeignOrigin(rules.allowedOrigins, headers)) {
+  if (isWebSocketUpgrade(request.raw) && isForeignOrigin(rules.allowedOrigins, headers)) {
     const body = `the origin ${JSON.stringify(headers.origin)} is not allowed by --cors\n`;
     send(reply, { status: 403, body, nosniff: true });
     return false;
@@ -238,7 +238,7 @@ function dropLateBody(
     socket.once('close', () => ended.abort());
     request.resume();
     clock.after(limits.lateBodyMs, ended.signal).then(
-      () => closeFor(endings, socket, 'late-body'),
+      () => closeWithReason(endings, socket, 'late-body'),
       () => {},
     );
   });
@@ -266,7 +266,7 @@ const openApiPath = '/openapi.json';
 function registerOpenApi(app: FastifyInstance): void {
   let document: Promise<Buffer> | undefined;
   app.all(openApiPath, async (request, reply) => {
-    if (request.method !== 'GET') return refuse(reply);
+    if (request.method !== 'GET') return methodNotAllowed(reply);
     document ??= writeDocument();
     return reply.header('content-type', 'application/json').send(await document);
   });

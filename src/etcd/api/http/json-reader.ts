@@ -4,7 +4,7 @@ import { endedFor } from '../../calls/endings.ts';
 import { limits } from '../../config/limits.ts';
 import { EtcdError } from '../../errors.ts';
 import { type Job, unrefusableJob } from '../../sharing/job.ts';
-import type { Arrivals } from '../../sharing/memory-account.ts';
+import type { InboundMemory } from '../../sharing/memory-account.ts';
 import type { Sharing } from '../../sharing/sharing.ts';
 import { JsonSplitter } from './json-stream.ts';
 
@@ -32,7 +32,7 @@ export class JsonReader {
   /** Undefined once the rest is ignored. */
   #splitter: JsonSplitter | undefined;
   #job: Job | undefined;
-  #arrivals: Arrivals | undefined;
+  #arrivals: InboundMemory | undefined;
   #isQueued = false;
   #isPaused = false;
   #hasFailed = false;

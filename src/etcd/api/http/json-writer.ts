@@ -2,7 +2,7 @@ import type { Writable } from 'node:stream';
 import { drained } from '../../../base/node-http.ts';
 import { limits } from '../../config/limits.ts';
 import type { Job } from '../../sharing/job.ts';
-import type { Backlog, Hold } from '../../sharing/memory-account.ts';
+import type { Backlog, MemoryHold } from '../../sharing/memory-account.ts';
 import type { Scheduler } from '../../sharing/scheduler.ts';
 import type { SharedBytes } from '../../sharing/shared-bytes.ts';
 import type { Sharing } from '../../sharing/sharing.ts';
@@ -25,7 +25,7 @@ export class JsonWriter implements Backlog {
   readonly #response: Writable;
   readonly #scheduler: Scheduler;
   readonly #job: Job;
-  readonly #hold: Hold;
+  readonly #hold: MemoryHold;
   readonly #shared: SharedBytes;
   readonly #pending: Pending[] = [];
   #pendingBytes = 0;

@@ -1,7 +1,7 @@
 import type { Server } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { EndingReason } from '../../calls/ending-reasons.ts';
-import { connectionEnds } from '../../transport/connection-ends.ts';
+import { socketAddresses } from '../../transport/socket-addresses.ts';
 import type { HttpServerOptions } from './http-options.ts';
 
 /**
@@ -11,17 +11,17 @@ import type { HttpServerOptions } from './http-options.ts';
 export function reportNodeEndings(server: Server, { endings, health }: HttpServerOptions): void {
   server.on('request', ({ socket }, { shouldKeepAlive }) => {
     if (shouldKeepAlive || !health.isLeaving()) return;
-    endings.report('draining', { remote: connectionEnds(socket).remote });
+    endings.report('draining', { remote: socketAddresses(socket).remote });
   });
   server.prependListener('clientError', (error: NodeJS.ErrnoException, socket: Duplex) => {
     const reason = reasonOf(error.code ?? '');
     if (reason === undefined || socket.destroyed) return;
-    endings.report(reason, { remote: connectionEnds(socket).remote, error });
+    endings.report(reason, { remote: socketAddresses(socket).remote, error });
   });
   server.prependListener('connection', (socket: Duplex) => {
     // The only timeout on a socket is that between requests.
     socket.on('timeout', () => {
-      endings.report('idle-connection', { remote: connectionEnds(socket).remote });
+      endings.report('idle-connection', { remote: socketAddresses(socket).remote });
     });
   });
 }

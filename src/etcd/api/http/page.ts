@@ -5,7 +5,7 @@ import type { HealthOnly } from '../../../base/page/member-page-data.ts';
 import { EtcdError } from '../../errors.ts';
 import type { Access, ServiceCall } from '../../service/access.ts';
 import { type HealthOptions, healthProblem } from './health.ts';
-import { notFound, refuse } from './plain-answer.ts';
+import { methodNotAllowed, notFound } from './text-response.ts';
 
 export interface PageSource {
   /** Returns a MemberPageData as JSON. */
@@ -34,7 +34,7 @@ export function registerPage(app: FastifyInstance, page: PageOptions, health: He
       .send(memberPage.html);
   });
   app.all(dataPath, async (request, reply) => {
-    if (request.method !== 'GET') return refuse(reply);
+    if (request.method !== 'GET') return methodNotAllowed(reply);
     const mayLook = await hasRights(page.access, request.headers);
     const json = mayLook ? page.source.json() : JSON.stringify(await healthOnly(health));
     return reply.headers(dataHeaders).type('application/json').send(Buffer.from(json));

@@ -9,12 +9,12 @@ import { type Call, callUnary, type RpcTable, type UnaryRpc } from '../../transp
 import { statusOf } from '../../transport/status.ts';
 import { GatewayCall } from './gateway-call.ts';
 import { httpExchange } from './gateway-exchange.ts';
-import { refuse } from './plain-answer.ts';
+import { methodNotAllowed } from './text-response.ts';
 
 /** Serves `top` to the page. It calls the RPCs, so their rights hold and refusals are audited. */
 export function registerTopData(app: FastifyInstance, rpcs: RpcTable, clock: Clock): void {
   app.all('/top.json', async (request, reply) => {
-    if (request.method !== 'GET') return refuse(reply);
+    if (request.method !== 'GET') return methodNotAllowed(reply);
     const call = new GatewayCall(httpExchange(request.raw, reply.raw, {}), clock);
     const json = JSON.stringify(await answerTo(call, rpcs).finally(() => call.close()));
     return reply.headers(dataHeaders).type('application/json').send(Buffer.from(json));

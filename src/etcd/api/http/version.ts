@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify';
 import { etcdTsVersion, servedEtcdVersion } from '../../../version.ts';
-import { refuse } from './plain-answer.ts';
+import { methodNotAllowed } from './text-response.ts';
 
 export interface VersionSource {
   /** `3.7.0`, or undefined before the cluster has agreed on one. */
@@ -20,7 +20,7 @@ export function versionJson(source: VersionSource, server: string = servedEtcdVe
 
 export function registerVersion(app: FastifyInstance, source: VersionSource): void {
   app.all('/version', (request, reply) => {
-    if (request.method !== 'GET') return refuse(reply);
+    if (request.method !== 'GET') return methodNotAllowed(reply);
     // The body is sent as bytes, or the framework would add a charset that etcd does not send.
     const body = Buffer.from(versionJson(source));
     return reply.header('content-type', 'application/json').send(body);

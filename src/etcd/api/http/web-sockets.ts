@@ -12,7 +12,7 @@ import { IncomingMessage, ServerResponse } from '../../../base/node-http.ts';
 import { clientOf } from '../../calls/client.ts';
 import { limits } from '../../config/limits.ts';
 import type { Sharing } from '../../sharing/sharing.ts';
-import { connectionEnds } from '../../transport/connection-ends.ts';
+import { socketAddresses } from '../../transport/socket-addresses.ts';
 import { callCanceled } from '../../transport/status.ts';
 import type { Exchange, GatewayResponse } from './gateway-exchange.ts';
 
@@ -22,7 +22,7 @@ const controlHeadBytes = 6;
 const protocolHeader = 'sec-websocket-protocol';
 const newline = Buffer.from('\n');
 
-export function asksForWebSocket({ method, url = '', headers }: NodeRequest): boolean {
+export function isWebSocketUpgrade({ method, url = '', headers }: NodeRequest): boolean {
   return (
     method === 'GET' &&
     headers.upgrade?.toLowerCase() === 'websocket' &&
@@ -37,7 +37,7 @@ export function asksForWebSocket({ method, url = '', headers }: NodeRequest): bo
  */
 export class GatewayRequest extends IncomingMessage {
   get upgrade(): boolean {
-    return this.method === 'CONNECT' || asksForWebSocket(this);
+    return this.method === 'CONNECT' || isWebSocketUpgrade(this);
   }
 
   set upgrade(_byNode: boolean) {}
@@ -149,7 +149,7 @@ function countPartialMessage(
   socket: Socket,
   { memory, endings }: Sharing,
 ): void {
-  const { remote } = connectionEnds(socket);
+  const { remote } = socketAddresses(socket);
   const arrivals = memory.arrivals(clientOf(undefined, remote));
   let bytes = 0;
   const passControl = ({ length }: Buffer): void => {
@@ -170,7 +170,7 @@ function countPartialMessage(
 
 /** The package closes the WebSocket after each of its own errors. */
 function reportBadFrames(client: WebSocket, socket: Socket, { endings }: Sharing): void {
-  const { remote } = connectionEnds(socket);
+  const { remote } = socketAddresses(socket);
   client.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code?.startsWith('WS_ERR_') !== true) return;
     const isTooLarge = error.code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH';

@@ -15,7 +15,7 @@ import { type InflightLimits, Inflights } from './inflights.ts';
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
 /** What the next flush sends: nothing, new entries or commit if any, or even an empty append. */
-export type SendWish = 'none' | 'news' | 'always';
+export type PendingSend = 'none' | 'news' | 'always';
 
 /** Always: match < next. In state snapshot: next = pendingSnapshot + 1. */
 export class Progress {
@@ -44,7 +44,7 @@ export class Progress {
   sentCommit = 0;
   /** The highest index whose commit a client of this member is waiting for. */
   awaitedCommit = 0;
-  sendWish: SendWish = 'none';
+  pendingSend: PendingSend = 'none';
   readonly inflights: Inflights;
 
   constructor(options: {
@@ -150,8 +150,8 @@ export class Progress {
   }
 
   /** Requests a send. A pending request is never downgraded. */
-  wishToSend(wish: 'news' | 'always'): void {
-    if (this.sendWish !== 'always') this.sendWish = wish;
+  scheduleSend(mode: 'news' | 'always'): void {
+    if (this.pendingSend !== 'always') this.pendingSend = mode;
   }
 
   #enter(state: ProgressState): void {

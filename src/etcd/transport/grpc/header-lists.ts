@@ -11,7 +11,7 @@ const contentType = ['content-type', 'application/grpc'] as const;
 /**
  * The headers of every successful response. After first use, HPACK needs a byte or two for each.
  */
-export const answerHead: HeaderList = {
+export const responseHeaders: HeaderList = {
   fields: [':status', '200', ...contentType],
   isCommon: true,
 };

@@ -7,7 +7,7 @@ import { silentLog } from '../../../base/log.ts';
 import { limits } from '../../config/limits.ts';
 import { ErrorCode } from '../http2/errors.ts';
 import { Flag, FrameType } from '../http2/frames.ts';
-import { type Call, REPLY_ROOM_BYTES, type Reply, type Rpc, type RpcStream } from '../rpc.ts';
+import { type Call, REPLY_HEADROOM_BYTES, type Reply, type Rpc, type RpcStream } from '../rpc.ts';
 import { callCanceled } from '../status.ts';
 import { Http2GrpcServer } from './http2-grpc-server.ts';
 
@@ -114,14 +114,14 @@ test('answers of one turn leave with one write', async () => {
 test('an answer in two chunks is one message, also when windows are too small for it', async () => {
   await withPeer(async ({ peer, replies }) => {
     peer.settings([[4, 60]]);
-    const head = new Uint8Array(REPLY_ROOM_BYTES + 30).fill(1);
+    const head = new Uint8Array(REPLY_HEADROOM_BYTES + 30).fill(1);
     for (const [id, bodyBytes] of [
       [1, 10],
       [3, 100],
     ] as const) {
       peer.headers(id, replyPath).message(id, Buffer.from('x'));
       while (replies.length === 0) await turns(1);
-      replies.pop()?.answer(head, REPLY_ROOM_BYTES + 20, new Uint8Array(bodyBytes).fill(2));
+      replies.pop()?.answer(head, REPLY_HEADROOM_BYTES + 20, new Uint8Array(bodyBytes).fill(2));
       head.fill(1);
       peer.number(FrameType.windowUpdate, id, 100);
       const { blocks, body } = await peer.answer(id);
@@ -137,7 +137,7 @@ test('an answer in many chunks is one message in full frames, through whatever w
     await withPeer(async ({ peer, replies }) => {
       peer.settings([[4, windows]]);
       if (windows > 65_535) peer.number(FrameType.windowUpdate, 0, 2_000_000);
-      const head = new Uint8Array(REPLY_ROOM_BYTES + 20).fill(1);
+      const head = new Uint8Array(REPLY_HEADROOM_BYTES + 20).fill(1);
       const chunks = [10, 40_000, 0, 3, 70_000, 2_047, 2_048, 16_384, 1].map((bytes, at) =>
         new Uint8Array(bytes).fill(at + 2),
       );
@@ -176,7 +176,9 @@ test('a long answer is spread over event-loop turns even if the socket accepts i
     }) as typeof peer.serverSide.write;
     const chunk = new Uint8Array(1_000_000);
     const chunks = Array.from({ length: answerBytes / chunk.length }, () => chunk);
-    replies.pop()?.answerInChunks(new Uint8Array(REPLY_ROOM_BYTES), REPLY_ROOM_BYTES, chunks);
+    replies
+      .pop()
+      ?.answerInChunks(new Uint8Array(REPLY_HEADROOM_BYTES), REPLY_HEADROOM_BYTES, chunks);
     const answer = peer.answer(1);
     let most = 0;
     for (let isOver = false; !isOver; ) {

@@ -11,13 +11,13 @@ import type {
   GrpcServer,
   GrpcServerOptions,
   Keepalive,
-  ServeOther,
+  NonGrpcHandler,
 } from '../grpc-server.ts';
 import { Http2Connection } from '../http2/connection.ts';
 import { OutputBlocks } from '../http2/output.ts';
 import type { Http2Application, Http2Stream, StreamReader } from '../http2/stream.ts';
 import type { Rpc } from '../rpc.ts';
-import { isUnforeseen, type Status, statusOf } from '../status.ts';
+import { isUnexpectedError, type Status, statusOf } from '../status.ts';
 import { Deadlines } from './deadlines.ts';
 import type { CallOwner, WaitingCall } from './open-call.ts';
 import { headersTooLarge, type RequestHead, RequestHeads } from './request-head.ts';
@@ -142,7 +142,10 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
   }
 
   /** The application for a connection that has a client certificate or also serves plain HTTP. */
-  #servingMore(owner: CallOwner, others: ServeOther | undefined): Http2Application<RequestHead> {
+  #servingMore(
+    owner: CallOwner,
+    others: NonGrpcHandler | undefined,
+  ): Http2Application<RequestHead> {
     return {
       head: (request) => this.head(request),
       open: (stream, head) =>
@@ -172,7 +175,7 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
   answerTo(error: unknown, rpc: Rpc, remote: string | undefined): Status {
     const status = statusOf(error);
     this.#sharing.endings.callFailed(error, rpc.path, remote);
-    if (isUnforeseen(status)) {
+    if (isUnexpectedError(status)) {
       this.#log.warn('a call failed unexpectedly', { path: rpc.path, error });
     }
     return status;
@@ -232,7 +235,7 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
 }
 
 /** Discards the body of a refused request. */
-const deaf: StreamReader = { data: () => {}, roomAgain: () => {}, aborted: () => {} };
+const deaf: StreamReader = { data: () => {}, onWritable: () => {}, aborted: () => {} };
 
 /** Adds a client certificate's subject to the server, for the calls of one connection. */
 class OwnerOfNamed implements CallOwner {

@@ -112,7 +112,7 @@ export class MessageReader {
       needed <= capacity ||
       this.#grow(needed * FAST_GROWTH.factor, FAST_GROWTH.share) ||
       this.#grow(Math.max(capacity * 2, needed), 1);
-    if (!fits) throw tooMuchHeld();
+    if (!fits) throw tooMuchBuffered();
     this.#gathered.set(bytes.subarray(at, at + length), this.#have);
     this.#have = needed;
   }
@@ -177,7 +177,7 @@ const prefixScratch = new Uint8Array(MESSAGE_PREFIX_BYTES);
 let startScratch = new Uint8Array(128);
 const nothing = new Uint8Array(0);
 
-export function tooMuchHeld(): StatusError {
+export function tooMuchBuffered(): StatusError {
   const words = 'grpc: too many bytes of unfinished requests on one connection';
   return endedFor('request-memory', new StatusError(Code.resourceExhausted, words));
 }
@@ -193,11 +193,11 @@ export function noUnaryRequest(): StatusError {
   return new StatusError(Code.unknown, 'EOF');
 }
 
-export function cutUnaryRequest(): StatusError {
+export function truncatedUnaryRequest(): StatusError {
   return new StatusError(Code.unknown, 'unexpected EOF');
 }
 
-export function manyRequests(): StatusError {
+export function multipleRequests(): StatusError {
   const words =
     'cardinality violation: received multiple request messages for non-client-streaming RPC';
   return new StatusError(Code.internal, words);

@@ -5,12 +5,12 @@ import { Code, EtcdError, StatusError } from '../../errors.ts';
 import type { Http2Stream, StreamReader } from '../http2/stream.ts';
 import type { RpcStream, StreamRpc } from '../rpc.ts';
 import { callDeadlineExceeded, type Status } from '../status.ts';
-import { answerHead, trailers, trailersOnly } from './header-lists.ts';
+import { responseHeaders, trailers, trailersOnly } from './header-lists.ts';
 import {
   MESSAGE_PREFIX_BYTES,
   MessageReader,
-  manyRequests,
   messageStart,
+  multipleRequests,
   noRequest,
   writeMessagePrefix,
 } from './message-reader.ts';
@@ -101,7 +101,7 @@ export class StreamExchange implements StreamReader, RpcStream, WaitingCall {
     this.#deliver();
   }
 
-  roomAgain(): void {
+  onWritable(): void {
     this.#wake();
   }
 
@@ -128,7 +128,7 @@ export class StreamExchange implements StreamReader, RpcStream, WaitingCall {
 
   writeParts(head: Uint8Array, headBytes: number, rest: Uint8Array): boolean {
     if (this.#isOver) return true;
-    if (!this.#stream.hasAnswered) this.#stream.sendHeaders(answerHead, false);
+    if (!this.#stream.hasAnswered) this.#stream.sendHeaders(responseHeaders, false);
     const start = messageStart(head, headBytes, rest.length);
     this.#stream.sendData(start, MESSAGE_PREFIX_BYTES + headBytes, rest);
     return this.#hasRoom();
@@ -136,7 +136,7 @@ export class StreamExchange implements StreamReader, RpcStream, WaitingCall {
 
   writeInChunks(chunks: readonly Uint8Array[]): boolean {
     if (this.#isOver) return true;
-    if (!this.#stream.hasAnswered) this.#stream.sendHeaders(answerHead, false);
+    if (!this.#stream.hasAnswered) this.#stream.sendHeaders(responseHeaders, false);
     const prefix = new Uint8Array(MESSAGE_PREFIX_BYTES);
     writeMessagePrefix(prefix, sizeOf(chunks));
     this.#stream.sendDataInChunks([prefix, ...chunks]);
@@ -145,7 +145,7 @@ export class StreamExchange implements StreamReader, RpcStream, WaitingCall {
 
   drained(): Promise<void> {
     if (this.#isOver || this.#hasRoom()) return Promise.resolve();
-    this.#stream.awaitRoom();
+    this.#stream.awaitWritable();
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
@@ -174,7 +174,8 @@ export class StreamExchange implements StreamReader, RpcStream, WaitingCall {
     if (this.#rpc.kind === 'bidi-stream' && !this.#isPaused && this.#undelivered.length === 0) {
       return this.#hand(message);
     }
-    if (this.#rpc.kind === 'server-stream' && this.#undelivered.length > 0) throw manyRequests();
+    if (this.#rpc.kind === 'server-stream' && this.#undelivered.length > 0)
+      throw multipleRequests();
     if (!this.#stream.retain(message.length)) {
       const words = 'grpc: too many bytes of undelivered messages on one connection';
       throw endedFor('request-memory', new StatusError(Code.resourceExhausted, words));

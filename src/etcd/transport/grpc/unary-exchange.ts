@@ -1,16 +1,16 @@
 import { sizeOf } from '../../../base/bytes.ts';
 import { Code, EtcdError } from '../../errors.ts';
 import type { Http2Stream, StreamReader } from '../http2/stream.ts';
-import { REPLY_ROOM_BYTES, type Reply, type UnaryRpc } from '../rpc.ts';
+import { REPLY_HEADROOM_BYTES, type Reply, type UnaryRpc } from '../rpc.ts';
 import { callDeadlineExceeded, messageTooLarge } from '../status.ts';
-import { answerHead, okTrailers, trailersOnly } from './header-lists.ts';
+import { okTrailers, responseHeaders, trailersOnly } from './header-lists.ts';
 import {
-  cutUnaryRequest,
   MESSAGE_PREFIX_BYTES,
   MessageReader,
-  manyRequests,
+  multipleRequests,
   noUnaryRequest,
-  tooMuchHeld,
+  tooMuchBuffered,
+  truncatedUnaryRequest,
   writeMessagePrefix,
 } from './message-reader.ts';
 import { type CallHead, type CallOwner, OpenCall, type WaitingCall } from './open-call.ts';
@@ -62,7 +62,7 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
     this.#gather(bytes, start, end, isLast);
   }
 
-  roomAgain(): void {}
+  onWritable(): void {}
 
   aborted(): void {
     if (this.#isOver) return;
@@ -90,9 +90,9 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
   answerInChunks(head: Uint8Array, headEnd: number, chunks: readonly Uint8Array[]): void {
     if (!this.#settled()) return;
     this.#finish();
-    writeMessagePrefix(head, headEnd - REPLY_ROOM_BYTES + sizeOf(chunks));
+    writeMessagePrefix(head, headEnd - REPLY_HEADROOM_BYTES + sizeOf(chunks));
     const stream = this.#stream;
-    stream.sendHeaders(answerHead, false);
+    stream.sendHeaders(responseHeaders, false);
     stream.sendDataInChunks([head.slice(0, headEnd), ...chunks]);
     stream.sendTrailers(okTrailers);
   }
@@ -110,10 +110,10 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
     });
     try {
       this.#reader.read(bytes, start, end, (message) => {
-        if (this.#request !== undefined) throw manyRequests();
+        if (this.#request !== undefined) throw multipleRequests();
         this.#request = isLast ? message : this.#keep(message, bytes);
       });
-      if (isLast && this.#reader.isWithinMessage) throw cutUnaryRequest();
+      if (isLast && this.#reader.isWithinMessage) throw truncatedUnaryRequest();
       if (isLast && this.#request === undefined) throw noUnaryRequest();
     } catch (error) {
       return this.#refuse(error);
@@ -126,7 +126,7 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
    * Keeps a request until END_STREAM: counted against the limit, and without retaining its chunk.
    */
   #keep(message: Uint8Array, arrived: Buffer): Uint8Array {
-    if (!this.#stream.retain(message.length)) throw tooMuchHeld();
+    if (!this.#stream.retain(message.length)) throw tooMuchBuffered();
     this.#keptBytes = message.length;
     return message.buffer === arrived.buffer ? message.slice() : message;
   }
@@ -147,19 +147,20 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
     }
     // The handler has already replied.
     if (this.#isOver) return;
-    if (result instanceof Uint8Array) return this.#answer(headScratch, REPLY_ROOM_BYTES, result);
+    if (result instanceof Uint8Array)
+      return this.#answer(headScratch, REPLY_HEADROOM_BYTES, result);
     this.#isWaiting = true;
     this.#owner.enter(this);
     result?.then(
-      (answer) => this.answer(headScratch, REPLY_ROOM_BYTES, answer),
+      (answer) => this.answer(headScratch, REPLY_HEADROOM_BYTES, answer),
       (error: unknown) => this.fail(error),
     );
   }
 
   #answer(head: Uint8Array, headEnd: number, body: Uint8Array): void {
     this.#finish();
-    writeMessagePrefix(head, headEnd - REPLY_ROOM_BYTES + body.length);
-    if (this.#stream.sendAnswer(answerHead, head, headEnd, body, okTrailers)) return;
+    writeMessagePrefix(head, headEnd - REPLY_HEADROOM_BYTES + body.length);
+    if (this.#stream.sendAnswer(responseHeaders, head, headEnd, body, okTrailers)) return;
     this.#stream.sendHeaders(trailersOnly(droppedAnswer), true);
   }
 
@@ -186,7 +187,7 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
     if (this.#request !== undefined) this.#letGo();
     if (!this.#isWaiting) return;
     this.#owner.leave(this);
-    this.#stream.workGoesOn();
+    this.#stream.workStarted();
   }
 }
 
@@ -198,7 +199,7 @@ const droppedAnswer = {
 };
 
 /** The head of a response that the handler returns as one buffer. */
-const headScratch = new Uint8Array(REPLY_ROOM_BYTES);
+const headScratch = new Uint8Array(REPLY_HEADROOM_BYTES);
 
 /** The usual case: all of the body in one frame, not compressed. */
 function isOneMessage(bytes: Buffer, start: number, end: number): boolean {

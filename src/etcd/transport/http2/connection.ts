@@ -5,8 +5,8 @@ import { limits } from '../../config/limits.ts';
 import type { Job } from '../../sharing/job.ts';
 import { unrefusableJob } from '../../sharing/job.ts';
 import type { Sharing } from '../../sharing/sharing.ts';
-import { connectionEnds } from '../connection-ends.ts';
 import type { Keepalive } from '../grpc-server.ts';
+import { socketAddresses } from '../socket-addresses.ts';
 import { ConnectionError, ErrorCode } from './errors.ts';
 import { FrameReader } from './frame-reader.ts';
 import { Flag, WINDOW_DEFAULT } from './frames.ts';
@@ -83,7 +83,7 @@ export class Http2Connection<Head> {
       concurrentStreamsMax,
       written: () => this.#written(),
       closed: () => this.#streamClosed(),
-      ends: connectionEnds(socket),
+      ends: socketAddresses(socket),
       memory: options.sharing.memory,
       endings: options.sharing.endings,
       destroy: () => this.#lost(),
@@ -251,7 +251,7 @@ export class Http2Connection<Head> {
   #pingAnswered(payload: Buffer): void {
     if (this.#state !== 'draining' || this.#isDrainAnnounced || !payload.equals(drainPing)) return;
     this.#isDrainAnnounced = true;
-    this.#streams.serveNoMore();
+    this.#streams.refuseNewStreams();
     this.#streams.sender.goAway(this.#streams.lastId, ErrorCode.noError, '');
     this.#streamClosed();
   }

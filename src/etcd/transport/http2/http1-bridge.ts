@@ -3,7 +3,7 @@ import { type Duplex, duplexPair } from 'node:stream';
 import { type Clock, systemClock } from '../../../base/clock.ts';
 import { request as httpRequest } from '../../../base/node-http.ts';
 import { limits } from '../../config/limits.ts';
-import { lendEnds } from '../connection-ends.ts';
+import { inheritAddresses } from '../socket-addresses.ts';
 import { ErrorCode } from './errors.ts';
 import type { RequestFields } from './request-fields.ts';
 import type { Http2Stream, StreamReader } from './stream.ts';
@@ -55,7 +55,7 @@ class BridgedRequest implements StreamReader {
     // that the client has left, and the client that its response was cut off.
     ours.once('close', () => theirs.destroy());
     theirs.once('close', () => ours.destroy());
-    lendEnds(theirs, stream.ends);
+    inheritAddresses(theirs, stream.ends);
     serve(theirs);
     this.#request = httpRequest({
       createConnection: () => ours,
@@ -82,7 +82,7 @@ class BridgedRequest implements StreamReader {
     this.#requestEnded.abort();
   }
 
-  roomAgain(): void {
+  onWritable(): void {
     this.#answer?.resume();
   }
 
@@ -103,7 +103,7 @@ class BridgedRequest implements StreamReader {
       this.#stream.sendData(noPrefix, 0, chunk);
       if (this.#stream.queuedBytes < limits.http2StreamQueueBytes) return;
       answer.pause();
-      this.#stream.awaitRoom();
+      this.#stream.awaitWritable();
     });
     answer.on('end', () => this.#end());
     answer.on('error', () => this.#failed());

@@ -279,7 +279,7 @@ export class Sender {
     const hasRoom = queue.sizeBytes * 2 <= limits.http2StreamQueueBytes;
     if (queue.isAwaited && hasRoom) {
       queue.isAwaited = false;
-      stream.reader.roomAgain();
+      stream.reader.onWritable();
     }
     if (queue.sizeBytes === 0 && queue.trailers !== undefined && !stream.isClosed) {
       this.headers(stream, queue.trailers, true);

@@ -4,8 +4,13 @@ import { type Client, clientOf } from '../../calls/client.ts';
 import type { EndingReason } from '../../calls/ending-reasons.ts';
 import type { Endings } from '../../calls/endings.ts';
 import { limits } from '../../config/limits.ts';
-import type { Arrivals, Backlog, Hold, MemoryAccount } from '../../sharing/memory-account.ts';
-import type { ConnectionEnds } from '../connection-ends.ts';
+import type {
+  Backlog,
+  InboundMemory,
+  MemoryAccount,
+  MemoryHold,
+} from '../../sharing/memory-account.ts';
+import type { SocketAddresses } from '../socket-addresses.ts';
 import { ConnectionError, ErrorCode } from './errors.ts';
 import type { RequestBlock } from './header-blocks.ts';
 import type { HeaderList } from './hpack-encoder.ts';
@@ -27,7 +32,7 @@ type StreamTableParts<Head> = {
   /** Reports new output that needs a flush. */
   readonly written: () => void;
   readonly closed: () => void;
-  readonly ends: ConnectionEnds;
+  readonly ends: SocketAddresses;
   readonly memory: MemoryAccount;
   readonly endings: Endings;
   /** Drops the connection. */
@@ -53,8 +58,8 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
   readonly #client: Client;
   /** The streams that the memory account knows of. */
   #countedStreams = 0;
-  readonly #requests: Arrivals;
-  readonly #responses: Hold;
+  readonly #requests: InboundMemory;
+  readonly #responses: MemoryHold;
   /** The sum of the streams' `answerBytes`. */
   #answerBytes = 0;
   /** What the last `stalledBytes` saw. */
@@ -71,7 +76,7 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
     );
   }
 
-  get ends(): ConnectionEnds {
+  get ends(): SocketAddresses {
     return this.#parts.ends;
   }
 
@@ -159,7 +164,7 @@ export class StreamTable<Head> implements StreamOwner, Backlog {
   }
 
   /** From here on only streams that the peer has opened already are served. */
-  serveNoMore(): void {
+  refuseNewStreams(): void {
     this.#lastIdServed = this.#lastId;
   }
 

@@ -1,5 +1,5 @@
 import type { EndingReason } from '../../calls/ending-reasons.ts';
-import type { ConnectionEnds } from '../connection-ends.ts';
+import type { SocketAddresses } from '../socket-addresses.ts';
 import type { ErrorCode } from './errors.ts';
 import type { HeaderList } from './hpack-encoder.ts';
 import type { RequestFields } from './request-fields.ts';
@@ -33,7 +33,7 @@ export interface StreamOwner {
   retain(bytes: number, share?: number): boolean;
   work(delta: 1 | -1): void;
   report(reason: EndingReason): void;
-  readonly ends: ConnectionEnds;
+  readonly ends: SocketAddresses;
 }
 
 /** Unsent bytes, oldest first, and the trailers that follow them. */
@@ -130,7 +130,7 @@ export class Http2Stream {
     this.#owner.report(reason);
   }
 
-  get ends(): ConnectionEnds {
+  get ends(): SocketAddresses {
     return this.#owner.ends;
   }
 
@@ -138,8 +138,8 @@ export class Http2Stream {
     return this.queue?.sizeBytes ?? 0;
   }
 
-  /** Requests one `roomAgain` call to the reader. */
-  awaitRoom(): void {
+  /** Requests one `onWritable` call to the reader. */
+  awaitWritable(): void {
     if (this.queue !== undefined) this.queue.isAwaited = true;
   }
 
@@ -160,7 +160,7 @@ export class Http2Stream {
    * Counts a handler that outlives its aborted stream as an open stream, so that opening and
    * resetting streams cannot pile up work.
    */
-  workGoesOn(): void {
+  workStarted(): void {
     this.#owner.work(1);
   }
 
@@ -169,7 +169,7 @@ export class Http2Stream {
   }
 }
 
-const noReader: StreamReader = { data: () => {}, roomAgain: () => {}, aborted: () => {} };
+const noReader: StreamReader = { data: () => {}, onWritable: () => {}, aborted: () => {} };
 
 /** The request handler of an HTTP/2 connection. */
 export interface Http2Application<Head> {
@@ -190,7 +190,7 @@ export interface StreamReader {
    */
   data(bytes: Buffer, start: number, end: number, isLast: boolean): void;
   /** The queue of unsent bytes is short again after `hasRoom` was false. */
-  roomAgain(): void;
+  onWritable(): void;
   /** The stream ended before it was answered: the peer reset it, or the connection was lost. */
   aborted(code: ErrorCode): void;
 }

@@ -4,7 +4,7 @@ import { TlsContext } from '../../../base/net/tls-context.ts';
 import type { TlsSettings } from '../../config/tls-settings.ts';
 
 /** Selects the certificate: a member may present a different one when it dials other servers. */
-export type ShownTo = 'clients' | 'servers';
+export type CertificateAudience = 'clients' | 'servers';
 
 /**
  * The certificate, key and authorities currently on disk. As in etcd, the files are checked at
@@ -21,7 +21,7 @@ export class CertificateFiles {
   #context: TlsContext;
 
   /** Throws when a file is missing or does not fit the others. */
-  constructor(settings: TlsSettings, shownTo: ShownTo, log: Log) {
+  constructor(settings: TlsSettings, shownTo: CertificateAudience, log: Log) {
     this.#settings = settings;
     this.#log = log;
     this.#isServer = shownTo === 'clients';

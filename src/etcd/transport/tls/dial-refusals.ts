@@ -13,7 +13,7 @@ const hungUp =
  * Logs why an outgoing TLS connection failed. A server that rejects our certificate completes the
  * handshake and then hangs up, so only its own log has the reason.
  */
-export function tellRefusedDial(socket: TLSSocket, to: string, refusals: RefusalLog): void {
+export function logFailedDial(socket: TLSSocket, to: string, refusals: RefusalLog): void {
   let isSecured = false;
   const tell = (reason: string): void => {
     if (socket.bytesRead > 0) return;

@@ -10,7 +10,7 @@ import {
   decodeRangeResponse,
   type InternalRaftRequestInit,
 } from '../proto/generated/etcdserverpb.ts';
-import { bucketFigures, hashKvOfBuckets } from './bucket-figures.ts';
+import { bucketStats, hashKvOfBuckets } from './bucket-stats.ts';
 
 function randomRequest(random: Random, revision: number): InternalRaftRequestInit {
   const key = utf8Bytes(`k${random.below(12)}`);
@@ -48,7 +48,7 @@ test('figures computed from the buckets match those of a running member', async 
     const live = machine.apply({ range: everything });
     assert.equal(live.outcome.kind, 'answer');
     const { count } = decodeRangeResponse(live.outcome.body);
-    assert.equal(bucketFigures(source).totalKey, count);
+    assert.equal(bucketStats(source).totalKey, count);
     for (let revision = 0; revision <= store.currentRevision + 1; revision += 1) {
       const expected = await store.hashKv(revision).catch((error: Error) => error.message);
       let found: unknown;

@@ -6,15 +6,15 @@ import type { Disk } from '../io/disk.ts';
 import type { Gauge } from '../metrics/instruments.ts';
 import { readStorageFacts, type StorageFacts } from './storage-facts.ts';
 import {
-  cannotKnowFastCommit,
   fileSystemWarnings,
+  isFastCommitUnknown,
   type StorageWarning,
   SyncTimes,
   slowDiskWarning,
   storageWarningNames,
 } from './storage-warnings.ts';
 
-export type StorageWatchOptions = {
+export type StorageMonitorOptions = {
   readonly dataDir: string;
   readonly walDir: string;
   readonly disk: Disk;
@@ -31,8 +31,8 @@ const probeName = 'disk-probe.tmp';
  * Reports unsuitable storage in the log, as a metric and through `warnings`. It never keeps a
  * member from starting or serving.
  */
-export class StorageWatch {
-  readonly #options: StorageWatchOptions;
+export class StorageMonitor {
+  readonly #options: StorageMonitorOptions;
   readonly #syncs = new SyncTimes(limits.slowDisk);
   readonly #fileSystem: readonly StorageWarning[];
   readonly #stopping = new AbortController();
@@ -41,7 +41,7 @@ export class StorageWatch {
   #measuring: Promise<void> = Promise.resolve();
 
   /** Inspects the file systems. The data directory must exist. */
-  static async open(options: StorageWatchOptions): Promise<StorageWatch> {
+  static async open(options: StorageMonitorOptions): Promise<StorageMonitor> {
     const { dataDir, walDir, disk, log, readFacts = readStorageFacts } = options;
     const warnings: StorageWarning[] = [];
     const dirs = walDir.startsWith(`${dataDir}/`) ? [dataDir] : [dataDir, walDir];
@@ -50,15 +50,15 @@ export class StorageWatch {
         // The WAL directory may not exist before the first start.
         const facts = await readFacts((await disk.exists(dir)) ? dir : join(dir, '..'));
         warnings.push(...fileSystemWarnings({ ...facts, path: dir }));
-        if (cannotKnowFastCommit(facts)) log.info(fastCommitHint, { dir, kernel: facts.kernel });
+        if (isFastCommitUnknown(facts)) log.info(fastCommitHint, { dir, kernel: facts.kernel });
       } catch (error) {
         log.info('cannot look at the file system of a folder', { dir, error });
       }
     }
-    return new StorageWatch(options, warnings);
+    return new StorageMonitor(options, warnings);
   }
 
-  private constructor(options: StorageWatchOptions, fileSystem: readonly StorageWarning[]) {
+  private constructor(options: StorageMonitorOptions, fileSystem: readonly StorageWarning[]) {
     this.#options = options;
     this.#fileSystem = fileSystem;
     for (const warning of fileSystem) this.#warn(warning);

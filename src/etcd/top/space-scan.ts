@@ -1,7 +1,7 @@
 import { afterKey, prefixEnd } from '../../base/bytes.ts';
 import type { ReadTxn } from '../backend/backend.ts';
 import { ValueRef } from '../backend/value-ref.ts';
-import { keptKey, shownKey } from '../calls/names.ts';
+import { escapedKey, truncatedKey } from '../calls/names.ts';
 import { isTombstone, keyValueOffset, readHistoryHeader } from '../mvcc/history-record.ts';
 import { IndexHead } from '../mvcc/index-record.ts';
 import type { KeyIndex } from '../mvcc/key-index.ts';
@@ -23,7 +23,7 @@ const scratchPlace = new ValueRef();
  * It pins nothing: between steps it keeps only a key and a revision, which mean the same after a
  * compaction, a defragmentation or a snapshot. Each key is measured as it is when its turn comes.
  */
-export class SpaceCensus {
+export class SpaceScan {
   isComplete = false;
   /** The keys that are left, as in a Range. */
   key: Uint8Array;
@@ -53,7 +53,7 @@ export class SpaceCensus {
     const range = keyRange(this.key, this.rangeEnd);
     for (const [key, record] of range ? index.range(txn, range.from, range.to) : []) {
       scratchHead.read(record);
-      this.#row = newRow(keptKey(key));
+      this.#row = newRow(truncatedKey(key));
       this.#version = { main: scratchHead.main, sub: scratchHead.sub };
       if (this.#readVersions(txn, compactRevision, isLate)) continue;
       this.key = afterKey(key);
@@ -67,7 +67,7 @@ export class SpaceCensus {
     return {
       total: this.total,
       prefixes: this.#prefixes.rows.map((row) => ({ ...row, name: shownPrefix(row.name) })),
-      keys: this.#keys.rows.map((row) => ({ ...row, name: shownKey(row.name) })),
+      keys: this.#keys.rows.map((row) => ({ ...row, name: escapedKey(row.name) })),
     };
   }
 

@@ -11,7 +11,7 @@ import {
   type ResponseOpInit,
   type TxnResponseInit,
 } from '../../proto/generated/etcdserverpb.ts';
-import { jsonChunks } from './long-answer.ts';
+import { jsonChunks } from './json-chunks.ts';
 import { descriptorOf, messageToJson } from './protojson.ts';
 
 const bytes = fc.uint8Array({ maxLength: 40 });

@@ -2,7 +2,7 @@ import { unrefusableJob } from '../sharing/job.ts';
 import type { Scheduler } from '../sharing/scheduler.ts';
 import type { Watcher } from './watcher.ts';
 
-type CrowdsParts = {
+type FanOutsParts = {
   readonly scheduler: Scheduler;
   /** The watchers that one slice passes on. */
   readonly sliceSize: number;
@@ -12,7 +12,7 @@ type CrowdsParts = {
   readonly behind: (watcher: Watcher, revision: number) => void;
 };
 
-type Crowd = {
+type FanOut = {
   readonly watchers: Set<Watcher>;
   /** A new iterator would step over all the deleted ones first. */
   readonly rest: Iterator<Watcher, undefined>;
@@ -20,49 +20,52 @@ type Crowd = {
 };
 
 /**
- * A crowd is the watchers of one key or range, if they are too many to be visited in one turn. A
- * change takes it from the synced watchers as a whole, and it goes to catch-up in slices. Until
- * then its watchers keep the state `synced`, so `has` must be asked too.
+ * A large fan-out is the watchers of one key or range, if they are too many to be visited in one
+ * turn. A change detaches the whole set from the synced watchers, and it moves to catch-up in
+ * slices. Until then its watchers keep the state `synced`, so `has` must be asked too.
  */
-export class Crowds {
-  readonly #parts: CrowdsParts;
+export class LargeFanOuts {
+  readonly #parts: FanOutsParts;
   readonly #job = unrefusableJob('the catch-up of watchers');
   /** Oldest first. They are few, because each began with more than two slices. */
-  readonly #crowds: Crowd[] = [];
+  readonly #fanOuts: FanOut[] = [];
   #isScheduled = false;
 
-  constructor(parts: CrowdsParts) {
+  constructor(parts: FanOutsParts) {
     this.#parts = parts;
   }
 
   get size(): number {
-    return this.#crowds.reduce((sum, { watchers }) => sum + watchers.size, 0);
+    return this.#fanOuts.reduce((sum, { watchers }) => sum + watchers.size, 0);
   }
 
-  /** The oldest revision that a crowd has missed. */
+  /** The oldest revision that a large fan-out has missed. */
   get revision(): number {
-    return this.#crowds[0]?.revision ?? Number.POSITIVE_INFINITY;
+    return this.#fanOuts[0]?.revision ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Takes over the set and returns true if it is a crowd. It has missed `revision` and all later. */
+  /**
+   * Takes over the set and returns true if it is a large fan-out. `revision` is the first that it
+   * missed.
+   */
   claim(watchers: Set<Watcher>, revision: number): boolean {
     if (watchers.size <= 2 * this.#parts.sliceSize) return false;
-    this.#crowds.push({ watchers, rest: watchers.values(), revision });
+    this.#fanOuts.push({ watchers, rest: watchers.values(), revision });
     this.wake();
     return true;
   }
 
   has(watcher: Watcher): boolean {
-    return this.#crowds.some(({ watchers }) => watchers.has(watcher));
+    return this.#fanOuts.some(({ watchers }) => watchers.has(watcher));
   }
 
-  /** Returns false if the watcher is in no crowd. */
+  /** Returns false if the watcher is in no large fan-out. */
   remove(watcher: Watcher): boolean {
-    return this.#crowds.some(({ watchers }) => watchers.delete(watcher));
+    return this.#fanOuts.some(({ watchers }) => watchers.delete(watcher));
   }
 
   wake(): void {
-    if (this.#isScheduled || this.#crowds.length === 0) return;
+    if (this.#isScheduled || this.#fanOuts.length === 0) return;
     this.#isScheduled = true;
     this.#parts.scheduler.later(this.#job, () => {
       this.#isScheduled = false;
@@ -73,11 +76,11 @@ export class Crowds {
   }
 
   passOn(countMax: number): void {
-    for (let count = 0; count < countMax && this.#crowds.length > 0; count += 1) {
-      const { watchers, rest, revision } = this.#crowds[0] as Crowd;
+    for (let count = 0; count < countMax && this.#fanOuts.length > 0; count += 1) {
+      const { watchers, rest, revision } = this.#fanOuts[0] as FanOut;
       const { value: watcher } = rest.next();
       if (watcher === undefined) {
-        this.#crowds.shift();
+        this.#fanOuts.shift();
       } else {
         watchers.delete(watcher);
         this.#parts.behind(watcher, revision);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { limits } from '../config/limits.ts';
-import { PageWaits } from './page-waits.ts';
+import { PageFaultMonitor } from './page-fault-monitor.ts';
 
 const { sampleMs, faultsMin, blockedMs, keptMs, keptMsPerFault } = limits.pageWaits;
 const gib = 2 ** 30;
@@ -11,7 +11,7 @@ const gib = 2 ** 30;
 function storeOf(bytes: number): (ms: number, faults: number, blockedMs?: number) => boolean {
   const clock = new ManualClock();
   let [faults, blocked] = [1_000, 500];
-  const waits = new PageWaits(clock, {
+  const waits = new PageFaultMonitor(clock, {
     faultCount: () => faults,
     blockedMs: () => blocked,
     storeBytes: () => bytes,

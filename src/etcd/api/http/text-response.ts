@@ -1,14 +1,14 @@
 import type { FastifyReply } from 'fastify';
 
 /** A text answer, byte for byte as etcd gives it. */
-export type PlainAnswer = {
+export type TextResponse = {
   readonly status: number;
   readonly body: string;
   /** Go sets `X-Content-Type-Options` where it writes an error or a probe's answer. */
   readonly nosniff: boolean;
 };
 
-export function send(reply: FastifyReply, answer: PlainAnswer): FastifyReply {
+export function send(reply: FastifyReply, answer: TextResponse): FastifyReply {
   if (answer.nosniff) reply.header('x-content-type-options', 'nosniff');
   return reply
     .code(answer.status)
@@ -17,7 +17,7 @@ export function send(reply: FastifyReply, answer: PlainAnswer): FastifyReply {
 }
 
 /** Refuses a method other than GET on a GET-only path. */
-export function refuse(reply: FastifyReply): FastifyReply {
+export function methodNotAllowed(reply: FastifyReply): FastifyReply {
   reply.header('allow', 'GET');
   return send(reply, { status: 405, body: 'Method Not Allowed\n', nosniff: true });
 }

@@ -15,7 +15,7 @@ type PageFacts = {
   readonly freeMemoryBytes: () => number;
 };
 
-export function processPageFacts(storeBytes: () => number): PageFacts {
+export function processPageStats(storeBytes: () => number): PageFacts {
   return {
     storeBytes,
     faultCount,
@@ -45,7 +45,7 @@ function blockedMs(): number {
  * file is mapped, so reading an absent page blocks, and only the kernel's count of major faults
  * shows it. Most pages are assumed absent at startup, unless the start has read them all.
  */
-export class PageWaits {
+export class PageFaultMonitor {
   readonly #clock: Clock;
   readonly #facts: PageFacts;
   #seen: number;

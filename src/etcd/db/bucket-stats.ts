@@ -10,7 +10,7 @@ import { KeyTable } from './key-table.ts';
 import { NewestRecords } from './newest-records.ts';
 
 /** The figures of `etcdutl snapshot status`, except for the size. */
-export type BucketFigures = {
+export type BucketStats = {
   readonly hash: number;
   /** The revision of the last record. */
   readonly revision: number;
@@ -19,7 +19,7 @@ export type BucketFigures = {
   readonly version: string;
 };
 
-export function bucketFigures(source: BboltSource): BucketFigures {
+export function bucketStats(source: BboltSource): BucketStats {
   let hash = 0;
   let revision = 0;
   let version = '';
@@ -41,7 +41,7 @@ export function bucketFigures(source: BboltSource): BucketFigures {
 
 type Record = EtcdRevision & { readonly key: Uint8Array };
 
-export type HashKvFigures = {
+export type HashKvStats = {
   readonly hash: number;
   readonly hashRevision: number;
   /** -1 before the first compaction. */
@@ -53,7 +53,7 @@ export type HashKvFigures = {
  * only if they are live at the requested revision, so members agree however far their compaction
  * has progressed. If no key is live, all records count.
  */
-export function hashKvOfBuckets(source: BboltSource, wanted: number): HashKvFigures {
+export function hashKvOfBuckets(source: BboltSource, wanted: number): HashKvStats {
   // Without a compaction every record counts, so no first pass is needed.
   const isCompacted = compactRevisionOf(source) >= 0;
   return (isCompacted ? hashAndCount(source, wanted) : hashPass(source, wanted)).figures;
@@ -63,7 +63,7 @@ export function hashKvOfBuckets(source: BboltSource, wanted: number): HashKvFigu
 export function hashAndCount(
   source: BboltSource,
   wanted: number,
-): { readonly figures: HashKvFigures; readonly keys: number } {
+): { readonly figures: HashKvStats; readonly keys: number } {
   const newest = new NewestRecords();
   for (const [key, value] of entriesOf(source, 'key')) {
     const record = recordOf(key, value);

@@ -7,7 +7,7 @@ import { limits } from '../config/limits.ts';
 import type { Disk } from '../io/disk.ts';
 import { Instruments } from '../metrics/instruments.ts';
 import type { StorageFacts } from './storage-facts.ts';
-import { StorageWatch } from './storage-watch.ts';
+import { StorageMonitor } from './storage-monitor.ts';
 
 /** A clock on which sleeps end at once and each sync takes as long as the test says. */
 class SyncClock extends ManualClock {
@@ -37,7 +37,7 @@ async function watchOf(facts: Record<string, Partial<StorageFacts>>, walDir = '/
   const log: Log = { ...silentLog, warn: note, info: note };
   const gauge = new Instruments().gauge('etcd_ts_storage_warning', 'For the test.', ['warning']);
   const clock = new SyncClock();
-  const watch = await StorageWatch.open({
+  const watch = await StorageMonitor.open({
     dataDir: '/data',
     walDir,
     disk,

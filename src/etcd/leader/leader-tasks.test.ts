@@ -4,9 +4,9 @@ import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { silentLog } from '../../base/log.ts';
 import { EtcdError } from '../errors.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
-import { LeaderDuties } from './leader-duties.ts';
+import { LeaderTasks } from './leader-tasks.ts';
 
-function setUp(changes: Partial<ConstructorParameters<typeof LeaderDuties>[0]> = {}) {
+function setUp(changes: Partial<ConstructorParameters<typeof LeaderTasks>[0]> = {}) {
   const clock = new ManualClock();
   const world = {
     leads: true,
@@ -18,7 +18,7 @@ function setUp(changes: Partial<ConstructorParameters<typeof LeaderDuties>[0]> =
     promotions: [] as string[],
   };
   const proposed: InternalRaftRequestInit[] = [];
-  const duties = new LeaderDuties({
+  const duties = new LeaderTasks({
     clock,
     log: silentLog,
     leases: () => ({

@@ -2,20 +2,20 @@ import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 
 /** `address:port` of both ends, for log lines and traces. */
-export type ConnectionEnds = {
+export type SocketAddresses = {
   readonly local: string | undefined;
   readonly remote: string | undefined;
 };
 
-const bridged = new WeakMap<Duplex, ConnectionEnds>();
+const bridged = new WeakMap<Duplex, SocketAddresses>();
 
 /** Gives a stream within this process the addresses of the connection that it stands for. */
-export function lendEnds(stream: Duplex, ends: ConnectionEnds): void {
+export function inheritAddresses(stream: Duplex, ends: SocketAddresses): void {
   bridged.set(stream, ends);
 }
 
 /** The addresses are undefined if the stream is not a socket or is closed. */
-export function connectionEnds(socket: Duplex): ConnectionEnds {
+export function socketAddresses(socket: Duplex): SocketAddresses {
   if (!(socket instanceof Socket)) {
     return bridged.get(socket) ?? { local: undefined, remote: undefined };
   }

@@ -44,7 +44,7 @@ const EXPIRY_STEP_MS = 500;
 const EXPIRED_PER_STEP_MAX = 500;
 
 /** Leader-only work: lease expiry and auto-compaction. */
-export class LeaderDuties {
+export class LeaderTasks {
   readonly #options: LeaderDutiesOptions;
   readonly #stops: (() => void)[] = [];
   #checkingLeases = false;

@@ -4,10 +4,10 @@ import type { Watcher } from './watcher.ts';
 
 type OwedParts = {
   readonly clock: Clock;
-  /** The watchers that have not got all published events, apart from those in crowds. */
+  /** The watchers that have not got all published events, apart from those in large fan-outs. */
   readonly behind: () => readonly Watcher[];
-  /** The oldest revision that a crowd has missed. */
-  readonly crowdRevision: () => number;
+  /** The oldest revision that a large fan-out has missed. */
+  readonly fanOutRevision: () => number;
 };
 
 const checkMs = 20;
@@ -15,10 +15,11 @@ const checkMs = 20;
 const owedMsMax = 30_000;
 
 /**
- * Tells when a compaction may delete history. A watcher that was up to date falls behind whenever
- * the member sends it something in slices, so its events are kept while its client keeps reading.
+ * Delays a compaction's deletions until active watchers have received the events. A watcher that
+ * was up to date falls behind whenever the member sends it something in slices, so its events are
+ * kept while its client keeps reading.
  */
-export class OwedHistory {
+export class CompactionHold {
   readonly #parts: OwedParts;
   #last: Promise<void> = Promise.resolve();
 
@@ -37,7 +38,7 @@ export class OwedHistory {
   }
 
   async #wait(revision: number, untilMs: number, signal: AbortSignal): Promise<void> {
-    const { clock, behind, crowdRevision } = this.#parts;
+    const { clock, behind, fanOutRevision } = this.#parts;
     const mayWait = (): boolean => !signal.aborted && clock.monotonicMs() < untilMs;
     const rest = (): Promise<void> => clock.after(checkMs, signal).catch(() => {});
     const isOwed = (watcher: Watcher): boolean =>
@@ -45,7 +46,7 @@ export class OwedHistory {
       watcher.isBehind &&
       watcher.nextRevision <= revision &&
       watcher.stream.unreadMs < limits.sharing.stalledMs;
-    while (crowdRevision() <= revision && mayWait()) await rest();
+    while (fanOutRevision() <= revision && mayWait()) await rest();
     for (const watcher of behind()) while (isOwed(watcher) && mayWait()) await rest();
   }
 }

@@ -4,7 +4,7 @@ import { put, RpcMember } from '../../../test/support/member/rpc-member.ts';
 import { concatBytes, utf8Bytes } from '../../base/bytes.ts';
 import { limits } from '../config/limits.ts';
 import { methods } from '../proto/generated/descriptors.ts';
-import { ownClient } from '../sharing/job.ts';
+import { internalClient } from '../sharing/job.ts';
 
 const { KV, Watch } = methods;
 const range = { key: utf8Bytes('k'), rangeEnd: utf8Bytes('l') };
@@ -14,7 +14,7 @@ const options = { prevKv: true, noPut: false, noDelete: false, progressNotify: f
 function watch(member: RpcMember, { count = 1, readMs = 0, startRevision = 0 }): string[] {
   const got: string[] = [];
   const stream = member.hub.openStream({
-    client: ownClient,
+    client: internalClient,
     send: (_revision, start, rest) => {
       const { events, canceled } = Watch.Watch.decodeResponse(concatBytes([start, rest]));
       for (const { kv, prevKv } of events) got.push(`${prevKv?.modRevision}>${kv?.modRevision}`);
@@ -39,7 +39,7 @@ const finishedCompactions = (member: RpcMember): number =>
 
 for (const [what, settings] of [
   ['beyond the fan-out', { count: limits.watchFanOutMax + 1 }],
-  ['in a crowd', { count: 2 * limits.watchFanOutMax + 1 }],
+  ['in a large fan-out', { count: 2 * limits.watchFanOutMax + 1 }],
   ['whose stream is full for a moment', { count: 1, readMs: 1_000 }],
 ] as const) {
   test(`a watcher ${what} gets its events although they are compacted`, async () => {

@@ -6,10 +6,10 @@ import {
   type TxnRequest,
 } from '../proto/generated/etcdserverpb.ts';
 import type { Entry } from '../proto/generated/raftpb.ts';
-import { maybeRequestIn } from './entry-request.ts';
+import { maybeDecodeRequest } from './entry-request.ts';
 
 /** The keys that entries will read, including both branches of each transaction. */
-export class KeysAhead {
+export class PrefetchKeys {
   readonly keys: Uint8Array[] = [];
   /** Keys whose values are needed as well. */
   readonly valued: Uint8Array[] = [];
@@ -18,7 +18,7 @@ export class KeysAhead {
 
   constructor(entries: readonly Entry[]) {
     for (const entry of entries) {
-      const request = maybeRequestIn(entry);
+      const request = maybeDecodeRequest(entry);
       if (request !== undefined) this.#addRequest(request);
     }
   }

@@ -6,9 +6,9 @@ import { EtcdError } from '../errors.ts';
 const RETRY_MS = 50;
 
 /** The outcome of one attempt. A final refusal is thrown instead. */
-export type LeaderAnswer<T> = { readonly kind: 'answer'; readonly value: T } | 'try-again';
+export type LeaderAttempt<T> = { readonly kind: 'answer'; readonly value: T } | 'try-again';
 
-export type AtLeaderOptions = {
+export type LeaderRetryOptions = {
   readonly consensus: Pick<Consensus, 'leader' | 'onChange'>;
   readonly clock: Clock;
   readonly requestTimeoutMs: number;
@@ -19,9 +19,9 @@ export type AtLeaderOptions = {
  * leader again, and end its request to that member when `outdated` aborts: another member leads by
  * then, or the caller has left. Throws Timeout, Canceled, or the error of `attempt`.
  */
-export async function untilLeaderAnswers<T>(
-  { consensus, clock, requestTimeoutMs }: AtLeaderOptions,
-  attempt: (outdated: () => AbortSignal) => Promise<LeaderAnswer<T>>,
+export async function retryOnLeader<T>(
+  { consensus, clock, requestTimeoutMs }: LeaderRetryOptions,
+  attempt: (outdated: () => AbortSignal) => Promise<LeaderAttempt<T>>,
   signal: AbortSignal | undefined,
 ): Promise<T> {
   const deadlineMs = clock.monotonicMs() + requestTimeoutMs;
