@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
 import { emptyBytes } from '../../base/bytes.ts';
 import { systemTurns } from '../../base/end-of-turn.ts';
@@ -11,7 +12,7 @@ import { unshared } from '../sharing/sharing.ts';
 import type { OpenState } from '../state/open-state.ts';
 import { untimed } from '../timing/timing.ts';
 import { ApplyPipeline } from './apply-pipeline.ts';
-import { type Caller, callAsPromise } from './caller.ts';
+import { callAsPromise } from './caller.ts';
 import type { Answer } from './consensus.ts';
 import { Proposals } from './proposals.ts';
 
@@ -33,7 +34,7 @@ function applied(entry: Partial<AppliedEntry>): AppliedEntry {
   } as AppliedEntry;
 }
 
-function setUp(results: readonly AppliedEntry[] | Error) {
+function setUp(results: readonly AppliedEntry[] | Error, alarmRaised = Promise.resolve()) {
   const clock = new ManualClock();
   const done: string[] = [];
   const proposals = new Proposals({
@@ -55,7 +56,10 @@ function setUp(results: readonly AppliedEntry[] | Error) {
       confChangeApplied: ({ nodeId }) => void done.push(`conf change ${nodeId}`),
       leaderEntryApplied: (term) => void done.push(`leader entry ${term}`),
       compactionStarted: ({ revision }) => void done.push(`compaction ${revision}`),
-      raiseAlarm: async () => void done.push('alarm'),
+      raiseAlarm: () => {
+        done.push('alarm');
+        return alarmRaised;
+      },
     },
     state: { loading: undefined, current: { applier, store: { currentRevision: 4 } } as OpenState },
     proposals,
@@ -131,18 +135,18 @@ test('membership changes, compactions and alarms reach the pipeline’s owner', 
 test('a no-space error is returned only after the alarm is raised', async () => {
   const alarmToRaise = {} as NonNullable<AppliedEntry['alarmToRaise']>;
   const error = new EtcdError('NoSpace');
-  const { pipeline, proposals, done } = setUp([
-    applied({ requestId: 1n, alarmToRaise, outcome: { kind: 'error', error } }),
-  ]);
-  const refused = callAsPromise(
-    undefined,
-    (caller: Caller<Answer>) => void proposals.wait(1n, caller),
+  const alarm = Promise.withResolvers<void>();
+  const { pipeline, done, addCaller } = setUp(
+    [applied({ requestId: 1n, alarmToRaise, outcome: { kind: 'error', error } })],
+    alarm.promise,
   );
-  const told = refused.catch(() => void done.push('told'));
+  addCaller(1n);
   assert.equal(pipeline.apply([]), 9);
+  await setImmediate();
   assert.deepEqual(done, ['alarm']);
-  await told;
-  assert.deepEqual(done, ['alarm', 'told']);
+  alarm.resolve();
+  await setImmediate();
+  assert.deepEqual(done, ['alarm', 'failed 1']);
 });
 
 test('an exception in the applier propagates, and no caller is answered', () => {

@@ -39,6 +39,8 @@ function filled(): StateMachine {
 
 test('a sliced list equals a synchronous one for every kind of query', async () => {
   const { store } = filled().state;
+  // In the same store, the second read would return what the first has cached.
+  const reference = filled().state.store;
   const everything = { key: b('\0'), rangeEnd: b('\0') };
   for (const query of [
     everything,
@@ -57,7 +59,7 @@ test('a sliced list equals a synchronous one for every kind of query', async () 
   ]) {
     const request = rangeRequest(query);
     const inSlices = await store.rangeInSlices(request);
-    assert.deepEqual(plain(inSlices), plain(store.range(request)));
+    assert.deepEqual(plain(inSlices), plain(reference.range(request)));
   }
 });
 

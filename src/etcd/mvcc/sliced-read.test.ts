@@ -117,13 +117,17 @@ test('several ranges share slices and see one state despite changes and compacti
   assert.ok(keyValuesIn(now.chunks).every((kv) => Buffer.from(kv).includes('cccc')));
 });
 
-test('single-key reads count against the slice budget', async () => {
-  const turns = new Turns();
-  const machine = filled(turns, 1_000_000, 2);
-  const requests = Array.from({ length: 10 }, (_, i) => rangeRequest({ key: keyOf(i) }));
-  const results = await machine.state.store.readInSlices(() => severalRanges(requests));
-  assert.equal(results.length, 10);
-  assert.equal(turns.count, 4);
+test('single-key reads count against the slice budget, in keys and in bytes', async () => {
+  const turnsWith = async (keysMax: number): Promise<number> => {
+    const turns = new Turns();
+    const machine = filled(turns, 1_000_000, keysMax);
+    const requests = Array.from({ length: 10 }, (_, i) => rangeRequest({ key: keyOf(i) }));
+    const results = await machine.state.store.readInSlices(() => severalRanges(requests));
+    assert.equal(results.length, 10);
+    return turns.count;
+  };
+  assert.equal(await turnsWith(2), 4);
+  assert.equal(await turnsWith(1_000), 2, 'four values fill a slice');
 });
 
 const tooLarge = {
@@ -140,12 +144,13 @@ test('an oversized response is rejected as soon as it exceeds the limit', async 
   assert.throws(() => store.range(rangeRequest(everything)), tooLarge);
 });
 
-test('a rejected list releases its slot', async () => {
+test('a rejected list releases its memory', async () => {
   const { store } = filled(new Turns(), 9_000).state;
-  const request = rangeRequest(everything);
-  for (let i = 0; i < 20; i += 1) {
-    await assert.rejects(async () => await store.rangeInSlices(request), tooLarge);
-  }
+  const { memory } = store.sharing;
+  const list = store.rangeInSlices(rangeRequest(everything));
+  assert.notEqual(memory.heldBytes, 0);
+  await assert.rejects(async () => await list, tooLarge);
+  assert.equal(memory.heldBytes, 0);
   const short = await store.rangeInSlices(rangeRequest({ ...everything, limit: 6 }));
   assert.equal(short.length, 6);
 });

@@ -83,3 +83,17 @@ test('a disk that fails again and again during the starts loses nothing either',
     await assertKept(disk, history, `seed ${seed}`);
   }
 });
+
+test('entries whose sync failed are durable after a start whose first sync fails too', async () => {
+  const disk = await newDisk();
+  const history = newHistory(false, 65_536);
+  await writeHistory(disk, history);
+  // The first sync belongs to the start, the second to an append.
+  disk.failSync(2);
+  assert.equal(await runUntilFailure(disk, history), true);
+  disk.failSync(1);
+  // Only one run, because another start would rewrite the entries and hide their loss.
+  await writeHistory(disk, history);
+  disk.remount();
+  await assertKept(disk, history, 'after two failed syncs');
+});
