@@ -90,7 +90,7 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
   const start = await Promise.race([starting, signal]);
   if (start.kind === 'signal') {
     // No client was served yet, and a start is safe to interrupt: the next one repeats it.
-    log.info('received signal while starting; ending', { signal: start.name });
+    log.info('received signal while starting; exiting', { signal: start.name });
     return 0;
   }
   if (start.kind === 'refused') {
@@ -151,7 +151,7 @@ async function stopInTime(member: RunningMember, log: Log): Promise<void> {
 /** Treats an uncaught exception as a broken invariant: continuing could lose data. */
 function endOnBrokenInvariant(log: Log): void {
   process.on('uncaughtException', (error, origin) => {
-    log.error('the member has to end at once', { error, origin, stack: error.stack });
+    log.error('the member must exit immediately', { error, origin, stack: error.stack });
     process.exit(1);
   });
 }
@@ -168,7 +168,7 @@ function nextSignal(log: Log): Promise<{ kind: 'signal'; name: string }> {
       process.on(name, () => {
         count += 1;
         if (count > 1) {
-          log.warn('received another signal; ending at once', { signal: name });
+          log.warn('received another signal; exiting immediately', { signal: name });
           process.exit(1);
         }
         resolve({ kind: 'signal', name });

@@ -105,7 +105,7 @@ test('lost state whose beginning is no longer in the log is refused with a helpf
     await member.kill('SIGKILL');
     rmSync(folderOf(member, 'state'), { recursive: true });
     const words = await refusal(cluster, member);
-    assert.match(words, /the state .* is missing or older than the log reaches back/);
+    assert.match(words, /the state .* is missing or older than the start of the log/);
     assert.match(words, /remove this member and add it again/);
     assert.deepEqual(
       readdirSync(folderOf(member, 'wal')).filter((name) => name.endsWith('.broken')),

@@ -188,7 +188,7 @@ test('a copied directory is refused whether or not the original is running', {
     await cluster.restart(original);
     const renamed = new MemberProcess({ ...other.config, name: 'm4', peerPort: await freePort() });
     renamed.start(`${cluster.initialCluster()},m4=${renamed.peerUrl}`, 'existing');
-    await endsWith(renamed, /runs already, at .* is a copy of its own/);
+    await endsWith(renamed, /is already running at .* is a copy of its own/);
     await assertServed(cluster, one);
   });
 });

@@ -23,7 +23,7 @@ const milestones = new Map([
   ['applied snapshot', 'snapshot loaded'],
   ['checked the store for versions of deleted keys: none', 'sweep of a store'],
   ['failed to receive database snapshot', 'snapshot refused or broken off'],
-  ['takes no more entries until the snapshot is loaded', 'full backlog during a load'],
+  ['not accepting entries until the snapshot is loaded', 'full backlog during a load'],
   ['finished defragment', 'defragmentation'],
   ['failed to defragment', 'failed defragmentation'],
   ['ended a snapshot that was read too slowly for the room on the volume', 'reader cut off'],

@@ -74,7 +74,7 @@ async function returnTo(
   const foundBytes = await file.size();
   if (foundBytes < sizeBytes && checkpoint.isWhole) {
     throw new Error(
-      `${dataName} has ${foundBytes} bytes, its checkpoint needs ${sizeBytes}: the file was cut; ` +
+      `${dataName} has ${foundBytes} bytes, its checkpoint needs ${sizeBytes}: the file is truncated; ` +
         'bring it back, or remove this member from the cluster and add it again',
     );
   }
@@ -84,7 +84,7 @@ async function returnTo(
   const found = new Uint8Array(metaBytes);
   await file.read(found, 0);
   if (!equalBytes(found, metaPages)) {
-    log.info('the store goes back to its last checkpoint, the log has the rest', {
+    log.info('the store goes back to its last checkpoint; the WAL is replayed from there', {
       pages: sizeBytes / pageBytes,
     });
     await file.write(metaPages, 0);

@@ -303,7 +303,7 @@ export class ReplaceableBackend implements Backend {
       await disk.syncDir(parentOf(dir));
     } catch (error) {
       const causes = new AggregateError([cause, error]);
-      this.#failure = new Error(`cannot take back the defragmented ${dir}`, { cause: causes });
+      this.#failure = new Error(`cannot roll back the defragmented ${dir}`, { cause: causes });
       throw this.#failure;
     }
   }

@@ -174,7 +174,7 @@ async function openLog({ dir, disk, state, log, walOptions }: BootOptions): Prom
   const newest = markers.at(-1)?.index ?? 0;
   const explain = (reason: string, cause?: unknown): Error =>
     new Error(
-      `the state in ${dir.state} is missing or older than the log reaches back: it ends at index ` +
+      `the state in ${dir.state} is missing or older than the start of the log: it ends at index ` +
         `${state.index}, the log has a snapshot at ${newest} (${reason}); bring the state back, ` +
         'or remove this member and add it again',
       { cause },

@@ -119,7 +119,7 @@ async function fill(options: ConversionOptions): Promise<void> {
   await disk.removeDir(dir.state);
   await disk.rename(state, dir.state);
   await disk.syncDir(join(dir.root, 'member'));
-  log.info('made the state from the database and the log of etcd', {
+  log.info('converted the database and WAL of etcd', {
     'member-id': formatId(imported.memberId),
     'cluster-id': formatId(imported.clusterId),
     revision: imported.revision,
@@ -176,7 +176,7 @@ function tellWayBack(
         'was there until now. To keep what is written from now on, too: ' +
         `${first}etcd-ts db export ${dir.root} FILE, then etcdutl snapshot restore FILE`
       : `remove this member from the cluster and add it again with an empty data directory${until}`;
-  log.warn("etcd's own files are kept as they were; they take room until they are removed", {
+  log.warn("etcd's own files are kept as they were; they use disk space until they are removed", {
     kept,
     'to-remove-them': `rm -r ${kept}`,
     'to-go-back-to-etcd': wayBack,

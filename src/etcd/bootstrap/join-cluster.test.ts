@@ -160,7 +160,7 @@ test('during a downgrade only a server one version below the cluster joins', asy
 test('the wait for a cluster version is bounded', async () => {
   const undecided = { versions: ['not_decided', 'silent'] };
   assert.equal(await join(undecided, undecided, { versions: ['silent', '3.7.0'] }), 'fits after 2');
-  assert.equal(await join(undecided), 'no member names its version');
+  assert.equal(await join(undecided), 'no member reports its version');
 });
 
 test('every founding member computes the same ids, whatever it is called itself', () => {

@@ -138,7 +138,7 @@ export async function checkVersions(
       throw incompatible(`it runs version ${versionText(old)}; upgrade it to etcd 3.5 first`);
     }
     if (versions.length > 0) return;
-    if (attempt === VERSION_ATTEMPTS_MAX) throw incompatible('no member names its version');
+    if (attempt === VERSION_ATTEMPTS_MAX) throw incompatible('no member reports its version');
     await ask.pause();
   }
 }
@@ -189,7 +189,7 @@ async function askMember<T>(
     try {
       return await question(url, ask.timeout(MEMBERS_TIMEOUT_MS));
     } catch (error) {
-      log.warn('failed to ask a peer', { address: url, error });
+      log.warn('failed to query a peer', { address: url, error });
     }
   }
   return undefined;

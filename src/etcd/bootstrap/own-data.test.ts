@@ -46,7 +46,7 @@ test('a copy of a member that runs is refused, whatever its flags say', async (t
   const original = await startPeerMember(1n, {}, 0, clusterId);
   t.after(() => original.transport.stop());
   for (const name of ['m1', 'm3']) {
-    await assert.rejects(start(name, newUrl, original.url), /member 1 runs already/);
+    await assert.rejects(start(name, newUrl, original.url), /member 1 is already running/);
   }
   const other = await startPeerMember(5n, {}, 0, clusterId);
   t.after(() => other.transport.stop());

@@ -81,7 +81,7 @@ async function runningTwin(
   );
   if (at < 0) return undefined;
   return (
-    `member ${formatId(memberId)} runs already, at ${self.peerUrls[at]}: the data directory ` +
+    `member ${formatId(memberId)} is already running at ${self.peerUrls[at]}: the data directory ` +
     `${dataDir} is a copy of its own. For another member, add it with MemberAdd and start it with ` +
     '--initial-cluster-state=existing on an empty directory'
   );

@@ -92,7 +92,7 @@ export class SnapshotExchange {
     if (!this.#isInstalling || this.isBacklogFull) return;
     this.#backlogBytes += sumOfBytes(entries) + ENTRY_BYTES * entries.length;
     if (!this.isBacklogFull) return;
-    this.#options.log.warn('takes no more entries until the snapshot is loaded', {
+    this.#options.log.warn('not accepting entries until the snapshot is loaded', {
       'waiting-bytes': this.#backlogBytes,
     });
   }

@@ -145,7 +145,7 @@ test('a failure at any step is fatal', async () => {
     const { applied, state } = setUp({ failAt });
     applied(100);
     await turns(2);
-    assert.equal(state.fatal, 'failed to force the state to disk', failAt);
+    assert.equal(state.fatal, 'failed to sync the state to disk', failAt);
   }
 });
 

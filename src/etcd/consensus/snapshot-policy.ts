@@ -187,7 +187,7 @@ export class SnapshotPolicy {
     if (position.index <= this.#checkpointed) return;
     this.#running = this.#checkpoint(position)
       .catch((error: unknown) => {
-        this.#options.owner.fail(new Error('failed to force the state to disk', { cause: error }));
+        this.#options.owner.fail(new Error('failed to sync the state to disk', { cause: error }));
       })
       .finally(() => {
         this.#running = undefined;

@@ -42,7 +42,7 @@ export class StuckLeader {
       .filter(({ id, isLearner }) => id !== memberId && !isLearner)
       .sort((a, b) => matchOf(b.id) - matchOf(a.id));
     if (best === undefined) return;
-    log.warn('applies no committed entries; transferring leadership', {
+    log.warn('applying entries has stalled; transferring leadership', {
       'applied-index': machine.appliedIndex,
       to: formatId(best.id),
     });

@@ -140,12 +140,12 @@ function checkLeases(reads: ReadTxn, findings: Findings): void {
 function checkAuth(reads: ReadTxn, findings: Findings): void {
   checkEach(reads, 'authRoles', findings, (key, value) => {
     const { name } = decodeRole(value);
-    if (!equalBytes(authRecordKey(name), key)) throw new Error(`it is of ${printable(name)}`);
+    if (!equalBytes(authRecordKey(name), key)) throw new Error(`it belongs to ${printable(name)}`);
   });
   checkEach(reads, 'authUsers', findings, (key, value) => {
     const user = decodeUser(value);
     if (!equalBytes(authRecordKey(user.name), key)) {
-      throw new Error(`it is of ${printable(user.name)}`);
+      throw new Error(`it belongs to ${printable(user.name)}`);
     }
     // etcd revokes a deleted role from its users. The role root needs no record.
     const missing = user.roles.find(
@@ -167,12 +167,12 @@ function checkMembers(reads: ReadTxn, findings: Findings): readonly string[] {
   const members: string[] = [];
   checkEach(reads, 'members', findings, (key, value) => {
     const { id } = parseMemberJson(utf8Text(value));
-    if (utf8Text(key) !== formatId(id)) throw new Error(`it is of ${formatId(id)}`);
+    if (utf8Text(key) !== formatId(id)) throw new Error(`it belongs to ${formatId(id)}`);
     if (reads.get('members_removed', key) !== undefined) throw new Error('it was removed');
     members.push(formatId(id));
   });
   checkEach(reads, 'members_removed', findings, (key) => {
-    if (!/^[0-9a-f]{1,16}$/.test(utf8Text(key))) throw new Error('it is no id');
+    if (!/^[0-9a-f]{1,16}$/.test(utf8Text(key))) throw new Error('it is not a valid id');
   });
   checkEach(reads, 'meta', findings, (key, value) => {
     // It need not match the members: etcdutl's restore leaves the former cluster's in place.

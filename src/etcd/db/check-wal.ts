@@ -87,7 +87,7 @@ function describeEnd(
   if (loss !== undefined) {
     findings.damage('wal-hole', place, `${at}the disk lost records that it had confirmed: ${loss}`);
   } else if (torn !== undefined) {
-    findings.waste('wal-torn', place, `${at}${torn}; the next start cuts it off`);
+    findings.waste('wal-torn', place, `${at}${torn}; the next start truncates it`);
   }
 }
 
@@ -192,7 +192,7 @@ class WalCheck {
 
   #metadata(memberId: string): string | undefined {
     if (this.#memberId !== '' && this.#memberId !== memberId) {
-      return `it is the log of ${memberId}, the segments before are of ${this.#memberId}`;
+      return `it is the log of ${memberId}, earlier segments belong to ${this.#memberId}`;
     }
     this.#memberId = memberId;
     return undefined;
@@ -217,7 +217,7 @@ export function checkAppliedAgainstWal(
     findings.waste('log-behind', place, `${message}; the next start continues from the state`);
   }
   if (members.length > 0 && wal.memberId !== '' && !members.includes(wal.memberId)) {
-    const message = `the log is of member ${wal.memberId}, which the state does not have`;
+    const message = `the log belongs to member ${wal.memberId}, which the state does not have`;
     findings.waste('member', { table: 'members' }, message);
   }
 }

@@ -13,7 +13,7 @@ import { loadedStatePath, lockMember } from './stopped-member.ts';
 export const defragCommand: DbCommand = {
   name: 'defrag',
   operands: 'DIR',
-  summary: "gives a stopped member's free pages back to the disk",
+  summary: "reclaims the free space in a stopped member's store",
   operandCount: 1,
   flags: [],
   run: async (call) => {

@@ -19,7 +19,7 @@ export const exportCommand: DbCommand = {
     await refuseFolder(path);
     const { progress } = call;
     const write = async ({ source }: OpenDatabase): Promise<number> => {
-      progress.begin('looking at the entries', undefined, 'entries');
+      progress.begin('scanning the entries', undefined, 'entries');
       const plan = planBbolt(counted(source, progress));
       progress.begin('writing the snapshot', plan.sizeBytes, 'bytes');
       const chunks = countedChunks(streamBbolt(source, plan), progress);

@@ -68,7 +68,7 @@ export async function importEtcd(source: EtcdSource, target: ImportTarget): Prom
   const { index, term } = await withBbolt(database, positionOf);
   if (index > 0 && term === 0) {
     throw new DbRefusal(
-      `${database} does not say the term of its last entry: it is from etcd 3.4 or older, ` +
+      `${database} does not record the term of its last entry: it is from etcd 3.4 or older, ` +
         'so start it with etcd 3.5 first',
     );
   }

@@ -49,7 +49,7 @@ export async function importSnapshot(source: SnapshotSource, dir: NewDataDir): P
     const { index, term } = positionOf(file);
     const at = { index, term: Math.max(term, 1) };
     if (at.index === 0) {
-      throw new DbRefusal(`${source.path} does not say where in the log it was taken: restore it`);
+      throw new DbRefusal(`${source.path} does not record its applied index: restore it`);
     }
     const options = { path: dir.statePath(at.index), disk: nodeDisk, log: source.log, signal };
     const change = (backend: LmdbBackend): Found => identify(source, backend, at);

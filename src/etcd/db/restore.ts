@@ -39,7 +39,7 @@ const flags: readonly Flag[] = [
   textFlag('wal-dir', 'where its log is made, if that is elsewhere', ''),
   textFlag('name', "the new member's name", 'default'),
   textFlag('initial-cluster', 'all members of the new cluster', 'default=http://localhost:2380'),
-  textFlag('initial-cluster-token', 'tells clusters with the same URLs apart', 'etcd-cluster'),
+  textFlag('initial-cluster-token', 'distinguishes clusters with the same URLs', 'etcd-cluster'),
   textFlag('initial-advertise-peer-urls', "this member's peer URLs", 'http://localhost:2380'),
   skipHashCheckFlag,
   rootPasswordFlag,

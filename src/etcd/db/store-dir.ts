@@ -27,7 +27,7 @@ export type StoreDir = {
 export const metaChoices = ['auto', 'file', 'checkpoint'] as const;
 export const metaFlag = textFlag(
   'meta',
-  'which meta pages count: auto (as for the next start), file, checkpoint',
+  'which meta pages to use: auto (as for the next start), file, checkpoint',
   'auto',
 );
 export type MetaChoice = (typeof metaChoices)[number];

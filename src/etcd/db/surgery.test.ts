@@ -105,11 +105,11 @@ test('surgery never changes its input or overwrites existing output', async () =
   assert.equal(withoutOutput.code, 1);
   assert.match(withoutOutput.err, /--output is needed/);
   const onItself = await surgery('rebuild-derived', sample, '--output', sample);
-  assert.match(onItself.err, /is there already/);
+  assert.match(onItself.err, /already exists/);
   const link = newDir();
   symlinkSync(join(root, 'nowhere'), link);
   const onLink = await surgery('rebuild-derived', sample, '--output', link);
-  assert.match(onLink.err, /is there already/);
+  assert.match(onLink.err, /already exists/);
   assert.ok(lstatSync(link).isSymbolicLink());
 });
 

@@ -198,7 +198,7 @@ async function operate(
 ): Promise<void> {
   const output = call.flags.text('output');
   if (output === '') throw new DbRefusal('--output is needed: nothing is changed in place');
-  if (await lstat(output).catch(() => undefined)) throw new DbRefusal(`${output} is there already`);
+  if (await lstat(output).catch(() => undefined)) throw new DbRefusal(`${output} already exists`);
   const dir = await openStoreDir(operand(call, 0), call.flags.text('wal-dir'));
   let salvaged: SalvageResult | undefined;
   try {

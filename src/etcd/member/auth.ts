@@ -89,7 +89,7 @@ async function reloading(
       tokens = open(keys);
       log.info('the keys of --auth-token have changed and were reloaded');
     } catch (error) {
-      log.warn('cannot use the new keys of --auth-token, the ones before stay in use', { error });
+      log.warn('cannot use the new keys of --auth-token, keeping the previous ones', { error });
     }
   };
   return {

@@ -66,7 +66,7 @@ function leadershipMetrics(make: Instruments) {
     isLearner: make.gauge('etcd_server_is_learner', '1 while this member is a learner.'),
     leaderChanges: make.counter(
       'etcd_server_leader_changes_seen_total',
-      'Times this member saw another leader than before.',
+      'Leader changes seen by this member.',
     ),
     leaderSuspicions: make.counter(
       'etcd_ts_leader_suspicions_total',
@@ -135,10 +135,7 @@ function requestMetrics(make: Instruments) {
       'etcd_server_proposals_pending',
       'Proposals that wait for their entry to be applied.',
     ),
-    proposalsFailed: make.counter(
-      'etcd_server_proposals_failed_total',
-      'Proposals that were given up.',
-    ),
+    proposalsFailed: make.counter('etcd_server_proposals_failed_total', 'Proposals that failed.'),
     readIndexesFailed: make.counter(
       'etcd_server_read_indexes_failed_total',
       'Read barriers that failed.',
@@ -190,10 +187,10 @@ function identityMetrics(make: Instruments) {
     ]),
     leaseExpired: make.counter(
       'etcd_debugging_server_lease_expired_total',
-      'Leases this member revoked because their time was up.',
+      'Leases this member revoked because they expired.',
     ),
-    healthSuccess: make.counter('etcd_server_health_success', 'Times /health said healthy.'),
-    healthFailures: make.counter('etcd_server_health_failures', 'Times /health said unhealthy.'),
+    healthSuccess: make.counter('etcd_server_health_success', 'Successful /health checks.'),
+    healthFailures: make.counter('etcd_server_health_failures', 'Failed /health checks.'),
     healthcheck: make.gauge('etcd_server_healthcheck', 'The last result of a probe check.', [
       'type',
       'name',

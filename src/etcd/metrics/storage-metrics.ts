@@ -49,12 +49,12 @@ export function diskMetrics(make: Instruments) {
     ),
     storageWarnings: make.gauge(
       'etcd_ts_storage_warning',
-      '1 for each reason to move or change the storage; ours, not one of etcd.',
+      '1 for each reason to move or change the storage; specific to etcd-ts.',
       ['warning'],
     ),
     snapFsyncSeconds: make.histogram(
       'etcd_snap_fsync_duration_seconds',
-      'How long forcing the state to the disk took.',
+      'How long syncing the state to disk took.',
       fast,
     ),
     snapSaveSeconds: make.histogram(
@@ -154,7 +154,7 @@ function leaseMetrics(make: Instruments) {
     ),
     leaseTtlSeconds: make.histogram(
       'etcd_debugging_lease_ttl_total',
-      'Leases by the time they were granted for.',
+      'Granted leases by TTL.',
       exponentialBuckets(1, 24),
     ),
   };

@@ -66,7 +66,7 @@ export async function readNewestSnapFile(
   for (const name of await snapFilesNewestFirst(dir, disk)) {
     const parsed = parseSnapFileBytes(await readWholeFile(disk, `${dir}/${name}`));
     if ('reason' in parsed) {
-      log.warn('set a bad snapshot file aside', { path: `${dir}/${name}`, reason: parsed.reason });
+      log.warn('renamed a broken snapshot file', { path: `${dir}/${name}`, reason: parsed.reason });
       await disk.rename(`${dir}/${name}`, `${dir}/${name}.broken`);
       continue;
     }

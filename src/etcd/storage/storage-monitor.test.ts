@@ -86,7 +86,7 @@ test('a separate WAL directory is inspected too', async () => {
 test('unreadable facts cause neither a warning nor a failure', async () => {
   const { watch, lines } = await watchOf({});
   assert.deepEqual(watch.warnings, []);
-  assert.match(lines.join('\n'), /cannot look at the file system/);
+  assert.match(lines.join('\n'), /cannot inspect the file system/);
 });
 
 test('where only root could see fast_commit the log says so', async () => {

@@ -52,7 +52,7 @@ export class StorageMonitor {
         warnings.push(...fileSystemWarnings({ ...facts, path: dir }));
         if (isFastCommitUnknown(facts)) log.info(fastCommitHint, { dir, kernel: facts.kernel });
       } catch (error) {
-        log.info('cannot look at the file system of a folder', { dir, error });
+        log.info('cannot inspect the file system of a folder', { dir, error });
       }
     }
     return new StorageMonitor(options, warnings);

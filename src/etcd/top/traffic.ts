@@ -168,7 +168,7 @@ export class Traffic implements CallObserver {
       this.isOn = false;
       this.#periods = [];
       this.holders.forgetLeases();
-      this.#log.info('stopped counting requests for top: no more questions came');
+      this.#log.info('stopped counting requests for top: no client is polling');
     });
   }
 }

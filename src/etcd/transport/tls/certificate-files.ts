@@ -41,7 +41,7 @@ export class CertificateFiles {
       this.#context = this.#read();
       this.#log.info('certificate files have changed and were reloaded', this.#names());
     } catch (error) {
-      this.#log.warn('failed to read certificate files, the ones read before stay in use', {
+      this.#log.warn('failed to read certificate files, keeping the previous ones', {
         ...this.#names(),
         error,
       });

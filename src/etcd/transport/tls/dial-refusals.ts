@@ -6,7 +6,7 @@ import { reasonOf } from './refusal-log.ts';
 const beforeTls: ReadonlySet<string | undefined> = new Set(['connect', 'getaddrinfo']);
 
 const hungUp =
-  'the other side hung up without a word after the handshake: it may refuse the certificate of ' +
+  'the other side closed the connection right after the handshake: it may refuse the certificate of ' +
   'this member, which its log then says';
 
 /**
