@@ -77,6 +77,32 @@ test('a short load does not wait for a long one', async () => {
   await long;
 });
 
+test('a page that was found in memory is checked again only after a second', async (t) => {
+  const disk = new ModelDisk(3_000);
+  let nowMs = 0;
+  const loader = new PageLoader(disk, { monotonicMs: () => nowMs });
+  const runs = scattered(1);
+  await loader.load(runs);
+  await loader.load(runs);
+  const evicted = t.mock.method(disk, 'missing', (run: PageRun) => run);
+  nowMs = 999;
+  await loader.load(runs);
+  assert.equal(evicted.mock.callCount(), 0);
+  nowMs = 1_000;
+  await loader.load(runs);
+  assert.equal(disk.started.length, 2);
+});
+
+test('a load waits for a page that another load is still reading', async () => {
+  const disk = new ModelDisk(100);
+  const loader = new PageLoader(disk, disk);
+  const runs = scattered(100);
+  const first = loader.load(runs);
+  await loader.load(runs.slice(-1));
+  assert.equal(disk.missing(runs.at(-1) as PageRun), undefined);
+  await first;
+});
+
 test('each missing page is read once, together with its neighbours in the request', async () => {
   const disk = new ModelDisk(3_000);
   const loader = new PageLoader(disk, disk);

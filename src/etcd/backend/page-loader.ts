@@ -18,6 +18,11 @@ export interface PageCache {
 export const runPagesMax = 32;
 /** A disk with 3,000 operations and 125 MB a second moves so many pages in an operation's time. */
 const pagesPerOperation = 10;
+/**
+ * A single page that was found in memory is not checked again for a while. These are mostly pages
+ * of the trees, which every request passes, and the kernel evicts a page in use last.
+ */
+const resident = { trustedMs: 1_000, pagesMax: 16_384 };
 
 type Load = { readonly runs: PageRun[]; readonly loaded: () => void };
 
@@ -39,6 +44,8 @@ export class PageLoader {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #batchOperations = new StepSize(limits.diskReadBatch);
   readonly #loads: Load[] = [];
+  readonly #residentPages = new Set<number>();
+  #residentUntilMs = 0;
   #running: Promise<void> | undefined;
   #isClosed = false;
 
@@ -50,7 +57,7 @@ export class PageLoader {
   /** `readsAround` widens a missing run to a whole block, for a file that will stay in memory. */
   async load(wanted: readonly PageRun[], readsAround = false): Promise<void> {
     if (this.#isClosed) return;
-    const missing = joined(wanted).flatMap((run) => this.#cache.missing(run) ?? []);
+    const missing = this.#missingOf(wanted);
     if (missing.length === 0) return;
     const runs = readsAround ? joined(missing.map(blockAround)) : missing;
     await new Promise<void>((loaded) => {
@@ -63,6 +70,22 @@ export class PageLoader {
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#running;
+  }
+
+  #missingOf(wanted: readonly PageRun[]): PageRun[] {
+    const known = this.#residentPages;
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs >= this.#residentUntilMs) {
+      known.clear();
+      this.#residentUntilMs = nowMs + resident.trustedMs;
+    }
+    const missing: PageRun[] = [];
+    for (const run of joined(wanted.filter(({ page, count }) => count > 1 || !known.has(page)))) {
+      const rest = this.#cache.missing(run);
+      if (rest !== undefined) missing.push(rest);
+      else if (run.count === 1 && known.size < resident.pagesMax) known.add(run.page);
+    }
+    return missing;
   }
 
   async #run(): Promise<void> {
