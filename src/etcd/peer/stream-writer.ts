@@ -139,7 +139,8 @@ export class StreamWriter {
     const output = outputOf(response);
     const rest = this.#rest;
     // Uncork to send now, in parallel with our WAL write. Node would wait for the end of the turn.
-    const { socket } = response;
+    // A single chunk that goes straight to the socket leaves at once without that.
+    const socket = rest.length === 1 && output !== response ? undefined : response.socket;
     let hasRoom = true;
     socket?.cork();
     for (let left = bytesMax; left > 0 && rest.length > 0; ) {
