@@ -35,8 +35,12 @@ export function explainAlarm(input: PlanInput): Cause | undefined {
     message: `writes are refused: alarm NOSPACE, ${text}`,
   });
   const { name, usedShare } = fullestStore(state);
-  if (usedShare <= usedShareMax)
-    return saying('although the stores have room again. The operator disarms it within a minute');
+  if (usedShare <= usedShareMax) {
+    const volume = "If it returns, a member's volume is nearly full, and its log says what to do";
+    return saying(
+      `although the stores have room again. The operator disarms it within a minute. ${volume}`,
+    );
+  }
   const full = `the store of ${name} uses ${Math.ceil(usedShare * 100)}% of its quota`;
   const end = `The operator disarms the alarm at ${usedShareMax * 100}% or less`;
   if (cluster.spec.maintenance?.nospace !== 'Remediate')

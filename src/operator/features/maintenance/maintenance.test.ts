@@ -221,5 +221,5 @@ test('the condition says what is done about a full store, and when nothing more 
   assert.match(said(tried), /compacted and still full.* raise spec.storageSpec/);
   members['main-0'] = withAlarm(spacious);
   members['main-1'] = spacious;
-  assert.match(said(tried), /NOSPACE, although the stores have room again/);
+  assert.match(said(tried), /NOSPACE, although the stores have room again.*volume is nearly full/);
 });
