@@ -52,7 +52,7 @@ crds:
   # Installs and upgrades the CRDs with the release, and keeps them on uninstall. CRDs that were applied
   # by hand or belong to another release are not changed. If false, apply crds/ yourself.
   install: true
-  # Installs with them the ValidatingAdmissionPolicies that enforce spec.deletionProtection. Without
+  # Also installs the ValidatingAdmissionPolicies that enforce spec.deletionProtection. Without
   # these the field has no effect.
   deletionProtection: true
 

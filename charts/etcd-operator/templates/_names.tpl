@@ -52,7 +52,7 @@ helm.sh/chart: {{ include "etcd-operator.labelValue" (printf "%s-%s" .Chart.Name
 {{- end }}
 
 {{/*
-"yes" when pods leave their user IDs to the platform. Values of an older release count as auto.
+"yes" if the platform assigns the pods' user IDs. A missing value, as after --reuse-values, means auto.
 */}}
 {{- define "etcd-operator.assignedUserIds" -}}
 {{- $isOpenShift := .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
@@ -68,8 +68,8 @@ namespace, which cannot contain a dot, so two releases of the same name do not c
 {{- end }}
 
 {{/*
-Where releases for all namespaces keep the lease that they share; empty for any other. Values that an upgrade takes
-from an older release (`--reuse-values`) do not name it.
+The namespace of the Lease that cluster-wide releases share, or empty if watchNamespaces is set. The value can
+be missing after an upgrade with --reuse-values.
 */}}
 {{- define "etcd-operator.sharedLeaseNamespace" -}}
 {{- if not .Values.watchNamespaces }}
@@ -78,10 +78,11 @@ from an older release (`--reuse-values`) do not name it.
 {{- end }}
 
 {{/*
-"yes" when the CRD is one of this release's objects. Helm refuses one that is there already, applied by hand or by
-another release: it is left alone, and an annotation of the Deployment remembers that. In doubt the CRD stays in
-the release: an upgrade deletes what it no longer has, unless the object itself says `keep` (a `kubectl replace`
-takes that off), and every cluster would go with it.
+"yes" if this release manages the CRD. Helm refuses to install over a CRD that was applied by hand or by another
+release, so the chart skips it and records that in an annotation of the Deployment.
+
+If ownership is unclear, the CRD stays in the release. An upgrade deletes objects that the chart no longer renders,
+unless they have the `keep` policy, which `kubectl replace` removes. Deleting the CRD would delete every cluster.
 */}}
 {{- define "etcd-operator.ownsCrd" -}}
 {{- if .Values.crds.install }}
@@ -107,7 +108,7 @@ The same for one CRD, given (list . PLURAL). CRDs newer than EtcdCluster may hav
 {{- end }}
 
 {{/*
-What the operator may do where its clusters are: what it uses, and no more. It reads Secrets by name
+The operator's RBAC rules in the namespaces that it watches. It reads Secrets by name
 only, but the right to create workloads allows mounting any: docs/guides/security.md.
 */}}
 {{- define "etcd-operator.rules" -}}
@@ -117,7 +118,7 @@ only, but the right to create workloads allows mounting any: docs/guides/securit
 - apiGroups: [etcd-ts.dev]
   resources: [etcdclusters/status]
   verbs: [patch]
-# Owner references that block deletion need this where that is enforced.
+# OwnerReferencesPermissionEnforcement requires this for blockOwnerDeletion.
 - apiGroups: [etcd-ts.dev]
   resources: [etcdclusters/finalizers]
   verbs: [update]
@@ -127,7 +128,7 @@ only, but the right to create workloads allows mounting any: docs/guides/securit
 - apiGroups: [etcd-ts.dev]
   resources: [etcdroles/status, etcdusers/status]
   verbs: [patch]
-# Backups: an EtcdBackup is made for each time of a schedule, and a Job does the work.
+# Backups: each scheduled run gets an EtcdBackup, and each backup runs as a Job.
 - apiGroups: [etcd-ts.dev]
   resources: [etcdbackups]
   verbs: [list, watch, create, delete]
@@ -162,8 +163,8 @@ only, but the right to create workloads allows mounting any: docs/guides/securit
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [get, list, watch, create, patch, delete]
-# Get: what seems to be missing is asked for by name before a member is given up. Patch: opens the
-# scheduling gate of members whose data is in memory, and puts labels back that were taken off.
+# Get: confirms that a pod is missing before its member is replaced.
+# Patch: removes the scheduling gate of in-memory members, and restores removed labels.
 # Delete: finishes a restart that the StatefulSet controller leaves undone.
 - apiGroups: [""]
   resources: [pods]
@@ -172,14 +173,14 @@ only, but the right to create workloads allows mounting any: docs/guides/securit
 - apiGroups: [""]
   resources: [pods/status]
   verbs: [patch]
-# For clusters with spec.tls, and for passwords of etcd's users. Secrets are asked for by their names and never listed.
+# For clusters with spec.tls, and for passwords of etcd's users. Secrets are read by name and never listed.
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch]
 - apiGroups: [cert-manager.io]
   resources: [certificates]
   verbs: [get, list, create, patch]
-# The default requests of a new cluster yield to these.
+# These take precedence over a new cluster's default requests.
 - apiGroups: [""]
   resources: [limitranges, resourcequotas]
   verbs: [list]
@@ -205,14 +206,14 @@ only, but the right to create workloads allows mounting any: docs/guides/securit
   resources: [certificates]
   verbs: [delete]
 {{- if .Values.rbac.takeover }}
-# Takeovers: a finalizer, the old pods' names, and the pods of the way back.
+# Takeovers: a finalizer, the old pods' DNS names, and the pods that a rollback runs.
 - apiGroups: [etcd-ts.dev]
   resources: [etcdclusters]
   verbs: [get, patch]
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [get, create, patch]
-# Those names lead to a Service's address, which OpenShift allows only with this.
+# OpenShift requires this for an EndpointSlice that points to a Service's address.
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices/restricted]
   verbs: [create]

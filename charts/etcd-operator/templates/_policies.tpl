@@ -1,7 +1,7 @@
 {{/*
-"yes" when an admission policy or its binding, given (list . KIND NAME), is one of this release's objects. Helm
-refuses one that was applied by hand or by another release, so that one is left alone. Values that are reused
-from an older release do not name crds.deletionProtection.
+"yes" if this release manages the admission policy or binding (list . KIND NAME). Helm refuses to install over one
+that was applied by hand or by another release, so the chart skips it. crds.deletionProtection can be missing after
+an upgrade with --reuse-values.
 */}}
 {{- define "etcd-operator.ownsPolicy" -}}
 {{- $root := first . }}

@@ -13,7 +13,7 @@ rules:
     resources: [etcdclusters, etcdclusters/scale, etcdbackups, etcdbackupschedules, etcdroles, etcdusers]
     verbs: [get, list, watch]
 ---
-# Kubernetes passes view on to edit, and edit on to admin. Both may already create pods and read Secrets.
+# admin includes edit, and edit includes view. edit and admin may already create pods and read Secrets.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

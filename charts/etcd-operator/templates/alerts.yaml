@@ -1,4 +1,4 @@
-{{- /* Values that an upgrade takes from an older release lack it, or its fields. */}}
+{{- /* These values can be missing after an upgrade with --reuse-values. */}}
 {{- with .Values.metrics.prometheusRule }}
 {{- if .enabled }}
 {{- $runbook := .runbookUrl | default "https://github.com/etcd-ts/etcd-ts/blob/main/docs/monitoring.md" }}

@@ -69,7 +69,7 @@ spec:
             - --metrics-address=:8080
             - --health-address=:8081
             - --log-level={{ .Values.logLevel }}
-          # Variables, because the image of an earlier release would refuse the flags.
+          # These are variables, because older images reject unknown flags.
           env:
             - name: ETCD_TS_OPERATOR_MAX_CONCURRENT_COPIES
               value: {{ .Values.maxConcurrentCopies | default 20 | int | quote }}

@@ -89,7 +89,7 @@ subjects:
     namespace: {{ .Release.Namespace }}
 {{- end }}
 ---
-# The lease by which the operator's replicas choose the one that acts.
+# Leader election among the operator's replicas.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -123,7 +123,7 @@ subjects:
     namespace: {{ .Release.Namespace }}
 {{- with include "etcd-operator.sharedLeaseNamespace" . }}
 ---
-# The lease by which releases for all namespaces choose the one that acts.
+# Leader election among releases that watch all namespaces.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

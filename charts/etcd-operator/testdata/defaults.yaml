@@ -52,7 +52,7 @@ rules:
 
 ---
 # Source: etcd-operator/templates/aggregated-roles.yaml
-# Kubernetes passes view on to edit, and edit on to admin. Both may already create pods and read Secrets.
+# admin includes edit, and edit includes view. edit and admin may already create pods and read Secrets.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -88,7 +88,7 @@ rules:
   - apiGroups: [etcd-ts.dev]
     resources: [etcdclusters/status]
     verbs: [patch]
-  # Owner references that block deletion need this where that is enforced.
+  # OwnerReferencesPermissionEnforcement requires this for blockOwnerDeletion.
   - apiGroups: [etcd-ts.dev]
     resources: [etcdclusters/finalizers]
     verbs: [update]
@@ -98,7 +98,7 @@ rules:
   - apiGroups: [etcd-ts.dev]
     resources: [etcdroles/status, etcdusers/status]
     verbs: [patch]
-  # Backups: an EtcdBackup is made for each time of a schedule, and a Job does the work.
+  # Backups: each scheduled run gets an EtcdBackup, and each backup runs as a Job.
   - apiGroups: [etcd-ts.dev]
     resources: [etcdbackups]
     verbs: [list, watch, create, delete]
@@ -133,8 +133,8 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
-  # Get: what seems to be missing is asked for by name before a member is given up. Patch: opens the
-  # scheduling gate of members whose data is in memory, and puts labels back that were taken off.
+  # Get: confirms that a pod is missing before its member is replaced.
+  # Patch: removes the scheduling gate of in-memory members, and restores removed labels.
   # Delete: finishes a restart that the StatefulSet controller leaves undone.
   - apiGroups: [""]
     resources: [pods]
@@ -143,14 +143,14 @@ rules:
   - apiGroups: [""]
     resources: [pods/status]
     verbs: [patch]
-  # For clusters with spec.tls, and for passwords of etcd's users. Secrets are asked for by their names and never listed.
+  # For clusters with spec.tls, and for passwords of etcd's users. Secrets are read by name and never listed.
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, create, patch]
   - apiGroups: [cert-manager.io]
     resources: [certificates]
     verbs: [get, list, create, patch]
-  # The default requests of a new cluster yield to these.
+  # These take precedence over a new cluster's default requests.
   - apiGroups: [""]
     resources: [limitranges, resourcequotas]
     verbs: [list]
@@ -244,7 +244,7 @@ subjects:
 
 ---
 # Source: etcd-operator/templates/rbac.yaml
-# The lease by which the operator's replicas choose the one that acts.
+# Leader election among the operator's replicas.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -267,7 +267,7 @@ rules:
 
 ---
 # Source: etcd-operator/templates/rbac.yaml
-# The lease by which releases for all namespaces choose the one that acts.
+# Leader election among releases that watch all namespaces.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -407,7 +407,7 @@ spec:
             - --metrics-address=:8080
             - --health-address=:8081
             - --log-level=info
-          # Variables, because the image of an earlier release would refuse the flags.
+          # These are variables, because older images reject unknown flags.
           env:
             - name: ETCD_TS_OPERATOR_MAX_CONCURRENT_COPIES
               value: "20"
