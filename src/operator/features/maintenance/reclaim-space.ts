@@ -35,7 +35,7 @@ export const reclaimSpace = chore({ needs: ['quorum', 'login'] }, (input) => {
         via: able,
       }),
     );
-    const message = `space is available again: disarmed the alarm NOSPACE of ${names}`;
+    const message = `the stores are within their quota: disarmed the alarm NOSPACE of ${names}`;
     const actions = [...disarm, event('Normal', 'AlarmDisarmed', message)];
     return act('MakingRoom', actions);
   }
