@@ -12,7 +12,7 @@ const connections = {
   'connection-limit': {
     line: 'closed a connection: the member has no descriptor or memory for another',
     level: 'warn',
-    when: 'The [limit of connections](server.md#file-descriptors) is reached, and the new one is not an HTTP probe. A probe loses its spare slot to the 33rd.',
+    when: 'The [limit of connections](server.md#file-descriptors) is reached, and the new one is not an HTTP probe. Probes have 32 spare slots; if all are taken, a new connection displaces an older one.',
     result: 'closed',
   },
   'connection-displaced': {
@@ -222,13 +222,13 @@ const peers = {
   'peer-no-answer': {
     line: 'ended a request to a peer: no answer came',
     level: 'warn',
-    when: 'A dial or a posted message has no answer after `--raft-read-timeout`, an election timeout and 1 s. A post gets 8 s more for each MB, up to 34 s, and anew after each MiB sent.',
+    when: 'A peer does not answer a new stream or a POST within the sum of `--raft-read-timeout`, the election timeout and 1 s. For a POST, that time restarts after each MiB, and grows by 8 s for each MB sent, up to 34 s.',
     result: 'closed',
   },
   'peer-snapshot-stalled': {
     line: 'ended a snapshot for a peer: it made no progress',
     level: 'warn',
-    when: 'The receiver has not begun to read within the time of a post. Or it has, and then takes no bytes for 30 s or does not answer the last for 5 min, plus up to 34 s.',
+    when: 'The receiver does not start to read within the time of `peer-no-answer`, stops reading for 30 s, or does not confirm the whole snapshot within 5 min. The last two get up to 34 s more, for bytes that wait in socket buffers.',
     result: 'closed; the leader tries again',
   },
   'peer-malformed': {
