@@ -1,4 +1,4 @@
-/** The rights that the chart gives the operator, read without Helm from its checked rendering. */
+/** The operator's RBAC rules, read without Helm from the chart's checked-in rendering. */
 import { readFileSync } from 'node:fs';
 import { parse, parseAllDocuments } from 'yaml';
 

@@ -1,4 +1,4 @@
-/** Finds links, anchors and names of files, in documents and comments, that lead nowhere. */
+/** Finds broken links, anchors and file names in documents and comments. */
 import { dirname, join } from 'node:path';
 
 /** Every file of the repository, by its path from the root. */

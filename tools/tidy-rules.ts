@@ -172,7 +172,7 @@ function paths(root: string, names: string): string[] {
   );
 }
 
-/** Only the program's entry may import these: they build the whole. */
+/** Only the entry points may import these, because they wire the whole program together. */
 export const rootModules: Readonly<Record<string, readonly string[]>> = {
   'src/etcd/main.ts': ['src/cli.ts'],
   'src/etcd/member/running-member.ts': ['src/etcd/main.ts', 'src/embedded/embedded-member.ts'],

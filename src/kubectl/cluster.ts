@@ -93,7 +93,7 @@ export function findMember({ name, status: { members } }: Cluster, word: string)
   throw new Error(`${name} has no member "${word}"${names && `, only ${names}`}`);
 }
 
-/** Asks the operator for a change. A paused one would carry it out at a time that nobody expects. */
+/** Requests a change. Refused while the cluster is paused, as it would apply unexpectedly later. */
 export async function requestChange(
   call: CommandContext,
   { name, metadata }: Cluster,
@@ -159,12 +159,12 @@ export async function readSecret(
   return Object.fromEntries(entries.map(([key, text]) => [key, Buffer.from(text, 'base64')]));
 }
 
-/** A kubectl command to copy, which goes to the same Kubernetes and namespace as this one. */
+/** A kubectl command for the user to copy, with this call's context and namespace. */
 export function kubectlCommand(call: CommandContext, ...words: readonly string[]): string {
   return ['kubectl', ...words, '-n', call.namespace, ...connectionFlags(call)].join(' ');
 }
 
-/** The flags of this call that choose the Kubernetes and the user. */
+/** The flags of this call that select the Kubernetes cluster and the user. */
 export function connectionFlags({ flags }: Pick<CommandContext, 'flags'>): readonly string[] {
   const given = ['kubeconfig', 'context', 'as'].filter((name) => flags.isGiven(name));
   return given.map((name) => `--${name}=${inShell(flags.text(name))}`);

@@ -1,4 +1,4 @@
-/** What a command of `kubectl etcd` is, and all that it takes from outside. */
+/** The type of a `kubectl etcd` command, and the dependencies that it is given. */
 import type { Clock } from '../base/clock.ts';
 import { printable } from '../base/printable.ts';
 import type { CommandSyntax } from '../command-line/command-line.ts';
@@ -38,7 +38,7 @@ export interface Command extends CommandSyntax<Command> {
   readonly run?: (call: CommandContext) => Promise<number | void>;
 }
 
-/** Names and messages come from the cluster, so a terminal must not obey them. */
+/** Escapes control characters, because names and messages come from the cluster. */
 export function printLine({ output }: Terminal, ...lines: readonly string[]): void {
   output.lines(lines.map(printable));
 }

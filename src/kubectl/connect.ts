@@ -1,6 +1,6 @@
 /**
- * Lets kubectl make every connection to the API server, so that route and identity are its own for
- * any kubeconfig. `kubectl proxy` asks for no login, so it listens on a socket in a private folder.
+ * Connects to the API server through kubectl, so that every kubeconfig works as it does there.
+ * `kubectl proxy` has no authentication, so it listens on a socket in a private folder.
  */
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';

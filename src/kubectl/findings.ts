@@ -1,4 +1,4 @@
-/** What a person should know about a cluster, the most urgent first, and what to type. */
+/** A cluster's problems, the most urgent first, with the commands that fix them. */
 
 import { sentenceOf } from '../operator/api/cluster/remedies.ts';
 import type { Phase } from '../operator/api/cluster/takeover.ts';
@@ -183,7 +183,7 @@ function isJoining({ status: { phase, members } }: Cluster, name: string): boole
   return phase === 'Progressing' && members.some((one) => one.name === name && one.isLearner);
 }
 
-/** The users and roles that etcd does not have as declared, while the cluster could take them. */
+/** The users and roles that differ from their spec although the cluster is available. */
 export async function accessFindings(
   call: CommandContext,
   cluster: Cluster,

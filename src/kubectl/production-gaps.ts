@@ -1,4 +1,4 @@
-/** What a cluster lacks against examples/production.yaml. */
+/** Lists the settings of examples/production.yaml that a cluster lacks. */
 
 import type { EtcdCluster } from '../operator/api/etcd-cluster.ts';
 import { hasAutoCompaction } from '../operator/features/maintenance/compaction.ts';

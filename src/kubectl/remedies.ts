@@ -6,10 +6,10 @@ import { replaceAnnotation } from '../operator/core/operations/remedy.ts';
 import { type Cluster, connectionFlags, kubectlCommand } from './cluster.ts';
 import type { CommandContext } from './command.ts';
 
-/** `next` has one command a line, each after what it is for. */
+/** `next` has one command per line, each preceded by its purpose. */
 export type Finding = { readonly what: string; readonly next?: string | undefined };
 
-/** One for each problem. All remedies for a member are for one problem. */
+/** Groups remedies by problem. All remedies for one member count as one problem. */
 export function remedyFindings(call: CommandContext, cluster: Cluster): readonly Finding[] {
   const { remedies = [] } = cluster.status;
   const problemOf = ({ member, problem }: RemedyStatus) =>

@@ -1,4 +1,4 @@
-/** Collects the files of a report. What cannot be read is listed, and stops nothing else. */
+/** Collects the files of a support report. Unreadable sources are listed and skipped. */
 import type { CoreV1Event, V1Pod } from '@kubernetes/client-node';
 import { stringify } from 'yaml';
 import { messageOf } from '../base/error-text.ts';

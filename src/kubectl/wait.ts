@@ -1,4 +1,4 @@
-/** Waits for the operator, with a line for each step and a bound. */
+/** Waits for the operator with a timeout, and prints a line for each step. */
 import { messageOf } from '../base/error-text.ts';
 import { printable } from '../base/printable.ts';
 import type { Flag } from '../command-line/flag-values.ts';
@@ -49,13 +49,13 @@ export async function follow(
   }
 }
 
-/** A wait outlasts an API server that restarts or is busy, but not one that refuses. */
+/** Keeps waiting if the API server is restarting or throttling; fails on other 4xx errors. */
 export function tolerateTransientError(error: unknown): Progress {
   const isRefusal = error instanceof KubernetesError && error.status < 500 && error.status !== 429;
   return (isRefusal ? failed : inProgress)(messageOf(error));
 }
 
-/** Follows the status until `judge` has a verdict, or the cluster needs a person. */
+/** Polls the status until `judge` returns a result, or the cluster is stalled. */
 export function followCluster(
   call: CommandContext,
   cluster: Cluster,

@@ -5,9 +5,9 @@ import { reconcileLimits } from './limits.ts';
 import type { MemberBootstrap } from './member-plan.ts';
 
 /**
- * Returns the in-place restore that is in progress. A restore is wanted while the status has the
- * cluster id that it names; the restored cluster's new id ends it for good. It is open, and the
- * members stop, once the status also records a passed trial (restore/restore-trial.ts).
+ * Returns the in-place restore that is in progress. A restore is requested while the status has the
+ * cluster id that it names; the restored cluster's new id ends it permanently. It is active, and
+ * the members stop, once the status also records a passed trial (restore/restore-trial.ts).
  */
 export function activeRestore(cluster: EtcdCluster): RestoreSpec | undefined {
   const restore = requestedRestore(cluster);

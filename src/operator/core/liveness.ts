@@ -1,4 +1,4 @@
-/** The one judgement of a member: its state, the cause, and since when. */
+/** Derives a member's liveness for all features: its state, the cause, and since when. */
 
 import { strategyByDefault } from '../api/cluster/upgrades.ts';
 import type { MemberStatus } from '../api/etcd-cluster.ts';
@@ -108,7 +108,7 @@ function sinceOf(
   return isSame ? Date.parse(before.since) : nowMs;
 }
 
-/** Whether another template may end the member's trouble. */
+/** Whether a different template may fix the member. */
 export function mayNeedNewTemplate({
   liveness: { state, cause },
   instance,
@@ -119,7 +119,7 @@ export function mayNeedNewTemplate({
   return instance?.isBeingDeleted === false && isUnschedulable(instance);
 }
 
-/** Whether it stays down until it gets one, so that a restart costs no vote. */
+/** Whether the member stays down until its template changes, so a restart costs no vote. */
 export function cannotStart(member: AssessedMember): boolean {
   return member.liveness.state === 'Down' && mayNeedNewTemplate(member);
 }

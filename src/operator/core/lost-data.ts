@@ -1,4 +1,4 @@
-/** A cluster of which no member has usable data, and the restore that brings it back. */
+/** Detects that no member has usable data, and suggests a restore. */
 
 import type { Suggestion } from '../api/cluster/remedies.ts';
 import { advised, type Cause } from '../api/conditions.ts';

@@ -89,7 +89,7 @@ export function exitsWithoutData({ instance, report }: MemberFacts, nowMs: numbe
   );
 }
 
-/** The server ends with 0 only when it is told to stop, or learns that it is no longer a member. */
+/** The server exits with 0 only when it is told to stop, or learns that it was removed. */
 export function exitsCleanly({ lastEnd }: ObservedInstance): boolean {
   return lastEnd.endsWith('(exit code 0)');
 }

@@ -19,14 +19,14 @@ export function unhealthyReason(member: MemberState): string {
   return isRetrying ? `restarting after: ${lastExitReason(instance)}` : health.reason;
 }
 
-/** `name: reason` of each that is unhealthy. */
+/** `name: reason` for each unhealthy member. */
 export function describeUnhealthy(members: readonly MemberState[]): readonly string[] {
   return members.flatMap((one) =>
     one.health.isHealthy ? [] : `${one.name}: ${unhealthyReason(one)}`,
   );
 }
 
-/** The same for those with a trouble of their own, which a missing quorum does not explain. */
+/** The same, but only for problems that a missing quorum does not explain. */
 export function describeMemberProblems({ members }: ClusterState): readonly string[] {
   return describeUnhealthy(
     members.filter(

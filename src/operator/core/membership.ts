@@ -1,4 +1,4 @@
-/** Who the members are. Only members say that: a voter's list, or its metrics. */
+/** Derives the member list, only from what members report: a voter's list, or its metrics. */
 
 import type { ListedMember, MemberList, MemberReport } from './observed.ts';
 
@@ -13,7 +13,7 @@ export type Membership = {
   readonly isGuessed: boolean;
 };
 
-/** Every list was true once, so among equally good ones the one applied furthest is the latest. */
+/** Among equally reliable lists, the one with the highest applied index is the newest. */
 export function membershipOf(reports: readonly MemberReport[]): Membership {
   const [best] = reports
     .flatMap(({ memberList: list, raftAppliedIndex, term }) =>

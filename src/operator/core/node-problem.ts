@@ -1,4 +1,4 @@
-/** Concludes from nodes and volume affinities what a node's failure means for a member. */
+/** Derives the effect of a node's failure on a member, from Nodes and volume affinities. */
 
 import type { Suggestion } from '../api/cluster/remedies.ts';
 import { isoSeconds } from '../api/conditions.ts';
@@ -12,7 +12,7 @@ import type { StepInput } from './step.ts';
 
 type Placed = Pick<MemberFacts, 'instance' | 'volume' | 'report'>;
 
-/** Says so if the volume is a disk of one node, and that Node was deleted. A zone's disk never is. */
+/** Returns a message if the volume is local to a deleted Node. Zonal volumes are unaffected. */
 export function volumeLostWithNode(
   { observed }: StepInput,
   { volume, report }: Placed,

@@ -1,4 +1,4 @@
-/** Tells of planned actions that are known to be refused. */
+/** Reports planned actions that the API server or etcd is known to refuse. */
 
 import { advised } from '../api/conditions.ts';
 import type { Action, PlatformAction } from './action.ts';
@@ -53,7 +53,7 @@ export function writesRefused(
   return fail('WriteRefused', message, retries);
 }
 
-/** Whether the write was refused just now. It is then left alone, so that it holds nothing up. */
+/** Whether the write was refused recently. It is then skipped, so that it blocks no other work. */
 export function isBackingOff({ observed, nowMs }: StepInput, action: PlatformAction): boolean {
   return recentRefusals(observed.refusedWrites, nowMs).some(
     ({ what }) => what === describeAction(action),

@@ -1,4 +1,4 @@
-/** Which restore brings back the most of a cluster's data. */
+/** Suggests the restore that loses the least data. */
 
 import { describeHistory, type HistorySummary } from '../../base/history-summary.ts';
 import type { EtcdBackupSchedule } from '../api/backup/etcd-backup-schedule.ts';
@@ -40,7 +40,7 @@ export function restoreSuggestions(input: StepInput): readonly Suggestion[] {
     }));
 }
 
-/** The earlier clusters whose backups lie beside those of this one, which began empty. */
+/** For a cluster that started empty: the earlier clusters with backups at the same destination. */
 export function predecessorCopies(found: ObservedBackups, clusterID: string): readonly Copy[] {
   return found.schedules.flatMap((schedule) => {
     const all = historiesAt(schedule.run.destination, found);

@@ -22,7 +22,7 @@ export type NodeProblem = {
   readonly remedy: Suggestion | undefined;
 };
 
-/** Who a managed member is. The URLs are in their plain form: the scheme follows the TLS stage. */
+/** A managed member's identity. The URLs use http here; the real scheme follows the TLS stage. */
 export type MemberIdentity = MemberAddress & {
   /** Orders the members, and decides nothing else. */
   readonly ordinal: number;
@@ -159,7 +159,7 @@ export function withReason({ name, health }: MemberState): string {
   return health.isHealthy ? name : `${name}: ${health.reason}`;
 }
 
-/** Why the operator changes nothing, if that is so. */
+/** Why the operator must change nothing: the cluster is paused or being deleted. */
 export function haltReasonOf({ metadata }: EtcdCluster): 'Deleting' | 'Paused' | undefined {
   if (metadata.isBeingDeleted) return 'Deleting';
   return metadata.annotations[reconcileAnnotation] === 'disabled' ? 'Paused' : undefined;

@@ -51,7 +51,7 @@ export type MemberAddresses = {
   clientEndpoint(cluster: EtcdCluster): string;
 };
 
-/** What a user of this platform types to follow a message's advice. */
+/** Builds the commands that messages suggest, for this platform. */
 export type Advice = {
   annotate(cluster: EtcdCluster, key: string, value: string): string;
   removeAnnotation(cluster: EtcdCluster, key: string): string;
@@ -96,7 +96,7 @@ export function act(reason: string, actions: readonly Action[]): Decision {
   return actions.length === 0 ? proceed : { then: 'act', reason, actions };
 }
 
-/** An operation waits for its own work, and keeps its turn until its deadline. */
+/** The operation waits for its own step, and stays active until its deadline. */
 export function waitFor(
   reason: string,
   message: string,
@@ -105,7 +105,7 @@ export function waitFor(
   return { then: 'wait', ms, reason, message };
 }
 
-/** An operation waits for something that another one may have to mend, and lets that one pass. */
+/** The operation waits for something that another one may have to fix, and lets that one run. */
 export function blockedBy(reason: string, message: string): Wait {
   return { ...waitFor(reason, message), isBlocked: true };
 }

@@ -12,7 +12,7 @@ import type { ObservedBackups } from './observed/backup.ts';
 
 type Report = readonly HistorySummary[];
 
-/** By the newest report, and newest first. An ID is empty if an image before 0.6 has left it out. */
+/** From the latest report, newest first. An ID is empty if an image before 0.6 has omitted it. */
 export function historiesAt(
   destination: BackupDestination,
   { backups, schedules }: ObservedBackups,

@@ -1,6 +1,6 @@
 /**
- * Whether a member votes, and whether it has data. Silence is `unknown`. The gate counts only `yes`
- * and exempts only `no`; a verdict of loss counts `unknown` as alive.
+ * Whether a member votes, and whether it has data; `unknown` if it does not respond. The gate
+ * counts only `yes` and exempts only `no`. Detection of a loss counts `unknown` as alive.
  */
 
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
@@ -109,8 +109,8 @@ export type Voter = Omit<VotingStatus, 'entry'> & {
 };
 
 /**
- * Every voter of the membership, also without a quorum. One of ours that has left no trace is gone.
- * A foreign one is not observed, so it may be well.
+ * All voters in the member list, even without a quorum. A managed one of which nothing is observed
+ * is gone. An unmanaged one is never observed, so it may be healthy.
  */
 export function listedVoters(
   { membership, members }: ClusterState,

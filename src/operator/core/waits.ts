@@ -7,7 +7,7 @@ import { haltReasonOf, hasQuorum, withReason } from './state.ts';
 import type { StepOutcome } from './step.ts';
 import { blockedBy, fail, type PlanInput, proceed, waitFor } from './step.ts';
 
-/** The steps that only say why nothing is done. */
+/** The steps that take no action, and only report what the cluster waits for. */
 
 /**
  * Kubernetes collects a deleted cluster's children through owner references, volumes according to

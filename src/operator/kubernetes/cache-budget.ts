@@ -4,7 +4,7 @@ import { apiVersion, clusterKind } from '../api/etcd-cluster.ts';
 import { heapBytes } from '../kubernetes-client/heap-bytes.ts';
 import { oncePer } from '../resources/memoize.ts';
 
-/** A cache, or a list under way. It must forget all that it has of the namespace. */
+/** A cache, or a list in progress. On eviction it must drop all objects of the namespace. */
 export type EvictableCache = { readonly evict: (namespace: string) => void };
 
 type Account = { bytes: number; readonly held: Map<EvictableCache, number> };

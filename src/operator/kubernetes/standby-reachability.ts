@@ -1,4 +1,4 @@
-/** Decides whether a standby asks for the lease, because the acting replica is cut off. */
+/** Decides whether a standby requests the lease, because the leader cannot reach the members. */
 
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';

@@ -12,7 +12,7 @@ type Connection = {
   calls: number;
 };
 
-/** The members of a cluster share one context, which is dear in time and memory. */
+/** The members of a cluster share one TLS context, because each costs time and memory. */
 export class TlsContexts {
   #last: { readonly text: string; readonly context: ClientTls['context'] } | undefined;
 

@@ -1,9 +1,9 @@
-/** Spares a pass the work of earlier ones. Only for pure functions, whose results nobody changes. */
+/** Caches results across passes. Only for pure functions whose results are never mutated. */
 
 /** The keys that one function keeps: a template or a few certificates for each of 1,000 clusters. */
 const KEY_CHARS_MAX = 4 * 1024 * 1024;
 
-/** `keyOf` must tell all arguments apart that give different results. A full memory starts over. */
+/** `keyOf` must differ for arguments that give different results. A full cache is cleared. */
 export function memoized<Given extends readonly unknown[], Result>(
   keyOf: (...given: Given) => string,
   compute: (...given: Given) => Result,

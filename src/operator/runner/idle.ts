@@ -42,7 +42,7 @@ export function mayIdle(
 
 /**
  * Slows the passes of a cluster that stays blocked, as a whole fleet is after the loss of a zone.
- * Watches and streams still wake it at once. What only a pass can see comes a tenth later at most.
+ * Watches and streams still wake it at once. Other changes are noticed at most 10% later.
  */
 export class BlockedBackoff {
   #message: string | undefined;

@@ -19,7 +19,7 @@ import { mayHaveTimedOut, observeMembers } from './observe-members.ts';
 import type { MemberTarget } from './platform.ts';
 import { peerListOf, publicReportOf } from './public-endpoints.ts';
 
-/** What the runner needs of the members; the tests' world has its own. */
+/** The runner's interface to the members; the simulation has its own implementation. */
 export type Members = Pick<
   MemberConnections,
   | 'targets'

@@ -24,7 +24,7 @@ export function observeMembers(members: readonly AskedMember[]): Promise<readonl
   return Promise.all(members.map(viewOf));
 }
 
-/** Whether a timeout may have shaped this view. */
+/** Whether a timeout may have affected this observation. */
 export function mayHaveTimedOut(view: MemberView): boolean {
   if (view.kind !== 'reported') return view.kind === 'unreachable' && !view.isRefused;
   return !view.report.isLearner && view.report.memberList?.isConfirmed !== true;

@@ -1,4 +1,4 @@
-/** The calls on whole stores, which run beside the passes. A restarted operator knows of none. */
+/** Background defragmentations and compactions. A restarted operator does not know of them. */
 export type ObservedStoreWork = {
   /** The member that is being defragmented. */
   readonly defragmenting: string | undefined;

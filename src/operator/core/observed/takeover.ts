@@ -9,7 +9,7 @@ import type {
 } from '@kubernetes/client-node';
 import type { Source, TakeoverStatus } from '../../api/cluster/takeover.ts';
 
-/** What the objects alone say about a source. Without `source` they could not be understood. */
+/** What the old objects show about the source. `source` is absent if they cannot be interpreted. */
 export type Survey = Pick<
   TakeoverStatus,
   'found' | 'carriedOver' | 'dropped' | 'obstacles' | 'source'

@@ -1,4 +1,4 @@
-/** Gives one operation its turn, and keeps the record and the deadline of each. */
+/** Selects the one operation that runs now, and tracks the status and deadline of each. */
 
 import type { Operation } from '../../api/cluster/operation.ts';
 import { type Remedy, sentenceOf } from '../../api/cluster/remedies.ts';
@@ -36,8 +36,8 @@ const ruleOf = ({ kind, rank = kind }: OperationRequest) => operationTable[rank]
 const placeOf = ({ kind, rank = kind }: OperationRequest) => ranks.indexOf(rank);
 
 /**
- * The most urgent request that can go on has the turn. One that is blocked, refused or overdue lets
- * the next pass, which may be its cure. That is safe in any order, because each asks the gate.
+ * Runs the most urgent request that can make progress. A blocked, refused or overdue one yields to
+ * the next, which may unblock it. Any order is safe, because each passes the quorum gate.
  */
 export function arbitrate(input: PlanInput, asked: readonly OperationRequest[]): ArbiterResult {
   // A fence keeps every other operation off its member.
@@ -211,7 +211,7 @@ function queueOf(input: PlanInput, entries: readonly Entry[], running: Operation
     .filter((record, at, all) => all.findIndex((other) => isSame(record, other)) === at);
 }
 
-/** The time in which an operation cannot have its turn does not count against it. */
+/** The time in which an operation cannot run does not count towards its deadline. */
 export function withoutDeadline(operation: Operation): Operation {
   return { ...operation, deadline: undefined };
 }

@@ -1,6 +1,6 @@
 /**
- * The one check before a member is added or disturbed. A restart, a stop and a removal each need a
- * permit, and only this file makes one: after its checks, or for a named exemption.
+ * The quorum gate: the safety check before a member is added or disrupted. A restart, a stop and a
+ * removal each need a permit. Only this file issues one, after its checks or for a named exemption.
  */
 import type { Permit } from '../action.ts';
 import { cannotStart } from '../liveness.ts';
@@ -100,9 +100,9 @@ export function nonVotingPermit(member: MemberState): Permit | undefined {
 }
 
 /**
- * The permit of a restart that the member's workload has been given, and has not carried out. It
- * covers only an unready pod. A controller that leaves a ready one alone is not working, and would
- * not create the next pod either.
+ * The permit for a restart that the StatefulSet controller has seen but not carried out. It covers
+ * only an unready pod. A controller that leaves a ready one alone is not working, and would not
+ * create the next pod either.
  */
 export function pendingRestartPermit({ instance, workload }: MemberState): Permit | undefined {
   if (!instance || !workload || instance.isReady) return undefined;

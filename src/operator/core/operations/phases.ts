@@ -22,7 +22,7 @@ import type { Change, Exemption } from './gate.ts';
 import { exempt, gate, isUnreadyBySidecar, requestPermit } from './gate.ts';
 import type { Turn } from './request.ts';
 
-/** Asks the gate, and lets a leader hand over before it is disturbed in a later pass. */
+/** Checks the gate. A leader first transfers leadership, and is disrupted in a later pass. */
 export function gated(
   input: PlanInput,
   change: Change,

@@ -1,4 +1,4 @@
-/** What a person can do about an operation that has failed, or has missed its deadline. */
+/** The commands that the status suggests when an operation fails or misses its deadline. */
 
 import { type Remedy, type Suggestion, sentenceOf } from '../../api/cluster/remedies.ts';
 import { advised, type Cause, conditionIn, remediesFor, sentences } from '../../api/conditions.ts';
@@ -47,7 +47,7 @@ const corrections: Partial<Record<NonNullable<Liveness['cause']>, Correction>> =
   Volume: ['correct the class or the size in spec.storageSpec'],
 };
 
-/** How a person takes a request back with a patch of the spec. */
+/** Suggests the patch of the spec that cancels a request. */
 export function withdrawalRemedy(
   { cluster, settings }: Pick<StepInput, 'cluster' | 'settings'>,
   how: string,
@@ -65,7 +65,7 @@ export function remediesOf(
   return stall.remedies ?? remediesFor(stall, { action, command: settings.advice.edit(cluster) });
 }
 
-/** Adds to a stall that a restore in place has stopped the old members, and the way back if any. */
+/** Adds to a stall that an in-place restore has stopped the old members, and any way to undo it. */
 export function withRestoreOutage(input: PlanInput, stall: Cause): Cause | undefined {
   const { cluster, observed, state } = input;
   const restore = activeRestore(cluster);
@@ -118,9 +118,9 @@ function lastResort({ cluster, state, settings: { advice } }: PlanInput): Sugges
 }
 
 /**
- * The remedies that do not wait for a deadline. No wait gives a member memory or space, a drain
- * may be permanent, and an outage is too costly. But an old member of a takeover can only be given
- * up, and the lack of a quorum may be why a member crashes or hangs, so those do wait.
+ * The remedies that are shown before the deadline: waiting adds no memory or disk space, a drain
+ * may be permanent, and an outage is too costly. Two cases do wait: an old member of a takeover,
+ * which can only be abandoned, and a crash or hang that the missing quorum may have caused.
  */
 export function urgentRemedies(input: PlanInput): readonly Remedy[] {
   const { state } = input;
@@ -170,7 +170,7 @@ function lastingCauseOf({ cluster, nowMs }: PlanInput, member: MemberState): Liv
   return isDiskFull(instance) && !isGrowing ? 'Volume' : undefined;
 }
 
-/** Says of each suggestion that it is for the member's present trouble. */
+/** Attributes each suggestion to the member's current problem. */
 export function forMember(
   member: MemberState,
   ...suggestions: readonly Suggestion[]

@@ -1,4 +1,4 @@
-/** The two ways in which a new member takes another's place. Both need a quorum. */
+/** The two ways to replace a member: add first, or remove first. Both need a quorum. */
 
 import { recoveryByDefault } from '../../api/cluster/recovery.ts';
 import type { Action } from '../action.ts';

@@ -1,4 +1,4 @@
-/** How a feature asks for an operation, and the table by which the arbiter chooses. */
+/** The requests that features make for operations, and their priorities. */
 
 import type { Operation, OperationKind, OperationPhase } from '../../api/cluster/operation.ts';
 import type { Suggestion } from '../../api/cluster/remedies.ts';
@@ -52,8 +52,8 @@ export type Turn = {
 export type Subject = Pick<Operation, 'kind' | 'cause' | 'member' | 'memberID'>;
 
 /**
- * Features derive their requests from what they observe, in every pass. The record adds only whose
- * turn it is and the deadlines, so losing it costs time and no safety.
+ * Features derive their requests from what they observe, in every pass. The status adds only the
+ * active operation and the deadlines, so losing it causes a delay but is safe.
  */
 export type OperationRequest = Subject &
   Turn & {

@@ -1,4 +1,4 @@
-/** Brings the members to their number, which depends on what the features have requested. */
+/** Scales the cluster to its target size, which depends on what the features have requested. */
 
 import { isDown, mayNeedNewTemplate } from '../liveness.ts';
 import { isServing, ownMembers } from '../state.ts';

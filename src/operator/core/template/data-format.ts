@@ -128,7 +128,7 @@ export function requiredImage(input: PlanInput, member: MemberState): string | u
   return (isSafe ?? (requestedUpdate?.isHeld !== true || refusesData(member))) ? undefined : image;
 }
 
-/** What such a member's plan has instead of the template's, whichever step starts it. */
+/** The image that such a member's plan uses instead of the template's, whichever step starts it. */
 export function keptImage(
   input: PlanInput,
   name: string,

@@ -1,4 +1,4 @@
-/** The template that has last run well on all members. */
+/** The last template with which all members were healthy. */
 
 import type { UpdateStatus } from '../../api/cluster/upgrades.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
@@ -35,7 +35,7 @@ export function withRunningSettings(cluster: EtcdCluster): EtcdCluster {
   return good ? withSettings(cluster, good) : cluster;
 }
 
-/** Whether the member runs settings that have not been good on all members yet. */
+/** Whether the member runs settings that have not yet been healthy on all members. */
 export function isUnproven({ cluster }: StepInput, { workload }: MemberFacts): boolean {
   const good = lastGoodOf(cluster);
   return (

@@ -1,4 +1,4 @@
-/** Reports what the API server refuses, in its own words: a write, a member's pod, or a volume. */
+/** Reports the API server's errors for rejected writes, member pods and volumes. */
 
 import type { Cause } from '../../api/conditions.ts';
 import { recentRefusals } from '../../core/observed/admission.ts';

@@ -62,7 +62,7 @@ export function scheduleStatus(
   };
 }
 
-/** The reasons of Ready that repeat the trouble of one EtcdBackup. */
+/** The reasons of the Ready condition that repeat one EtcdBackup's problem. */
 export const backupReasons: readonly string[] = ['BackupFailed', 'BackupPending'];
 /** Failures that say nothing against a schedule's settings. */
 const accidents = ['ClusterFailed', 'JobDeleted', 'ResultLost'];

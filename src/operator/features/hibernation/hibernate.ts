@@ -7,7 +7,7 @@ import { firstBy, type MemberState } from '../../core/state.ts';
 import type { StepOutcome } from '../../core/step.ts';
 import { act, type PlanInput, proceed, waitFor } from '../../core/step.ts';
 
-/** Whether the members are to stop now. Work that a stop would spoil is finished first. */
+/** Whether the members should stop now. Work that must not be interrupted finishes first. */
 export function isHibernating({ cluster, observed, state }: PlanInput): boolean {
   const { spec, status } = cluster;
   if (spec.hibernate !== true || status?.restoring !== undefined) return false;

@@ -20,7 +20,7 @@ export const windowWait = oncePer(({ cluster, nowMs }: StepInput): string | unde
   return starts.length === 0 ? neverOpens : `the maintenance window at ${isoSeconds(startMs)}`;
 });
 
-/** An update or a move that no window will ever begin needs a person. */
+/** Stalls an update or a move if no maintenance window will ever open. */
 export const refuseWindows = requester(
   { kind: 'Update', cause: 'Window', rank: 'Last', phase: 'Waiting', needs: ['quorum'] },
   (input) => {
@@ -36,7 +36,7 @@ export const refuseWindows = requester(
   },
 );
 
-/** Such a wait is meant and may take days, so the cluster stays Ready. */
+/** Waiting for a window is intended and may take days, so the cluster stays Ready. */
 export function waitingReport(
   outcome: StepOutcome,
   message: string,

@@ -1,7 +1,7 @@
 /**
- * The queries of the dashboard's first two tiles. Each result has its words in the label `says`,
- * and the value 1 for good news or 0 for bad. They go by the members' own metrics first, because an
- * outage may take the operator with it.
+ * The queries of the dashboard's first two tiles. Each result has its text in the label `says`, and
+ * the value 1 if healthy or 0 if not. They prefer the members' own metrics, because the operator
+ * may be down in the same outage.
  */
 import { clusterMetricNames, type Series } from './series.ts';
 

@@ -11,7 +11,7 @@ import { contentsOf } from './volume-contents.ts';
  */
 const READ_MAX = 18;
 
-/** Those that have served a claim and have none now. The last released come first. */
+/** The PersistentVolumes whose claim is gone, the most recently released first. */
 export function releasedVolumes(
   volumes: readonly V1PersistentVolume[],
   claims: readonly V1PersistentVolumeClaim[],

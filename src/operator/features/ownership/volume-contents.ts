@@ -49,7 +49,7 @@ export function contentsOf({ metadata }: V1PersistentVolumeClaim): Contents | un
 
 export type ReadVolume = MemberData & { readonly claimName: string; readonly memberName: string };
 
-/** The volumes on which one cluster can resume. The first has gone furthest. */
+/** The volumes on which one cluster can resume, the most up-to-date first. */
 export type Candidate = readonly [ReadVolume, ...ReadVolume[]];
 
 /**

@@ -21,14 +21,14 @@ import { risksOf } from './spread.ts';
 /** Nodes that fall silent within this time of each other do so at once. */
 const togetherMs = 300_000;
 
-/** When the operator first saw the member's present trouble, so a node's clock shortens no wait. */
+/** When the operator first saw the member's current problem; a node's clock is not trusted. */
 export function strandedSince({ cluster, nowMs }: StepInput, name: string): string {
   return (
     cluster.status?.members.find((one) => one.name === name)?.strandedSince ?? isoSeconds(nowMs)
   );
 }
 
-/** What becomes of a member with such a trouble; undefined if it has none. */
+/** What will happen to a member with a node problem, and when; undefined if it has none. */
 export function strandedOutcome(
   input: PlanInput,
   member: MemberState,

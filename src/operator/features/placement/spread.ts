@@ -8,7 +8,7 @@ import { firstBy, type MemberState, ownMembers, quorumOf, voters } from '../../c
 import type { PlanInput } from '../../core/step.ts';
 import { meetsPreconditions } from '../../core/step.ts';
 
-/** Whether one node or zone can stop the cluster, and which member's move would end that. */
+/** Finds a node or zone whose failure would lose the quorum, and the member to move off it. */
 
 type Domain = {
   readonly kind: 'node' | 'zone';

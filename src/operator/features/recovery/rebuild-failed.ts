@@ -6,7 +6,7 @@ import type { Requester } from '../../core/operations/request.ts';
 import { type MemberState, managedMembers, voters } from '../../core/state.ts';
 import { act, chore, meetsPreconditions, type PlanInput, proceed } from '../../core/step.ts';
 
-/** A member whose data is gone or unusable makes way for one with a new ID on a new disk. */
+/** Replaces a member whose data is lost or unusable by one with a new ID on a new disk. */
 export const rebuildFailed: Requester = (input) =>
   (meetsPreconditions(input, 'quorum') ? managedMembers(input.state) : []).flatMap((member) => {
     const why = member.loss ?? lastingCrashOf(input, member);

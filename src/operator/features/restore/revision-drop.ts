@@ -23,7 +23,9 @@ export const revisionDrop: Feature = {
   },
 };
 
-/** The claim of a replaced member may be the last copy of what a cluster has gone back from. */
+/**
+ * After the revision has dropped, a replaced member's claim may be the last copy of lost writes.
+ */
 export const keepExpiringVolumes = chore({ needs: ['disks'], goesFirst: true }, (input) => {
   const expiring = input.observed.volumes.filter(
     ({ isRetained, keptUntilMs, state }) =>

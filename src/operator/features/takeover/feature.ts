@@ -47,7 +47,7 @@ export const takeover: Feature = {
     isPlanning(input.cluster) ? reportPlan(input, outcome) : reportProgress(input, outcome, soFar),
 };
 
-/** Shows the plan, and from its confirmation on keeps the objects around the members in order. */
+/** Shows the plan and, once it is confirmed, reconciles the supporting objects. */
 export function reconcileOldObjects(input: PlanInput): StepOutcome {
   const { cluster } = input;
   const standstill = haltReasonOf(cluster);
@@ -110,7 +110,7 @@ export const awaitTakeover = requester(
   unfinished,
 );
 
-/** Letting the version go changes a flag, and fewer than three members cannot spare a restart. */
+/** Unpinning the version changes a flag, and fewer than three members cannot tolerate a restart. */
 export const releaseClusterVersion: Requester = (input) => {
   const { cluster, state } = input;
   const { size, fencedMembers } = cluster.spec;

@@ -32,8 +32,8 @@ export function hasOldPassword(cluster: EtcdCluster): boolean {
 }
 
 /**
- * The cluster as every other feature sees it: with the settings of the source beneath the spec's
- * own, and without those that would part old and new members. Any other cluster is unchanged.
+ * The cluster as every other feature sees it: the source's settings are defaults for the spec, and
+ * settings that would disconnect old and new members are dropped. Other clusters are unchanged.
  */
 export function withInheritedSpec(cluster: EtcdCluster): EtcdCluster {
   const { source, phase = 'Planned' } = takeoverOf(cluster) ?? {};
@@ -89,7 +89,7 @@ export function withInheritedSpec(cluster: EtcdCluster): EtcdCluster {
   return { ...cluster, metadata, spec, warnings: [...cluster.warnings, ...warnings] };
 }
 
-/** The carried settings that a manifest can hold. Keys and certificates stay in the record. */
+/** The inherited settings that a manifest can hold. Keys and certificates stay in the record. */
 export function inheritedSpecOf({ spec }: EtcdCluster, source: Source): object {
   const { storageClassName, volumeSizeRequest } = storageOf(spec.storageSpec, source, 'Planned');
   const options = source.options.filter((one) => !one.startsWith('--auth-token='));

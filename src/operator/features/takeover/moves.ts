@@ -41,8 +41,9 @@ import { initialCluster, returnPod } from './return-pod.ts';
 import { adoptPatchCommand } from './what-next.ts';
 
 /**
- * The changes of members, there and back. In both directions all who come vote before the first one
- * goes. A member that fails meanwhile is removed by the ordinary operations, which are more urgent.
+ * The membership changes of a takeover and its rollback. In both, all joining members vote before
+ * the first one leaves. A member that fails meanwhile is removed by the ordinary operations, which
+ * have priority.
  */
 
 /** The time that nodes get to learn of a Service's new selector before a former endpoint stops. */

@@ -1,4 +1,4 @@
-/** Shows the old pods to the core, which judges and gives up their members as it does ours. */
+/** Presents the old pods to the core, which checks and removes their members like our own. */
 
 import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import type { Source } from '../../api/cluster/takeover.ts';

@@ -22,7 +22,7 @@ import { hasRetainedLabel } from './old-members.ts';
 import { fieldManagerOf, isDeleted, isGated, isRecovering, type Progress } from './progress.ts';
 import { reconcileAnchor, savedRecord } from './safeguards.ts';
 
-/** What each phase wants of the objects around the members. None of it needs a quorum. */
+/** The changes that each phase makes to the supporting objects. None needs a quorum. */
 
 type Changes = readonly TakeoverAction[];
 

@@ -25,7 +25,7 @@ import { isTerminalPhase, takeoverOf } from './inherited-spec.ts';
 import { isMarked, oldName, replicasAnnotation, returnPodName, takeoverMark } from './names.ts';
 import { mountOf } from './old-settings.ts';
 
-/** Where a confirmed takeover stands. All but its phase is derived anew in every pass. */
+/** The progress of a confirmed takeover. Only its phase is stored; each pass derives the rest. */
 
 /** A pod of Bitnami's chart that restarts removes its member, and adds it again within this time. */
 const rejoinMsMax = 120_000;
@@ -203,7 +203,7 @@ export function storeMismatchOf({ phase, old, source, seen, state }: Progress): 
   return seen.hashes?.voters === votersKey(state) ? seen.hashes.difference : undefined;
 }
 
-/** Says who has changed the StatefulSet against the takeover, and what undoes it. */
+/** Reports a conflicting change to the StatefulSet, its field manager, and how to undo it. */
 export function ownerConflict({
   cluster,
   source,

@@ -1,4 +1,6 @@
-/** The way out of a takeover that has lost its quorum, where no new member can be recovered from. */
+/**
+ * The recovery steps for a takeover that has lost its quorum and has no new member to recover from.
+ */
 
 import { inShell } from '../../../base/in-shell.ts';
 import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
@@ -15,7 +17,7 @@ import { hasOldPassword } from './inherited-spec.ts';
 import { oldName } from './names.ts';
 import { finishCommands } from './what-next.ts';
 
-/** Names the way at once if the quorum cannot return, and otherwise once the outage lasts. */
+/** Reports the steps at once if the quorum is permanently lost, and otherwise after a delay. */
 export function rescueReport(input: PlanInput, source: Source, soFar: EtcdClusterStatus): Report {
   const reason = needsRestore;
   // The status may have missed the last promotion, which the survivors' own list has.

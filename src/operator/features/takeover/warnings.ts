@@ -7,7 +7,7 @@ import { isMoving } from './inherited-spec.ts';
 import { isDeleted, type Progress, progressOf } from './progress.ts';
 import { adoptPatchCommand } from './what-next.ts';
 
-/** What a person should know while members move, and no step can mend. */
+/** Warnings about problems during a takeover that the operator cannot fix. */
 
 /** Enough for an autoscaler's node and an image. Kubelet needs about as long for the restarts. */
 const joinMax = { ms: 300_000, restarts: 5 };
@@ -60,7 +60,7 @@ export function failedJoin(input: PlanInput): Cause | undefined {
   );
 }
 
-/** Undefined once the takeover is on its way back, or has none. */
+/** Undefined once the takeover is being rolled back, or cannot be. */
 export function withdrawalOf({ cluster, reason, set }: Progress): Suggestion | undefined {
   if (reason === 'GivingBack' || !set || cluster.spec.bootstrap?.adopt?.giveBack) return undefined;
   const action = 'To withdraw it, give the cluster back';

@@ -59,7 +59,7 @@ export function issuanceStatusOf(managed: readonly Certificate[], name: string) 
 
 type Issuing = ReturnType<typeof issuanceStatusOf>;
 
-/** Adds that to the problem of the Secret that cert-manager issues. */
+/** Adds the Certificate's status to a problem with the Secret that cert-manager issues. */
 export function withIssuanceStatus(
   problem: TlsProblem,
   secret: TlsSecret,

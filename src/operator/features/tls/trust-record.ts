@@ -1,7 +1,7 @@
 /**
- * Which CAs a surface trusts. Secrets can be deleted, or put back from older copies, so their
- * bundles do not decide that. A record does: the status and the Secrets each hold it, and the
- * newest one counts.
+ * Records which CAs the peer or client port trusts. Secrets can be deleted or restored from older
+ * copies, so their bundles are not authoritative. The status and the Secrets each hold the record,
+ * and the newest copy wins.
  */
 import { hash, type X509Certificate } from 'node:crypto';
 import {
@@ -32,7 +32,7 @@ export function caIds(bundle: readonly X509Certificate[]): readonly string[] {
   return [...new Set(bundle.map((ca) => caId(ca)))].sort();
 }
 
-/** The annotation names CAs and not an occasion, so an older value of it starts nothing. */
+/** The annotation lists CA IDs, so reapplying an older value starts no new rotation. */
 export function caIdsToReplace({ metadata }: EtcdCluster): readonly string[] {
   const text = metadata.annotations[replaceCaAnnotation] ?? '';
   return text

@@ -15,7 +15,7 @@ import { requiredImage } from '../../core/template/data-format.ts';
 import { hasSameSettings, isUnproven } from '../../core/template/last-good.ts';
 import { isAlive, listedVoters } from '../../core/voting-status.ts';
 
-/** Decides whether a member's trouble is the fault of its new template. */
+/** Decides whether a member's failure is caused by its new template. */
 
 /** The members that have the new template. One that is down for another cause starts afresh. */
 export function changedMembers(

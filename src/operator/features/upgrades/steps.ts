@@ -22,8 +22,8 @@ import { backupOf, backupTargetOf, startWaitReason, updateOf } from './update.ts
 const subject = { kind: 'Update', cause: 'Template' } as const;
 
 /**
- * Keeps the turn from all planned work while a healthy canary is watched; an unhealthy one closes
- * the gate by itself. A cluster that lacks a voter gets it first.
+ * Blocks all planned operations while a healthy canary is observed; the gate already does so for an
+ * unhealthy one. A missing voter is added first.
  */
 export const awaitCanary: Requester = (input) => {
   const { cluster, state } = input;

@@ -6,7 +6,7 @@ import { tlsFiles } from '../../resources/tls-names.ts';
 import { readCertificates } from '../tls/certificate-text.ts';
 import { type DesiredUser, desiredAccess } from './desired-access.ts';
 
-/** What shows how the client ports are secured. */
+/** The inputs that determine whether the client ports use TLS. */
 export type ClientPorts = Pick<Observed, 'tls' | 'workloads'>;
 
 /** A merge patch of a Secret's keys: null removes one, and undefined leaves one that is unknown. */

@@ -1,4 +1,4 @@
-/** Defragmentations and compactions take minutes, so they run beside the passes, within limits. */
+/** Defragmentations and compactions take minutes, so a limited number run in the background. */
 
 import type { Action } from '../../../core/action.ts';
 import type { ObservedStoreWork } from '../../../core/observed/maintenance.ts';
@@ -15,14 +15,14 @@ const PLACES: Readonly<Record<Kind, number>> = { defragment: 8, compact: 32 };
 
 type Job = { readonly owner: StoreWork; readonly action: StoreAction; isStarted: boolean };
 
-/** What the clusters of one operator share. */
+/** The state that all clusters of one operator share. */
 export class FleetWork {
   readonly jobs = new Set<Job>();
   /** Those with a defragmentation that is held back, the earliest first. */
   readonly waiting = new Set<StoreWork>();
 }
 
-/** One cluster's part. */
+/** Runs one cluster's defragmentations and compactions. */
 export class StoreWork {
   readonly #fleet: FleetWork;
   readonly #namespace: string;

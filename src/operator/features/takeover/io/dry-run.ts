@@ -20,8 +20,8 @@ const openShiftAdvice =
   ' (on OpenShift the operator needs to create endpointslices/restricted, which its chart grants with rbac.takeover)';
 
 /**
- * Adds to a plan what the API server would refuse after its confirmation. A refusal that only
- * prevents the way back is no obstacle: the plan lists that way as dropped.
+ * Adds to a plan the writes that the API server rejects in a dry run. One that only prevents a
+ * rollback does not block the takeover: the plan lists the rollback as dropped.
  */
 export async function withRefusedWrites(
   input: StepInput,
