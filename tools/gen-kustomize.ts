@@ -56,7 +56,9 @@ const unknown = fields.filter(
     !targets.some(([, pattern]) => pattern.test(path)),
 );
 if (unknown.length > 0)
-  throw new Error(`say what these fields name: ${unknown.map(({ path }) => path).join(', ')}`);
+  throw new Error(
+    `declare which kinds these fields refer to: ${unknown.map(({ path }) => path).join(', ')}`,
+  );
 
 const nameReference = targets.map(([target, pattern]) => ({
   ...target,

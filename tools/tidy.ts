@@ -172,7 +172,7 @@ function checkEffects(path: string, text: string): string[] {
 
 function checkShape(path: string, text: string): string[] {
   const complaints: string[] = [];
-  if (vagueNames.test(path)) complaints.push(`${path}: a name that says nothing`);
+  if (vagueNames.test(path)) complaints.push(`${path}: the file name is too vague`);
   if (!/^[a-z0-9.-]+$/.test(path.split('/').at(-1) ?? '')) {
     complaints.push(`${path}: file names are kebab-case`);
   }
@@ -194,7 +194,7 @@ function checkPaths(path: string, text: string): string[] {
   const complaints: string[] = [];
   text.split('\n').forEach((line, index) => {
     const machine = /(^|[\s'"`(=:])\/(home|Users|root|work)\/[\w.-]+/.exec(line);
-    if (machine !== null) complaints.push(`${path}:${index + 1}: a path of one machine`);
+    if (machine !== null) complaints.push(`${path}:${index + 1}: a machine-specific path`);
     if (path.endsWith('.ts')) return; // The compiler follows imports.
     for (const [found] of line.matchAll(/(?:\.\.\/)+[\w-]+/g)) {
       const target = normalize(join(dirname(path), found));

@@ -8,7 +8,7 @@ export function helpText(path: readonly AnyCommand[]): string {
   const command = path.at(-1);
   const [root] = path;
   const about = command?.details ?? command?.about ?? '';
-  const options = `Use "${root?.name} options" to see what every command takes.\n`;
+  const options = `Use "${root?.name} options" to see the global flags.\n`;
   return `${about}\n\n${usageText(path)}${hasOptions(path) ? options : ''}`;
 }
 

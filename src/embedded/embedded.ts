@@ -73,7 +73,7 @@ async function startThread(options: CheckedOptions): Promise<Start> {
   });
   const started = await Promise.race([serves, ended]);
   if (started === undefined || started instanceof Error) {
-    const error = started ?? new Error('the member ended before it served');
+    const error = started ?? new Error('the member exited before it was ready');
     return { kind: 'failed', error, isPortLost };
   }
   const stop = async (): Promise<void> => {

@@ -18,7 +18,7 @@ export function checkOptions(options: unknown): CheckedOptions {
   const { dataDir, port, flags = {}, log, ...others } = setFieldsOf('options', options);
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) {
-    throw invalid(`"${unknown}" is not an option: there are dataDir, port, flags and log`);
+    throw invalid(`"${unknown}" is not an option: use dataDir, port, flags and log`);
   }
   if (log !== undefined && typeof log !== 'function') throw wrongType('log', 'a function', log);
   const { 'data-dir': dataDirFlag, ...otherFlags } = flagsOf(flags);

@@ -33,7 +33,7 @@ export async function findCluster(call: CommandContext, hint = ''): Promise<Clus
     .list<StoredObject>(resources.etcdCluster, namespace, '')
     .catch((error: unknown) => {
       if (!hasStatus(error, 404)) throw error;
-      throw new Error('this Kubernetes knows no EtcdClusters: install the operator');
+      throw new Error('this Kubernetes cluster has no EtcdCluster CRD: install the operator');
     });
   // `kubectl get -o name` puts the kind before the name.
   const name = clusterName?.replace(/^etcd[\w.-]*\//i, '');
@@ -42,7 +42,7 @@ export async function findCluster(call: CommandContext, hint = ''): Promise<Clus
   } catch (error) {
     if (name === undefined || items.some(({ metadata }) => metadata?.name === name)) throw error;
     const isMember = items.some(({ metadata }) => name.replace(/(-\d+)+$/, '') === metadata?.name);
-    const more = isMember ? '. This place takes a cluster, not a member; see --help' : hint;
+    const more = isMember ? '. This argument names a cluster, not a member; see --help' : hint;
     throw new Error(`${messageOf(error)}${more}`);
   }
 }
@@ -79,7 +79,7 @@ export async function findAwakeCluster(call: CommandContext, hint = ''): Promise
   const cluster = await findCluster(call, hint);
   if (cluster.spec.hibernate !== true) return cluster;
   throw new Error(
-    `${cluster.name} hibernates; to start it: ${kubectlCommand(call, 'etcd wake', cluster.name)}`,
+    `${cluster.name} is hibernated; to start it: ${kubectlCommand(call, 'etcd wake', cluster.name)}`,
   );
 }
 

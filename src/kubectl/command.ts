@@ -51,7 +51,9 @@ export function confirm(call: CommandContext, name: string, loss: string): void 
   output.complaint(printable(`In namespace ${namespace} of ${context}: ${loss}`));
   if (flags.isOn('yes')) return;
   if (!call.isInteractive)
-    throw new Error('nothing was changed: there is no terminal to ask on, so confirm with --yes');
+    throw new Error(
+      'nothing was changed: there is no terminal for a prompt, so confirm with --yes',
+    );
   output.complaint(`Type "${name}" to continue:`);
   if (input.line()?.trim() !== name) throw new Error('nothing was changed');
 }

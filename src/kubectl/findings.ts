@@ -37,7 +37,7 @@ const troubles: readonly (readonly [Condition['type'], Condition['status']])[] =
 /** The phases in which a takeover waits for a person. */
 const takeoverWaits: Partial<Record<Phase, string>> = {
   Planned: 'the takeover is only planned, and the old StatefulSet still runs the cluster',
-  Held: 'the takeover holds the old cluster version until you stay or go back',
+  Held: 'the takeover holds the old cluster version until you finish it or roll it back',
   GivenBack: 'the old StatefulSet runs the cluster again',
 };
 

@@ -113,7 +113,7 @@ function stalenessOf(
   return [
     {
       what: `the operator has not seen ${missed.join(', nor ')}`,
-      next: `If this stays, check that the operator runs and watches this namespace: ${command}`,
+      next: `If this persists, check that the operator runs and watches this namespace: ${command}`,
     },
   ];
 }

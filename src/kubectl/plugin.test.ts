@@ -120,7 +120,7 @@ test('a request that cannot be met names the cause and writes nothing', async ()
   for (const [line, cause, { api, plugin } = world()] of [
     ['hibernate', /several EtcdClusters; name one of main, other/, two],
     ['hibernate mian', /no EtcdCluster "mian", only main/],
-    ['restart main-1', /takes a cluster, not a member/],
+    ['restart main-1', /names a cluster, not a member/],
     ['ctl gte a', /no EtcdCluster "gte", only main. Nor is it a command/],
     ['hibernate ', /no EtcdCluster ""/],
     ['hibernate main other', /usage: kubectl etcd hibernate/],
@@ -596,7 +596,10 @@ test('status says that a held takeover waits, with its commands', async () => {
   const takeover = { ...lists, phase: 'Held', whatNext: ['# To stay:', 'kubectl patch'] };
   const { plugin, api } = world({ auth: { enabled: true } }, { takeover });
   api.refuseGet = refuse(403);
-  assert.match(await plugin('status'), /stay or go back\n +# To stay:\n +kubectl patch\n/);
+  assert.match(
+    await plugin('status'),
+    /finish it or roll it back\n +# To stay:\n +kubectl patch\n/,
+  );
 });
 
 test('status --watch shows each change of the operation and its queue once, and outlasts an outage', async () => {

@@ -25,7 +25,7 @@ export function clusterMetrics(clusters: readonly EtcdCluster[]): Promise<string
   );
   const due = gauge('backupDue', 'When the next good backup is late.');
   const expiry = gauge('certificateExpiry', 'When the certificate that is overdue first expires.');
-  const overdue = gauge('certificateOverdue', 'When a certificate should long have been renewed.');
+  const overdue = gauge('certificateOverdue', 'When the renewal of a certificate becomes overdue.');
   for (const cluster of clusters) {
     const { namespace, name } = cluster.metadata;
     const { conditions = [], monitoring } = cluster.status ?? {};

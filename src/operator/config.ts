@@ -27,7 +27,7 @@ const boolean = z.enum(['true', 'false'], 'must be true or false').transform((is
 const names = text.transform((all) => all.split(',').flatMap((name) => name.trim() || []));
 const count = text.regex(/^[1-9]\d*$/, 'must be a whole number, at least 1').transform(Number);
 const level = z.enum(['debug', 'info', 'warn', 'error'], 'must be debug, info, warn or error');
-const image = text.min(1, 'is required: which image do members run?');
+const image = text.min(1, 'is required: it names the default image of members');
 const quantity = text
   .refine((one) => one === '' || quantityValue(one) !== undefined, {
     error: ({ input }) => quantityComplaint(String(input)),
@@ -119,7 +119,7 @@ const flags = {
     'kubeconfig FILE',
     '',
     text,
-    "default: KUBECONFIG, ~/.kube/config, or the pod's own account",
+    "default: KUBECONFIG, ~/.kube/config, or the pod's service account",
   ),
   logLevel: flag('log-level LEVEL', 'info', level, 'debug, info, warn or error (default: info)'),
 };

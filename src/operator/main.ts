@@ -71,7 +71,7 @@ function loadKubeConfig(file: string): KubeConfig | string {
     return `the kubeconfig cannot be read: ${messageOf(error)}`;
   }
   if (kubeConfig.getCurrentCluster() !== null) return kubeConfig;
-  return 'no Kubernetes cluster is configured: set KUBECONFIG or run in a pod with an account';
+  return 'no Kubernetes cluster is configured: set KUBECONFIG or run in a pod with a service account';
 }
 
 class Operator {

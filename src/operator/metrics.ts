@@ -40,7 +40,7 @@ export class OperatorMetrics {
     });
     this.#actions = new Counter({
       name: 'etcd_ts_operator_actions_total',
-      help: 'Actions by kind and outcome: done, not-needed, too-early (etcd says later) or failed.',
+      help: 'Actions by kind and outcome: done, not-needed, too-early (etcd asks for a retry) or failed.',
       labelNames: ['kind', 'outcome'],
       registers,
     });
@@ -115,7 +115,7 @@ export class OperatorMetrics {
     this.#registerBackups(source);
     new Gauge({
       name: 'etcd_ts_operator_leading',
-      help: '1 while this replica is the one that acts.',
+      help: '1 while this replica is the leader.',
       registers,
       collect() {
         this.set(source.isLeading() ? 1 : 0);

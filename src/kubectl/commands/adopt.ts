@@ -26,7 +26,9 @@ export const adopt: Command = {
     await followCluster(call, await planningCluster(call), async (now) => {
       const plan = takeoverOf(now);
       if (plan === undefined)
-        return now.status.clusterID !== '' && failed(`${now.name} is a cluster of its own already`);
+        return (
+          now.status.clusterID !== '' && failed(`${now.name} is already an independent cluster`)
+        );
       for (const line of linesOf(plan)) call.output.complaint(printable(line));
       if (await hasKubeDns(call))
         call.output.complaint(

@@ -68,7 +68,7 @@ async function runClient(
   const urls = (serving.length > 0 ? serving : running).map(({ url }) => url);
   for (const { name } of only ? [] : cluster.status.members) {
     const isAsked = running.some((one) => one.name === name && urls.includes(one.url));
-    if (!isAsked) output.complaint(printable(`warning: ${name} is not ready, and is not asked`));
+    if (!isAsked) output.complaint(printable(`warning: ${name} is not ready, and is skipped`));
   }
   const endpoints = args[0] === 'snapshot' ? urls.slice(0, 1) : urls;
   const environment = Object.fromEntries(

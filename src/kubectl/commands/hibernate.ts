@@ -11,7 +11,7 @@ export const hibernate: Command = {
     const cluster = await findCluster(call);
     await requestChange(call, cluster, { spec: { hibernate: true } });
     const next = kubectlCommand(call, 'etcd wake', cluster.name);
-    const text = `${cluster.name} hibernates; to start it: ${next}`;
+    const text = `${cluster.name} is hibernated; to start it: ${next}`;
     await followCluster(call, cluster, ({ status }) => status.phase === 'Hibernated' && done(text));
   },
 };

@@ -27,7 +27,7 @@ export const moveLeader: Command = {
     if (leader === target) return printLine(call, `${name} leads already`);
     if (leader === undefined)
       throw new Error(
-        `no pod leads ${cluster.name}; see ${kubectlCommand(call, 'etcd status', cluster.name)}`,
+        `no pod is the leader of ${cluster.name}; see ${kubectlCommand(call, 'etcd status', cluster.name)}`,
       );
     const askLeader = await logIn(call, members, leader, CALL_MS);
     await askLeader(methods.Maintenance.MoveLeader, { targetID: BigInt(`0x${target.id}`) });

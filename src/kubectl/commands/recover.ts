@@ -15,7 +15,7 @@ import { done, failed, followCluster, waitFlags } from '../wait.ts';
 export const recover: Command = {
   name: 'recover',
   usage: '[CLUSTER]',
-  about: 'Goes on from the best survivor after most volumes were lost',
+  about: 'Recovers from the most up-to-date member after most volumes were lost',
   flags: [
     {
       name: 'acknowledge',
@@ -61,7 +61,7 @@ async function recoverQuorum(call: CommandContext, cluster: Cluster): Promise<vo
       quorumLoss?.phase === 'WaitingForConfirmation' &&
       quorumLoss.confirmation !== confirmation
     ) {
-      return failed('what survives has changed meanwhile: run this command again');
+      return failed('the surviving data has changed: run this command again');
     }
     const isRecovered = dataLoss?.confirmation === confirmation;
     return (

@@ -47,7 +47,7 @@ export const replaceCa: Command = {
     confirm(
       call,
       cluster.name,
-      `every certificate of the ${what} stops working for good.${effect}`,
+      `every certificate of the ${what} stops working permanently.${effect}`,
     );
     // The operator may not have seen an earlier request yet.
     const pending = caIdsToReplace(cluster).filter((id) => trustedBy(cluster).includes(id));

@@ -45,7 +45,7 @@ successor has caught up, which needs room for one more pod. One that is down lea
     confirm(
       call,
       name,
-      `${name} will leave ${cluster.name} for good, and ${volume || 'its volume'} will be ${fate}.`,
+      `${name} will leave ${cluster.name} permanently, and ${volume || 'its volume'} will be ${fate}.`,
     );
     await requestChange(call, cluster, { annotations: { [replaceAnnotation]: id } });
     await followCluster(call, cluster, (now) => {

@@ -19,7 +19,7 @@ import { chooseSource } from './restore-source.ts';
 export const restore: Command = {
   name: 'restore',
   usage: '[CLUSTER]',
-  about: 'Takes the cluster back to a backup, a time or a revision',
+  about: 'Restores the cluster to a backup, a time or a revision',
   details: `Takes the cluster back to an EtcdBackup, or to a point in the continuous backup of its
 schedule. It first prints the cluster ID, revision and time, and any other history that goes
 further. A trial restore runs before any member stops, and the old volumes are kept.`,

@@ -124,7 +124,7 @@ function logEndOf({ streams }: Observed, instance: ObservedInstance | undefined)
 
 function whyNoReport(view: MemberView | undefined, node: string | undefined): string {
   if (view?.kind === 'foreign') return view.reason;
-  if (view?.kind !== 'unreachable') return 'the operator has yet to connect to it';
+  if (view?.kind !== 'unreachable') return 'the operator has not connected to it yet';
   return `does not answer${node ? ` on node ${node}` : ''}: ${view.reason}`;
 }
 

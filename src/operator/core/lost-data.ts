@@ -44,7 +44,7 @@ export function lossOfAllData(input: PlanInput): Cause | undefined {
   const rebind = {
     object: `pv/${retained[0]?.volumeName}`,
     action:
-      'To go on with that data, create each PVC again with its name and volumeName, and free the volumes',
+      'To continue with that data, create each PVC again with its name and volumeName, and free the volumes',
     command: `kubectl patch pv ${names} -p '{"spec":{"claimRef":{"uid":null}}}'`,
   };
   return advised({ reason: needsRestore, message }, rebind, ...restores);

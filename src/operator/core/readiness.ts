@@ -121,7 +121,10 @@ function kstatusOf(
     unless('TLSReady', 'True') ??
     unless('AuthReady', 'True');
   if (cause === undefined)
-    return ['Ready', { reason: 'ClusterReady', message: 'the cluster serves as specified' }];
+    return [
+      'Ready',
+      { reason: 'ClusterReady', message: 'the cluster is serving and matches its spec' },
+    ];
   if (haltReasonOf(cluster) === 'Paused') return [undefined, cause];
   // No operation has a deadline for a full store or a missing Secret. A fence is meant to last.
   const isIdle = outcome.then === 'continue' && before?.reason === cause.reason;

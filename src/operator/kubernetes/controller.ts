@@ -101,7 +101,7 @@ export class Controller {
       queueOptions(WORKERS_MAX),
       clock,
       async (key) => ({ againAfterMs: await this.#nextTurn().then(() => this.#pass(key)) }),
-      (key, error) => log.warn('the pass failed; trying again', { cluster: key, error }),
+      (key, error) => log.warn('reconciliation failed; retrying', { cluster: key, error }),
     );
   }
 

@@ -126,7 +126,7 @@ export class LeaderElection {
       const renewed = await this.#attempt(signal, leftMs);
       waitMs = renewed ? retryMs : retryMs / 4;
       if (renewed && this.#successor !== '') {
-        this.#log.warn('gives the lease to a replica that reaches the members', {
+        this.#log.warn('yielding the lease to a replica that reaches the members', {
           successor: this.#successor,
         });
         return 'yielded';
@@ -152,7 +152,7 @@ export class LeaderElection {
       const spec = { ...lease.spec, holderIdentity: this.#successor, leaseDurationSeconds: 1 };
       await this.#client.replace(resources.lease, { ...lease, spec }, signal);
     } catch (error) {
-      this.#log.warn('could not release the lease; it will run out', { error });
+      this.#log.warn('could not release the lease; it will expire', { error });
     }
   }
 

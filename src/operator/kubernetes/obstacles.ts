@@ -73,7 +73,7 @@ function inTheWay(
     const [uid = ''] = orphansOf;
     const selector = `${labelKeys.cluster}=${name},${labelKeys.clusterUid}=${uid}`;
     const message =
-      `${listed(orphaned)} are left of an earlier EtcdCluster ${name} that was deleted without ` +
+      `${listed(orphaned)} are left over from an earlier EtcdCluster ${name} that was deleted without ` +
       'them (--cascade=orphan). Its members may still serve, so no new ones are created';
     return advised(
       { reason: 'NameInUse', message, isPassing: false },
@@ -87,7 +87,7 @@ function inTheWay(
   const message = `waiting until Kubernetes has removed ${listed(leaving)} of an earlier cluster`;
   const ifOverdue = [
     {
-      action: 'For a finalizer or a silent node that holds them',
+      action: 'To check for a finalizer or an unresponsive node that blocks them',
       command: `kubectl describe -n ${namespace} pod,pvc -l ${labelKeys.cluster}=${name}`,
     },
     {

@@ -72,7 +72,7 @@ async function stopRun(dir: string): Promise<Outcome> {
   }
   const message =
     `an "etcd-ts up" runs in ${dir}, probably process ${ownerOf(dir)}, which cannot be proved: ` +
-    'end it where it was started';
+    'stop it where it was started';
   return { exitCode: 1, message };
 }
 
@@ -102,8 +102,8 @@ async function stopLeftovers(dir: string): Promise<Outcome> {
   if (leftovers.length === 0) return { exitCode: 0, message: `nothing runs in ${dir}` };
   const pids = leftovers.map(({ pid }) => pid).join(', ');
   return haveEnded.every(Boolean)
-    ? { exitCode: 0, message: `stopped what a killed "etcd-ts up" had left: process ${pids}` }
-    : { exitCode: 1, message: `told to stop, and still there: one of process ${pids}` };
+    ? { exitCode: 0, message: `stopped the leftovers of a killed "etcd-ts up": process ${pids}` }
+    : { exitCode: 1, message: `still running after the stop signal: one of the processes ${pids}` };
 }
 
 function hasEnded(running: ProcessIdentity): Promise<boolean> {

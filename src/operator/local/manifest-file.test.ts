@@ -46,7 +46,7 @@ const refused: readonly [string, string, RegExp][] = [
     /2 EtcdClusters in it \(a, b\): choose one, as with --name a/,
   ],
   ['two of one name', `${cluster('a')}---\n${cluster('a')}`, /give each its own file/],
-  ['nothing', '---\n# nothing\n---\n', /nothing in it/],
+  ['nothing', '---\n# nothing\n---\n', /it is empty/],
   ['objects without a cluster', `${namespace}---\n${namespace}`, /no EtcdCluster among its 2/],
   ['a key that is there twice', 'spec:\n  size: 1\n  size: 3\n', /line 3: "size" is there twice/],
   ['broken YAML, with its line', 'a: 1\nb: [\n', /line 3/],

@@ -42,7 +42,7 @@ export function clusterManifest(text: string, name?: string): ClusterManifest {
   const clusters = objects.filter((object) => fieldOf(object, 'kind') === clusterKind);
   const names = clusters.map(nameOf);
   const [first] = objects;
-  if (first === undefined) throw new Error('there is nothing in it');
+  if (first === undefined) throw new Error('it is empty');
   if (clusters.length === 0) {
     // A single object goes to the parser whatever its kind, since the kind may be misspelled.
     if (objects.length === 1) return { cluster: first, others: [] };
@@ -167,6 +167,6 @@ export async function readManifest({ file, name }: UpOptions): Promise<Manifest 
 
 const fileProblems: ReadonlyMap<string, string> = new Map([
   ['ENOENT', 'there is no such file'],
-  ['EISDIR', 'it is a folder, and one file is wanted'],
+  ['EISDIR', 'it is a directory, not a file'],
   ['EACCES', 'this user may not read it'],
 ]);

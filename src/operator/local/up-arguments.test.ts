@@ -38,7 +38,7 @@ test('every argument is understood, with a space or an equals sign', () => {
 });
 
 for (const [argv, words] of [
-  [[], /which manifest/],
+  [[], /a manifest is required/],
   [['-f'], /-f needs a value/],
   [['-f', 'a', '--unknown'], /unknown argument "--unknown"/],
   [['-f', 'a', '-failover'], /unknown argument "-failover"/],

@@ -58,7 +58,7 @@ const flags: readonly Flag[] = [
 export function parseUpArguments(argv: readonly string[]): Parsed {
   const read = readOnlyFlags(flags, argv);
   if ('kind' in read) return read;
-  if (!read.isGiven('file')) return refused('which manifest? name it with -f');
+  if (!read.isGiven('file')) return refused('a manifest is required: name it with -f');
   const basePort = Number(read.text('port'));
   if (!Number.isInteger(basePort) || basePort < 1 || basePort > BASE_PORT_MAX) {
     return refused(`--port must be a number from 1 to ${BASE_PORT_MAX}`);

@@ -166,7 +166,7 @@ class Up {
     // Overwrite an earlier run's stale status before any member starts.
     this.#writeStatus('starting');
     const { file, dir } = this.#options;
-    const shown = file === '-' ? 'what standard input says' : file;
+    const shown = file === '-' ? 'the manifest from standard input' : file;
     this.#display.event(`running ${shown} with its data in ${dir}`);
     for (const remark of this.#remarks) this.#display.event(remark);
     this.#local.start();
@@ -184,12 +184,12 @@ class Up {
   #signalled(): void {
     this.#signals += 1;
     if (this.#signals === 1) {
-      this.#display.event('stopping all members; the next run finds their data');
+      this.#display.event('stopping all members; their data is kept for the next run');
       this.#stopAsked.resolve();
       return;
     }
     if (this.#signals === 2) {
-      this.#display.event('killing all members; the next run finds their data');
+      this.#display.event('killing all members; their data is kept for the next run');
     }
     this.#local.kill();
   }

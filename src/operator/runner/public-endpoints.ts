@@ -94,7 +94,7 @@ type MemberJson = Partial<Record<'id' | 'name' | 'peerURLs' | 'isLearner', unkno
 /** etcd omits an empty name and a false flag. */
 function listedOf({ id, name = '', peerURLs, isLearner }: MemberJson): ListedMember {
   if (typeof id !== 'bigint' || typeof name !== 'string' || !Array.isArray(peerURLs))
-    throw new Error('this is no member');
+    throw new Error('this is not an etcd member');
   return { id, name, peerUrls: peerURLs.map(String), isLearner: isLearner === true };
 }
 

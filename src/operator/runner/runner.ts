@@ -395,7 +395,7 @@ export class Runner {
       const why = steadyText(error);
       metrics?.action(action.kind, isTooEarly(why) ? 'too-early' : 'failed');
       if (isTooEarly(why)) {
-        log.info('etcd refuses for now', { ...fields, why });
+        log.info('etcd refused the action; it will be retried', { ...fields, why });
         return false;
       }
       if (action.kind === 'write-secret') {
@@ -486,7 +486,7 @@ export class Runner {
       pause(MARK_PAUSE_MS.failed);
       throw error;
     });
-    const message = `${mark.memberName} is silent, and gets no new connections`;
+    const message = `${mark.memberName} is unresponsive, and gets no new connections`;
     await this.#options.platform.record(this.cluster, event('Warning', 'MemberSilent', message));
   }
 

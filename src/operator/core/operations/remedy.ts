@@ -79,7 +79,7 @@ export function withRestoreOutage(input: PlanInput, stall: Cause): Cause | undef
   const how = 'remove spec.restore, and the old cluster resumes with its own data';
   const back = mayGoBack ? [withdrawalRemedy(input, how, { restore: null })] : [];
   const onward = {
-    action: 'To go on, remove the cause or change the spec. Each member needs one new volume',
+    action: 'To continue, remove the cause or change the spec. Each member needs one new volume',
     command: input.settings.advice.edit(cluster),
   };
   const isRefusal = stall.reason !== 'DeadlineExceeded' && stall.remedies === undefined;

@@ -146,12 +146,11 @@ test('pending and failed backups report their reason', () => {
     ],
     [
       told(backupOf({}), jobThat('Failed'), [killed]),
-      'Failed ContainerFailed: the container ended with 137 (OOMKilled) (it is at its destination, ' +
-        'but does not count)',
+      'Failed ContainerFailed: the container ended with 137 (OOMKilled) (it is stored, but is not counted as successful)',
     ],
     [
       told(backupOf({}), jobThat('Failed'), [ended(2, damaged)]),
-      'Failed Damaged: is DAMAGED (it is at its destination, but does not count)',
+      'Failed Damaged: is DAMAGED (it is stored, but is not counted as successful)',
     ],
     [
       told(backupOf({}), jobThat('Failed'), [ended(1, 'Error: unknown command "backup"')]),

@@ -251,7 +251,7 @@ function failed(
     return { phase, reason: 'DeadlineExceeded', message };
   }
   if (failure !== undefined) {
-    const kept = isSaved ? ' (it is at its destination, but does not count)' : '';
+    const kept = isSaved ? ' (it is stored, but is not counted as successful)' : '';
     return { phase, reason: failureReasons[failure.at], message: `${failure.message}${kept}` };
   }
   const message = end.isGood

@@ -44,13 +44,13 @@ export function examineLeader(
   const isFresh =
     last !== undefined && nowMs - last.receivedMs <= failoverBounds.silentHeartbeats * heartbeatMs;
   if (isConnected && isFresh && last.leader === memberId && last.term >= term) {
-    return { isDead: false, why: 'it says that it leads' };
+    return { isDead: false, why: 'it reports that it is the leader' };
   }
   const gone = stream && processGone(accused, stream);
   if (gone !== undefined) return { isDead: true, evidence: gone };
   const silentMs = failoverBounds.silentHeartbeats * heartbeatMs;
   const silent = survivors.filter((report) => leaderSilenceMs(report, nowMs) > silentMs);
-  if (silent.length < quorum) return { isDead: false, why: 'a quorum has heard it lately' };
+  if (silent.length < quorum) return { isDead: false, why: 'a quorum has heard from it recently' };
   const hasDenied = isConnected && isFresh && last.leader !== memberId;
   return { isDead: true, evidence: hasDenied ? 'ProcessRestarted' : 'Silent' };
 }

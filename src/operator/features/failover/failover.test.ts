@@ -132,7 +132,7 @@ for (const [because, more, evidence] of dead) {
 }
 
 const alive: readonly [string, Partial<Observed>][] = [
-  ['it says that it leads', leaderStream({})],
+  ['it reports that it is the leader', leaderStream({})],
   ['it has restarted and won a later term', leaderStream({ state: refused, term: 1 })],
   ['only our own connection broke', leaderStream({ state: broken })],
   [

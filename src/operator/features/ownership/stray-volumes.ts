@@ -132,7 +132,7 @@ function planChoice(
   }
   const unreadable = read.flatMap(([name, { kind }]) => (kind === 'unreadable' ? name : []));
   const reading = {
-    action: 'To have the others read',
+    action: 'To let the operator read the others',
     command: freeingCommand(released, found.claims),
   };
   const suggestions = [

@@ -132,7 +132,7 @@ export function cordonReport(input: PlanInput): Required<Pick<Report, 'warnings'
     ? forMember(next, {
         cause,
         problem: problemOf(next),
-        action: `If the node goes, move ${next.name} first, as ${field} would`,
+        action: `If the node will be removed, move ${next.name} first, as ${field} would`,
         command: settings.advice.annotate(cluster, replaceAnnotation, next.listed.id.toString(16)),
       })
     : [];

@@ -74,7 +74,7 @@ export function strandedOutcome(
   );
   // Many silent nodes point to the network or the control plane, which a replacement cannot mend.
   if (silent.length > 1 && 3 * silent.length >= all.length) {
-    return held(`${silent.length} of ${all.length} nodes fell silent at once`);
+    return held(`${silent.length} of ${all.length} nodes stopped responding at once`);
   }
   const dueMs = Math.min(sinceMs + replaceAfterMs, Date.UTC(9999, 0));
   return { dueMs, text: `it is replaced at ${isoSeconds(dueMs)}` };

@@ -61,7 +61,7 @@ export const rollOut: Requester = (input) => {
   const isRollback =
     cluster.status?.update?.phase === 'RolledBack' && input.requestedUpdate?.isHeld;
   const subject = { kind: isRollback ? 'Rollback' : 'Update', cause: 'Template' } as const;
-  const why = 'it is down, and the wanted template cannot open its data';
+  const why = 'it is down, and the desired template cannot open its data';
   const leaving = firstBy(exchanged, (one) => Number(one.isLearner || !isServing(one)));
   const next = nextRestart(input, subject, restart);
   return [
@@ -155,7 +155,7 @@ function nodeRemedy(input: PlanInput, member: MemberState): Suggestion | undefin
   return {
     cause: lack.cause === 'Taint' ? 'NodeTainted' : 'NodeCordoned',
     object: `node/${lack.nodeName}`,
-    action: `Move ${member.name} with kubectl etcd replace, or let its node take pods`,
+    action: `Move ${member.name} with kubectl etcd replace, or make its node schedulable`,
     command,
   };
 }

@@ -147,9 +147,13 @@ function unfinished(
     advised(fail('TakeoverRefused', why), { action, command: adoptPatchCommand(cluster, adopt) });
   const old = `StatefulSet ${source.name}`;
   if (giveBack && !set)
-    return refuse(`${old} is deleted, so a rollback is impossible`, 'To go on, remove giveBack', {
-      giveBack: null,
-    });
+    return refuse(
+      `${old} is deleted, so a rollback is impossible`,
+      'To continue, remove giveBack',
+      {
+        giveBack: null,
+      },
+    );
   if (finish && set)
     return refuse(
       `finish waits until ${old} is deleted`,
@@ -205,7 +209,7 @@ function whileMoving(input: StepInput): StepInput {
     if (view.kind !== 'reported' || !isOldName(source, view.memberName)) return view;
     const isOther = view.report.memberList?.isConfirmed && view.report.raftIndex < source.raftIndex;
     return isOther
-      ? { kind: 'foreign', memberName: view.memberName, reason: 'has founded another cluster' }
+      ? { kind: 'foreign', memberName: view.memberName, reason: 'has bootstrapped another cluster' }
       : view;
   });
   // The first new member starts with the ports as the old members have them.

@@ -256,7 +256,11 @@ function retire(progress: Progress): Move {
 
 function awaitSelector(progress: Progress): Move | undefined {
   if (progress.nowMs - progress.sinceMs >= selectorMs) return undefined;
-  return awaiting(progress, 'Verifying', 'the nodes are learning of the Services’ new endpoints');
+  return awaiting(
+    progress,
+    'Verifying',
+    'the Services’ new endpoints are propagating to the nodes',
+  );
 }
 
 /** Hands the leadership to the other side, so that it changes only once. */

@@ -60,7 +60,7 @@ function rescueSteps(
 ): readonly Suggestion[] {
   const { cluster, observed, state } = input;
   if (isRestoreAsked(input)) {
-    const action = 'To let the restore begin, which closes the way back and keeps the old volumes';
+    const action = 'To let the restore begin, which rules out a rollback and keeps the old volumes';
     const command = finishCommands(cluster, source).join(' && ');
     return [{ object: `statefulset/${source.name}`, action, command }];
   }

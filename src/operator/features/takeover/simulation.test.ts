@@ -122,7 +122,7 @@ test('a takeover without faults is never Degraded, and its status names who come
     statuses.filter(({ phase }) => phase === 'Degraded').map(({ operation }) => operation),
     [],
   );
-  assert.doesNotMatch(JSON.stringify(statuses), /has yet to connect/);
+  assert.doesNotMatch(JSON.stringify(statuses), /has not connected to it yet/);
   assert.equal(statuses[0]?.ready, '3/3');
   assert.deepEqual(
     statuses[0].members.map(({ phase, state }) => phase + state),

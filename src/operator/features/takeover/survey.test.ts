@@ -251,7 +251,7 @@ test('a parent chart gets the old address, after the warning that the way back c
   const source = { ...(surveyOf('preStop').source ?? assert.fail()), release: 'shop' };
   assert.match(
     whatNext(clusterOf({}), 'Held', source).join('\n'),
-    /way back closes.*host=\{http:..old.db.svc:2379\}.*existingSecret=main-root.*endpoints=\{old.db.svc:2379\}/s,
+    /rollback becomes impossible.*host=\{http:..old.db.svc:2379\}.*existingSecret=main-root.*endpoints=\{old.db.svc:2379\}/s,
   );
 });
 

@@ -45,7 +45,7 @@ export function whatNext(
     case 'Held':
       return [
         ...back,
-        '# To finish the takeover, continue below. The way back closes as soon as the StatefulSet is deleted, also by Helm.',
+        '# To finish the takeover, continue below. A rollback becomes impossible as soon as the StatefulSet is deleted, also by Helm.',
         ...outOfRelease(cluster, source),
         '# Then:',
         ...finish,

@@ -59,7 +59,7 @@ export class BackupController {
         const reconcile = kind === 'backup' ? reconcileBackup : reconcileSchedule;
         return { againAfterMs: await reconcile(deps, name.join('/')) };
       },
-      (key, error) => log.warn('the pass over a backup failed; trying again', { key, error }),
+      (key, error) => log.warn('reconciling a backup failed; retrying', { key, error }),
     );
   }
 

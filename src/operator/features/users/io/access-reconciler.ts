@@ -140,7 +140,7 @@ export class AccessReconciler {
       return true;
     }
     const member = ableMember(managed);
-    if (member === undefined) throw new Error('no member to ask for a change of users');
+    if (member === undefined) throw new Error('no member is available to change users');
     // These changes are harmless until the last one, so a restarted operator can repeat them.
     const first = change.do === 'enable' ? access.unprovenPasswords() : [];
     try {
