@@ -250,7 +250,7 @@ spec:
                     - rule: '!has(self.provider) || self.provider == "s3" && has(self.s3) || self.provider == "azure" &&
                         has(self.azure) || self.provider == "gcs" && has(self.gcs) || self.provider
                         == "pvc" && has(self.pvc)'
-                      message: provider must fit what is given
+                      message: provider must match the destination
                 verify:
                   type: boolean
                   description: Verify the backup with a trial restore against the hash and key count of the cluster.
@@ -279,7 +279,7 @@ spec:
                       pattern: ^[0-9]{1,6}[mhdw]$
                   x-kubernetes-validations:
                     - rule: has(self.keep) || has(self.keepWithin)
-                      message: say keep, keepWithin or both
+                      message: set keep, keepWithin or both
                 encryption:
                   type: object
                   description: "Compress and encrypt snapshots and changes to these age public keys. Default: not
@@ -871,7 +871,7 @@ spec:
                   format: int64
                 size:
                   type: string
-                  description: Its size for people, such as 2.3 MiB.
+                  description: Its human-readable size, such as 2.3 MiB.
                 sha256:
                   type: string
                   description: Its SHA-256 checksum.

@@ -302,7 +302,7 @@ spec:
                         - rule: '!has(self.provider) || self.provider == "s3" && has(self.s3) || self.provider == "azure" &&
                             has(self.azure) || self.provider == "gcs" && has(self.gcs) ||
                             self.provider == "pvc" && has(self.pvc)'
-                          message: provider must fit what is given
+                          message: provider must match the destination
                     verify:
                       type: boolean
                       description: Verify the backup with a trial restore against the hash and key count of the cluster.
@@ -331,7 +331,7 @@ spec:
                           pattern: ^[0-9]{1,6}[mhdw]$
                       x-kubernetes-validations:
                         - rule: has(self.keep) || has(self.keepWithin)
-                          message: say keep, keepWithin or both
+                          message: set keep, keepWithin or both
                     encryption:
                       type: object
                       description: "Compress and encrypt snapshots and changes to these age public keys. Default: not
@@ -934,7 +934,7 @@ spec:
                             description: The time of the last revision.
                     gaps:
                       type: array
-                      description: Stretches between those ranges.
+                      description: Gaps between those ranges.
                       items:
                         type: object
                         properties:

@@ -1914,10 +1914,10 @@ spec:
                             - rule: '!has(self.provider) || self.provider == "s3" && has(self.s3) || self.provider == "azure" &&
                                 has(self.azure) || self.provider == "gcs" && has(self.gcs) ||
                                 self.provider == "pvc" && has(self.pvc)'
-                              message: provider must fit what is given
+                              message: provider must match the destination
                         name:
                           type: string
-                          description: 'Name of a backup, as "etcd-ts backup list" has it. Default: the newest intact one.'
+                          description: 'Name of a backup, as "etcd-ts backup list" shows it. Default: the newest intact one.'
                           maxLength: 253
                           pattern: ^[A-Za-z0-9][A-Za-z0-9._-]*$
                         toRevision:
@@ -1944,7 +1944,7 @@ spec:
                           pattern: ^[0-9a-f]{1,16}$
                         history:
                           type: string
-                          description: The history to restore (--history), as "etcd-ts backup list" has it.
+                          description: The history to restore (--history), as "etcd-ts backup list" shows it.
                           maxLength: 8
                           pattern: ^[0-9a-f]{8}$
                         identitySecretRef:
@@ -2726,7 +2726,7 @@ spec:
                                 - rule: '!has(self.provider) || self.provider == "s3" && has(self.s3) || self.provider == "azure" &&
                                     has(self.azure) || self.provider == "gcs" && has(self.gcs) ||
                                     self.provider == "pvc" && has(self.pvc)'
-                                  message: provider must fit what is given
+                                  message: provider must match the destination
                             encryption:
                               type: object
                               description: "Compress and encrypt snapshots and changes to these age public keys. Default: not
@@ -2784,7 +2784,7 @@ spec:
                       message: give either restore or adopt
                 restore:
                   type: object
-                  description: "Takes this cluster back to a backup, once: the restored cluster has another ID, so
+                  description: "Restores this cluster from a backup, once: the restored cluster has another ID, so
                     this may stay in the manifest. A trial restore runs before any member stops, and
                     the old volumes are kept."
                   properties:
@@ -2984,10 +2984,10 @@ spec:
                         - rule: '!has(self.provider) || self.provider == "s3" && has(self.s3) || self.provider == "azure" &&
                             has(self.azure) || self.provider == "gcs" && has(self.gcs) ||
                             self.provider == "pvc" && has(self.pvc)'
-                          message: provider must fit what is given
+                          message: provider must match the destination
                     name:
                       type: string
-                      description: Name of a backup, as "etcd-ts backup list" has it. Required with destination, unless
+                      description: Name of a backup, as "etcd-ts backup list" shows it. Required with destination, unless
                         toRevision, toTime or latest is set.
                       maxLength: 253
                       pattern: ^[A-Za-z0-9][A-Za-z0-9._-]*$
@@ -3015,7 +3015,7 @@ spec:
                       pattern: ^[0-9a-f]{1,16}$
                     history:
                       type: string
-                      description: The history to restore (--history), as "etcd-ts backup list" has it.
+                      description: The history to restore (--history), as "etcd-ts backup list" shows it.
                       maxLength: 8
                       pattern: ^[0-9a-f]{8}$
                     identitySecretRef:
@@ -3607,7 +3607,7 @@ spec:
                       properties:
                         keepWithin:
                           type: string
-                          description: Keep the revisions of this long, such as 1h; 1m at least.
+                          description: Keep revisions for this long, such as 1h; at least 1m.
                           maxLength: 32
                           pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                         keepRevisions:
@@ -3706,7 +3706,7 @@ spec:
                   properties:
                     enabled:
                       type: boolean
-                      description: Whether there are any.
+                      description: Whether to create them.
                       default: true
                     alerts:
                       type: boolean
@@ -3788,9 +3788,9 @@ spec:
                   properties:
                     replaceAfter:
                       type: string
-                      description: "How long a member may be on a silent node, or have a volume that no node can reach,
-                        before it is replaced: 10m by default, or Never. Its claim is kept for
-                        recovery.keepDamagedVolumeFor."
+                      description: "How long a member may be on an unresponsive node, or have a volume that no node can
+                        reach, before it is replaced: 10m by default, or Never. Its claim is kept
+                        for recovery.keepDamagedVolumeFor."
                       maxLength: 32
                       pattern: ^Never$|^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                     rebalance:
@@ -3858,7 +3858,7 @@ spec:
                   properties:
                     enabled:
                       type: boolean
-                      description: Whether there is one.
+                      description: Whether to create it.
                       default: true
                     clients:
                       type: array
@@ -4054,7 +4054,7 @@ spec:
                     type: string
                 operation:
                   type: object
-                  description: The operation that has its turn; absent at rest.
+                  description: The active operation; absent when idle.
                   properties:
                     kind:
                       type: string
@@ -4074,7 +4074,7 @@ spec:
                       description: The member that joins.
                     phase:
                       type: string
-                      description: How far it is. One of Waiting, Joining, Leaving, Stopping, Starting, Verifying.
+                      description: Its phase. One of Waiting, Joining, Leaving, Stopping, Starting, Verifying.
                     startTime:
                       type: string
                       description: When it was requested.
@@ -4110,7 +4110,7 @@ spec:
                         description: The member that joins.
                       phase:
                         type: string
-                        description: How far it is. One of Waiting, Joining, Leaving, Stopping, Starting, Verifying.
+                        description: Its phase. One of Waiting, Joining, Leaving, Stopping, Starting, Verifying.
                       startTime:
                         type: string
                         description: When it was requested.
@@ -4145,7 +4145,7 @@ spec:
                         description: What the command is for, and what to check or change.
                       command:
                         type: string
-                        description: What to type. Words in capitals stand for values that only you know.
+                        description: The command to run. Words in capitals are placeholders.
                 currentReplicas:
                   type: integer
                   description: Members that have a workload, for the scale subresource.
@@ -4289,7 +4289,7 @@ spec:
                         format: date-time
                       strandedSince:
                         type: string
-                        description: Since when its node has been silent, or no ready node could reach its volume.
+                        description: Since when its node has been unresponsive, or no ready node could reach its volume.
                         format: date-time
                       startedWith:
                         type: string
@@ -4345,13 +4345,13 @@ spec:
                       description: Identifies the fields that ask for it.
                     phase:
                       type: string
-                      description: How far it is. One of Pending, BackingUp, Canary, Rolling, RolledBack.
+                      description: Its phase. One of Pending, BackingUp, Canary, Rolling, RolledBack.
                     backup:
                       type: string
                       description: Name of the backup that precedes it.
                     members:
                       type: array
-                      description: The members by which the new template is judged.
+                      description: The members that run the new template.
                       items:
                         type: object
                         properties:
@@ -4628,7 +4628,7 @@ spec:
                           format: int64
                         phase:
                           type: string
-                          description: How far the recovery is. One of WaitingForConfirmation, Recovering.
+                          description: The recovery phase. One of WaitingForConfirmation, Recovering.
                         since:
                           type: string
                           description: Since when the loss has been certain.
@@ -4679,7 +4679,7 @@ spec:
                   properties:
                     phase:
                       type: string
-                      description: How far it is. One of Planned, Joining, Retiring, Held, Finished, GivingBack, Leaving,
+                      description: Its phase. One of Planned, Joining, Retiring, Held, Finished, GivingBack, Leaving,
                         GivenBack.
                     since:
                       type: string
@@ -4719,7 +4719,7 @@ spec:
                         type: string
                     whatNext:
                       type: array
-                      description: The commands that are left to you.
+                      description: The commands for you to run next.
                       items:
                         type: string
                     anchorUID:
@@ -4783,7 +4783,7 @@ spec:
                           format: date-time
                         overdueTime:
                           type: string
-                          description: When it should long have been renewed.
+                          description: When its renewal becomes overdue.
                           format: date-time
                 placement:
                   type: object
@@ -4804,6 +4804,6 @@ spec:
                 observedGeneration: -1
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
-              message: "the name must have at most 40 characters: small letters, digits and hyphens, beginning
+              message: "the name must have at most 40 characters: lowercase letters, digits and hyphens, beginning
                 with a letter and not ending with a hyphen, because pods, services and labels are
                 named after it"

@@ -1,6 +1,6 @@
 /** A cluster's problems, the most urgent first, with the commands that fix them. */
 
-import { sentenceOf } from '../operator/api/cluster/remedies.ts';
+import { formatRemedy } from '../operator/api/cluster/remedies.ts';
 import type { Phase } from '../operator/api/cluster/takeover.ts';
 import { conditionIn } from '../operator/api/conditions.ts';
 import { type Condition, reconcileAnnotation } from '../operator/api/etcd-cluster.ts';
@@ -78,7 +78,7 @@ export function findingsOf(
   // Conditions and warnings quote each other, and the remedies.
   const isTold = (text: string): boolean =>
     findings.some(({ what }) => what.includes(text)) ||
-    (status.remedies ?? []).some((remedy) => text.includes(sentenceOf(remedy)));
+    (status.remedies ?? []).some((remedy) => text.includes(formatRemedy(remedy)));
   for (const finding of [...conditionFindings(call, cluster), ...rest])
     if (!isTold(finding.what)) findings.push(finding);
   return findings;

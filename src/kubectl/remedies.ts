@@ -1,7 +1,7 @@
 /** The operator's remedies as the plugin prints them. */
 
 import { acceptLossAnnotation, recoverAnnotation } from '../operator/api/cluster/recovery.ts';
-import { type RemedyStatus, sentenceOf } from '../operator/api/cluster/remedies.ts';
+import { formatRemedy, type RemedyStatus } from '../operator/api/cluster/remedies.ts';
 import { replaceAnnotation } from '../operator/core/operations/remedy.ts';
 import { type Cluster, connectionFlags, kubectlCommand } from './cluster.ts';
 import type { CommandContext } from './command.ts';
@@ -16,7 +16,7 @@ export function remedyFindings(call: CommandContext, cluster: Cluster): readonly
     remedies.find((first) => member !== undefined && first.member === member)?.problem ?? problem;
   return [...Map.groupBy(remedies, problemOf)].map(([what, group]) => {
     const lines = group.map((remedy) =>
-      sentenceOf({ ...remedy, command: commandOf(call, cluster, remedy) }),
+      formatRemedy({ ...remedy, command: commandOf(call, cluster, remedy) }),
     );
     return { what, next: [...new Set(lines)].join('\n') };
   });

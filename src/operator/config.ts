@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { readOnlyFlags } from '../command-line/read-flags.ts';
 import { quantityComplaint, quantityValue } from './api/quantity.ts';
-import { given } from './api/schema.ts';
+import { omitUndefined } from './api/schema.ts';
 
 /** The settings of `etcd-ts operator`; frozen once parsed. */
 export type OperatorConfig = ReturnType<typeof configOf>;
@@ -157,7 +157,7 @@ export function parseOperatorConfig(
 }
 
 function configOf({ cpu, memory, ...settings }: Settings) {
-  const defaultRequests = given({ cpu, memory }) as Readonly<Record<string, string>>;
+  const defaultRequests = omitUndefined({ cpu, memory }) as Readonly<Record<string, string>>;
   return Object.freeze({ ...settings, defaultRequests });
 }
 

@@ -252,7 +252,7 @@ spec:
                     - rule: '!has(self.provider) || self.provider == "s3" && has(self.s3) || self.provider == "azure" &&
                         has(self.azure) || self.provider == "gcs" && has(self.gcs) || self.provider
                         == "pvc" && has(self.pvc)'
-                      message: provider must fit what is given
+                      message: provider must match the destination
                 verify:
                   type: boolean
                   description: Verify the backup with a trial restore against the hash and key count of the cluster.
@@ -281,7 +281,7 @@ spec:
                       pattern: ^[0-9]{1,6}[mhdw]$
                   x-kubernetes-validations:
                     - rule: has(self.keep) || has(self.keepWithin)
-                      message: say keep, keepWithin or both
+                      message: set keep, keepWithin or both
                 encryption:
                   type: object
                   description: "Compress and encrypt snapshots and changes to these age public keys. Default: not
@@ -873,7 +873,7 @@ spec:
                   format: int64
                 size:
                   type: string
-                  description: Its size for people, such as 2.3 MiB.
+                  description: Its human-readable size, such as 2.3 MiB.
                 sha256:
                   type: string
                   description: Its SHA-256 checksum.
@@ -1270,7 +1270,7 @@ spec:
                         - rule: '!has(self.provider) || self.provider == "s3" && has(self.s3) || self.provider == "azure" &&
                             has(self.azure) || self.provider == "gcs" && has(self.gcs) ||
                             self.provider == "pvc" && has(self.pvc)'
-                          message: provider must fit what is given
+                          message: provider must match the destination
                     verify:
                       type: boolean
                       description: Verify the backup with a trial restore against the hash and key count of the cluster.
@@ -1299,7 +1299,7 @@ spec:
                           pattern: ^[0-9]{1,6}[mhdw]$
                       x-kubernetes-validations:
                         - rule: has(self.keep) || has(self.keepWithin)
-                          message: say keep, keepWithin or both
+                          message: set keep, keepWithin or both
                     encryption:
                       type: object
                       description: "Compress and encrypt snapshots and changes to these age public keys. Default: not
@@ -1902,7 +1902,7 @@ spec:
                             description: The time of the last revision.
                     gaps:
                       type: array
-                      description: Stretches between those ranges.
+                      description: Gaps between those ranges.
                       items:
                         type: object
                         properties:
@@ -3917,10 +3917,10 @@ spec:
                             - rule: '!has(self.provider) || self.provider == "s3" && has(self.s3) || self.provider == "azure" &&
                                 has(self.azure) || self.provider == "gcs" && has(self.gcs) ||
                                 self.provider == "pvc" && has(self.pvc)'
-                              message: provider must fit what is given
+                              message: provider must match the destination
                         name:
                           type: string
-                          description: 'Name of a backup, as "etcd-ts backup list" has it. Default: the newest intact one.'
+                          description: 'Name of a backup, as "etcd-ts backup list" shows it. Default: the newest intact one.'
                           maxLength: 253
                           pattern: ^[A-Za-z0-9][A-Za-z0-9._-]*$
                         toRevision:
@@ -3947,7 +3947,7 @@ spec:
                           pattern: ^[0-9a-f]{1,16}$
                         history:
                           type: string
-                          description: The history to restore (--history), as "etcd-ts backup list" has it.
+                          description: The history to restore (--history), as "etcd-ts backup list" shows it.
                           maxLength: 8
                           pattern: ^[0-9a-f]{8}$
                         identitySecretRef:
@@ -4729,7 +4729,7 @@ spec:
                                 - rule: '!has(self.provider) || self.provider == "s3" && has(self.s3) || self.provider == "azure" &&
                                     has(self.azure) || self.provider == "gcs" && has(self.gcs) ||
                                     self.provider == "pvc" && has(self.pvc)'
-                                  message: provider must fit what is given
+                                  message: provider must match the destination
                             encryption:
                               type: object
                               description: "Compress and encrypt snapshots and changes to these age public keys. Default: not
@@ -4787,7 +4787,7 @@ spec:
                       message: give either restore or adopt
                 restore:
                   type: object
-                  description: "Takes this cluster back to a backup, once: the restored cluster has another ID, so
+                  description: "Restores this cluster from a backup, once: the restored cluster has another ID, so
                     this may stay in the manifest. A trial restore runs before any member stops, and
                     the old volumes are kept."
                   properties:
@@ -4987,10 +4987,10 @@ spec:
                         - rule: '!has(self.provider) || self.provider == "s3" && has(self.s3) || self.provider == "azure" &&
                             has(self.azure) || self.provider == "gcs" && has(self.gcs) ||
                             self.provider == "pvc" && has(self.pvc)'
-                          message: provider must fit what is given
+                          message: provider must match the destination
                     name:
                       type: string
-                      description: Name of a backup, as "etcd-ts backup list" has it. Required with destination, unless
+                      description: Name of a backup, as "etcd-ts backup list" shows it. Required with destination, unless
                         toRevision, toTime or latest is set.
                       maxLength: 253
                       pattern: ^[A-Za-z0-9][A-Za-z0-9._-]*$
@@ -5018,7 +5018,7 @@ spec:
                       pattern: ^[0-9a-f]{1,16}$
                     history:
                       type: string
-                      description: The history to restore (--history), as "etcd-ts backup list" has it.
+                      description: The history to restore (--history), as "etcd-ts backup list" shows it.
                       maxLength: 8
                       pattern: ^[0-9a-f]{8}$
                     identitySecretRef:
@@ -5610,7 +5610,7 @@ spec:
                       properties:
                         keepWithin:
                           type: string
-                          description: Keep the revisions of this long, such as 1h; 1m at least.
+                          description: Keep revisions for this long, such as 1h; at least 1m.
                           maxLength: 32
                           pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                         keepRevisions:
@@ -5709,7 +5709,7 @@ spec:
                   properties:
                     enabled:
                       type: boolean
-                      description: Whether there are any.
+                      description: Whether to create them.
                       default: true
                     alerts:
                       type: boolean
@@ -5791,9 +5791,9 @@ spec:
                   properties:
                     replaceAfter:
                       type: string
-                      description: "How long a member may be on a silent node, or have a volume that no node can reach,
-                        before it is replaced: 10m by default, or Never. Its claim is kept for
-                        recovery.keepDamagedVolumeFor."
+                      description: "How long a member may be on an unresponsive node, or have a volume that no node can
+                        reach, before it is replaced: 10m by default, or Never. Its claim is kept
+                        for recovery.keepDamagedVolumeFor."
                       maxLength: 32
                       pattern: ^Never$|^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
                     rebalance:
@@ -5861,7 +5861,7 @@ spec:
                   properties:
                     enabled:
                       type: boolean
-                      description: Whether there is one.
+                      description: Whether to create it.
                       default: true
                     clients:
                       type: array
@@ -6057,7 +6057,7 @@ spec:
                     type: string
                 operation:
                   type: object
-                  description: The operation that has its turn; absent at rest.
+                  description: The active operation; absent when idle.
                   properties:
                     kind:
                       type: string
@@ -6077,7 +6077,7 @@ spec:
                       description: The member that joins.
                     phase:
                       type: string
-                      description: How far it is. One of Waiting, Joining, Leaving, Stopping, Starting, Verifying.
+                      description: Its phase. One of Waiting, Joining, Leaving, Stopping, Starting, Verifying.
                     startTime:
                       type: string
                       description: When it was requested.
@@ -6113,7 +6113,7 @@ spec:
                         description: The member that joins.
                       phase:
                         type: string
-                        description: How far it is. One of Waiting, Joining, Leaving, Stopping, Starting, Verifying.
+                        description: Its phase. One of Waiting, Joining, Leaving, Stopping, Starting, Verifying.
                       startTime:
                         type: string
                         description: When it was requested.
@@ -6148,7 +6148,7 @@ spec:
                         description: What the command is for, and what to check or change.
                       command:
                         type: string
-                        description: What to type. Words in capitals stand for values that only you know.
+                        description: The command to run. Words in capitals are placeholders.
                 currentReplicas:
                   type: integer
                   description: Members that have a workload, for the scale subresource.
@@ -6292,7 +6292,7 @@ spec:
                         format: date-time
                       strandedSince:
                         type: string
-                        description: Since when its node has been silent, or no ready node could reach its volume.
+                        description: Since when its node has been unresponsive, or no ready node could reach its volume.
                         format: date-time
                       startedWith:
                         type: string
@@ -6348,13 +6348,13 @@ spec:
                       description: Identifies the fields that ask for it.
                     phase:
                       type: string
-                      description: How far it is. One of Pending, BackingUp, Canary, Rolling, RolledBack.
+                      description: Its phase. One of Pending, BackingUp, Canary, Rolling, RolledBack.
                     backup:
                       type: string
                       description: Name of the backup that precedes it.
                     members:
                       type: array
-                      description: The members by which the new template is judged.
+                      description: The members that run the new template.
                       items:
                         type: object
                         properties:
@@ -6631,7 +6631,7 @@ spec:
                           format: int64
                         phase:
                           type: string
-                          description: How far the recovery is. One of WaitingForConfirmation, Recovering.
+                          description: The recovery phase. One of WaitingForConfirmation, Recovering.
                         since:
                           type: string
                           description: Since when the loss has been certain.
@@ -6682,7 +6682,7 @@ spec:
                   properties:
                     phase:
                       type: string
-                      description: How far it is. One of Planned, Joining, Retiring, Held, Finished, GivingBack, Leaving,
+                      description: Its phase. One of Planned, Joining, Retiring, Held, Finished, GivingBack, Leaving,
                         GivenBack.
                     since:
                       type: string
@@ -6722,7 +6722,7 @@ spec:
                         type: string
                     whatNext:
                       type: array
-                      description: The commands that are left to you.
+                      description: The commands for you to run next.
                       items:
                         type: string
                     anchorUID:
@@ -6786,7 +6786,7 @@ spec:
                           format: date-time
                         overdueTime:
                           type: string
-                          description: When it should long have been renewed.
+                          description: When its renewal becomes overdue.
                           format: date-time
                 placement:
                   type: object
@@ -6807,7 +6807,7 @@ spec:
                 observedGeneration: -1
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
-              message: "the name must have at most 40 characters: small letters, digits and hyphens, beginning
+              message: "the name must have at most 40 characters: lowercase letters, digits and hyphens, beginning
                 with a letter and not ending with a hyphen, because pods, services and labels are
                 named after it"
 ---

@@ -4,7 +4,7 @@ import type { HistoryRange } from '../../base/stream-report.ts';
 import type { BackupDestination } from '../../operator/api/backup/backup-destination.ts';
 import { readEtcdBackup } from '../../operator/api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../../operator/api/backup/etcd-backup-schedule.ts';
-import { given } from '../../operator/api/schema.ts';
+import { omitUndefined } from '../../operator/api/schema.ts';
 import type { ObservedBackups } from '../../operator/core/observed/backup.ts';
 import {
   currentHistories,
@@ -35,7 +35,11 @@ export async function chooseSource(call: CommandContext, cluster: Cluster): Prom
   const { flags, api, namespace } = call;
   const toTime = flags.isGiven('to-time') ? flags.text('to-time') : undefined;
   const toRevision = flags.isGiven('to-revision') ? flags.number('to-revision') : undefined;
-  const point = given({ toTime, toRevision, latest: flags.isOn('latest') || undefined } as const);
+  const point = omitUndefined({
+    toTime,
+    toRevision,
+    latest: flags.isOn('latest') || undefined,
+  } as const);
   const last = cluster.status.backup?.lastSuccessful;
   const hint = last ? `; the newest backup is ${last.name} of ${last.time}` : '';
   if (Object.keys(point).length + Number(flags.isGiven('backup')) !== 1) {
@@ -99,7 +103,7 @@ function fromSchedule(
   const { run, template, status } = readEtcdBackupSchedule(stored);
   const word = (name: string) =>
     flags.isGiven(name) ? flags.text(name).trim().toLowerCase() : undefined;
-  const asked = given({
+  const asked = omitUndefined({
     clusterID: word('cluster-id')?.replace(/^(0x)?0*(?=.)/, ''),
     history: word('history'),
   });
@@ -119,7 +123,7 @@ function fromSchedule(
   const { toTime, toRevision } = point;
   const reached = history && {
     ...history,
-    ...given({ revision: toRevision, time: toTime }),
+    ...omitUndefined({ revision: toRevision, time: toTime }),
     ...(toRevision !== undefined && { time: range?.fromTime ?? history.time }),
   };
   const whose = asked.history ? `history ${asked.history}` : `cluster ${clusterID}`;

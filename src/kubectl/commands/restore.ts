@@ -1,5 +1,5 @@
 import { restoreFields } from '../../operator/api/cluster/restore.ts';
-import { given } from '../../operator/api/schema.ts';
+import { omitUndefined } from '../../operator/api/schema.ts';
 import { textsOf, validate } from '../../operator/api/validate.ts';
 import { replacingPatch } from '../../operator/kubernetes-client/replacing-patch.ts';
 import { hasRestoreSettings } from '../../operator/resources/founder-restore.ts';
@@ -53,7 +53,7 @@ further. A trial restore runs before any member stops, and the old volumes are k
     const wanted = {
       ...source,
       replaces,
-      ...(secret && { identitySecretRef: given({ name: secret, key }) }),
+      ...(secret && { identitySecretRef: omitUndefined({ name: secret, key }) }),
     };
     const problems = textsOf(
       validate(restoreFields.spec.restore, wanted, 'restore').findings,

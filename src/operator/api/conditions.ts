@@ -1,6 +1,6 @@
-import { type Remedy, type Suggestion, sentenceOf } from './cluster/remedies.ts';
+import { formatRemedy, type Remedy, type Suggestion } from './cluster/remedies.ts';
 import type { Condition, EtcdClusterStatus } from './etcd-cluster.ts';
-import { standings } from './resource.ts';
+import { kstatusTypes } from './resource.ts';
 
 /** The conditions of all five resources. */
 
@@ -12,11 +12,11 @@ export type Cause = {
 };
 
 /** Adds remedies to an outcome or a condition, both as data and at the end of its message. */
-export function advised<T extends Cause>(
+export function withRemedies<T extends Cause>(
   cause: T,
   ...suggestions: readonly Suggestion[]
 ): T & Cause {
-  const message = sentences(cause.message, ...suggestions.map(sentenceOf));
+  const message = joinSentences(cause.message, ...suggestions.map(formatRemedy));
   return { ...cause, message, remedies: remediesFor(cause, ...suggestions) };
 }
 
@@ -28,12 +28,12 @@ export function remediesFor(
 }
 
 /** Joins sentences with one full stop each; the texts of other programs may end with their own. */
-export function sentences(first: string, ...more: readonly string[]): string {
+export function joinSentences(first: string, ...more: readonly string[]): string {
   return more.reduce((text, next) => `${text.replace(/\.$/, '')}. ${next}`, first);
 }
 
-/** A condition without its bookkeeping. */
-export type Verdict<Type extends string = Condition['type']> = Cause & {
+/** A condition without `observedGeneration` and `lastTransitionTime`. */
+export type BareCondition<Type extends string = Condition['type']> = Cause & {
   readonly type: Type;
   readonly status: 'True' | 'False' | 'Unknown';
 };
@@ -48,12 +48,14 @@ export function conditionIn<C extends { readonly type: string }>(
 }
 
 /** Adds the generation and the transition time, which changes only with the condition's status. */
-export function stamped<Type extends string>(
+export function stampConditions<Type extends string>(
   resource: {
     readonly metadata: { readonly generation: number };
-    readonly status: WithConditions<Verdict<string> & { readonly lastTransitionTime: string }>;
+    readonly status: WithConditions<
+      BareCondition<string> & { readonly lastTransitionTime: string }
+    >;
   },
-  { type, status, reason, message }: Verdict<Type>,
+  { type, status, reason, message }: BareCondition<Type>,
   now: string,
 ) {
   const before = conditionIn(resource.status, type);
@@ -67,32 +69,32 @@ export function isoSeconds(ms: number): string {
   return `${new Date(ms).toISOString().slice(0, 19)}Z`;
 }
 
-/** The conditions with this reason, with a message that a feature knows better. */
+/** The conditions with this reason, with a feature's more specific message. */
 export function withMessage(
   status: EtcdClusterStatus,
   reason: string,
   message: string,
   remedies?: readonly Remedy[],
-): readonly Verdict[] {
+): readonly BareCondition[] {
   return status.conditions
     .filter((one) => one.reason === reason)
     .map((one) => ({ ...one, message, remedies }));
 }
 
-export type Standing = (typeof standings)[number];
+export type KstatusType = (typeof kstatusTypes)[number];
 
 /**
- * Ready, Reconciling and Stalled with one cause. Only `standing` is true; none if it is undefined.
+ * Ready, Reconciling and Stalled with one cause. Only `kstatus` is true; none if it is undefined.
  */
-export function standingVerdicts(
-  standing: Standing | undefined,
+export function kstatusConditions(
+  kstatus: KstatusType | undefined,
   { reason, message }: Cause,
-): readonly Verdict<Standing>[] {
-  return standings.map((type) => ({
+): readonly BareCondition<KstatusType>[] {
+  return kstatusTypes.map((type) => ({
     type,
-    status: type === standing ? 'True' : 'False',
+    status: type === kstatus ? 'True' : 'False',
     reason,
-    message: type === standing || type === 'Ready' ? message : '',
+    message: type === kstatus || type === 'Ready' ? message : '',
   }));
 }
 

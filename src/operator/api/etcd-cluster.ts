@@ -7,10 +7,10 @@ import type * as z from 'zod';
 import { backupFields } from './cluster/backup.ts';
 import { deletionFields } from './cluster/deletion.ts';
 import { failoverFields } from './cluster/failover.ts';
-import { hibernationFields, needsDisks } from './cluster/hibernation.ts';
+import { hibernationFields, persistentStorageRule } from './cluster/hibernation.ts';
 import {
+  checkCompaction,
   maintenanceFields,
-  reviewCompaction,
   withCompactionOptions,
 } from './cluster/maintenance.ts';
 import { membershipFields } from './cluster/membership.ts';
@@ -30,11 +30,11 @@ import { usersFields } from './cluster/users.ts';
 import {
   ageColumn,
   commonStatus,
+  kstatusTypes,
   type ObjectMetadata,
   type Resource,
-  standings,
 } from './resource.ts';
-import { celText, checked, object, type Parsed, reported, texts, word } from './schema.ts';
+import { celText, checked, object, openEnum, type Parsed, reported, texts } from './schema.ts';
 
 /** Each adds fields to `spec` and to `status`. */
 const features = [
@@ -82,10 +82,10 @@ export const reconcileAnnotation = 'etcd-ts.dev/reconcile';
 export const clusterSpec = checked(
   object('The desired state of the cluster.', { ...fieldsOf('spec') }),
   {
-    rules: [...(imageChecks.rules ?? []), needsDisks],
+    rules: [...(imageChecks.rules ?? []), persistentStorageRule],
     review(spec, report) {
       imageChecks.review?.(spec, report);
-      reviewCompaction(spec, report);
+      checkCompaction(spec, report);
     },
   },
 ).transform((spec) => withCompactionOptions(withoutEtcdVersion(spec)));
@@ -95,7 +95,7 @@ const common = commonStatus([
   ...(['QuorumLost', 'DataLossPossible', 'BackupReady', 'Hibernated', 'Fenced'] as const),
   'MonitoringReady',
   'FaultTolerant',
-  ...standings,
+  ...kstatusTypes,
 ]);
 
 export const clusterPhases = [
@@ -105,7 +105,7 @@ export const clusterPhases = [
 
 export const clusterStatus = reported('The observed state of the cluster.', {
   observedGeneration: common.observedGeneration,
-  phase: word('A summary of the conditions.', clusterPhases).default('Creating'),
+  phase: openEnum('A summary of the conditions.', clusterPhases).default('Creating'),
   conditions: common.conditions.default([]),
   warnings: texts('What is ignored or unwise in the spec.').default([]),
   ...fieldsOf('status'),
@@ -137,7 +137,7 @@ const nameLengthMax = 40;
 const namePattern = /^[a-z]([-a-z0-9]*[a-z0-9])?$/;
 
 export const clusterNameAdvice =
-  `at most ${nameLengthMax} characters: small letters, digits and hyphens, beginning ` +
+  `at most ${nameLengthMax} characters: lowercase letters, digits and hyphens, beginning ` +
   'with a letter and not ending with a hyphen, because pods, services and labels are named after it';
 
 export function isClusterName(name: string): boolean {

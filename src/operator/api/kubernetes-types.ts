@@ -7,7 +7,7 @@ import * as z from 'zod';
 import { checked } from './schema.ts';
 import { fieldsOf, unknownFields } from './unknown-fields.ts';
 
-/** `null` is not looked into, and `[tree]` is a list. */
+/** `null` marks a value whose fields are not checked, and `[tree]` a list. */
 export type FieldTree = { readonly [field: string]: Field };
 type Field = FieldTree | readonly [FieldTree] | 'name' | null;
 

@@ -10,8 +10,8 @@ const bounds = { values: 10_000, depth: 64 };
 const trimmed = Symbol('trimmed');
 type Marked = { [trimmed]?: string; spec?: unknown };
 
-/** Why a JSON value is too large to work with, to follow its name; undefined if it is not. */
-export function oversize(value: unknown): string | undefined {
+/** Why a JSON value is too large, as a clause to follow its name; undefined if it is not. */
+export function oversizeReason(value: unknown): string | undefined {
   return (value as Marked | undefined)?.[trimmed] ?? excess(value, 1);
 }
 
@@ -51,7 +51,7 @@ export function whyTrimmed(object: KubernetesObject | undefined): string | undef
 }
 
 /** Throws for a trimmed object, so that nothing is decided from it and it is not written back. */
-export function untrimmed<T extends KubernetesObject | undefined>(object: T): T {
+export function requireUntrimmed<T extends KubernetesObject | undefined>(object: T): T {
   const why = whyTrimmed(object);
   if (why !== undefined) throw new Error(why);
   return object;

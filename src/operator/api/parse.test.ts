@@ -113,7 +113,7 @@ const refused: readonly [string, object, RegExp][] = [
     manifest({ podTemplate: { metadata: { labels: { team: 'a b' } } } }),
     /not a valid label value/,
   ],
-  ['a name with a dot', manifest({}, 'a.b'), /small letters, digits and hyphens/],
+  ['a name with a dot', manifest({}, 'a.b'), /lowercase letters, digits and hyphens/],
   ['a name that is too long', manifest({}, 'a'.repeat(41)), /at most 40 characters/],
   ['another kind', { ...manifest({}), kind: 'Other' }, /apiVersion and kind/],
   [

@@ -14,7 +14,7 @@ import {
   type Report,
   unquoted,
 } from './schema.ts';
-import { fieldsOf, isAlmost, isMap } from './unknown-fields.ts';
+import { fieldsOf, isMap, isTypoOf } from './unknown-fields.ts';
 
 const reservedKey =
   /^([a-z0-9.-]+\.)?etcd-ts\.dev\/|^app\.kubernetes\.io\/(name|instance|managed-by)$/;
@@ -84,7 +84,7 @@ function reviewAmounts(amounts: unknown, at: string, { problem, doubt }: Report)
     const text = typeof amount === 'string' || typeof amount === 'number' ? `${amount}` : '';
     if (quantityValue(text) === undefined) doubt(`${at}.${name} ${quantityComplaint(text)}`);
     if (resourceNames.includes(name) || /^hugepages-|\//.test(name)) continue;
-    const meant = resourceNames.find((one) => isAlmost(one, name)) ?? resourceNames.join(' or ');
+    const meant = resourceNames.find((one) => isTypoOf(one, name)) ?? resourceNames.join(' or ');
     doubt(`${at}.${name} is not a resource of a container: write ${meant}`);
   }
 }

@@ -1,7 +1,17 @@
 /** What the five resources have in common. */
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type * as z from 'zod';
-import { choice, integer, listBy, name, type Rule, reported, text, time, word } from './schema.ts';
+import {
+  choice,
+  integer,
+  listBy,
+  name,
+  openEnum,
+  type Rule,
+  reported,
+  text,
+  time,
+} from './schema.ts';
 
 /** Everything that a CRD is made from (crd.ts). */
 export type Resource = {
@@ -37,13 +47,13 @@ export function jobNameRule(lengthMax: number): Rule<never> {
 }
 
 /** The conditions that Helm, Flux and other users of kstatus read. */
-export const standings = ['Ready', 'Reconciling', 'Stalled'] as const;
+export const kstatusTypes = ['Ready', 'Reconciling', 'Stalled'] as const;
 
 /** The fields that every status has. */
 export function commonStatus<const T extends string>(conditionTypes: readonly T[]) {
   const observedGeneration = integer('The metadata.generation that this was computed from.');
   const condition = reported('', {
-    type: word('What the condition is about.', conditionTypes),
+    type: openEnum('What the condition is about.', conditionTypes),
     status: choice('Whether the condition holds.', ['True', 'False', 'Unknown']),
     reason: text('The cause in one CamelCase word, for programs.'),
     message: text('The cause and the remedy, for people.'),

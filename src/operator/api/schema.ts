@@ -179,7 +179,7 @@ export function list<S extends z.ZodType>(description: string, item: S, maxItems
 }
 
 /** A default that the operator applies; the API server does not store it in the object. */
-export function implicit<S extends z.ZodType>(schema: S, value: NoInfer<z.input<S>>) {
+export function operatorDefault<S extends z.ZodType>(schema: S, value: NoInfer<z.input<S>>) {
   return schema.prefault(value as never).meta({ isImplicit: true });
 }
 
@@ -189,7 +189,7 @@ export function localOnly<S extends z.ZodType>(schema: S): S {
 }
 
 /** Leaves out the fields that are undefined. */
-export function given<T extends object>(fields: T) {
+export function omitUndefined<T extends object>(fields: T) {
   const entries = Object.entries(fields).filter(([, value]) => value !== undefined);
   return Object.fromEntries(entries) as { readonly [K in keyof T]?: Exclude<T[K], undefined> };
 }
@@ -211,8 +211,8 @@ export function reported<T extends z.ZodRawShape>(description: string, shape: T)
   return z.object(shape).partial().describe(description) as unknown as z.ZodObject<T>;
 }
 
-/** A text of a status with known values. The CRD lists none, so that a release can add some. */
-export function word<const T extends string>(description: string, values: readonly T[]) {
+/** A status string with known values. The CRD has no enum, so that a release can add values. */
+export function openEnum<const T extends string>(description: string, values: readonly T[]) {
   const schema = text(`${description} One of ${values.join(', ')}.`);
   return schema as unknown as z.ZodType<T, T>;
 }

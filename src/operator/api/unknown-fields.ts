@@ -13,7 +13,10 @@ const advice: ReadonlyMap<string, string> = new Map([
     [`${at}.resources.requests.storage`, 'write spec.storageSpec.volumeSizeRequest'] as const,
   ]),
   ['spec.storagespec.size', 'write spec.storageSpec.volumeSizeRequest'],
-  ['spec.storagespec.volumesizelimit', 'spec.storageSpec.volumeSizeRequest is all there is'],
+  [
+    'spec.storagespec.volumesizelimit',
+    'spec.storageSpec.volumeSizeRequest is the only size setting',
+  ],
   ['spec.resources', 'write spec.podTemplate.spec.resources'],
   ['spec.options', ofOptions],
   ['spec.extraargs', ofOptions],
@@ -43,7 +46,7 @@ export function unknownFields(
   const unknown = fieldsOf(map).filter(([key]) => !names.includes(key));
   const remedyOf = (key: string): string => {
     const [elsewhere, ...others] = pathsOf(`.${key}`);
-    const meant = names.find((name) => isAlmost(name, key)) ?? (others.length === 0 && elsewhere);
+    const meant = names.find((name) => isTypoOf(name, key)) ?? (others.length === 0 && elsewhere);
     return meant ? `write ${meant}` : `the fields here are ${names.join(', ')}`;
   };
   const told = unknown
@@ -64,7 +67,7 @@ function complaints(path: string, value: unknown, remedy?: string): readonly str
 }
 
 /** Whether one letter is missing, extra, wrong or transposed, ignoring case. */
-export function isAlmost(right: string, written: string): boolean {
+export function isTypoOf(right: string, written: string): boolean {
   const [a, b] = [right.toLowerCase(), written.toLowerCase()];
   if (a === b) return true;
   if (a.length < 4 || Math.abs(a.length - b.length) > 1) return false;

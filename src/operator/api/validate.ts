@@ -1,6 +1,6 @@
 /** Reads a value by its schema as an API server would: prune, default, validate, apply the rules. */
 import * as z from 'zod';
-import { oversize } from './oversize.ts';
+import { oversizeReason } from './oversize.ts';
 import { type Checks, checksOf, type Parsed, type Report, type Severity } from './schema.ts';
 import { isMap, unknownFields } from './unknown-fields.ts';
 
@@ -21,7 +21,7 @@ export function validate<S extends z.ZodType>(
   written: unknown,
   at: string,
 ): Validated<Parsed<S>> {
-  const why = oversize(written);
+  const why = oversizeReason(written);
   if (why) return { value: undefined, findings: [{ severity: 'problem', text: `${at} ${why}` }] };
   const findings: Finding[] = [];
   const pruned = prune(schema, written, at, { findings, pathsOf: pathFinder(schema, at) });
@@ -40,7 +40,7 @@ export function validate<S extends z.ZodType>(
 /** Finds only the unknown fields, of a value whose lists and texts no API server has bounded. */
 export function unknownFieldsIn(schema: z.ZodType, written: unknown, at: string): string[] {
   const walk: Walk = { findings: [], pathsOf: pathFinder(schema, at), skipsChecks: true };
-  if (oversize(written) === undefined) prune(schema, written, at, walk);
+  if (oversizeReason(written) === undefined) prune(schema, written, at, walk);
   return textsOf(walk.findings, 'doubt');
 }
 

@@ -1,4 +1,4 @@
-import type { Cause, Verdict } from '../api/conditions.ts';
+import type { BareCondition, Cause } from '../api/conditions.ts';
 import { writeBlockingAlarm } from './alarms.ts';
 import { describeMemberProblems, describeUnhealthy } from './member-reason.ts';
 import { type ClusterState, hasQuorum, voters } from './state.ts';
@@ -6,7 +6,7 @@ import type { PlanInput, StepOutcome } from './step.ts';
 import { describeOutcome } from './step.ts';
 
 /** Available, Progressing and Degraded. Every other condition belongs to a feature. */
-export function conditionsOf(input: PlanInput, outcome: StepOutcome): readonly Verdict[] {
+export function conditionsOf(input: PlanInput, outcome: StepOutcome): readonly BareCondition[] {
   const { state } = input;
   const outage = outageOf(state);
   const message = `${state.leader?.name} leads ${voters(state).length} voters`;
@@ -53,7 +53,7 @@ function quorumLost({ members, tls }: ClusterState): string {
   );
 }
 
-function progressing(outcome: StepOutcome): Omit<Verdict, 'type'> {
+function progressing(outcome: StepOutcome): Omit<BareCondition, 'type'> {
   const reason = outcome.then === 'continue' ? 'ClusterStable' : outcome.reason;
   const isIdle =
     outcome.then === 'fail' || ['ClusterStable', 'Paused', 'WaitingForQuorum'].includes(reason);
@@ -64,7 +64,7 @@ function degraded(
   { cluster, state }: PlanInput,
   outcome: StepOutcome,
   outage: Cause | undefined,
-): Omit<Verdict, 'type'> {
+): Omit<BareCondition, 'type'> {
   if (!state.hasFormed && outage) return { status: 'Unknown', ...outage };
   const cause = outcome.then === 'fail' ? outcome : outage;
   if (cause !== undefined) return { status: 'True', reason: cause.reason, message: cause.message };

@@ -1,6 +1,6 @@
 /** Derives a member's liveness for all features: its state, the cause, and since when. */
 
-import { strategyByDefault } from '../api/cluster/upgrades.ts';
+import { defaultUpdateStrategy } from '../api/cluster/upgrades.ts';
 import type { MemberStatus } from '../api/etcd-cluster.ts';
 import { reconcileLimits } from './limits.ts';
 import {
@@ -83,7 +83,7 @@ function hasFailedUpdate(input: StepInput, member: Unjudged, isLed: boolean): bo
 function isSilentTooLong(input: StepInput, member: Unjudged, sinceMs: number): boolean {
   const { report, logEnd, workload, instance } = member;
   if ((report ?? logEnd ?? instance?.restoringSinceMs) !== undefined) return false;
-  const { deadlineMs } = input.cluster.spec.updateStrategy ?? strategyByDefault;
+  const { deadlineMs } = input.cluster.spec.updateStrategy ?? defaultUpdateStrategy;
   if (input.nowMs - sinceMs < Math.max(deadlineMs, reconcileLimits.downMsMin)) return false;
   return workload?.isAltered === true || isUnproven(input, member);
 }

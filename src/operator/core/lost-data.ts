@@ -1,7 +1,7 @@
 /** Detects that no member has usable data, and suggests a restore. */
 
 import type { Suggestion } from '../api/cluster/remedies.ts';
-import { advised, type Cause } from '../api/conditions.ts';
+import { type Cause, withRemedies } from '../api/conditions.ts';
 import { formedClusterId, requestedRestore } from './active-restore.ts';
 import { exitsWithoutData } from './member-health.ts';
 import { restoreSuggestions } from './restore-advice.ts';
@@ -36,7 +36,7 @@ export function lossOfAllData(input: PlanInput): Cause | undefined {
   const retained = deletedClaims.filter((one) => one.kind === 'retained');
   if (retained.length === 0) {
     const message = 'no member has usable data, and only a restore brings the cluster back';
-    return advised({ reason: needsRestore, message }, ...steps);
+    return withRemedies({ reason: needsRestore, message }, ...steps);
   }
   const pairs = retained.map(({ claimName, volumeName }) => `${claimName} on ${volumeName}`);
   const names = retained.map(({ volumeName }) => volumeName).join(' ');
@@ -47,7 +47,7 @@ export function lossOfAllData(input: PlanInput): Cause | undefined {
       'To continue with that data, create each PVC again with its name and volumeName, and free the volumes',
     command: `kubectl patch pv ${names} -p '{"spec":{"claimRef":{"uid":null}}}'`,
   };
-  return advised({ reason: needsRestore, message }, rebind, ...restores);
+  return withRemedies({ reason: needsRestore, message }, rebind, ...restores);
 }
 
 /** A pod keeps its deleted claim, and the data on it, for as long as it runs. */

@@ -8,7 +8,7 @@ import {
 import { formed, Passes, run } from '../../../test/support/operator/reconcile-rows.ts';
 import { conditionIn, isoSeconds } from '../api/conditions.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
-import { standings } from '../api/resource.ts';
+import { kstatusTypes } from '../api/resource.ts';
 import type { PasswordState } from './observed/users.ts';
 import { blockedStatus } from './status.ts';
 
@@ -42,7 +42,7 @@ const rows: readonly (readonly [string, string, ...Parameters<typeof run>])[] = 
 for (const [subject, expected, ...given] of rows) {
   test(`${subject} is ${expected || 'none of the three'}`, () => {
     const { conditions } = run(...given).status;
-    const holding = standings.filter((wanted) =>
+    const holding = kstatusTypes.filter((wanted) =>
       conditions.some(({ type, status }) => type === wanted && status === 'True'),
     );
     assert.equal(holding.join(), expected);

@@ -1,4 +1,4 @@
-import { type Cause, conditionIn, type Standing, standingVerdicts } from '../api/conditions.ts';
+import { type Cause, conditionIn, type KstatusType, kstatusConditions } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { event } from './action.ts';
 import { reconcileLimits } from './limits.ts';
@@ -28,7 +28,7 @@ export const readiness: Feature = {
     const refusal = own ?? (isRefused ? remediesOf(input, outcome) : []);
     const isUnadvised = kstatus === 'Stalled' && !soFar.remedies && refusal.length === 0;
     return {
-      conditions: standingVerdicts(kstatus, cause),
+      conditions: kstatusConditions(kstatus, cause),
       remedies: [
         ...refusal,
         ...(isUnadvised ? remediesOf(input, { ...cause, remedies: undefined }) : []),
@@ -54,9 +54,9 @@ const warnings = ['Expiring', 'RenewalFailed'];
 
 /** Only a person can end a lockout, and it may be the cause of any other stall but a lost quorum. */
 function withLockout(
-  [kstatus, cause]: [Standing | undefined, Cause],
+  [kstatus, cause]: [KstatusType | undefined, Cause],
   status: EtcdClusterStatus,
-): [Standing | undefined, Cause] {
+): [KstatusType | undefined, Cause] {
   const auth = conditionIn(status, 'AuthReady');
   if (auth?.reason !== 'OperatorRefused' || status.phase === 'QuorumLost') return [kstatus, cause];
   if (kstatus !== 'Stalled' || cause.reason === auth.reason) return ['Stalled', auth];
@@ -83,7 +83,7 @@ function kstatusOf(
   input: PlanInput,
   outcome: StepOutcome,
   status: EtcdClusterStatus,
-): [Standing | undefined, Cause] {
+): [KstatusType | undefined, Cause] {
   const { cluster, nowMs } = input;
   const { reason, message = '' } = status.update ?? {};
   if (outcome.then === 'fail') {

@@ -1,6 +1,6 @@
 /** Reports planned actions that the API server or etcd is known to refuse. */
 
-import { advised } from '../api/conditions.ts';
+import { withRemedies } from '../api/conditions.ts';
 import type { Action, PlatformAction } from './action.ts';
 import { describeAction } from './action.ts';
 import type { RefusedWrite } from './observed/admission.ts';
@@ -30,7 +30,7 @@ export function withKnownRefusals(
         command,
       };
     });
-    return advised(fail('NameTaken', message, actions), ...deletions);
+    return withRemedies(fail('NameTaken', message, actions), ...deletions);
   }
   const call = actions.find((action) => 'via' in action);
   if (call !== undefined && state.isLoginRefused) {

@@ -1,12 +1,12 @@
 import type { Remedy, Suggestion } from '../api/cluster/remedies.ts';
 import {
-  advised,
+  type BareCondition,
   type Cause,
   conditionIn,
   isoSeconds,
-  stamped,
-  standingVerdicts,
-  type Verdict,
+  kstatusConditions,
+  stampConditions,
+  withRemedies,
 } from '../api/conditions.ts';
 import {
   type ClusterPhase,
@@ -15,7 +15,7 @@ import {
   type EtcdCluster,
   type EtcdClusterStatus,
 } from '../api/etcd-cluster.ts';
-import { given } from '../api/schema.ts';
+import { omitUndefined } from '../api/schema.ts';
 import { clusterSelectorText } from '../resources/labels.ts';
 import { type Action, event } from './action.ts';
 import { formedClusterId } from './active-restore.ts';
@@ -39,7 +39,7 @@ export function computeStatus(
 ) {
   const { cluster } = input;
   const now = isoSeconds(input.nowMs);
-  const status = Object.assign(emptyStatus(cluster), given(record), {
+  const status = Object.assign(emptyStatus(cluster), omitUndefined(record), {
     phase: phaseOf(input, outcome),
   });
   const conditions = new Map<string, Condition>();
@@ -49,7 +49,7 @@ export function computeStatus(
   const add = (report: Report = {}): void => {
     for (const one of report.conditions ?? []) {
       if (one === undefined) continue;
-      conditions.set(one.type, stamped(cluster, one, now));
+      conditions.set(one.type, stampConditions(cluster, one, now));
       ofConditions.set(one.type, one.remedies ?? []);
     }
     ofReports.push(...(report.remedies ?? []));
@@ -104,15 +104,15 @@ export function blockedStatus(
 ): EtcdClusterStatus {
   const { metadata, status } = cluster;
   const hasFormed = (status?.clusterID ?? '') !== '';
-  const condition = (type: Verdict['type'], value: Verdict['status']): Condition =>
-    stamped(cluster, { type, status: value, ...obstacle }, isoSeconds(nowMs));
+  const condition = (type: BareCondition['type'], value: BareCondition['status']): Condition =>
+    stampConditions(cluster, { type, status: value, ...obstacle }, isoSeconds(nowMs));
   const { reason, lastTransitionTime = '' } = conditionIn(status, 'Progressing') ?? {};
   const waitedMs = reason === obstacle.reason ? nowMs - Date.parse(lastTransitionTime) : 0;
   const isLate = obstacle.isPassing && waitedMs >= reconcileLimits.phaseMsMax;
   const cause = isLate
-    ? { ...advised(obstacle, ...(obstacle.ifOverdue ?? [])), reason: 'DeadlineExceeded' }
+    ? { ...withRemedies(obstacle, ...(obstacle.ifOverdue ?? [])), reason: 'DeadlineExceeded' }
     : obstacle;
-  const standing = standingVerdicts(
+  const kstatus = kstatusConditions(
     obstacle.isPassing && !isLate ? 'Reconciling' : 'Stalled',
     cause,
   );
@@ -131,7 +131,7 @@ export function blockedStatus(
       ...(conditionIn(status, 'AuthReady') ? [condition('AuthReady', 'Unknown')] : []),
       // Existing backups are unaffected.
       ...(status?.conditions ?? []).filter(({ type }) => type === 'BackupReady'),
-      ...standing.map((one) => stamped(cluster, one, isoSeconds(nowMs))),
+      ...kstatus.map((one) => stampConditions(cluster, one, isoSeconds(nowMs))),
     ],
   };
 }

@@ -1,5 +1,5 @@
 import type { Remedy } from '../api/cluster/remedies.ts';
-import type { Cause, Verdict } from '../api/conditions.ts';
+import type { BareCondition, Cause } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { Action } from './action.ts';
 import { describeAction } from './action.ts';
@@ -120,7 +120,7 @@ export function pauseUntil(
   return ms > 0 ? { ...waitFor(reason, message, ms), untilMs } : undefined;
 }
 
-/** The message says what to change in the spec. For any other remedy, wrap it in `advised`. */
+/** The message says what to change in the spec. For any other remedy, wrap it in `withRemedies`. */
 export function fail(reason: string, message: string, retries?: readonly Action[]): Failure {
   return { then: 'fail', reason, message, ...(retries && { retries }) };
 }
@@ -176,7 +176,7 @@ export type Feature = {
 export type Report = {
   readonly status?: Partial<EtcdClusterStatus>;
   /** Each replaces an earlier one of its type. */
-  readonly conditions?: readonly (Verdict | undefined)[];
+  readonly conditions?: readonly (BareCondition | undefined)[];
   readonly warnings?: readonly string[];
   /** Those that no condition carries. */
   readonly remedies?: readonly Remedy[];

@@ -4,7 +4,7 @@ import type { KubeConfig, KubernetesObject } from '@kubernetes/client-node';
 import { systemClock } from '../../base/clock.ts';
 import { nameLookup } from '../../base/net/name-lookup.ts';
 import { etcdTsVersion } from '../../version.ts';
-import { trimOversize, untrimmed } from '../api/oversize.ts';
+import { requireUntrimmed, trimOversize } from '../api/oversize.ts';
 import { fieldManager } from '../resources/names.ts';
 import {
   collectionPath,
@@ -370,7 +370,7 @@ export class KubernetesClient {
     if (cluster === null) throw new Error('the kubeconfig has no current cluster');
     const url = new URL(cluster.server.replace(/\/$/, '') + call.path);
     for (const [key, value] of Object.entries(call.query ?? {})) url.searchParams.set(key, value);
-    const body = call.body === undefined ? undefined : JSON.stringify(untrimmed(call.body));
+    const body = call.body === undefined ? undefined : JSON.stringify(requireUntrimmed(call.body));
     const options: RequestOptions = { method: call.method, signal: call.signal };
     // This may run a credentials plugin from the kubeconfig, which can hang.
     await inTime(this.#kubeConfig.applyToHTTPSOptions(options), limit, callMs);

@@ -1,5 +1,5 @@
 import type { KubernetesObject, V1PersistentVolume } from '@kubernetes/client-node';
-import { untrimmed } from '../api/oversize.ts';
+import { requireUntrimmed } from '../api/oversize.ts';
 import { heapBytes } from './heap-bytes.ts';
 import { type ApiVerbs, nameOf } from './kubernetes-client.ts';
 import { type Resource, resources } from './resources.ts';
@@ -41,7 +41,7 @@ export function inNamespace(client: ObjectClient, namespace: string): Namespaced
       clusterWideReads.includes(resource)
         ? client.get(resource, at, signal)
         : within(resource, at.namespace, async () =>
-            untrimmed(await client.get(resource, at, signal)),
+            requireUntrimmed(await client.get(resource, at, signal)),
           ),
     list: (resource, asked, selector, signal, keep) =>
       resource === resources.volume
@@ -49,7 +49,7 @@ export function inNamespace(client: ObjectClient, namespace: string): Namespaced
         : within(resource, asked, () => {
             let bytes = 0;
             return client.list(resource, asked, selector, signal, (item) => {
-              const whole = untrimmed(item);
+              const whole = requireUntrimmed(item);
               const kept = keep ? keep(whole) : whole;
               bytes += heapBytes(kept);
               if (bytes <= LIST_MIB_MAX * 2 ** 20) return kept;

@@ -2,7 +2,7 @@ import type { KubernetesObject, V1Pod } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
-import { untrimmed, whyTrimmed } from '../api/oversize.ts';
+import { requireUntrimmed, whyTrimmed } from '../api/oversize.ts';
 import { parseEtcdCluster } from '../api/parse.ts';
 import { readEtcdRole } from '../api/users/etcd-role.ts';
 import { readEtcdUser } from '../api/users/etcd-user.ts';
@@ -151,7 +151,7 @@ export class ClusterCaches implements WriteCache {
   /** All objects with the cluster's label in its namespace, including an earlier cluster's. */
   objectsOf({ metadata: { namespace, name } }: EtcdCluster): ClusterObjects {
     const labelled = <T extends KubernetesObject>(resource: Resource): readonly T[] =>
-      this.#of<T>(resource).cache.ofCluster(`${namespace}/${name}`).map(untrimmed);
+      this.#of<T>(resource).cache.ofCluster(`${namespace}/${name}`).map(requireUntrimmed);
     return {
       statefulSets: labelled(resources.statefulSet),
       pods: labelled(resources.pod),
@@ -162,7 +162,7 @@ export class ClusterCaches implements WriteCache {
   }
 
   known(resource: Resource, { namespace, name }: ObjectName): KubernetesObject | undefined {
-    return untrimmed(this.#informers.get(resource)?.cache.get(namespace, name));
+    return requireUntrimmed(this.#informers.get(resource)?.cache.get(namespace, name));
   }
 
   written(resource: Resource, object: KubernetesObject): void {

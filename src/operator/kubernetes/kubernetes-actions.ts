@@ -5,7 +5,7 @@ import type {
   V1StatefulSet,
 } from '@kubernetes/client-node';
 import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
-import { given } from '../api/schema.ts';
+import { omitUndefined } from '../api/schema.ts';
 import type { Permit, PlatformAction, SaveBackup, TrialAction } from '../core/action.ts';
 import type { MemberPlan, VolumePlan } from '../core/member-plan.ts';
 import type { ForeignObject } from '../core/observed.ts';
@@ -105,7 +105,7 @@ export class KubernetesActions {
       case 'write-secret': {
         const secret = secretOf(cluster, action.secret);
         const { uid, version: resourceVersion = NO_VERSION } = action;
-        const metadata = { ...secret.metadata, ...given({ uid }), resourceVersion };
+        const metadata = { ...secret.metadata, ...omitUndefined({ uid }), resourceVersion };
         return await this.#apply(cluster, resources.secret, { ...secret, metadata });
       }
       case 'ensure-volume':
@@ -172,7 +172,7 @@ export class KubernetesActions {
   ): Promise<void> {
     const { volumeId: uid } = action;
     const known = this.#cache.known(resources.volumeClaim, name)?.metadata;
-    const version = given({ resourceVersion: known?.resourceVersion });
+    const version = omitUndefined({ resourceVersion: known?.resourceVersion });
     const patch = (metadata: object, spec?: object) =>
       this.#patch(resources.volumeClaim, name, uid, { ...version, ...metadata }, spec);
     // A retained claim is not used. Unless it expires, it loses its owner and outlives the cluster.
@@ -241,7 +241,7 @@ export class KubernetesActions {
     const { volumeClaim } = resources;
     const { resourceVersion } = this.#cache.known(volumeClaim, name)?.metadata ?? {};
     const stored = await this.#writer.mergePatch<V1PersistentVolumeClaim>(volumeClaim, name, {
-      metadata: { uid, ...given({ resourceVersion }) },
+      metadata: { uid, ...omitUndefined({ resourceVersion }) },
       spec: { volumeAttributesClassName: className },
     });
     this.#cache.written(volumeClaim, stored);
@@ -272,7 +272,7 @@ export class KubernetesActions {
     const wanted = memberStatefulSet(cluster, plan, permit ? 'RollingUpdate' : 'OnDelete');
     const metadata = {
       ...wanted.metadata,
-      ...given({ uid: permit?.uid }),
+      ...omitUndefined({ uid: permit?.uid }),
       resourceVersion: permit?.version ?? NO_VERSION,
     };
     const stored = await this.#apply(cluster, statefulSet, { ...wanted, metadata });
@@ -294,7 +294,7 @@ export class KubernetesActions {
     if (spec !== undefined && claim.spec !== undefined) {
       const { storageClassName, volumeAttributesClassName } = spec;
       delete claim.spec.volumeAttributesClassName;
-      Object.assign(claim.spec, given({ storageClassName, volumeAttributesClassName }));
+      Object.assign(claim.spec, omitUndefined({ storageClassName, volumeAttributesClassName }));
     }
     await this.#apply(cluster, resources.volumeClaim, claim);
   }
@@ -401,7 +401,10 @@ export class KubernetesActions {
     uid: string,
     resourceVersion?: string,
   ): Promise<void> {
-    const left = await this.#writer.delete(resource, name, { uid, ...given({ resourceVersion }) });
+    const left = await this.#writer.delete(resource, name, {
+      uid,
+      ...omitUndefined({ resourceVersion }),
+    });
     this.#cache.deleted(resource, name, uid, left);
   }
 

@@ -1,4 +1,4 @@
-import { advised } from '../api/conditions.ts';
+import { withRemedies } from '../api/conditions.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { Obstacle } from '../core/status.ts';
 import type { Resource } from '../kubernetes-client/resources.ts';
@@ -13,7 +13,7 @@ export function listForbidden(namespace: string, kinds: readonly string[]): Obst
   const message =
     `the operator may not list ${kinds.join(', ')} in namespace ${namespace}: ` +
     "bind the chart's role to its service account there (watchNamespaces)";
-  return advised(
+  return withRemedies(
     { reason: 'NotPermitted', message, isPassing: false },
     {
       object: `namespace/${namespace}`,
@@ -29,7 +29,7 @@ export function namespaceTooLarge(namespace: string, kinds: readonly Resource[])
   const message =
     `nothing is changed while the ${plurals.join(', ')} of namespace ${namespace} exceed its ` +
     "share of the operator's memory";
-  return advised(
+  return withRemedies(
     { reason: 'NamespaceTooLarge', message, isPassing: false },
     {
       object: `namespace/${namespace}`,
@@ -75,7 +75,7 @@ function inTheWay(
     const message =
       `${listed(orphaned)} are left over from an earlier EtcdCluster ${name} that was deleted without ` +
       'them (--cascade=orphan). Its members may still serve, so no new ones are created';
-    return advised(
+    return withRemedies(
       { reason: 'NameInUse', message, isPassing: false },
       {
         action: 'To stop them and adopt their volumes',

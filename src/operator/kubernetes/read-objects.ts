@@ -9,7 +9,7 @@ import { maybeParseRefusal } from '../../base/restore-refusal.ts';
 import { shortened } from '../../base/shortened.ts';
 import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 import { quantityValue } from '../api/quantity.ts';
-import { given } from '../api/schema.ts';
+import { omitUndefined } from '../api/schema.ts';
 import { type ReplacedVolume, readRestored } from '../core/observed/restore.ts';
 import type { KeptVolume, ObservedVolume } from '../core/observed/storage.ts';
 import type { ObservedInstance, ObservedWorkload } from '../core/observed.ts';
@@ -38,7 +38,7 @@ export function readWorkload(statefulSet: V1StatefulSet): ObservedWorkload {
     memberName: metadata?.labels?.[labelKeys.member] ?? metadata?.name ?? '',
     name: metadata?.name ?? '',
     ...(peerUrl && clientUrl && { address: { peerUrl, clientUrl } }),
-    ...given({ template: readTemplate(metadata) }),
+    ...omitUndefined({ template: readTemplate(metadata) }),
     uid: metadata?.uid ?? '',
     version: metadata?.resourceVersion,
     ordinal: Number(annotations[annotationKeys.ordinal] ?? 0),
@@ -111,7 +111,7 @@ export function readVolume(claim: V1PersistentVolumeClaim): ObservedVolume {
     bytes: bytesThere(claim),
     resizeProblem: resizeProblemOf(claim),
     attributesClassName: claim.spec?.volumeAttributesClassName ?? '',
-    ...given({ modification: modificationOf(claim) }),
+    ...omitUndefined({ modification: modificationOf(claim) }),
     ...awaitedOf(claim),
     added: claim.metadata?.annotations?.[annotationKeys.added] ?? '',
     hasGrown: claim.metadata?.annotations?.[annotationKeys.grown] === 'true',
@@ -127,7 +127,7 @@ function awaitedOf({ metadata, spec, status }: V1PersistentVolumeClaim) {
   if (status?.phase !== 'Pending' || source) return {};
   const className = isDefault ? undefined : spec?.storageClassName;
   const attributesClassName = metadata?.annotations?.[annotationKeys.attributesClass];
-  return { awaits: { className, ...given({ attributesClassName }) } };
+  return { awaits: { className, ...omitUndefined({ attributesClassName }) } };
 }
 
 function modificationOf({ spec, status }: V1PersistentVolumeClaim): string | undefined {
@@ -241,17 +241,17 @@ export function readInstance(
     name: pod.metadata?.name ?? '',
     templateHash: pod.metadata?.annotations?.[annotationKeys.templateHash] ?? '',
     revision: pod.metadata?.labels?.['controller-revision-hash'] ?? '',
-    ...given({ tls: readTls(pod) }),
+    ...omitUndefined({ tls: readTls(pod) }),
     isReady:
       pod.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') ===
       true,
     container: readContainer(pod, status?.state),
     message: status?.state?.waiting?.message ?? schedulingOf(pod)?.message ?? '',
-    ...given({ heldBy: holdingContainer(pod, container) }),
+    ...omitUndefined({ heldBy: holdingContainer(pod, container) }),
     ...(isUnstarted && { waitingSinceMs: toMs(pod.metadata?.creationTimestamp) }),
     restartCount: status?.restartCount ?? 0,
     lastOutput: refused?.refusal ?? ended?.message ?? '',
-    ...given({ restoreChoices: refused?.choices }),
+    ...omitUndefined({ restoreChoices: refused?.choices }),
     lastEnd: ended === undefined ? '' : `${ended.reason} (exit code ${ended.exitCode})`,
     ...(ended?.finishedAt && { endedMs: toMs(ended.finishedAt) }),
     ...(before && !restored && { restoringSinceMs: toMs(pod.metadata?.creationTimestamp) }),
@@ -262,8 +262,8 @@ export function readInstance(
     isBeingDeleted: pod.metadata?.deletionTimestamp !== undefined,
     endsByMs: endsByMs(pod),
     nodeName: pod.spec?.nodeName ?? '',
-    ...given({ tolerations: pod.spec?.tolerations, nodeSelector: pod.spec?.nodeSelector }),
-    ...given({ memoryLimitBytes: memoryLimitOf(own) }),
+    ...omitUndefined({ tolerations: pod.spec?.tolerations, nodeSelector: pod.spec?.nodeSelector }),
+    ...omitUndefined({ memoryLimitBytes: memoryLimitOf(own) }),
     isNodeGone,
   };
 }

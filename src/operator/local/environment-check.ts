@@ -1,4 +1,4 @@
-import { startProblem } from '../api/cluster/etcd-options.ts';
+import { startupError } from '../api/cluster/etcd-options.ts';
 import { serverFlags } from '../resources/server-flags.ts';
 import { loopbackUrls } from './loopback-addresses.ts';
 
@@ -28,6 +28,6 @@ export function environmentProblem(
     listenClientUrl: urls.clientUrl,
     listenMetricsUrl: undefined,
   });
-  const problem = startProblem(flags, env);
+  const problem = startupError(flags, env);
   return problem === undefined ? undefined : `no member would start: ${problem}`;
 }

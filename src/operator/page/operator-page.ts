@@ -8,7 +8,7 @@ import type {
 } from '../../base/page/operator-state.ts';
 import { etcdTsVersion } from '../../version.ts';
 import type { Condition, EtcdCluster } from '../api/etcd-cluster.ts';
-import { standings } from '../api/resource.ts';
+import { kstatusTypes } from '../api/resource.ts';
 import type { EndpointTable } from '../http-endpoints.ts';
 
 export type OperatorPageSource = {
@@ -90,9 +90,9 @@ const toldByTrue: readonly Condition['type'][] = ['Progressing', 'Degraded'];
 
 /** Returns the conditions that need attention, keeping the first of any duplicates. */
 function remarkable(conditions: readonly Condition[]): readonly ShownCondition[] {
-  // The standings only repeat the others.
+  // The kstatus conditions only repeat the others.
   const found = conditions
-    .filter(({ type }) => !standings.some((one) => one === type))
+    .filter(({ type }) => !kstatusTypes.some((one) => one === type))
     .filter(({ type, status }) => status === (toldByTrue.includes(type) ? 'True' : 'False'));
   const messages = found.map(({ message }) => message);
   return found

@@ -1,6 +1,6 @@
 import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
-import { given } from '../api/schema.ts';
+import { omitUndefined } from '../api/schema.ts';
 import { activeRestore } from '../core/active-restore.ts';
 import type { VolumePlan } from '../core/member-plan.ts';
 import { addedRecord } from './added-metadata.ts';
@@ -46,14 +46,14 @@ export function memberVolumeClaim(cluster: EtcdCluster, plan: VolumePlan): V1Per
         ...(added !== '' && { [annotationKeys.added]: added }),
         ...(plan.replaces !== undefined && { [annotationKeys.replaces]: plan.replaces }),
         ...(plan.storageClassName === undefined && { [annotationKeys.defaultClass]: 'true' }),
-        ...given({ [annotationKeys.attributesClass]: volumeAttributesClassName }),
+        ...omitUndefined({ [annotationKeys.attributesClass]: volumeAttributesClassName }),
       },
       ...(plan.isOwned && { ownerReferences: [ownerReference(cluster)] }),
     },
     spec: {
       accessModes: [plan.accessModes],
       ...(plan.storageClassName !== undefined && { storageClassName: plan.storageClassName }),
-      ...given({ volumeAttributesClassName }),
+      ...omitUndefined({ volumeAttributesClassName }),
       resources: { requests: { storage: plan.sizeRequest } },
     },
   };

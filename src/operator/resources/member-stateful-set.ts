@@ -1,6 +1,6 @@
 import type { V1Container, V1ObjectMeta, V1StatefulSet } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
-import { oversize } from '../api/oversize.ts';
+import { oversizeReason } from '../api/oversize.ts';
 import {
   type MemberBootstrap,
   type MemberPlan,
@@ -139,7 +139,7 @@ export function parseTemplate(text: string | undefined): MemberTemplate | undefi
   try {
     const template = JSON.parse(text ?? '') as MemberTemplate;
     const { etcdOptions, podTemplate } = template;
-    if (oversize(podTemplate) ?? oversize(etcdOptions)) return undefined;
+    if (oversizeReason(podTemplate) ?? oversizeReason(etcdOptions)) return undefined;
     return Array.isArray(etcdOptions) && podTemplate.metadata && podTemplate.spec
       ? template
       : undefined;

@@ -2,14 +2,14 @@ import type { V1Container, V1PodSecurityContext, V1PodSpec } from '@kubernetes/c
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { containerSecurity } from '../api/kubernetes-types.ts';
 import type { PodAdditions } from '../api/pod-fields.ts';
-import { given } from '../api/schema.ts';
+import { omitUndefined } from '../api/schema.ts';
 
 /** How a pod is isolated and resolves names. Backups and restores get the members' settings. */
 export function runtimeSettings(spec: EtcdCluster['spec']['podTemplate']['spec']) {
   const { runtimeClassName, hostUsers, dnsPolicy, dnsConfig } = spec;
   return {
     ...(runtimeClassName && { runtimeClassName }),
-    ...given({ hostUsers, dnsPolicy, dnsConfig }),
+    ...omitUndefined({ hostUsers, dnsPolicy, dnsConfig }),
   };
 }
 

@@ -1,6 +1,6 @@
 /** What the operator's writes to Kubernetes do in the world. A refused write throws. */
 import type { KubernetesObject } from '@kubernetes/client-node';
-import { recoveryByDefault } from '../../../src/operator/api/cluster/recovery.ts';
+import { defaultRecovery } from '../../../src/operator/api/cluster/recovery.ts';
 import { bytesOf } from '../../../src/operator/api/quantity.ts';
 import type { Permit, PlatformAction } from '../../../src/operator/core/action.ts';
 import type { MemberPlan } from '../../../src/operator/core/member-plan.ts';
@@ -148,7 +148,7 @@ function judgeDeletion(world: World, name: string, volume: Volume): void {
     isOwedRetention,
     memberId,
   } = volume;
-  const { keepDamagedVolumeMs } = world.cluster.spec.recovery ?? recoveryByDefault;
+  const { keepDamagedVolumeMs } = world.cluster.spec.recovery ?? defaultRecovery;
   if (retained && keptUntilMs > nowMs) world.accuse(`deletes the kept volume of ${name}`);
   if (isOwedRetention && memberId !== 0n && nowMs - retainedMs < keepDamagedVolumeMs) {
     world.accuse(`deletes the data of ${name} at once`);

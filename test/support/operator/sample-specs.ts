@@ -1,5 +1,5 @@
 /** Specs of all five resources, and the means to change one value at a time. */
-import { given } from '../../../src/operator/api/schema.ts';
+import { omitUndefined } from '../../../src/operator/api/schema.ts';
 
 const secret = { name: 'secret' };
 const podMetadata = { labels: { team: 'db' }, annotations: { mesh: 'off' } };
@@ -129,7 +129,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
         adopt: {
           ...{ statefulSetRef: { name: 'old' }, confirm: 'c1', giveBack: true, finish: true },
           ...{ rootPasswordSecretRef: { name: 's', key: 'k' }, clientSecretRef: { name: 's' } },
-          backup: given({ destination, encryption, serviceAccountName }),
+          backup: omitUndefined({ destination, encryption, serviceAccountName }),
         },
       },
     })),

@@ -43,7 +43,7 @@ test('a destination has one place, and its names cannot become part of an addres
   const azure = { account: 'etcd', container: 'backups' };
   assert.deepEqual(parse({ provider: 'azure', azure }).place, { kind: 'azure', ...azure });
   assert.match(problemsOf({ azure, gcs: { bucket: 'abc' } }).join(), /give one of/);
-  assert.match(problemsOf({ provider: 'gcs', azure }).join(), /provider must fit/);
+  assert.match(problemsOf({ provider: 'gcs', azure }).join(), /provider must match/);
   for (const text of ['other.example/', '../other', 'abc?x', '$(KEY)']) {
     assert.match(problemsOf({ azure: { ...azure, account: text } }).join(), /account must be/);
     assert.match(problemsOf({ azure: { ...azure, container: text } }).join(), /container must be/);

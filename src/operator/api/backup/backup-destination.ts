@@ -3,9 +3,9 @@ import {
   checked,
   choice,
   flag,
-  given,
   name,
   object,
+  omitUndefined,
   type Parsed,
   secretRef,
   text,
@@ -153,7 +153,7 @@ const destination = checked(
           '!has(self.provider)',
           ...providers.map((one) => `self.provider == "${one}" && has(self.${one})`),
         ].join(' || '),
-        message: 'provider must fit what is given',
+        message: 'provider must match the destination',
         holds: (self) => !self.provider || self[self.provider] !== undefined,
       },
     ],
@@ -173,9 +173,9 @@ export function backupDestination(description: string) {
 function placeOf(written: Parsed<typeof destination>): BackupDestination['place'] {
   const { pvc, azure, gcs, s3 = { bucket: '' }, secretRef } = written;
   if (pvc) return { kind: 'pvc', ...pvc };
-  const secret = given({ secretName: secretRef?.name });
+  const secret = omitUndefined({ secretName: secretRef?.name });
   if (azure) return { kind: 'azure', ...azure, ...secret };
   if (gcs) return { kind: 'gcs', ...gcs, ...secret };
   const { serverSideEncryption, proxy, ...bucket } = s3;
-  return { kind: 's3', ...bucket, ...secret, ...given({ serverSideEncryption, proxy }) };
+  return { kind: 's3', ...bucket, ...secret, ...omitUndefined({ serverSideEncryption, proxy }) };
 }

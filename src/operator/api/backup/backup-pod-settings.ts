@@ -1,7 +1,7 @@
 import type * as z from 'zod';
 import { kubernetesObject, kubernetesTypes } from '../kubernetes-types.ts';
 import { containerResources, podAdditionFields, podMetadata } from '../pod-fields.ts';
-import { given, type Parsed } from '../schema.ts';
+import { omitUndefined, type Parsed } from '../schema.ts';
 
 /** How a pod that saves, streams or restores runs. Fields that are not given are absent. */
 export type BackupPodSettings = Parsed<z.ZodObject<ReturnType<typeof podSettingFields>>>;
@@ -25,6 +25,8 @@ const settingNames = Object.keys(podSettingFields()) as readonly (keyof BackupPo
 
 /** Picks the settings from among other fields; undefined if none is given. */
 export function podSettingsOf(fields: BackupPodSettings): BackupPodSettings | undefined {
-  const settings = given(Object.fromEntries(settingNames.map((name) => [name, fields[name]])));
+  const settings = omitUndefined(
+    Object.fromEntries(settingNames.map((name) => [name, fields[name]])),
+  );
   return Object.keys(settings).length === 0 ? undefined : settings;
 }

@@ -32,7 +32,7 @@ const retention = checked(
     rules: [
       {
         rule: 'has(self.keep) || has(self.keepWithin)',
-        message: 'say keep, keepWithin or both',
+        message: 'set keep, keepWithin or both',
         holds: ({ keep, keepWithin }) => (keep ?? keepWithin) !== undefined,
       },
     ],
@@ -83,7 +83,7 @@ export const backupRunFields = {
   ).default(true),
   snapshotTimeout: checked(duration('Overall timeout, including scheduling and retries.'), {
     review(timeout, { problem }) {
-      if (toMs(timeout) < 1_000) problem(' must be a second at least');
+      if (toMs(timeout) < 1_000) problem(' must be at least one second');
     },
   }).default('1h'),
   retention: retention.optional(),

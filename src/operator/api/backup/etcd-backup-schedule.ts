@@ -7,9 +7,9 @@ import {
   commonStatus,
   conditionColumn,
   jobNameRule,
+  kstatusTypes,
   metadataOf,
   type Resource,
-  standings,
 } from '../resource.ts';
 import { checked, flag, integer, object, type Parsed, reported, text, time } from '../schema.ts';
 import { readSpec } from '../validate.ts';
@@ -91,10 +91,10 @@ const scheduleStatus = reported('The last backups, and what can be restored.', {
       .describe('Ranges in which every revision and time can be restored.'),
     gaps: z
       .array(reported('', { ...range, reason: text('Why changes are missing.') }))
-      .describe('Stretches between those ranges.'),
+      .describe('Gaps between those ranges.'),
     histories: storedHistories.exactOptional(),
   }).exactOptional(),
-  ...commonStatus([...standings, 'Streaming']),
+  ...commonStatus([...kstatusTypes, 'Streaming']),
 });
 
 export function readEtcdBackupSchedule(stored: KubernetesObject) {

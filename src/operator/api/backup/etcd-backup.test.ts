@@ -25,7 +25,7 @@ test('errors that the schema cannot catch are reported as problems', () => {
   const spec = { clusterRef: 'main', destination, snapshotTimeout: '10ms' };
   const labels = { [scheduleLabel]: 'nightly' };
   const backup = readEtcdBackup({ metadata: { ...metadata, labels }, ...{ spec } });
-  assert.deepEqual(backup.problems, ['spec.snapshotTimeout must be a second at least']);
+  assert.deepEqual(backup.problems, ['spec.snapshotTimeout must be at least one second']);
   assert.equal(backup.schedule, 'nightly');
 });
 

@@ -6,20 +6,20 @@ import {
   commonStatus,
   conditionColumn,
   jobNameRule,
+  kstatusTypes,
   metadataOf,
   type Resource,
-  standings,
 } from '../resource.ts';
 import {
   checked,
   flag,
   integer,
   object,
+  openEnum,
   type Parsed,
   reported,
   text,
   time,
-  word,
 } from '../schema.ts';
 import { readSpec } from '../validate.ts';
 import { backupRunFields, backupRunOf, placeholderRun } from './backup-run.ts';
@@ -37,7 +37,7 @@ export type EtcdBackupStatus = Parsed<typeof backupStatus>;
 export type BackupPhase = EtcdBackupStatus['phase'];
 export type BackupCondition = EtcdBackupStatus['conditions'][number];
 /** Set once the backup is stored, even if verification fails later. */
-export type BackupFigures = Pick<EtcdBackupStatus, keyof typeof figures>;
+export type BackupDetails = Pick<EtcdBackupStatus, keyof typeof figures>;
 
 const backupSpec = checked(
   object('What to back up, and where to.', { clusterRef, ...backupRunFields }),
@@ -54,7 +54,7 @@ const figures = {
   revision: integer('The revision that it holds.').exactOptional(),
   keys: integer('How many keys it holds.').exactOptional(),
   sizeBytes: integer('Its size in bytes.').exactOptional(),
-  size: text('Its size for people, such as 2.3 MiB.').exactOptional(),
+  size: text('Its human-readable size, such as 2.3 MiB.').exactOptional(),
   sha256: text('Its SHA-256 checksum.').exactOptional(),
   etcdVersion: text('The etcd version of the member that it was taken from.').exactOptional(),
   savedTime: time('When it was saved.').exactOptional(),
@@ -65,7 +65,7 @@ const figures = {
 };
 
 const backupStatus = reported('The progress and the result. Fields are absent while unknown.', {
-  phase: word('Completed means restorable, and verified if that was requested.', [
+  phase: openEnum('Completed means restorable, and verified if that was requested.', [
     'Pending',
     'Running',
     'Completed',
@@ -74,7 +74,7 @@ const backupStatus = reported('The progress and the result. Fields are absent wh
   startTime: time('When the Job was created.').exactOptional(),
   completionTime: time('When the Job ended.').exactOptional(),
   ...figures,
-  ...commonStatus(['Complete', 'Pruned', ...standings]),
+  ...commonStatus(['Complete', 'Pruned', ...kstatusTypes]),
 });
 
 export function readEtcdBackup(stored: KubernetesObject) {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { flagTable } from '../../../etcd/config/flag-table.ts';
 import { readArguments } from '../../../etcd/config/flags.ts';
-import { isDestructive, optionComplaint, optionValue, refusedFlags } from './etcd-options.ts';
+import { isDestructive, optionError, optionValue, refusedFlags } from './etcd-options.ts';
 
 const owned = refusedFlags[0]?.names ?? [];
 
@@ -19,31 +19,31 @@ test('tuning options are accepted', () => {
     '--pre-vote=false',
     '--log-level=debug',
   ]) {
-    assert.equal(optionComplaint(option), undefined, option);
+    assert.equal(optionError(option), undefined, option);
   }
 });
 
 test("the operator's own flags are refused under every name that the server takes", () => {
   for (const name of owned) {
     for (const option of [`--${name}=x`, `--experimental-${name}=x`, `-${name}=x`, `--${name} x`]) {
-      assert.notEqual(optionComplaint(option), undefined, option);
+      assert.notEqual(optionError(option), undefined, option);
     }
   }
   for (const { name, kind, group } of flagTable) {
     const isOwned = kind === 'urls' || group === 'Unsafe feature';
     if (isOwned) assert.ok(owned.includes(name), name);
   }
-  assert.match(optionComplaint('--experimental-force-new-cluster=true') ?? '', /belongs to the/);
+  assert.match(optionError('--experimental-force-new-cluster=true') ?? '', /belongs to the/);
 });
 
 test('an ineffective option is refused with the reason, unless it is off', () => {
   for (const option of ['--auto-tls', '--client-cert-auth=true', '--trusted-ca-file=/ca.crt']) {
-    assert.match(optionComplaint(option) ?? '', /has no effect here: spec\.tls/);
+    assert.match(optionError(option) ?? '', /has no effect here: spec\.tls/);
   }
   for (const option of ['--auto-tls=false', '--cert-file=', '--client-cert-auth=0']) {
-    assert.equal(optionComplaint(option), undefined, option);
+    assert.equal(optionError(option), undefined, option);
   }
-  assert.notEqual(optionComplaint('--cert-file=/a=false'), undefined);
+  assert.notEqual(optionError('--cert-file=/a=false'), undefined);
 });
 
 test('an option that prevents startup is refused with the error of the server', () => {
@@ -55,7 +55,7 @@ test('an option that prevents startup is refused with the error of the server', 
     '--name=a\nb': /not of the form --flag=value/,
   };
   for (const [option, reason] of Object.entries(reasons)) {
-    assert.match(optionComplaint(option) ?? '', reason, option);
+    assert.match(optionError(option) ?? '', reason, option);
   }
 });
 

@@ -39,12 +39,12 @@ export const refusedFlags: readonly RefusedFlags[] = [
 ];
 
 /** Flags that need a value; without one they would consume the operator's next argument. */
-export const valuedFlags: readonly string[] = flagTable
+export const flagsWithValue: readonly string[] = flagTable
   .filter(({ kind }) => kind !== 'bool')
   .map(({ name }) => name);
 
 /** Many flags had this prefix up to etcd 3.6, and the server accepts it on any flag. */
-export const oldPrefix = 'experimental-';
+export const experimentalPrefix = 'experimental-';
 
 const form = /^--[a-z][a-z0-9-]*(=.*)?$/;
 const off = /^[^=]*=(0|f|F|false|False|FALSE)?$/;
@@ -55,7 +55,7 @@ const notDefined = 'flag provided but not defined';
 export const optionPatterns = Object.freeze({ form, off });
 
 /** Returns what is wrong with an option, as a clause; undefined if it is valid. */
-export function optionComplaint(option: string): string | undefined {
+export function optionError(option: string): string | undefined {
   if (!form.test(option)) return `${JSON.stringify(option)} is not of the form --flag=value`;
   const [given = ''] = option.slice(2).split('=', 1);
   const name = currentName(given);
@@ -70,13 +70,13 @@ export function optionComplaint(option: string): string | undefined {
 }
 
 /** Returns why individually valid options conflict; undefined if they do not. */
-export function togetherComplaint(options: readonly string[]): string | undefined {
-  if (options.some((option) => optionComplaint(option) !== undefined)) return undefined;
-  return startProblem(options, {});
+export function optionConflict(options: readonly string[]): string | undefined {
+  if (options.some((option) => optionError(option) !== undefined)) return undefined;
+  return startupError(options, {});
 }
 
 /** Returns the error that the server would give for these arguments and variables. */
-export function startProblem(
+export function startupError(
   args: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
 ): string | undefined {

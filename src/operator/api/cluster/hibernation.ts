@@ -20,7 +20,7 @@ type Stoppable = {
   readonly fencedMembers?: readonly string[];
 };
 
-export const needsDisks: Rule<Stoppable> = {
+export const persistentStorageRule: Rule<Stoppable> = {
   rule:
     "self.storageSpec.medium != 'Memory' || (!(has(self.hibernate) && self.hibernate) && " +
     '(!has(self.fencedMembers) || size(self.fencedMembers) == 0))',

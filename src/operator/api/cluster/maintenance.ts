@@ -67,7 +67,7 @@ const window = checked(
         );
       }
       if (toMs(duration) < 60_000)
-        doubt('.duration must be a minute at least, or it may be missed');
+        doubt('.duration must be at least one minute, or it may be missed');
     },
   },
 );
@@ -117,7 +117,7 @@ const compactionFields = object(
     'then no longer ask for. A change restarts the members one at a time. Default: only clients ' +
     'compact, as kube-apiserver does.',
   {
-    keepWithin: duration('Keep the revisions of this long, such as 1h; 1m at least.').optional(),
+    keepWithin: duration('Keep revisions for this long, such as 1h; at least 1m.').optional(),
     keepRevisions: integer('Instead, keep this many revisions.', { minimum: 1 }).optional(),
   },
 );
@@ -137,7 +137,7 @@ const compaction = checked(compactionFields, {
     },
   ],
   review(policy, { doubt }) {
-    if (isTooShort(policy)) doubt('.keepWithin must be a minute at least');
+    if (isTooShort(policy)) doubt('.keepWithin must be at least one minute');
   },
 }).transform((policy) => (isTooShort(policy) ? undefined : policy));
 
@@ -187,7 +187,7 @@ export function changedOptions(before: readonly string[], after: readonly string
   return others(before) === others(after) ? 'compaction settings' : 'etcdOptions';
 }
 
-export function reviewCompaction(spec: Compacting, { note }: Report): void {
+export function checkCompaction(spec: Compacting, { note }: Report): void {
   const own = optionValue(spec.etcdOptions, 'auto-compaction-retention');
   if (own === undefined || spec.maintenance?.compaction === undefined) return;
   note('.maintenance.compaction overrides --auto-compaction-retention: remove it from etcdOptions');

@@ -1,4 +1,4 @@
-import { flag, integer, listBy, reported, text, texts, time, word } from '../schema.ts';
+import { flag, integer, listBy, openEnum, reported, text, texts, time } from '../schema.ts';
 
 /** etcd recommends at most seven voters; more than nine is a typing error. */
 const sizeMax = 9;
@@ -6,12 +6,12 @@ const sizeMax = 9;
 const member = reported('', {
   name: text('Name of the member.'),
   id: text('Member ID in hexadecimal; empty until etcd has assigned one.'),
-  phase: word(
+  phase: openEnum(
     'Pending: no process yet. Joining: has not reported yet. Replacing: its volume is lost. ' +
       'Removing: no longer in the member list.',
     ['Pending', 'Joining', 'Learner', 'Ready', 'Unhealthy', 'Replacing', 'Removing'],
   ),
-  role: word('Its role in Raft.', ['leader', 'follower', 'learner', 'unknown']),
+  role: openEnum('Its role in Raft.', ['leader', 'follower', 'learner', 'unknown']),
   version: text('The version that it reports.'),
   isHealthy: flag('Whether it is healthy.'),
   isLearner: flag('Whether it is a learner, which does not vote.'),
@@ -31,19 +31,19 @@ const member = reported('', {
   node: text('The node that its pod runs on.'),
   zone: text('The zone of that node; absent if it has none or cannot be read.').exactOptional(),
   reason: text('Why it is not Ready; empty when it is.'),
-  state: word(
+  state: openEnum(
     'Unready: it answers. Unseen: it may serve, but does not answer the operator. Down: it will ' +
       'not start by itself. Lost: its data is gone.',
     ['Healthy', 'Unready', 'Unseen', 'Starting', 'Down', 'Lost'],
   ).optional(),
-  cause: word('What keeps it from being healthy, if that is known.', [
+  cause: openEnum('What keeps it from being healthy, if that is known.', [
     ...(['Node', 'Volume', 'Data', 'Crash', 'Hang', 'Memory', 'Image'] as const),
     ...(['Admission', 'Scheduling', 'Pod', 'Network'] as const),
   ]).optional(),
   since: time('Since when it has been in that state. A crash loop counts as one.').optional(),
   lastTransitionTime: time('When its phase last changed.'),
   strandedSince: time(
-    'Since when its node has been silent, or no ready node could reach its volume.',
+    'Since when its node has been unresponsive, or no ready node could reach its volume.',
   ).exactOptional(),
   startedWith: text('When its process started, and with how many bytes of memory.').exactOptional(),
   defragmentedTime: time('When the operator last defragmented it.').exactOptional(),

@@ -3,9 +3,9 @@ import {
   choice,
   duration,
   flag,
-  implicit,
   list,
   object,
+  operatorDefault,
   type Parsed,
   reported,
   text,
@@ -27,11 +27,11 @@ export const alertNames = [
 export type AlertName = (typeof alertNames)[number];
 
 const monitoring = object('PodMonitors, alert rules and a Grafana dashboard for this cluster.', {
-  enabled: flag('Whether there are any.').default(true),
-  alerts: implicit(flag('Whether there is a PrometheusRule.'), true),
-  dashboard: implicit(flag("Whether there is a ConfigMap for Grafana's sidecar."), true),
+  enabled: flag('Whether to create them.').default(true),
+  alerts: operatorDefault(flag('Whether there is a PrometheusRule.'), true),
+  dashboard: operatorDefault(flag("Whether there is a ConfigMap for Grafana's sidecar."), true),
   // The alerts' five-minute rates need several samples.
-  interval: implicit(
+  interval: operatorDefault(
     text('The scrape interval, from 1s to 1m.', {
       pattern: /^(([1-9]|[1-5][0-9]|60)s|1m)$/,
       expected: 'whole seconds from 1s to 60s, or 1m',
@@ -40,12 +40,12 @@ const monitoring = object('PodMonitors, alert rules and a Grafana dashboard for 
   ),
   ...metadataFields(' to these objects, such as those that Prometheus selects by', ' to them'),
   disabledAlerts: list('Alerts to leave out.', choice('', alertNames), 64).exactOptional(),
-  backupMaxAge: implicit(
+  backupMaxAge: operatorDefault(
     duration('The age at which the last backup of a cluster with a schedule is late.'),
     '26h',
   ),
   // Prometheus expands templates in annotations, so braces are refused.
-  runbookUrl: implicit(
+  runbookUrl: operatorDefault(
     text('The page that alerts link to, with their name in lower case as the anchor.', {
       maxLength: 512,
       pattern: /^https?:\/\/[!$-z~]+$/,
@@ -66,7 +66,7 @@ export const monitoringFields = {
       certificate: reported('The certificate in use that is overdue first.', {
         secret: text('Its Secret.'),
         expiryTime: time('When it expires.'),
-        overdueTime: time('When it should long have been renewed.'),
+        overdueTime: time('When its renewal becomes overdue.'),
       }).exactOptional(),
     }).optional(),
   },

@@ -44,7 +44,7 @@ function peers(description: string) {
 const networkPolicy = object(
   'A NetworkPolicy that admits only members, backup pods, the operator and those listed here.',
   {
-    enabled: flag('Whether there is one.').default(true),
+    enabled: flag('Whether to create it.').default(true),
     clients: peers("Sources for port 2379, as in a policy's from. Default: this namespace's pods."),
     metrics: peers('Sources for port 2381. Default: Prometheus with spec.monitoring, else none.'),
   },

@@ -1,10 +1,10 @@
-/** The record of what is being done to a cluster's members. core/operations/ acts on it. */
+/** The status of the operations on a cluster's members. core/operations/ acts on it. */
 import * as z from 'zod';
-import { type Parsed, reported, text, time, word } from '../schema.ts';
+import { openEnum, type Parsed, reported, text, time } from '../schema.ts';
 
 const operation = (description: string) =>
   reported(description, {
-    kind: word('What is done.', [
+    kind: openEnum('What is done.', [
       ...(['Hibernate', 'Restore', 'Bootstrap', 'Recover', 'Fence', 'Repair', 'Rebuild'] as const),
       ...(['Takeover', 'Rollback', 'Replace', 'Scale', 'Update', 'Move', 'Defragment'] as const),
     ]),
@@ -12,7 +12,7 @@ const operation = (description: string) =>
     member: text('The member that it is about, if there is one.').optional(),
     memberID: text('The ID of that member, in hexadecimal.').optional(),
     successor: text('The member that joins.').optional(),
-    phase: word('How far it is.', [
+    phase: openEnum('Its phase.', [
       'Waiting',
       'Joining',
       'Leaving',
@@ -34,7 +34,7 @@ export type OperationPhase = Operation['phase'];
 export const operationFields = {
   spec: {},
   status: {
-    operation: operation('The operation that has its turn; absent at rest.').optional(),
+    operation: operation('The active operation; absent when idle.').optional(),
     queuedOperations: z
       .array(operation(''))
       .describe('The operations that wait behind it, the most urgent first.')

@@ -1,10 +1,10 @@
 import { durationPattern } from '../duration.ts';
-import { flag, implicit, integer, object, reported, text, time, toMs } from '../schema.ts';
+import { flag, integer, object, operatorDefault, reported, text, time, toMs } from '../schema.ts';
 
 const placement = object('Where members run, and what happens when their nodes fail.', {
-  replaceAfter: implicit(
+  replaceAfter: operatorDefault(
     text(
-      'How long a member may be on a silent node, or have a volume that no node can reach, before ' +
+      'How long a member may be on an unresponsive node, or have a volume that no node can reach, before ' +
         'it is replaced: 10m by default, or Never. Its claim is kept for recovery.keepDamagedVolumeFor.',
       {
         maxLength: 32,
@@ -14,7 +14,7 @@ const placement = object('Where members run, and what happens when their nodes f
     ),
     '10m',
   ),
-  rebalance: implicit(
+  rebalance: operatorDefault(
     flag(
       'Whether a member is moved when one node or zone holds a majority without need. Default: true.',
     ),
@@ -30,7 +30,7 @@ const placement = object('Where members run, and what happens when their nodes f
 }));
 
 export const placementFields = {
-  spec: { placement: implicit(placement, {}) },
+  spec: { placement: operatorDefault(placement, {}) },
   status: {
     placement: reported('The moves that were made since the members were last spread well.', {
       moves: integer('How many; each makes the pause before the next longer.'),

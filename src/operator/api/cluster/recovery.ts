@@ -2,16 +2,16 @@ import {
   choice,
   duration,
   flag,
-  implicit,
   integer,
   object,
+  openEnum,
+  operatorDefault,
   type Parsed,
   reported,
   text,
   texts,
   time,
   toMs,
-  word,
 } from '../schema.ts';
 
 /** Set to the token in the status, it confirms a recovery from the remaining data. */
@@ -36,14 +36,14 @@ const quorumLoss = object('When most voters have lost their volumes, and no rest
 });
 
 const recovery = object('What happens after data is damaged or lost.', {
-  keepDamagedVolumeFor: implicit(keepDamagedVolumeFor, keepByDefault),
-  quorumLoss: implicit(quorumLoss, {}),
+  keepDamagedVolumeFor: operatorDefault(keepDamagedVolumeFor, keepByDefault),
+  quorumLoss: operatorDefault(quorumLoss, {}),
 }).transform(({ keepDamagedVolumeFor, quorumLoss: { policy, graceWindow } }) => ({
   keepDamagedVolumeMs: toMs(keepDamagedVolumeFor),
   quorumLoss: { policy, graceWindowMs: toMs(graceWindow) },
 }));
 
-export const recoveryByDefault = recovery.parse({});
+export const defaultRecovery = recovery.parse({});
 
 export type RecoveryStatus = Parsed<typeof recoveryStatus>;
 export type QuorumLossStatus = NonNullable<RecoveryStatus['quorumLoss']>;
@@ -66,7 +66,7 @@ const remains = {
 export const recoveryStatus = reported('A permanent quorum loss, and the recovery from it.', {
   quorumLoss: reported('Present while the quorum is permanently lost.', {
     ...remains,
-    phase: word('How far the recovery is.', ['WaitingForConfirmation', 'Recovering']),
+    phase: openEnum('The recovery phase.', ['WaitingForConfirmation', 'Recovering']),
     since: time('Since when the loss has been certain.'),
   }).optional(),
   dataLoss: reported('The last recovery, which may have lost writes.', {

@@ -1,4 +1,4 @@
-/** What a person can do for a cluster that the operator cannot bring to its spec. */
+/** The commands that the status suggests when the operator cannot fix a cluster itself. */
 import * as z from 'zod';
 import { type Parsed, reported, text } from '../schema.ts';
 
@@ -8,7 +8,7 @@ const remedy = reported('', {
   member: text('The member that has the problem, if it is one.').optional(),
   object: text('What the command acts on, as KIND/NAME.'),
   action: text('What the command is for, and what to check or change.'),
-  command: text('What to type. Words in capitals stand for values that only you know.'),
+  command: text('The command to run. Words in capitals are placeholders.'),
 });
 
 export type RemedyStatus = Parsed<typeof remedy>;
@@ -30,6 +30,6 @@ export const remedyFields = {
 };
 
 /** How a message gives a remedy. The command comes last, so that it can be copied. */
-export function sentenceOf({ action, command }: Suggestion): string {
+export function formatRemedy({ action, command }: Suggestion): string {
   return `${action}: ${command}`;
 }

@@ -11,11 +11,11 @@ import {
   checked,
   duration,
   flag,
-  given,
   integer,
   localOnly,
   name,
   object,
+  omitUndefined,
   type Parsed,
   type Rule,
   reported,
@@ -106,10 +106,10 @@ function sourceFields(nameDefault: string) {
     }).optional(),
     destination: backupDestination('Where the backups are.').optional(),
     path: localOnly(blankable(text('A folder with backups.'))),
-    name: text(`Name of a backup, as "etcd-ts backup list" has it. ${nameDefault}`, {
+    name: text(`Name of a backup, as "etcd-ts backup list" shows it. ${nameDefault}`, {
       maxLength: 253,
       pattern: namePattern,
-      expected: 'the name of a backup, as "etcd-ts backup list" has it',
+      expected: 'the name of a backup, as "etcd-ts backup list" shows it',
     }).optional(),
     toRevision: integer('Restore the keys as they were at this revision.', {
       minimum: 1,
@@ -129,7 +129,7 @@ function sourceFields(nameDefault: string) {
         'or history, else the one being replaced, else the only one at the destination.',
       { maxLength: 16, ...clusterId },
     ).optional(),
-    history: text('The history to restore (--history), as "etcd-ts backup list" has it.', {
+    history: text('The history to restore (--history), as "etcd-ts backup list" shows it.', {
       maxLength: 8,
       pattern: historyPattern,
       expected: 'eight hexadecimal digits, in quotes',
@@ -190,10 +190,12 @@ const bootstrap = checked(origins, {
       holds: (self) => !(self.restore && self.adopt),
     },
   ],
-}).transform((written) => ((written.restore ?? written.adopt) ? given(written) : undefined));
+}).transform((written) =>
+  (written.restore ?? written.adopt) ? omitUndefined(written) : undefined,
+);
 
 const inPlace = object(
-  'Takes this cluster back to a backup, once: the restored cluster has another ID, so this may ' +
+  'Restores this cluster from a backup, once: the restored cluster has another ID, so this may ' +
     'stay in the manifest. A trial restore runs before any member stops, and the old volumes are kept.',
   {
     replaces: text(
@@ -251,11 +253,11 @@ function sourceOf(written: Source): RestoreSource {
   const { identitySecretRef, identityFile, timeout } = written;
   const named = backupRef && { backupRef: backupRef.name, why: 'it was not looked up yet' };
   const latest = written.latest === true ? true : undefined;
-  const point = given({ toRevision, toTime, latest, clusterID, history } as const);
+  const point = omitUndefined({ toRevision, toTime, latest, clusterID, history } as const);
   return {
     place: named ?? destination ?? { path },
     name: written.name?.replace(/\.(snapshot(\.zst\.age)?|json)$/, ''),
-    ...given({
+    ...omitUndefined({
       point: Object.keys(point).length === 0 ? undefined : point,
       identity: identitySecretRef ?? (identityFile ? { path: identityFile } : undefined),
       pod: podSettingsOf(written),

@@ -15,23 +15,23 @@ import {
   checked,
   choice,
   flag,
-  implicit,
   integer,
   list,
   object,
+  operatorDefault,
   type Parsed,
   reported,
   text,
   unquoted,
 } from '../schema.ts';
 import {
+  experimentalPrefix,
+  flagsWithValue,
   isDestructive,
-  oldPrefix,
-  optionComplaint,
+  optionConflict,
+  optionError,
   optionPatterns,
   refusedFlags,
-  togetherComplaint,
-  valuedFlags,
 } from './etcd-options.ts';
 
 /** Matches the etcd versions in other operators' manifests; etcd-ts versions are lower. */
@@ -73,7 +73,7 @@ export const imageChecks: Checks<Image> = {
   review(spec, { note }) {
     if (!hasEtcdVersion(spec)) return;
     note(
-      `.version ${spec.version} is a version of etcd, not of etcd-ts, and is passed over: leave it ` +
+      `.version ${spec.version} is a version of etcd, not of etcd-ts, and is ignored: leave it ` +
         `out, or write one of etcd-ts such as v${etcdTsVersion}`,
     );
   },
@@ -88,7 +88,8 @@ function hasEtcdVersion({ version = '', imageRegistry }: Image): boolean {
   return etcdVersionPattern.test(version) && imageRegistry === undefined;
 }
 
-const flagPattern = (names: readonly string[]): string => `^--(${oldPrefix})?(${names.join('|')})`;
+const flagPattern = (names: readonly string[]): string =>
+  `^--(${experimentalPrefix})?(${names.join('|')})`;
 
 /**
  * The list is validated as a whole, and only when it changes. A cluster with an option that
@@ -107,7 +108,7 @@ const etcdOptions = checked(
         message: 'each option must be of the form --flag=value',
       },
       {
-        rule: `!self.exists(option, option.matches(${celText(`${flagPattern(valuedFlags)}$`)}))`,
+        rule: `!self.exists(option, option.matches(${celText(`${flagPattern(flagsWithValue)}$`)}))`,
         message: 'only flags that are true or false may stand without a value: write --flag=value',
       },
       ...refusedFlags.map(({ names, reason, mayBeOff }) => {
@@ -119,7 +120,7 @@ const etcdOptions = checked(
       }),
     ],
     review(options, { doubt }) {
-      for (const complaint of [...options.map(optionComplaint), togetherComplaint(options)]) {
+      for (const complaint of [...options.map(optionError), optionConflict(options)]) {
         if (complaint !== undefined) doubt(`: ${complaint}`);
       }
     },
@@ -236,16 +237,16 @@ const metadata = podMetadata('Labels and annotations of the pods.').transform(
 const podTemplate = object(
   'Added to the members’ pods. A change rolls through: followers first, leader last.',
   {
-    metadata: implicit(metadata, {}),
-    spec: implicit(podSpec, {}),
+    metadata: operatorDefault(metadata, {}),
+    spec: operatorDefault(podSpec, {}),
   },
 );
 
 export const rolloutFields = {
   spec: {
     ...image,
-    etcdOptions: implicit(etcdOptions, []),
-    podTemplate: implicit(podTemplate, {}),
+    etcdOptions: operatorDefault(etcdOptions, []),
+    podTemplate: operatorDefault(podTemplate, {}),
   },
   status: {
     lastGoodTemplate: reported('The last template with which all members were healthy.', {

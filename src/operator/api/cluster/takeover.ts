@@ -6,6 +6,7 @@ import {
   flag,
   name,
   object,
+  openEnum,
   type Parsed,
   reported,
   secretKeyRef,
@@ -13,7 +14,6 @@ import {
   text,
   texts,
   time,
-  word,
 } from '../schema.ts';
 
 export type SecretKey = { readonly name: string; readonly key: string };
@@ -116,7 +116,7 @@ export const adopt = object(
 );
 
 const takeover = reported('The plan and the progress of spec.bootstrap.adopt.', {
-  phase: word('How far it is.', [
+  phase: openEnum('Its phase.', [
     'Planned',
     'Joining',
     'Retiring',
@@ -136,7 +136,7 @@ const takeover = reported('The plan and the progress of spec.bootstrap.adopt.', 
   dropped: texts('The settings that they do not get.'),
   steps: texts('What happens after the confirmation.'),
   obstacles: texts('What prevents the takeover, each with its remedy.'),
-  whatNext: texts('The commands that are left to you.'),
+  whatNext: texts('The commands for you to run next.'),
   anchorUID: text(
     'UID of the ConfigMap that co-owns the members while a rollback is possible.',
   ).optional(),

@@ -10,6 +10,7 @@ import {
   list,
   name,
   object,
+  openEnum,
   type Parsed,
   reported,
   secretRef,
@@ -17,7 +18,6 @@ import {
   text,
   texts,
   toMs,
-  word,
 } from '../schema.ts';
 
 export type TlsSurface = 'peer' | 'client';
@@ -222,8 +222,8 @@ export const tlsFields = {
         uid: text(
           'UID of the EtcdCluster; another one marks a status that a backup tool restored.',
         ),
-        peer: word('What the peer port accepts.', stages),
-        client: word('What the client port accepts.', stages),
+        peer: openEnum('What the peer port accepts.', stages),
+        client: openEnum('What the client port accepts.', stages),
       },
     ).optional(),
     tlsAuthorities: reported('The CAs of the cluster. Absent if it has never had TLS.', {

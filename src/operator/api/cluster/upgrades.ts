@@ -3,17 +3,17 @@ import {
   checked,
   duration,
   flag,
-  implicit,
   integer,
   localOnly,
   name,
   object,
+  openEnum,
+  operatorDefault,
   type Parsed,
   reported,
   text,
   time,
   toMs,
-  word,
 } from '../schema.ts';
 
 /** A new value tries a failed update again. */
@@ -38,15 +38,15 @@ const backup = checked(
 );
 
 const updateStrategy = object('How a change of the image, etcdOptions or podTemplate rolls out.', {
-  canaryDuration: implicit(
+  canaryDuration: operatorDefault(
     duration('How long the first member must stay ready and caught up before the others follow.'),
     '10s',
   ),
-  progressDeadline: implicit(
+  progressDeadline: operatorDefault(
     duration('How long a changed member may be unhealthy before the update fails; at least 30s.'),
     '10m',
   ),
-  autoRollback: implicit(
+  autoRollback: operatorDefault(
     flag('Whether a failed update goes back to the last good template.'),
     true,
   ),
@@ -57,7 +57,7 @@ const updateStrategy = object('How a change of the image, etcdOptions or podTemp
   ...rest,
 }));
 
-export const strategyByDefault = updateStrategy.parse({});
+export const defaultUpdateStrategy = updateStrategy.parse({});
 
 export type UpdateStatus = Parsed<typeof updateStatus>;
 export type ChangedMember = UpdateStatus['members'][number];
@@ -72,9 +72,9 @@ const changedMember = reported('', {
 
 const updateStatus = reported('A change of the template that waits, is under way or has failed.', {
   specHash: text('Identifies the fields that ask for it.'),
-  phase: word('How far it is.', ['Pending', 'BackingUp', 'Canary', 'Rolling', 'RolledBack']),
+  phase: openEnum('Its phase.', ['Pending', 'BackingUp', 'Canary', 'Rolling', 'RolledBack']),
   backup: text('Name of the backup that precedes it.').optional(),
-  members: z.array(changedMember).describe('The members by which the new template is judged.'),
+  members: z.array(changedMember).describe('The members that run the new template.'),
   failure: text('What has failed.').optional(),
   failedMember: text('The member that has failed.').optional(),
   reason: text('After a failure, the reason of the Stalled condition.').optional(),

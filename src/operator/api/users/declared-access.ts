@@ -6,9 +6,9 @@ import {
   commonStatus,
   conditionColumn,
   isObserved,
-  standings,
+  kstatusTypes,
 } from '../resource.ts';
-import { choice, type Parsed, type Rule, reported, text, time, word } from '../schema.ts';
+import { choice, openEnum, type Parsed, type Rule, reported, text, time } from '../schema.ts';
 
 /** Delays an object's deletion until its user or role has been removed from etcd. */
 export const accessFinalizer = 'etcd-ts.dev/access';
@@ -45,7 +45,7 @@ export function identityRules(field: string): readonly Rule<unknown>[] {
 }
 
 export const declaredStatus = reported('Whether etcd matches the spec.', {
-  ...commonStatus(standings),
+  ...commonStatus(kstatusTypes),
   lastDrift: reported('The last time that etcd differed from the spec.', {
     time: time('When the difference was found.'),
     message: text('What was corrected.'),
@@ -53,7 +53,7 @@ export const declaredStatus = reported('Whether etcd matches the spec.', {
   connectionSecret: text(
     'The Secret with all that the user needs to connect; absent for roles.',
   ).exactOptional(),
-  login: word('How the user logs in; absent for roles.', [
+  login: openEnum('How the user logs in; absent for roles.', [
     'Password',
     'Certificate',
   ]).exactOptional(),

@@ -1,6 +1,6 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import { clusterColumn, metadataOf, type Resource } from '../resource.ts';
-import { checked, choice, implicit, list, object, type Parsed, text } from '../schema.ts';
+import { checked, choice, list, object, operatorDefault, type Parsed, text } from '../schema.ts';
 import { readSpec } from '../validate.ts';
 import {
   declaredColumns,
@@ -53,7 +53,7 @@ const roleSpec = checked(
   object('The role as etcd should have it.', {
     ...declaredFields,
     roleName: nameInEtcd,
-    permissions: implicit(
+    permissions: operatorDefault(
       list('Permissions that are not listed are revoked.', permission, 256),
       [],
     ),

@@ -2,7 +2,7 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import { operatorUser, rootUser } from '../cluster/users.ts';
 import { metadataFields } from '../pod-fields.ts';
 import { clusterColumn, metadataOf, type Resource } from '../resource.ts';
-import { checked, implicit, list, object, secretKeyRef, text } from '../schema.ts';
+import { checked, list, object, operatorDefault, secretKeyRef, text } from '../schema.ts';
 import { readSpec } from '../validate.ts';
 import {
   declaredColumns,
@@ -29,7 +29,7 @@ const userSpec = checked(
   object('The user as etcd should have it.', {
     ...declaredFields,
     userName: nameInEtcd,
-    roles: implicit(roles, []),
+    roles: operatorDefault(roles, []),
     passwordSecretRef: secretKeyRef(
       "Where the user's password is. Without it the user has none and logs in with a client " +
         "certificate whose common name is the user's.",

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { RestoredStatus } from '../../api/etcd-cluster.ts';
-import { given } from '../../api/schema.ts';
+import { omitUndefined } from '../../api/schema.ts';
 /** A Job or process that restores a backup elsewhere to check that it is usable. */
 export type ObservedTrial = {
   /** '' if the trial could not be created; `message` then says why. */
@@ -46,7 +46,7 @@ const restoreResult = z
 export function readRestored(text: string | undefined): RestoredStatus {
   try {
     const { clusterId = '', ...rest } = restoreResult.parse(JSON.parse(text ?? ''));
-    return { ...given(rest), clusterID: clusterId };
+    return { ...omitUndefined(rest), clusterID: clusterId };
   } catch {
     return { clusterID: '' };
   }

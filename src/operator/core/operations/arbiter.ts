@@ -1,9 +1,9 @@
 /** Selects the one operation that runs now, and tracks the status and deadline of each. */
 
 import type { Operation } from '../../api/cluster/operation.ts';
-import { type Remedy, sentenceOf } from '../../api/cluster/remedies.ts';
-import { strategyByDefault } from '../../api/cluster/upgrades.ts';
-import { isoSeconds, sentences } from '../../api/conditions.ts';
+import { formatRemedy, type Remedy } from '../../api/cluster/remedies.ts';
+import { defaultUpdateStrategy } from '../../api/cluster/upgrades.ts';
+import { isoSeconds, joinSentences } from '../../api/conditions.ts';
 import type { Action } from '../action.ts';
 import { event } from '../action.ts';
 import { reconcileLimits } from '../limits.ts';
@@ -148,7 +148,7 @@ function isSame(a: Subject, b: Subject): boolean {
 function entryOf(input: PlanInput, request: OperationRequest): Entry {
   const { cluster, nowMs } = input;
   const before = operationsIn(cluster.status).find((record) => isSame(record, request));
-  const { deadlineMs: allowedMs } = cluster.spec.updateStrategy ?? strategyByDefault;
+  const { deadlineMs: allowedMs } = cluster.spec.updateStrategy ?? defaultUpdateStrategy;
   const { limitMs = Math.max(allowedMs, reconcileLimits.phaseMsMax) } = request;
   const isSamePhase = before?.phase === request.phase && !hasMovedOn(input);
   const keptMs = isSamePhase ? Date.parse(before.deadline ?? '') : 0;
@@ -182,10 +182,10 @@ function runningRecord(input: PlanInput, entry: Entry): Operation {
   const record = recordOf(input, entry);
   const { length } = voters(input.state);
   const hasNoSpare = entry.phase === 'Joining' && length === 2 && input.cluster.spec.size > 2;
-  const message = sentences(
+  const message = joinSentences(
     record.message,
     ...(hasNoSpare ? ['Until it votes, the cluster tolerates no failure'] : []),
-    ...overdueRemedies(input, entry).map(sentenceOf),
+    ...overdueRemedies(input, entry).map(formatRemedy),
   );
   return { ...record, message };
 }

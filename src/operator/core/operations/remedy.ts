@@ -1,7 +1,13 @@
 /** The commands that the status suggests when an operation fails or misses its deadline. */
 
-import { type Remedy, type Suggestion, sentenceOf } from '../../api/cluster/remedies.ts';
-import { advised, type Cause, conditionIn, remediesFor, sentences } from '../../api/conditions.ts';
+import { formatRemedy, type Remedy, type Suggestion } from '../../api/cluster/remedies.ts';
+import {
+  type Cause,
+  conditionIn,
+  joinSentences,
+  remediesFor,
+  withRemedies,
+} from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { activeRestore, isOfRestoredCluster } from '../active-restore.ts';
 import { reconcileLimits } from '../limits.ts';
@@ -83,7 +89,11 @@ export function withRestoreOutage(input: PlanInput, stall: Cause): Cause | undef
     command: input.settings.advice.edit(cluster),
   };
   const isRefusal = stall.reason !== 'DeadlineExceeded' && stall.remedies === undefined;
-  const told = advised({ reason: stall.reason, message }, ...(isRefusal ? [onward] : []), ...back);
+  const told = withRemedies(
+    { reason: stall.reason, message },
+    ...(isRefusal ? [onward] : []),
+    ...back,
+  );
   return { ...told, remedies: [...(stall.remedies ?? []), ...(told.remedies ?? [])] };
 }
 
@@ -149,7 +159,7 @@ export function persistentFailure(input: PlanInput): Cause | undefined {
   const problems = [...new Set(remedies.map(({ problem }) => problem))].join('; ');
   return {
     reason: cannotRunReason,
-    message: sentences(problems, ...remedies.map(sentenceOf)),
+    message: joinSentences(problems, ...remedies.map(formatRemedy)),
     remedies,
   };
 }

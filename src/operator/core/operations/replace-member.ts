@@ -1,6 +1,6 @@
 /** The two ways to replace a member: add first, or remove first. Both need a quorum. */
 
-import { recoveryByDefault } from '../../api/cluster/recovery.ts';
+import { defaultRecovery } from '../../api/cluster/recovery.ts';
 import type { Action } from '../action.ts';
 import { event, volumeNamed } from '../action.ts';
 import { reconcileLimits } from '../limits.ts';
@@ -90,7 +90,7 @@ const LATEST_MS = Date.UTC(9999, 11, 31);
 function keepDamagedVolume(input: PlanInput, member: MemberState, why: string): readonly Action[] {
   const { cluster, nowMs } = input;
   const { name: memberName, volume } = member;
-  const { recovery = recoveryByDefault, storageSpec } = cluster.spec;
+  const { recovery = defaultRecovery, storageSpec } = cluster.spec;
   const isClaim = volume?.isOwned !== undefined;
   if (!isClaim || !hasData(member) || recovery.keepDamagedVolumeMs === 0) return [];
   if (storageSpec.retentionPolicy.whenScaled === 'Retain') return [];

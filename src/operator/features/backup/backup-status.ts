@@ -10,19 +10,19 @@ import { shortened } from '../../../base/shortened.ts';
 import type { BackupDestination } from '../../api/backup/backup-destination.ts';
 import type {
   BackupCondition,
-  BackupFigures,
+  BackupDetails,
   BackupPhase,
   EtcdBackup,
   EtcdBackupStatus,
 } from '../../api/backup/etcd-backup.ts';
 import type { EtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import {
+  type BareCondition,
   type Cause,
   conditionIn,
   isoSeconds,
-  stamped,
-  standingVerdicts,
-  type Verdict,
+  kstatusConditions,
+  stampConditions,
 } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { contentHash } from '../../resources/content-hash.ts';
@@ -109,17 +109,17 @@ function statusOf(
   { phase, ...cause }: BackupVerdict,
   now: string,
   facts: Partial<EtcdBackupStatus> = {},
-  more: readonly Verdict<'Pruned'>[] = [],
+  more: readonly BareCondition<'Pruned'>[] = [],
 ): EtcdBackupStatus {
   const isDone = phase === 'Completed';
   const isStalled = phase === 'Failed' || blockingReasons.includes(cause.reason);
-  const verdicts: Verdict<BackupCondition['type']>[] = [
+  const verdicts: BareCondition<BackupCondition['type']>[] = [
     { type: 'Complete', status: isDone ? 'True' : 'False', ...cause },
     ...more,
-    ...standingVerdicts(isDone ? 'Ready' : isStalled ? 'Stalled' : 'Reconciling', cause),
+    ...kstatusConditions(isDone ? 'Ready' : isStalled ? 'Stalled' : 'Reconciling', cause),
   ];
   const conditions = verdicts.map((one) =>
-    stamped(backup, { ...one, message: shortened(one.message, 4_000) }, now),
+    stampConditions(backup, { ...one, message: shortened(one.message, 4_000) }, now),
   );
   const observedGeneration = backup.metadata.generation;
   return { ...backup.status, observedGeneration, phase, ...facts, conditions };
@@ -261,7 +261,7 @@ function failed(
 }
 
 /** The Pruned condition. Any failure after a good backup happened during pruning. */
-function pruned(failure: Failure | undefined): Verdict<'Pruned'> {
+function pruned(failure: Failure | undefined): BareCondition<'Pruned'> {
   const type = 'Pruned';
   if (failure !== undefined) {
     return { type, status: 'False', reason: 'PruneFailed', message: failure.message };
@@ -300,7 +300,7 @@ export function lastLines(log: string): string {
   return text.length > 500 ? shortened(last.at(-1) ?? '', 500) : text;
 }
 
-function figuresOf(destination: BackupDestination, saved: ReportedBackup): BackupFigures {
+function figuresOf(destination: BackupDestination, saved: ReportedBackup): BackupDetails {
   return {
     name: saved.name,
     location: `${destinationUrl(destination)}${saved.name}.snapshot${saved.isEncrypted ? '.zst.age' : ''}`,

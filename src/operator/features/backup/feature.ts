@@ -1,6 +1,6 @@
 import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { ScheduleCondition } from '../../api/backup/etcd-backup-schedule.ts';
-import { conditionIn, sentences, type Verdict } from '../../api/conditions.ts';
+import { type BareCondition, conditionIn, joinSentences } from '../../api/conditions.ts';
 import type { ClusterBackups, EtcdCluster, SavedBackup } from '../../api/etcd-cluster.ts';
 import type { ObservedBackups } from '../../core/observed/backup.ts';
 import { persistentWarning } from '../../core/persistent-warning.ts';
@@ -32,7 +32,7 @@ function emptyStartWarning({ cluster, observed, settings }: StepInput): string |
   const warning =
     "this cluster began empty, but its backup destination has an earlier cluster's data. If that " +
     'is not needed here, back up to another prefix';
-  return sentences(warning, ...ways);
+  return joinSentences(warning, ...ways);
 }
 
 /**
@@ -74,7 +74,7 @@ function newest(
 export function backupReady(
   cluster: EtcdCluster,
   observed: ObservedBackups | undefined,
-): Verdict | undefined {
+): BareCondition | undefined {
   const type = 'BackupReady';
   // An operator that has just started has not listed the backups yet.
   const before = conditionIn(cluster.status, type);

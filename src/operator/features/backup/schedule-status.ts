@@ -5,12 +5,17 @@ import type {
   EtcdBackupSchedule,
   EtcdBackupScheduleStatus,
 } from '../../api/backup/etcd-backup-schedule.ts';
-import { conditionIn, stamped, standingVerdicts, type Verdict } from '../../api/conditions.ts';
+import {
+  type BareCondition,
+  conditionIn,
+  kstatusConditions,
+  stampConditions,
+} from '../../api/conditions.ts';
 import { streamStatusPort } from './backup-job.ts';
 import { containerOf } from './backup-pod.ts';
 import { hasSettingsOf, lastLines, podPendingReason } from './backup-status.ts';
 
-export type ReadyCondition = Omit<Verdict, 'type'>;
+export type ReadyCondition = Omit<BareCondition, 'type'>;
 
 /** The `Streaming` condition, and the coverage if the stream has just reported it. */
 export type StreamState = {
@@ -55,9 +60,9 @@ export function scheduleStatus(
     ...(isNewer ? { lastSuccessful: last?.metadata.name ?? '', lastSuccessfulTime: time } : known),
     ...(continuous && { continuous }),
     conditions: [
-      stamped(schedule, { type: 'Ready', ...ready }, now),
-      ...(streaming ? [stamped(schedule, { type: 'Streaming', ...streaming }, now)] : []),
-      ...progressOf(verdict, streaming).map((one) => stamped(schedule, one, now)),
+      stampConditions(schedule, { type: 'Ready', ...ready }, now),
+      ...(streaming ? [stampConditions(schedule, { type: 'Streaming', ...streaming }, now)] : []),
+      ...progressOf(verdict, streaming).map((one) => stampConditions(schedule, one, now)),
     ],
   };
 }
@@ -101,8 +106,8 @@ function progressOf(ready: ReadyCondition, streaming: ReadyCondition | undefined
   const behind = [ready, streaming].find(
     (one) => one !== undefined && one.status !== 'True' && one.reason !== 'Suspended',
   );
-  const standing = behind && (hasFailed(behind) ? 'Stalled' : 'Reconciling');
-  return standingVerdicts(standing, behind ?? ready).filter(({ type }) => type !== 'Ready');
+  const kstatus = behind && (hasFailed(behind) ? 'Stalled' : 'Reconciling');
+  return kstatusConditions(kstatus, behind ?? ready).filter(({ type }) => type !== 'Ready');
 }
 
 /** The reasons for which a schedule or its stream stands still although nothing has failed. */

@@ -1,4 +1,4 @@
-import { type Cause, conditionIn, type Verdict, withMessage } from '../../api/conditions.ts';
+import { type BareCondition, type Cause, conditionIn, withMessage } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { event } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
@@ -54,7 +54,7 @@ function hibernationReport(input: PlanInput, soFar: EtcdClusterStatus): Report {
   const before = conditionIn(cluster.status, 'Hibernated');
   const type = 'Hibernated';
   // The outage is meant, so the conditions give its cause and not its symptoms.
-  const outage = (cause: Cause, degraded: Verdict['status']): readonly Verdict[] => [
+  const outage = (cause: Cause, degraded: BareCondition['status']): readonly BareCondition[] => [
     ...(hasQuorum(state) ? [] : [{ type: 'Available', status: 'False', ...cause } as const]),
     { type: 'Degraded', status: degraded, ...cause },
     ...(conditionIn(soFar, 'TLSReady')?.reason === 'Changing'

@@ -37,7 +37,7 @@ test('an unclear or mistyped retention is refused', () => {
   for (const [compaction, words] of [
     [{}, /give either keepWithin/],
     [{ keepWithin: '1h', keepRevisions: 5 }, /give either keepWithin/],
-    [{ keepWithin: '1ms' }, /compaction.keepWithin must be a minute at least/],
+    [{ keepWithin: '1ms' }, /compaction.keepWithin must be at least one minute/],
     [{ keepRevisions: 0 }, /at least 1/],
   ] as const)
     assert.throws(() => clusterOf({ maintenance: { compaction } }), words);

@@ -1,7 +1,7 @@
 /** Says what an alarm means now, which may be long after it was raised, and what ends it. */
 
 import type { Suggestion } from '../../api/cluster/remedies.ts';
-import { advised, type Cause, conditionIn } from '../../api/conditions.ts';
+import { type Cause, conditionIn, withRemedies } from '../../api/conditions.ts';
 import { writeBlockingAlarm } from '../../core/alarms.ts';
 import { largerVolumesPatch } from '../../core/operations/remedy.ts';
 import type { PlanInput } from '../../core/step.ts';
@@ -24,11 +24,11 @@ export function explainAlarm(input: PlanInput): Cause | undefined {
       reason === alarm.reason && input.nowMs - Date.parse(lastTransitionTime) >= comparisonMs;
     if (!isCompared || state.members.some(({ report }) => report?.store === 'alone')) return alarm;
     const action = 'If none is found, delete the claim and the pod of the one that is wrong, then';
-    return advised(alarm, { action, command: disarm });
+    return withRemedies(alarm, { action, command: disarm });
   }
   if (!isDisarmedByOperator(input)) {
     const action = 'Once the stores have room';
-    return advised(alarm, compacting(input), growing(input), { action, command: disarm });
+    return withRemedies(alarm, compacting(input), growing(input), { action, command: disarm });
   }
   const saying = (text: string) => ({
     ...alarm,
@@ -44,12 +44,12 @@ export function explainAlarm(input: PlanInput): Cause | undefined {
   const full = `the store of ${name} uses ${Math.ceil(usedShare * 100)}% of its quota`;
   const end = `The operator disarms the alarm at ${usedShareMax * 100}% or less`;
   if (cluster.spec.maintenance?.nospace !== 'Remediate')
-    return advised(saying(`${full}. ${end}`), compacting(input), growing(input));
+    return withRemedies(saying(`${full}. ${end}`), compacting(input), growing(input));
   const isCompacted =
     !input.observed.storeWork?.isCompacting &&
     commonRevision(state) === cluster.status?.maintenance?.compactedRevision;
   return isCompacted && !state.members.some((member) => needsDefragAfterAlarm(cluster, member))
-    ? advised(saying(`${full}. It is compacted and still full. ${end}`), growing(input))
+    ? withRemedies(saying(`${full}. It is compacted and still full. ${end}`), growing(input))
     : saying(`${full}. The operator is compacting the store`);
 }
 

@@ -31,7 +31,7 @@ test('a window that cannot open is refused with the cause', () => {
   for (const [wrong, cause] of [
     [{ timeZone: 'Berlin' }, /timeZone "Berlin" is unknown/],
     [{ schedule: '0 0 30 2 *' }, /never comes/],
-    [{ duration: '0s' }, /a minute at least/],
+    [{ duration: '0s' }, /at least one minute/],
   ] as const) {
     assert.throws(() => clusterOf({ maintenance: { windows: [{ ...nightly, ...wrong }] } }), cause);
   }

@@ -1,4 +1,4 @@
-import { advised, isoSeconds } from '../../api/conditions.ts';
+import { isoSeconds, withRemedies } from '../../api/conditions.ts';
 import { nextCronMs } from '../../api/cron.ts';
 import { toMs } from '../../api/schema.ts';
 import { requester } from '../../core/operations/request.ts';
@@ -29,7 +29,7 @@ export const refuseWindows = requester(
     const what = update?.phase === 'Pending' ? 'the update' : hasMoves && 'the move to new volumes';
     const isStuck = what && windowWait(input) === neverOpens;
     if (!isStuck) return proceed;
-    return advised(fail('NoWindow', `${what} waits for ${neverOpens}`), {
+    return withRemedies(fail('NoWindow', `${what} waits for ${neverOpens}`), {
       action: 'To begin now, remove the windows',
       command: input.settings.advice.patch(input.cluster, { maintenance: { windows: null } }),
     });

@@ -1,6 +1,6 @@
 import { isoSeconds } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
-import { given, toMs } from '../../api/schema.ts';
+import { omitUndefined, toMs } from '../../api/schema.ts';
 import type { StepInput } from '../../core/step.ts';
 import { tlsSecret } from '../tls/certificate-text.ts';
 import { mountedSecrets, securedSurfaces } from '../tls/secret-names.ts';
@@ -13,7 +13,10 @@ const backupAgeMsMax = toMs('100y');
 
 /** The times that alerts compare the clock with. They pass even if the operator does nothing. */
 export function deadlinesOf(input: StepInput, soFar: EtcdClusterStatus) {
-  return given({ backupDueTime: backupDueTime(input, soFar), certificate: firstOverdue(input) });
+  return omitUndefined({
+    backupDueTime: backupDueTime(input, soFar),
+    certificate: firstOverdue(input),
+  });
 }
 
 /** Only a schedule promises backups. A suspended one counts, because it may be forgotten. */

@@ -1,11 +1,11 @@
-import { conditionIn, type Verdict } from '../../api/conditions.ts';
+import { type BareCondition, conditionIn } from '../../api/conditions.ts';
 import { event } from '../../core/action.ts';
 import type { ObservedMonitoring } from '../../core/observed/monitoring.ts';
 import type { Feature } from '../../core/step.ts';
 import { deadlinesOf } from './deadlines.ts';
 
 const type = 'MonitoringReady';
-const pending: Verdict = {
+const pending: BareCondition = {
   type,
   status: 'Unknown',
   reason: 'Pending',
@@ -53,7 +53,7 @@ export const monitoring: Feature = {
   },
 };
 
-function verdictOf({ objects, problems }: ObservedMonitoring): Verdict {
+function verdictOf({ objects, problems }: ObservedMonitoring): BareCondition {
   const [first] = problems;
   if (first === undefined)
     return { type, status: 'True', reason: 'Applied', message: objects.join(', ') };

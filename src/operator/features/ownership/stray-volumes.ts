@@ -1,6 +1,6 @@
 import type { V1PersistentVolume, V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import type { Suggestion } from '../../api/cluster/remedies.ts';
-import { advised } from '../../api/conditions.ts';
+import { withRemedies } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { isInMemory } from '../../core/state.ts';
 import type { Obstacle } from '../../core/status.ts';
@@ -285,7 +285,10 @@ function askToUse(cluster: EtcdCluster, which: string, using: Suggestion): Stray
 }
 
 function ask(message: string, suggestions: readonly Suggestion[]): StrayPlan {
-  const obstacle = advised({ reason: 'VolumesFound', message, isPassing: false }, ...suggestions);
+  const obstacle = withRemedies(
+    { reason: 'VolumesFound', message, isPassing: false },
+    ...suggestions,
+  );
   return { kind: 'ask', obstacle };
 }
 

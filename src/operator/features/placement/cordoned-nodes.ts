@@ -1,7 +1,7 @@
 /** Moves members off nodes that are about to be drained, or tells a person how to. */
 
-import { sentenceOf } from '../../api/cluster/remedies.ts';
-import { sentences } from '../../api/conditions.ts';
+import { formatRemedy } from '../../api/cluster/remedies.ts';
+import { joinSentences } from '../../api/conditions.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { isDown } from '../../core/liveness.ts';
 import { isUnschedulable } from '../../core/member-health.ts';
@@ -137,7 +137,7 @@ export function cordonReport(input: PlanInput): Required<Pick<Report, 'warnings'
       })
     : [];
   const warnings = tied.map((one) =>
-    one === next ? sentences(problemOf(one), ...remedies.map(sentenceOf)) : problemOf(one),
+    one === next ? joinSentences(problemOf(one), ...remedies.map(formatRemedy)) : problemOf(one),
   );
   return { warnings: [...unmet, ...warnings], remedies };
 }

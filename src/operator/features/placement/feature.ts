@@ -1,5 +1,5 @@
-import { sentenceOf } from '../../api/cluster/remedies.ts';
-import { isoSeconds, sentences, type Verdict } from '../../api/conditions.ts';
+import { formatRemedy } from '../../api/cluster/remedies.ts';
+import { type BareCondition, isoSeconds, joinSentences } from '../../api/conditions.ts';
 import { event } from '../../core/action.ts';
 import { planLeaderTransfer } from '../../core/operations/phases.ts';
 import { forMember } from '../../core/operations/remedy.ts';
@@ -39,7 +39,7 @@ export const placement: Feature = {
       const remedies = fate.remedy ? forMember(one, { ...fate.remedy, problem }) : [];
       return {
         remedies,
-        warning: sentences(problem, ...remedies.map(sentenceOf)),
+        warning: joinSentences(problem, ...remedies.map(formatRemedy)),
       };
     });
     const isRisky =
@@ -69,7 +69,7 @@ export const placement: Feature = {
 };
 
 /** Says which single failure would stop the cluster. Undefined on a platform without nodes. */
-function faultTolerant(input: PlanInput): Verdict | undefined {
+function faultTolerant(input: PlanInput): BareCondition | undefined {
   const { observed, state } = input;
   if (observed.volumeAffinities === undefined) return undefined;
   const all = voters(state);
@@ -100,7 +100,11 @@ function faultTolerant(input: PlanInput): Verdict | undefined {
   return tolerance('False', reason, `${what}, and too few other ${risk.kind}s take members`);
 }
 
-function tolerance(status: Verdict['status'], reason: string, message: string): Verdict {
+function tolerance(
+  status: BareCondition['status'],
+  reason: string,
+  message: string,
+): BareCondition {
   return { type: 'FaultTolerant', status, reason, message };
 }
 

@@ -5,7 +5,13 @@ import {
   type RecoveryStatus,
   recoverAnnotation,
 } from '../../api/cluster/recovery.ts';
-import { advised, type Cause, conditionIn, isoSeconds, withMessage } from '../../api/conditions.ts';
+import {
+  type Cause,
+  conditionIn,
+  isoSeconds,
+  withMessage,
+  withRemedies,
+} from '../../api/conditions.ts';
 import { type Action, event } from '../../core/action.ts';
 import { lossOfAllData, needsRestore } from '../../core/lost-data.ts';
 import { unhealthyReason } from '../../core/member-reason.ts';
@@ -62,7 +68,7 @@ function silenceAdvice(input: PlanInput): Cause | undefined {
   if (silent === undefined || volume === undefined) return undefined;
   const message = `the quorum is permanently lost, and ${silent.name} may have the latest data but does not answer: ${unhealthyReason(silent)}`;
   const action = `If ${silent.name} cannot return, retain its volume to recover without it`;
-  return advised(
+  return withRemedies(
     { reason: 'SurvivorSilent', message },
     { ...retainVolumeRemedy(input, volume, action), member: silent.name },
   );
@@ -102,7 +108,7 @@ function lossAdvice({ cluster, state, settings }: PlanInput, loss: QuorumLossSta
   const lost = (more: string) => ({ reason: 'QuorumLost', message: `${what}${more}` });
   if (phase === 'Recovering') return lost(`; recovering from ${rest}`);
   if (!mayRestart(cluster, state, survivor)) {
-    return advised(lost(`, and ${survivor} loses its own when its pod ends`), {
+    return withRemedies(lost(`, and ${survivor} loses its own when its pod ends`), {
       action: `Save ${rest}, and then restore it into a new cluster`,
       command: settings.advice.etcdctl(cluster, 'snapshot save FILE', survivor),
     });
@@ -117,7 +123,7 @@ function lossAdvice({ cluster, state, settings }: PlanInput, loss: QuorumLossSta
       ? ''
       : `. The code in the annotation does not match ${survivor}'s current log`;
   const command = settings.advice.annotate(cluster, recoverAnnotation, confirmation);
-  return advised(lost(stale), { action: `To recover from ${rest}`, command });
+  return withRemedies(lost(stale), { action: `To recover from ${rest}`, command });
 }
 
 function costOf({ cluster, settings }: PlanInput, loss: DataLossStatus): Cause {
@@ -129,5 +135,5 @@ function costOf({ cluster, settings }: PlanInput, loss: DataLossStatus): Cause {
     `and there may have been none${kept}`;
   const cost = { reason: 'QuorumRecovered', message: what };
   const command = settings.advice.annotate(cluster, acceptLossAnnotation, confirmation);
-  return loss.isAccepted ? cost : advised(cost, { action: 'To acknowledge this', command });
+  return loss.isAccepted ? cost : withRemedies(cost, { action: 'To acknowledge this', command });
 }

@@ -1,7 +1,7 @@
 import {
+  defaultRecovery,
   type QuorumLossStatus,
   recoverAnnotation,
-  recoveryByDefault,
 } from '../../api/cluster/recovery.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
@@ -77,7 +77,7 @@ function isWanted(
   state: ClusterState,
   loss: QuorumLossStatus,
 ): boolean {
-  const { policy, graceWindowMs } = (cluster.spec.recovery ?? recoveryByDefault).quorumLoss;
+  const { policy, graceWindowMs } = (cluster.spec.recovery ?? defaultRecovery).quorumLoss;
   if (policy === 'Disabled' || !mayRestart(cluster, state, loss.survivor)) return false;
   if (cluster.metadata.annotations[recoverAnnotation] === loss.confirmation) return true;
   return policy === 'Automatic' && nowMs - Date.parse(loss.since) >= graceWindowMs;

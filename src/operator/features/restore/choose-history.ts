@@ -1,5 +1,5 @@
 import { describeHistory } from '../../../base/history-summary.ts';
-import { advised, type Cause } from '../../api/conditions.ts';
+import { type Cause, withRemedies } from '../../api/conditions.ts';
 import { activeRestore } from '../../core/active-restore.ts';
 import type { PlanInput } from '../../core/step.ts';
 
@@ -18,5 +18,5 @@ export function ambiguousRestore({ cluster, observed, settings }: PlanInput): Ca
       command: settings.advice.patch(cluster, isInPlace ? { restore } : { bootstrap: { restore } }),
     };
   });
-  return advised({ reason: 'Bootstrapping', message }, ...suggestions);
+  return withRemedies({ reason: 'Bootstrapping', message }, ...suggestions);
 }

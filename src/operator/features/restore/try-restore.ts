@@ -1,5 +1,5 @@
 import { describeSource } from '../../api/cluster/restore.ts';
-import { advised } from '../../api/conditions.ts';
+import { withRemedies } from '../../api/conditions.ts';
 import type { Action } from '../../core/action.ts';
 import { activeRestore, requestedRestore, restoreLimitMs } from '../../core/active-restore.ts';
 import { withdrawalRemedy } from '../../core/operations/remedy.ts';
@@ -55,6 +55,6 @@ export const awaitTrial: Requester = (input) => {
   );
   return requested(
     { kind: 'Restore', cause: 'Backup', rank: 'Last', phase: 'Verifying', ...bounds },
-    trial?.claimRefusal ? advised(outcome, makeRoom, withdrawal) : outcome,
+    trial?.claimRefusal ? withRemedies(outcome, makeRoom, withdrawal) : outcome,
   );
 };

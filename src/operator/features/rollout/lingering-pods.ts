@@ -3,7 +3,7 @@
  * 1.35.3 it deletes no outdated pod that is unready, as in a rollback or after a lost quorum.
  */
 
-import { advised, type Cause } from '../../api/conditions.ts';
+import { type Cause, withRemedies } from '../../api/conditions.ts';
 import { describeAction, event } from '../../core/action.ts';
 import { pendingRestartPermit } from '../../core/operations/gate.ts';
 import { isBackingOff, writesRefused } from '../../core/refusals.ts';
@@ -32,7 +32,7 @@ export function refusedDeletions(input: PlanInput): Cause | undefined {
     action: `Kubernetes does not restart ${member}. Let the operator delete pods, as its chart does, or run`,
     command: `kubectl delete -n ${cluster.metadata.namespace} pod/${instanceName}`,
   }));
-  return advised({ reason: 'WriteRefused', message }, ...suggestions);
+  return withRemedies({ reason: 'WriteRefused', message }, ...suggestions);
 }
 
 function deletionsDue({ observed, state }: PlanInput) {

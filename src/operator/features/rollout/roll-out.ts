@@ -1,6 +1,6 @@
 import { changedOptions } from '../../api/cluster/maintenance.ts';
 import type { Suggestion } from '../../api/cluster/remedies.ts';
-import { strategyByDefault } from '../../api/cluster/upgrades.ts';
+import { defaultUpdateStrategy } from '../../api/cluster/upgrades.ts';
 import type { Action, Permit } from '../../core/action.ts';
 import { event, workloadNamed } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
@@ -136,7 +136,7 @@ function nextRestart(
   const isEarly = voters(input.state).length < 3 && input.cluster.spec.size >= 3;
   const last = isEarly && !member.isLearner && ({ rank: 'Last' } as const);
   // The update's own verdict counts from the new pod, and must come first.
-  const { deadlineMs } = input.cluster.spec.updateStrategy ?? strategyByDefault;
+  const { deadlineMs } = input.cluster.spec.updateStrategy ?? defaultUpdateStrategy;
   const limitMs = deadlineMs + reconcileLimits.joinMsMax;
   const remedy = nodeRemedy(input, member);
   return [

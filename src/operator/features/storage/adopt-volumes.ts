@@ -1,4 +1,4 @@
-import { advised } from '../../api/conditions.ts';
+import { withRemedies } from '../../api/conditions.ts';
 import { type Action, event, volumeNamed, workloadNamed } from '../../core/action.ts';
 import type { KeptVolume } from '../../core/observed/storage.ts';
 import { requester } from '../../core/operations/request.ts';
@@ -70,7 +70,7 @@ function askWhich(
   });
   const selector = `pvc -n ${namespace} -l etcd-ts.dev/cluster-uid=UID`;
   const message = `earlier clusters of this name left volumes: ${groups.join('; ')}. The cluster starts with the data of one of them when the others are deleted or set aside`;
-  return advised(fail('AdoptingVolumes', message), {
+  return withRemedies(fail('AdoptingVolumes', message), {
     action: 'To set those of one cluster aside',
     command: `kubectl label ${selector} etcd-ts.dev/retained=true`,
   });

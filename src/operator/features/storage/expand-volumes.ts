@@ -1,4 +1,4 @@
-import { advised } from '../../api/conditions.ts';
+import { withRemedies } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { keptMembers } from '../../core/state.ts';
@@ -37,7 +37,7 @@ export const expandVolumes = chore({ needs: ['disks'] }, (input) => {
       : ['set autoGrow.enabled to false', { autoGrow: { enabled: false } }];
   const message = `volumes cannot grow to ${wanted} (${first.text})`;
   const retries = refused.map(({ action }) => action);
-  return advised(fail('ExpandingVolumes', message, retries), {
+  return withRemedies(fail('ExpandingVolumes', message, retries), {
     action: `Set allowVolumeExpansion on their storage class, or ${cure}`,
     command: input.settings.advice.patch(input.cluster, { storageSpec }),
   });

@@ -1,5 +1,5 @@
 import { shortened } from '../../../base/shortened.ts';
-import type { Cause, Verdict } from '../../api/conditions.ts';
+import type { BareCondition, Cause } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import type { StorageWarning } from '../../core/observed/failover.ts';
 import { persistentWarning } from '../../core/persistent-warning.ts';
@@ -25,7 +25,7 @@ export const storage: Feature = {
  * Reports failed volume expansions first, then the members' storage warnings. Those arrive on the
  * failover streams, so the condition is Unknown without them.
  */
-export function storageHealthy(input: PlanInput): Verdict {
+export function storageHealthy(input: PlanInput): BareCondition {
   const type = 'StorageHealthy';
   const trouble = growthTrouble(input);
   if (trouble !== undefined) return { type, status: 'False', ...trouble };

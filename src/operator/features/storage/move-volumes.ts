@@ -1,4 +1,4 @@
-import { advised } from '../../api/conditions.ts';
+import { withRemedies } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { event } from '../../core/action.ts';
 import { isOutOfSpace } from '../../core/alarms.ts';
@@ -103,7 +103,7 @@ function shortageOf(input: PlanInput): Decision | undefined {
   const volumeSizeRequest = neededSize(input, bytesOf(size));
   if (volumeSizeRequest === undefined) return undefined;
   const message = `the members stay on their volumes: ${size} is too small for the data`;
-  return advised(fail('VolumeTooSmall', message), {
+  return withRemedies(fail('VolumeTooSmall', message), {
     action: 'Raise spec.storageSpec.volumeSizeRequest',
     command: settings.advice.patch(cluster, { storageSpec: { volumeSizeRequest } }),
   });

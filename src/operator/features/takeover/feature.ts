@@ -1,5 +1,5 @@
 import type { Phase, Source } from '../../api/cluster/takeover.ts';
-import { advised, type Cause, isoSeconds, type Verdict } from '../../api/conditions.ts';
+import { type BareCondition, type Cause, isoSeconds, withRemedies } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { event } from '../../core/action.ts';
 import { writeBlockingAlarm } from '../../core/alarms.ts';
@@ -144,7 +144,10 @@ function unfinished(
   if (strike !== undefined) return strike;
   const { giveBack, finish } = cluster.spec.bootstrap?.adopt ?? {};
   const refuse = (why: string, action: string, adopt: object) =>
-    advised(fail('TakeoverRefused', why), { action, command: adoptPatchCommand(cluster, adopt) });
+    withRemedies(fail('TakeoverRefused', why), {
+      action,
+      command: adoptPatchCommand(cluster, adopt),
+    });
   const old = `StatefulSet ${source.name}`;
   if (giveBack && !set)
     return refuse(
@@ -177,7 +180,7 @@ function awaitConfirmation(input: PlanInput): StepOutcome {
       'If this takeover was finished before, remove spec.bootstrap from the manifest. The operator then ' +
       'looks for the volumes of its own members, and starts empty only if there are none';
     const command = settings.advice.patch(cluster, { bootstrap: null });
-    return advised(fail('TakeoverRefused', obstacles.join('; ')), { action, command });
+    return withRemedies(fail('TakeoverRefused', obstacles.join('; ')), { action, command });
   }
   if (obstacles.length > 0) return fail('TakeoverRefused', obstacles.join('; '));
   const wait = waitFor(
@@ -185,7 +188,7 @@ function awaitConfirmation(input: PlanInput): StepOutcome {
     'status.takeover has the plan',
     reconcileLimits.stableWaitMs,
   );
-  return advised(wait, {
+  return withRemedies(wait, {
     action: 'To begin',
     command: adoptPatchCommand(input.cluster, { confirm }),
   });
@@ -270,7 +273,7 @@ function isPlannedStop({ state, nowMs }: PlanInput, { operation }: EtcdClusterSt
   );
 }
 
-function withoutMembers({ reason, message }: Cause): readonly Verdict[] {
+function withoutMembers({ reason, message }: Cause): readonly BareCondition[] {
   return [
     { type: 'Available', status: 'False', reason, message },
     { type: 'Degraded', status: 'Unknown', reason, message },

@@ -2,7 +2,7 @@ import type { KubernetesObject, V1Container, V1Pod, V1StatefulSet } from '@kuber
 import { backupKind } from '../../api/backup/etcd-backup.ts';
 import type { OperationPhase } from '../../api/cluster/operation.ts';
 import type { Suggestion } from '../../api/cluster/remedies.ts';
-import { advised, conditionIn } from '../../api/conditions.ts';
+import { conditionIn, withRemedies } from '../../api/conditions.ts';
 import { apiVersion } from '../../api/etcd-cluster.ts';
 import { event, type Permit, type StopOldMember } from '../../core/action.ts';
 import { alarmsOf } from '../../core/alarms.ts';
@@ -172,7 +172,7 @@ function unlessSound(progress: Progress): Move | undefined {
   const message = `the stores differ (${difference}), so no member joins or leaves`;
   const action =
     'Delete the claim and the pod of the member that differs, or give the cluster back';
-  const refusal = advised(fail('HashesDiffer', message), {
+  const refusal = withRemedies(fail('HashesDiffer', message), {
     action,
     command: adoptPatchCommand(progress.cluster, { giveBack: true }),
   });
@@ -233,7 +233,7 @@ function planBackup(progress: Progress): StepOutcome | undefined {
   if (phase === 'Completed' && verified) return undefined;
   const message = `EtcdBackup ${name}: ${conditions[0]?.message ?? 'it has not begun'}`;
   if (phase === 'Failed')
-    return advised(fail('TakeoverRefused', message), newBackup(progress, 'To try again'));
+    return withRemedies(fail('TakeoverRefused', message), newBackup(progress, 'To try again'));
   return waitFor('TakingOver', `waiting for ${message}`);
 }
 

@@ -5,7 +5,7 @@ import type {
   V1StatefulSet,
 } from '@kubernetes/client-node';
 import type { Phase, Source } from '../../api/cluster/takeover.ts';
-import { advised } from '../../api/conditions.ts';
+import { withRemedies } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { isRunning } from '../../core/member-health.ts';
 import type { ObservedTakeover } from '../../core/observed/takeover.ts';
@@ -216,7 +216,7 @@ export function ownerConflict({
   if (found === undefined || isDeleted(found)) return undefined;
   const who = fieldManagerOf(found, 'replicas');
   const strike = (what: string, command: string) =>
-    advised(fail('OwnerInterferes', `${who} has ${what}`), {
+    withRemedies(fail('OwnerInterferes', `${who} has ${what}`), {
       object: `statefulset/${source.name}`,
       action: 'Stop that, then',
       command,

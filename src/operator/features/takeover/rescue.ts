@@ -6,7 +6,7 @@ import { inShell } from '../../../base/in-shell.ts';
 import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import type { Source } from '../../api/cluster/takeover.ts';
-import { advised, conditionIn, remediesFor, withMessage } from '../../api/conditions.ts';
+import { conditionIn, remediesFor, withMessage, withRemedies } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { needsRestore } from '../../core/lost-data.ts';
 import { newestList, reportsIn } from '../../core/observed.ts';
@@ -32,7 +32,7 @@ export function rescueReport(input: PlanInput, source: Source, soFar: EtcdCluste
   const hasOwnSurvivor = voters.some(({ workload, state }) => workload && state !== 'Lost');
   if (lost.length > 0 && voters.length - lost.length < quorumOf(voters.length) && !hasOwnSurvivor) {
     const message = `the quorum is permanently lost: the data of ${lost.join(', ')} is gone, and the operator cannot restart an old member alone`;
-    const cause = advised({ reason, message }, ...rescueSteps(input, source, true));
+    const cause = withRemedies({ reason, message }, ...rescueSteps(input, source, true));
     return {
       conditions: [
         ...withMessage(soFar, 'QuorumLost', cause.message),

@@ -2,7 +2,7 @@ import type { KubernetesObject, V1Secret, V1StatefulSet } from '@kubernetes/clie
 import * as z from 'zod';
 import type { TakeoverStatus } from '../../api/cluster/takeover.ts';
 import { clusterStatus, type EtcdCluster, type EtcdClusterStatus } from '../../api/etcd-cluster.ts';
-import { oversize } from '../../api/oversize.ts';
+import { oversizeReason } from '../../api/oversize.ts';
 import { change, type TakeoverAction } from '../../core/observed/takeover.ts';
 import { clusterSelector, ownerReference } from '../../resources/labels.ts';
 import { takeoverBounds } from './bounds.ts';
@@ -97,7 +97,7 @@ export function withSavedRecord(
   const { clusterID, takeover } = savedIn(record);
   const { source } = takeover ?? {};
   if (!clusterID || !takeover || !source || takeover.phase === 'GivenBack') return cluster;
-  if (oversize(takeover) || !soundRecord.safeParse({ ...source, clusterID }).success)
+  if (oversizeReason(takeover) || !soundRecord.safeParse({ ...source, clusterID }).success)
     return cluster;
   if (source.name !== cluster.spec.bootstrap?.adopt?.statefulSetRef.name) return cluster;
   if (set ? !isMarked(set) || takeover.phase === 'Finished' : !hasVolumes) return cluster;

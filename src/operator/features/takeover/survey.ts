@@ -6,11 +6,11 @@ import type {
   V1Service,
   V1StatefulSet,
 } from '@kubernetes/client-node';
-import { optionComplaint, optionValue } from '../../api/cluster/etcd-options.ts';
+import { optionError, optionValue } from '../../api/cluster/etcd-options.ts';
 import type { OldService, Source } from '../../api/cluster/takeover.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { bytesOf } from '../../api/quantity.ts';
-import { given } from '../../api/schema.ts';
+import { omitUndefined } from '../../api/schema.ts';
 import type { Survey } from '../../core/observed/takeover.ts';
 import { isInMemory } from '../../core/state.ts';
 import { clusterLabels, clusterSelector, selects } from '../../resources/labels.ts';
@@ -175,7 +175,7 @@ function optionsOf(search: CredentialSearch, quotaBytes: number): readonly strin
     const value = flag === quotaFlag && quotaBytes > 0 ? String(quotaBytes) : old;
     const option = `--${flag}=${flag === 'auth-token' ? tokenOption(search, old) : value}`;
     const complaint =
-      flag === 'log-outputs' ? '--log-outputs: members log to stderr' : optionComplaint(option);
+      flag === 'log-outputs' ? '--log-outputs: members log to stderr' : optionError(option);
     if (complaint !== undefined) dropped.push(complaint.startsWith('--') ? complaint : flag);
     else {
       options.push(literal(option)); // It has been expanded once already.
@@ -204,18 +204,18 @@ function podOf(
       labelSelector: { matchLabels: clusterSelector(cluster) },
     }),
   );
-  const rules = given({
+  const rules = omitUndefined({
     nodeAffinity: affinity?.nodeAffinity,
     podAntiAffinity:
       apart && spec?.replicas !== 1
         ? { requiredDuringSchedulingIgnoredDuringExecution: apart }
         : undefined,
   });
-  const all = given({
+  const all = omitUndefined({
     ...{ nodeSelector, tolerations, priorityClassName, resources: requests && { requests } },
     affinity: Object.keys(rules).length > 0 ? rules : undefined,
   });
-  const own = given(cluster.spec.podTemplate.spec);
+  const own = omitUndefined(cluster.spec.podTemplate.spec);
   const pod = Object.fromEntries(Object.entries(all).filter(([field]) => !(field in own)));
   for (const [field, value] of Object.entries(pod))
     carriedOver.push(`${field}: ${JSON.stringify(value)}`);

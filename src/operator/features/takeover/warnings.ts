@@ -1,5 +1,5 @@
 import type { Suggestion } from '../../api/cluster/remedies.ts';
-import { advised, type Cause } from '../../api/conditions.ts';
+import { type Cause, withRemedies } from '../../api/conditions.ts';
 import { unhealthyReason } from '../../core/member-reason.ts';
 import { quorumOf, voters, withReason } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
@@ -30,7 +30,7 @@ export function failedJoin(input: PlanInput): Cause | undefined {
   const member = learner.name;
   if (pod === undefined) {
     const withdrawal = progress && withdrawalOf(progress);
-    return advised(
+    return withRemedies(
       { reason, message: `learner ${withReason(learner)}; the cluster serves without it` },
       {
         member,
@@ -40,7 +40,7 @@ export function failedJoin(input: PlanInput): Cause | undefined {
       ...(withdrawal ? [{ ...withdrawal, member }] : []),
     );
   }
-  return advised(
+  return withRemedies(
     {
       reason,
       message: `pod ${pod} has not joined (${unhealthyReason(learner)}); the cluster serves without it`,

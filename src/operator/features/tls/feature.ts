@@ -1,6 +1,6 @@
 import type { Remedy } from '../../api/cluster/remedies.ts';
 import { replaceCaAnnotation } from '../../api/cluster/tls.ts';
-import { conditionIn, type Verdict } from '../../api/conditions.ts';
+import { type BareCondition, conditionIn } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
 import { isStuckTerminating } from '../../core/member-health.ts';
@@ -29,7 +29,7 @@ export const tls: Feature = {
  * TLSReady is true if TLS matches the spec and its certificates can be renewed. Returns undefined
  * for a cluster that neither uses nor wants TLS.
  */
-function tlsReady(input: PlanInput): Verdict | undefined {
+function tlsReady(input: PlanInput): BareCondition | undefined {
   const { cluster, observed, state } = input;
   const certificates = certificatesOf(input);
   const { stages } = state.tls;
@@ -57,7 +57,7 @@ function tlsReady(input: PlanInput): Verdict | undefined {
 }
 
 /** A cluster without members, as in hibernation or a restore, is judged by how they will start. */
-function portsVerdict(input: PlanInput): Verdict {
+function portsVerdict(input: PlanInput): BareCondition {
   const { cluster, observed, state } = input;
   const { stages } = state.tls;
   const { tls } = cluster.spec;

@@ -1,9 +1,9 @@
 import {
+  defaultUpdateStrategy,
   retryAnnotation,
-  strategyByDefault,
   type UpdateStatus,
 } from '../../api/cluster/upgrades.ts';
-import { advised, type Cause, isoSeconds, sentences } from '../../api/conditions.ts';
+import { type Cause, isoSeconds, joinSentences, withRemedies } from '../../api/conditions.ts';
 import { describeAction } from '../../core/action.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { otherImagePatch } from '../../core/operations/remedy.ts';
@@ -24,7 +24,7 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
   if (phase === 'BackingUp' && (backupTargetOf(input) ?? backupOf(input, update)) === undefined) {
     const name = cluster.spec.updateStrategy?.backup?.scheduleRef;
     const message = `the update has not begun: this cluster has no EtcdBackupSchedule ${name}`;
-    return advised(
+    return withRemedies(
       { reason: 'BackupFailed', message },
       {
         action: 'Create it, or update without a backup',
@@ -37,7 +37,7 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
   const command = settings.advice.annotate(cluster, retryAnnotation, specHash.slice(0, 8));
   const retry = { action: 'Correct the spec, or try it again', command };
   if (phase === 'BackingUp') {
-    return advised(
+    return withRemedies(
       { reason: 'BackupFailed', message: `the update has not begun: ${failure}` },
       retry,
     );
@@ -48,14 +48,17 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
   }
   if (state.members.some((one) => isRefusedOldTemplate(input, one))) {
     const message = `the update has failed: ${failure}. The API server refuses the last good template`;
-    return advised({ reason: 'RollbackBlocked', message }, retry);
+    return withRemedies({ reason: 'RollbackBlocked', message }, retry);
   }
   const blocked = blockedByData(input, `the update has failed: ${failure}`, backup, command);
   const undone = input.requestedUpdate?.undone.join(' and ') || 'their template';
   const good = `The members go back to ${undone} (status.lastGoodTemplate)`;
   return blocked === undefined
-    ? advised(
-        { reason: 'RolledBack', message: sentences(`the update is rolled back: ${failure}`, good) },
+    ? withRemedies(
+        {
+          reason: 'RolledBack',
+          message: joinSentences(`the update is rolled back: ${failure}`, good),
+        },
         retry,
       )
     : blocked;
@@ -79,12 +82,12 @@ export function blockedByData(
   if (blocked === undefined) return undefined;
   const newer = requiredImage(input, blocked);
   const why = newer ? `may not open the data of ${newer}` : 'refuses the data of a newer release';
-  const message = sentences(
+  const message = joinSentences(
     what,
     `${state.template.image} ${why}, and there is no quorum to rebuild ${blocked.name} from`,
   );
   const setImage = input.settings.advice.patch(input.cluster, otherImagePatch);
-  return advised(
+  return withRemedies(
     { reason: 'RollbackBlocked', message },
     {
       cause: 'NewerData',
@@ -114,7 +117,7 @@ export function progressOf(input: PlanInput, update: UpdateStatus): string {
     const detail = backupOf(input, update)?.message;
     return `the update waits for backup ${update.backup}${detail ? `: ${detail}` : ''}`;
   }
-  const { canaryMs, autoRollback } = input.cluster.spec.updateStrategy ?? strategyByDefault;
+  const { canaryMs, autoRollback } = input.cluster.spec.updateStrategy ?? defaultUpdateStrategy;
   const ill = members.find(({ isHealthy }) => !isHealthy);
   if (ill !== undefined) {
     const time = isoSeconds(failsAtMs(input, ill));

@@ -1,4 +1,4 @@
-import { type ChangedMember, strategyByDefault } from '../../api/cluster/upgrades.ts';
+import { type ChangedMember, defaultUpdateStrategy } from '../../api/cluster/upgrades.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import {
   awaitsRestart,
@@ -114,7 +114,7 @@ export function failureOf(input: PlanInput, changed: ChangedMember): string | un
 
 /** When an unhealthy member fails the update, if it stays as it is. */
 export function failsAtMs({ cluster, state }: PlanInput, { name, since }: ChangedMember): number {
-  const { deadlineMs } = cluster.spec.updateStrategy ?? strategyByDefault;
+  const { deadlineMs } = cluster.spec.updateStrategy ?? defaultUpdateStrategy;
   const isQuick = state.members.some((one) => one.name === name && isUnstartable(one));
   return Date.parse(since) + Math.max(reconcileLimits.downMsMin, isQuick ? 0 : deadlineMs);
 }
@@ -130,7 +130,7 @@ export function staysDown(input: PlanInput, member: MemberState): boolean {
   const { instance, report, liveness } = member;
   if (!instance || report || isServing(member) || isUnschedulable(instance)) return false;
   if (hasOtherCause(input, member)) return false;
-  const { deadlineMs } = input.cluster.spec.updateStrategy ?? strategyByDefault;
+  const { deadlineMs } = input.cluster.spec.updateStrategy ?? defaultUpdateStrategy;
   const hangs = liveness.cause === 'Hang' && input.nowMs - liveness.sinceMs >= deadlineMs;
   return isStuck(instance) || instance.lastEnd !== '' || hangs;
 }

@@ -1,4 +1,4 @@
-import { strategyByDefault } from '../../api/cluster/upgrades.ts';
+import { defaultUpdateStrategy } from '../../api/cluster/upgrades.ts';
 import { event } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { withdrawalRemedy } from '../../core/operations/remedy.ts';
@@ -32,7 +32,7 @@ export const awaitCanary: Requester = (input) => {
   const canary = state.members.find((one) => one.name === name);
   if (update?.phase !== 'Canary' || canary === undefined) return [];
   if (ownMembers(state).filter(({ isLearner }) => !isLearner).length < cluster.spec.size) return [];
-  const { canaryMs } = cluster.spec.updateStrategy ?? strategyByDefault;
+  const { canaryMs } = cluster.spec.updateStrategy ?? defaultUpdateStrategy;
   const limitMs = canaryMs + reconcileLimits.phaseMsMax;
   const outcome = waitFor('RollingOut', progressOf(input, update));
   return [

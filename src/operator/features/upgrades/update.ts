@@ -1,4 +1,4 @@
-import { strategyByDefault, type UpdateStatus } from '../../api/cluster/upgrades.ts';
+import { defaultUpdateStrategy, type UpdateStatus } from '../../api/cluster/upgrades.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { isOutOfSpace } from '../../core/alarms.ts';
 import { mayNeedNewTemplate } from '../../core/liveness.ts';
@@ -120,7 +120,7 @@ export function backupOf(
 }
 
 function follow(input: PlanInput, before: UpdateStatus): UpdateStatus {
-  const { canaryMs, autoRollback } = input.cluster.spec.updateStrategy ?? strategyByDefault;
+  const { canaryMs, autoRollback } = input.cluster.spec.updateStrategy ?? defaultUpdateStrategy;
   const members = changedMembers(input, before.members);
   // Without a rollback, a failure stands until its member is healthy.
   if (members.some(({ name, isHealthy }) => name === before.failedMember && !isHealthy)) {

@@ -1,5 +1,5 @@
 import { rootUser } from '../../api/cluster/users.ts';
-import { advised, conditionIn, type Verdict } from '../../api/conditions.ts';
+import { type BareCondition, conditionIn, withRemedies } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { changeId, type ObservedAccess, passwordId } from '../../core/observed/users.ts';
 import type { Advice } from '../../core/step.ts';
@@ -38,7 +38,7 @@ export function authCondition(
     const secret = rootSecret(cluster);
     if (verdict.reason !== 'SecretMissing' || secret.isOurs)
       return { ...verdict, message: verdict.message + danger };
-    return advised(
+    return withRemedies(
       { ...verdict, message: `Secret ${secret.name} does not exist${danger}` },
       {
         object: `secret/${secret.name}`,
@@ -104,10 +104,10 @@ function refusedVerdict(
       ? `Secret ${secret.name} is missing. If you know root's password, put it there`
       : `Put root's password into Secret ${secret.name}`;
   const message = `etcd requires authentication and rejects the operator. ${cause}${put} (key ${secret.key})${manage}`;
-  return advised({ status: 'False', reason: 'OperatorRefused', message } as const, {
+  return withRemedies({ status: 'False', reason: 'OperatorRefused', message } as const, {
     action: "If root's password is lost",
     command: reset,
   });
 }
 
-export type AccessCondition = Omit<Verdict, 'type'>;
+export type AccessCondition = Omit<BareCondition, 'type'>;

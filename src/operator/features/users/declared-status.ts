@@ -1,4 +1,9 @@
-import { type Cause, conditionIn, stamped, standingVerdicts } from '../../api/conditions.ts';
+import {
+  type Cause,
+  conditionIn,
+  kstatusConditions,
+  stampConditions,
+} from '../../api/conditions.ts';
 import type { DeclaredStatus } from '../../api/users/declared-access.ts';
 import type { EtcdUser } from '../../api/users/etcd-user.ts';
 import type { ObservedAccess } from '../../core/observed/users.ts';
@@ -60,9 +65,9 @@ const blockingReasons = [
 
 function statusWith(declared: Declared, verdict: AccessCondition, now: string): DeclaredStatus {
   const isStalled = verdict.status === 'False' && blockingReasons.includes(verdict.reason);
-  const standing = verdict.status === 'True' ? 'Ready' : isStalled ? 'Stalled' : 'Reconciling';
-  const conditions = standingVerdicts(standing, verdict).map((one) =>
-    stamped(declared, one.type === 'Ready' ? { ...one, ...verdict } : one, now),
+  const kstatus = verdict.status === 'True' ? 'Ready' : isStalled ? 'Stalled' : 'Reconciling';
+  const conditions = kstatusConditions(kstatus, verdict).map((one) =>
+    stampConditions(declared, one.type === 'Ready' ? { ...one, ...verdict } : one, now),
   );
   return { observedGeneration: declared.metadata.generation, conditions };
 }

@@ -15,7 +15,7 @@ import type { Labels, Source } from '../../../api/cluster/takeover.ts';
 import { rootUser } from '../../../api/cluster/users.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import { isName } from '../../../api/name-rules.ts';
-import { oversize } from '../../../api/oversize.ts';
+import { oversizeReason } from '../../../api/oversize.ts';
 import type {
   ObservedTakeover,
   TakeoverAction,
@@ -376,7 +376,7 @@ class OldInstallation {
         ...seen,
         survey: refusal(`there is no StatefulSet ${name} in namespace ${namespace}`),
       };
-    const why = oversize(statefulSet.spec);
+    const why = oversizeReason(statefulSet.spec);
     if (why !== undefined) throw new Error(`StatefulSet ${name} ${why}`);
     assertWithin('replicas', statefulSet.spec?.replicas ?? 1);
     const references = referencesOf(statefulSet);
