@@ -18,7 +18,13 @@ import {
 import { ConfChangeType } from '../proto/generated/raftpb.ts';
 import { type Access, type ServiceCall, tokenOf } from './access.ts';
 import { type LeaderAttempt, retryOnLeader } from './leader-retry.ts';
-import { checkAdd, checkPromote, checkRemove, type ReconfigView } from './reconfig-check.ts';
+import {
+  checkAdd,
+  checkPromote,
+  checkRemove,
+  needsAbsentFounder,
+  type ReconfigView,
+} from './reconfig-check.ts';
 
 export type ClusterServiceOptions = {
   readonly consensus: Consensus;
@@ -87,8 +93,13 @@ export class ClusterService {
   }
 
   async remove(request: MemberRemoveRequest, call: ServiceCall): Promise<Answer> {
-    const { consensus, strictReconfigCheck } = this.#options;
+    const { consensus, members, strictReconfigCheck } = this.#options;
     if (strictReconfigCheck) checkRemove(this.#view(), request.ID);
+    if (needsAbsentFounder(members(), request.ID)) {
+      // The founder may have joined in an entry that this member has not applied yet.
+      await consensus.readBarrier(call.signal);
+      if (needsAbsentFounder(members(), request.ID)) throw new EtcdError('MemberNotEnoughStarted');
+    }
     const change = { type: ConfChangeType.ConfChangeRemoveNode, nodeId: request.ID };
     return membersAnswer(await consensus.proposeConfChange(change, call.signal));
   }

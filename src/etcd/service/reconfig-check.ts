@@ -43,6 +43,19 @@ export function checkRemove(view: ReconfigView, id: bigint): void {
     throw new EtcdError('Unhealthy');
 }
 
+/**
+ * True if the quorum after this removal needs a founder that has not published its client URLs.
+ * Such a founder joins only once there is a leader (bootstrap/peer-verdicts.ts), so there would never
+ * be one again. This holds without `--strict-reconfig-check` too.
+ */
+export function needsAbsentFounder(members: readonly Member[], removedId: bigint): boolean {
+  const isAbsent = (member: Member) => hasStarted(member) && member.clientUrls.length === 0;
+  const voters = members.filter((member) => !member.isLearner);
+  const present = voters.filter((member) => !isAbsent(member));
+  if (present.length === voters.length || !present.some(({ id }) => id === removedId)) return false;
+  return present.length - 1 < quorum(voters.length - 1);
+}
+
 /** The promoted learner counts as started, because the leader has just seen it caught up. */
 export function checkPromote(view: ReconfigView): void {
   const voters = view.members.filter((member) => !member.isLearner);

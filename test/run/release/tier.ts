@@ -41,6 +41,7 @@ const onceFailed: Suite = {
     'SEED=137295391 node src/etcd/db/damage.test.ts',
     'SEED=1057430526 node src/etcd/db/surgery.test.ts',
     'npm run --silent sim -- 100788',
+    'npm run --silent sim -- 517198552',
     ...operatorSeeds.map((seed) => `npm run --silent sim:operator -- --seed ${seed}`),
     ...denseSeeds.map((seed) => `npm run --silent sim:operator -- --dense --seed ${seed}`),
     ...takeoverSeeds.map((seed) => `npm run --silent sim:operator -- --takeover --seed ${seed}`),
