@@ -22,7 +22,6 @@ import {
   type Parsed,
   reported,
   text,
-  unquoted,
 } from '../schema.ts';
 import {
   experimentalPrefix,
@@ -170,7 +169,7 @@ const dnsConfig = object('Resolver settings, as in a Pod.', {
     'Options of the resolver.',
     object('', {
       name: text('Such as ndots.', { minLength: 1 }),
-      value: unquoted(text('Its value, if it takes one.')).exactOptional(),
+      value: text('Its value, if it takes one.').exactOptional(),
     }),
   ).exactOptional(),
 });

@@ -1,6 +1,7 @@
+import { nameAdvice, nameLengthMax, namePattern } from '../name-rules.ts';
 import { metadataFields } from '../pod-fields.ts';
 import { quantityAdvice, quantityComplaint, quantityValue } from '../quantity.ts';
-import { checked, choice, flag, name, object, reported, text, texts, unquoted } from '../schema.ts';
+import { checked, choice, flag, object, reported, text, texts, unquoted } from '../schema.ts';
 
 function percentage(description: string, pattern: RegExp, most: string, standard: string) {
   return text(description, { pattern, expected: `a percentage from 1% to ${most}` })
@@ -64,8 +65,14 @@ const storageSpec = checked(
         'Naming another class moves the members to new volumes, one at a time.',
       { maxLength: 253 },
     ).optional(),
-    volumeAttributesClassName: name(
+    volumeAttributesClassName: text(
       'Sets IOPS and the like. A change modifies the volumes in place. Needs Kubernetes 1.34.',
+      {
+        minLength: 1,
+        maxLength: nameLengthMax,
+        pattern: namePattern,
+        expected: `a valid name: ${nameAdvice}`,
+      },
     ).exactOptional(),
     volumeSizeRequest: unquoted(
       text(
