@@ -117,7 +117,8 @@ export const longDescriptions: Descriptions = {
     changelog's command finds them. examples/admission-policy.yaml refuses what it should, and the
     chart's notes name other releases. Deletion protection and a change of volumeAttributesClassName
     meet the same server, and so do a takeover's dry runs, the production example under a quota, and
-    the check for old CRDs. kustomize renames that example. It needs Go, but no root.`,
+    the check for old CRDs. It gives Services both IP families. kustomize renames that example.
+    The suite needs Go, but no root.`,
   fleet: `The operator with 200 clusters: at rest, restarted, and when a zone fails.
     See docs/internals/testing.md#the-fleet`,
   kubeconfigs: 'The plugin and the real kubectl reach a mock API server as the same user.',

@@ -1,10 +1,16 @@
 /** What only a real API server and kustomize can say: dry runs, quotas, CRDs and name references. */
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { isIP } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { KubeConfig, type KubernetesObject, type V1PodTemplateSpec } from '@kubernetes/client-node';
+import {
+  KubeConfig,
+  type KubernetesObject,
+  type V1PodTemplateSpec,
+  type V1Service,
+} from '@kubernetes/client-node';
 import { parseAllDocuments, stringify } from 'yaml';
 import { systemClock } from '../../../src/base/clock.ts';
 import { silentLog } from '../../../src/base/log.ts';
@@ -16,6 +22,7 @@ import {
   streamDeployment,
 } from '../../../src/operator/features/backup/backup-job.ts';
 import { trialJob } from '../../../src/operator/features/backup/trial-job.ts';
+import { clientService, peerService } from '../../../src/operator/features/membership/services.ts';
 import { withTakeovers } from '../../../src/operator/features/takeover/io/takeover-platform.ts';
 import { parseStored } from '../../../src/operator/kubernetes/cluster-caches.ts';
 import { InstalledCrds } from '../../../src/operator/kubernetes/installed-crds.ts';
@@ -43,7 +50,10 @@ let admin: KubernetesClient;
 let operator: KubernetesClient;
 
 before(async () => {
-  server = await startLoneApiServer(['--authorization-mode=RBAC']);
+  server = await startLoneApiServer([
+    '--authorization-mode=RBAC',
+    '--service-cluster-ip-range=10.0.0.0/24,fd7c:e7cd::/112',
+  ]);
   const token = server.shell(`
     cd '${repositoryRoot}'
     helm template ours charts/etcd-operator -n default --set rbac.takeover=true |
@@ -165,6 +175,19 @@ test('the production example fits the compute quota that its guide names', async
   const trial = cluster.spec.restore && trialJob(cluster, cluster.spec.restore, 'image', true);
   await create('trial', trial?.spec?.template, { dryRun: 'All' });
   await create('main-3', memberPod('main-3'));
+});
+
+test('the Services of a cluster get both IP families on a dual-stack Kubernetes', async () => {
+  const namespace = 'dual-stack';
+  await makeNamespace(namespace);
+  const create = async (service: V1Service) => {
+    const metadata = { ...service.metadata, namespace };
+    const { spec }: V1Service = await operator.create(resources.service, { ...service, metadata });
+    assert.deepEqual(spec?.ipFamilies, ['IPv4', 'IPv6']);
+    return spec.clusterIPs;
+  };
+  assert.deepEqual((await create(clientService(clusterOf({}))))?.map(isIP), [4, 6]);
+  assert.deepEqual(await create(peerService(clusterOf({}))), ['None']);
 });
 
 test("kustomize's namePrefix keeps the references of the production example", (t) => {
