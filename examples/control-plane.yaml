@@ -38,7 +38,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: kube-apiserver
-          image: registry.k8s.io/kube-apiserver:v1.36.3
+          image: registry.k8s.io/kube-apiserver:v1.37.3
           command:
             - kube-apiserver
             # The Service, because the members' names change when one is replaced.

@@ -11,9 +11,10 @@ shift 2
 
 inside() { docker exec "$node" "$@"; }
 route() { # replace|del
-  local pods services address sudo=()
+  local pods services address field=IPAddress sudo=()
   pods=$(kubectl get node "$node" -o 'jsonpath={.spec.podCIDR}')
-  address=$(docker inspect -f '{{.NetworkSettings.Networks.kind.IPAddress}}' "$node")
+  [[ $pods != *:* ]] || field=GlobalIPv6Address
+  address=$(docker inspect -f "{{.NetworkSettings.Networks.kind.$field}}" "$node")
   [ "$(id -u)" = 0 ] || sudo=(sudo -n)
   "${sudo[@]}" ip route "$1" "$pods" via "$address"
   [[ $node = *-control-plane ]] || return 0

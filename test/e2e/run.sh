@@ -15,7 +15,8 @@
 #                     how to kill a container's process on its node; without them that is skipped.
 # K8S_NODES is the number of workers of a lab or kind cluster that is made; without any, its one node
 # runs the pods. Workers are spread over three zones. K8S_NODE_GRACE and K8S_TOLERATION are the seconds
-# until a silent node is not ready (50), and until its pods are evicted (300).
+# until a silent node is not ready (50), and until its pods are evicted (300). K8S_VERSION (such as
+# 1.35.2), K8S_IP_FAMILY (ipv4 or ipv6) and K8S_DOMAIN (cluster.local) also apply to both.
 # The image is built from this tree, unless E2E_IMAGE names one that the nodes have or
 # that E2E_IMAGE_ARCHIVE holds.
 # The addresses of pods and Services must be reachable from here. For kind on Linux the routes are
@@ -60,7 +61,8 @@ if [ "$place" = kind ]; then
   docker info >/dev/null 2>&1 || refuse 'the docker engine does not answer: start it'
 fi
 
-logs=.cache/e2e/$(basename "${!#}" .test.ts)
+# One story may run on two platforms at once.
+logs=.cache/e2e/$(basename "${!#}" .test.ts)${K8S_VERSION:+-$K8S_VERSION}${K8S_IP_FAMILY:+-$K8S_IP_FAMILY}
 rm -rf "$logs"
 mkdir -p "$logs"
 take_down=true
@@ -87,8 +89,15 @@ use_kind() {
   take_down=leave_kind
   if ! kind get clusters 2>/dev/null | grep -qxF "$kind_name"; then
     made_kind=yes
+    local node_image=()
+    if [ -n "${K8S_VERSION:-}" ]; then
+      # kind publishes images of only a few patch releases.
+      node_image=(--image "etcd-ts-e2e-node:${K8S_VERSION#v}")
+      kind build node-image "${node_image[@]}" --type release "v${K8S_VERSION#v}"
+    fi
     # A separate file leaves the user's current context unchanged.
-    kind_config | kind create cluster --name "$kind_name" --config - --wait 5m --kubeconfig "$logs/kubeconfig"
+    kind_config |
+      kind create cluster --name "$kind_name" "${node_image[@]}" --config - --wait 5m --kubeconfig "$logs/kubeconfig"
   fi
   kind get kubeconfig --name "$kind_name" >"$logs/kubeconfig"
   export KUBECONFIG=$PWD/$logs/kubeconfig E2E_NODE_SCRIPT=$PWD/test/e2e/kind-node.sh
@@ -105,9 +114,13 @@ kind_config() {
   cat <<END
 kind: Cluster
 apiVersion: kind.x-k8s.io/v1alpha4
+networking:
+  ipFamily: ${K8S_IP_FAMILY:-ipv4}
 kubeadmConfigPatches:
 - |
   kind: ClusterConfiguration
+  networking:
+    dnsDomain: ${K8S_DOMAIN:-cluster.local}
   apiServer:
     extraArgs:
       enable-admission-plugins: NodeRestriction,OwnerReferencesPermissionEnforcement

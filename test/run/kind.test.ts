@@ -57,6 +57,21 @@ test('a new cluster has the zones and the timeouts of the lab', () => {
   );
 });
 
+test('a new cluster has the given version, IP family and domain', () => {
+  const settings = { K8S_VERSION: '1.35.2', K8S_IP_FAMILY: 'ipv6', K8S_DOMAIN: 'k8s.test' };
+  const ipv6 = {
+    docker: 'case $* in *GlobalIPv6Address*) echo fc00::2 ;; esac',
+    kubectl: 'echo fd00:10:244::/64',
+  };
+  const { stderr, calls } = runAmong({ ...standIns, ...ipv6 }, script, { ...env, ...settings });
+  assert.match(stderr, /ipFamily: ipv6\n.*dnsDomain: k8s\.test\n/s);
+  assert.match(
+    calls.join('\n'),
+    /kind build node-image (--image \S+) --type release v1\.35\.2\nkind create cluster .*\1 /,
+  );
+  assert.ok(calls.includes('ip route replace fd00:10:244::/64 via fc00::2'));
+});
+
 test('without an engine the run says so before it builds or makes anything', () => {
   const { status, stderr, calls } = runAmong({ ...standIns, docker: 'false' }, script, {
     E2E_KIND: 'k',

@@ -4,7 +4,10 @@ const counts = [
   ...['ROUNDS', 'FAULT_ROUNDS', 'CRASH_KILLS', 'POWER_LOSS_CUTS', 'OPS', 'STEPS', 'RUNS'],
   ...['KEYS', 'KILLS', 'SUITE_MINUTES', 'CI_MINUTES'],
 ];
-const others = ['SEED', 'CASES', 'SERVER', 'LAUNCHER', 'REWRITE', 'ETCD_PEERS_DIR', 'E2E_IMAGE'];
+const others = [
+  ...['SEED', 'CASES', 'SERVER', 'LAUNCHER', 'REWRITE', 'ETCD_PEERS_DIR', 'E2E_IMAGE'],
+  ...['K8S_VERSION', 'K8S_IP_FAMILY', 'K8S_DOMAIN'],
+];
 
 /** As `NAME=value`, for the head of a run's output. */
 export function givenSettings(env: NodeJS.ProcessEnv): readonly string[] {

@@ -31,13 +31,13 @@ cat >"$DISK/cni/lab.conflist" <<END
 { "cniVersion": "1.0.0", "name": "lab", "plugins": [
   { "type": "bridge", "bridge": "cni0", "isGateway": true, "hairpinMode": true,
     "ipam": { "type": "host-local", "dataDir": "$DISK/cni/leases",
-      "ranges": [[{ "subnet": "$PODS" }]], "routes": [{ "dst": "0.0.0.0/0" }] } } ] }
+      "ranges": [[{ "subnet": "$PODS" }]], "routes": [{ "dst": "$ANYWHERE" }] } } ] }
 END
 : >"$DISK/resolv.conf"
 cat >"$DISK/kubelet.yaml" <<END
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
-address: $ADDRESS
+address: "$ADDRESS"
 authentication: {anonymous: {enabled: true}, webhook: {enabled: false}}
 authorization: {mode: AlwaysAllow}
 containerRuntimeEndpoint: unix://$DISK/containerd.sock
@@ -47,8 +47,8 @@ nodeLeaseDurationSeconds: $((NODE_GRACE * 4 / 5))
 failCgroupV1: false
 failSwapOn: false
 oomScoreAdj: 0
-clusterDNS: [$NODE_IP]
-clusterDomain: cluster.local
+clusterDNS: ["$NODE_IP"]
+clusterDomain: $DOMAIN
 resolvConf: $DISK/resolv.conf
 podLogsDir: $DISK/log/pods
 volumePluginDir: $DISK/kubelet/plugins
@@ -59,8 +59,9 @@ cat >"$DISK/kube-proxy.yaml" <<END
 apiVersion: kubeproxy.config.k8s.io/v1alpha1
 kind: KubeProxyConfiguration
 mode: nftables
-clusterCIDR: $POD_CIDR
+clusterCIDR: "$POD_CIDR"
 clientConnection: {kubeconfig: $STATE/admin.kubeconfig}
 oomScoreAdj: 0
 conntrack: {maxPerCore: 0, tcpEstablishedTimeout: 0s, tcpCloseWaitTimeout: 0s}
 END
+[[ $KUBE_MODULE != 1.30.* ]] || echo 'featureGates: {NFTablesProxyMode: true}' >>"$DISK/kube-proxy.yaml"

@@ -24,6 +24,14 @@ LINK=${NETNS}0                         # the host's end of the only way in
 HOST_IP=$NET.0.1 NODE_IP=$NET.0.2      # the two ends of that link
 GATEWAY_IP=$NET.1.254                  # the control plane on the switch
 LAB_CIDR=$NET.0.0/16 POD_CIDR=$NET.64.0/18 SERVICE_CIDR=$NET.128.0/18
+case ${K8S_IP_FAMILY:-ipv4} in
+  ipv4) API_HOST=$NODE_IP LINK_PREFIX=/30 ANYWHERE=0.0.0.0/0 ;;
+  ipv6)
+    NET=fd7c:e7cd:${K8S_LAB_ID:-18}    # unique local addresses (RFC 4193)
+    HOST_IP=$NET::1 NODE_IP=$NET::2 LAB_CIDR=$NET::/48 POD_CIDR=$NET:64::/64 SERVICE_CIDR=$NET:128::/112
+    API_HOST=[$NODE_IP] LINK_PREFIX='/64 nodad' ANYWHERE=::/0 ;;
+  *) echo "K8S_IP_FAMILY is ipv4 or ipv6" >&2; return 1 ;;
+esac
 export KUBECONFIG=$STATE/admin.kubeconfig KUBECACHEDIR=$STATE/kubectl  # a cache elsewhere outlives the cluster and misleads the next
 export PATH=$KUBE_BIN:$BIN:$PATH:/usr/sbin:/sbin
 

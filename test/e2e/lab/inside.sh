@@ -30,7 +30,7 @@ control_plane() {
     --cert-dir "$STATE/pki" --token-auth-file "$STATE/tokens.csv" --authorization-mode Node,RBAC \
     --service-cluster-ip-range $SERVICE_CIDR --allow-privileged \
     --enable-admission-plugins OwnerReferencesPermissionEnforcement \
-    --service-account-issuer https://kubernetes.default.svc.cluster.local \
+    --service-account-issuer "https://kubernetes.default.svc.$DOMAIN" \
     --service-account-key-file "$STATE/sa.key" --service-account-signing-key-file "$STATE/sa.key" \
     --kubelet-preferred-address-types InternalIP \
     --default-not-ready-toleration-seconds "$TOLERATION" --default-unreachable-toleration-seconds "$TOLERATION"

@@ -20,6 +20,8 @@ make_netns() {
   ip netns add "$NODE_NETNS"
   ip -n "$NODE_NETNS" link set lo up
   ip netns exec "$NODE_NETNS" sysctl -qw net.ipv4.ip_forward=1 net.bridge.bridge-nf-call-iptables=1
+  [[ $ADDRESS != *:* ]] || ip netns exec "$NODE_NETNS" sysctl -qw net.ipv6.conf.all.forwarding=1 \
+    net.bridge.bridge-nf-call-ip6tables=1 net.ipv6.conf.default.accept_dad=0
 }
 
 # inside.sh is process 1 of the node's namespaces, and when it dies all die.

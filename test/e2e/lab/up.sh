@@ -4,8 +4,9 @@
 set -euo pipefail
 . "$(dirname "$0")/env.sh"
 . "$HERE/machine.sh"
-count=${K8S_NODES:-0}
+count=${K8S_NODES:-0} domain=${K8S_DOMAIN:-cluster.local}
 [[ $count = [0-9] ]] || { echo "K8S_NODES is 0 to 9" >&2; exit 1; }
+[[ $count = 0 || $NODE_IP != *:* ]] || { echo 'an IPv6 lab has no workers: unset K8S_NODES' >&2; exit 1; }
 [ "$(id -u)" = 0 ] || { echo 'the lab needs root for its namespaces and containerd' >&2; exit 2; }
 [ -d /sys/fs/cgroup/freezer ] || { echo 'the lab needs cgroup v1; with v2, use kind' >&2; exit 2; }
 select_node lab
@@ -20,16 +21,16 @@ fi
 trap 'tail -n 5 "$STATE"/log/*.log >&2 || true; "$HERE/down.sh"' EXIT
 mkdir -p "$STATE"/{etcd,images}
 [ "$count" = 0 ] || mkdir "$STATE/nodes"
-printf 'NODE_GRACE=%d TOLERATION=%d\n' "${K8S_NODE_GRACE:-50}" "${K8S_TOLERATION:-300}" >"$STATE/settings"
+printf 'NODE_GRACE=%d TOLERATION=%d DOMAIN=%q\n' "${K8S_NODE_GRACE:-50}" "${K8S_TOLERATION:-300}" "$domain" >"$STATE/settings"
 select_node lab
 
 # --- the network: a veth pair is the only way in, and there is no way out ---
 make_netns
 ip link add $LINK type veth peer name eth0 netns $NETNS
-ip addr add $HOST_IP/30 dev $LINK
+ip addr add $HOST_IP$LINK_PREFIX dev $LINK
 ip link set $LINK up
 ip route add $LAB_CIDR via $NODE_IP dev $LINK
-ip -n $NETNS addr add $NODE_IP/30 dev eth0
+ip -n $NETNS addr add $NODE_IP$LINK_PREFIX dev eth0
 ip -n $NETNS link set eth0 up
 # Service addresses need some route, or the node's own connections fail before kube-proxy rewrites them.
 ip -n $NETNS route add $SERVICE_CIDR via $HOST_IP dev eth0
@@ -48,7 +49,7 @@ identity() ( # name, user, group
   cat >"$STATE/$1.kubeconfig" <<END
 apiVersion: v1
 kind: Config
-clusters: [{name: lab, cluster: {server: "https://$NODE_IP:6443", certificate-authority: $STATE/pki/apiserver.crt}}]
+clusters: [{name: lab, cluster: {server: "https://$API_HOST:6443", certificate-authority: $STATE/pki/apiserver.crt}}]
 users: [{name: $1, user: {token: $token}}]
 contexts: [{name: lab, context: {cluster: lab, user: $1}}]
 current-context: lab
@@ -62,7 +63,7 @@ cat >"$STATE/Corefile" <<END
   bind $NODE_IP
   ready 127.0.0.1:8181
   errors
-  kubernetes cluster.local in-addr.arpa {
+  kubernetes $domain in-addr.arpa ip6.arpa {
     kubeconfig $STATE/admin.kubeconfig
   }
 }
