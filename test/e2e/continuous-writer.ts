@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { V1Pod } from '@kubernetes/client-node';
 import { Ledger } from '../faults/crash/ledger.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { type Cluster, podsOf } from './kubernetes.ts';
+import { type Cluster, clientEndpointAt, podsOf } from './kubernetes.ts';
 
 /** The most unanswered writes. */
 const OUTSTANDING_MAX = 200;
@@ -169,5 +169,5 @@ export class ContinuousWriter {
 
 export function endpointOf(pod: V1Pod): readonly string[] {
   const address = pod.status?.podIP;
-  return address === undefined || address === '' ? [] : [`${address}:2379`];
+  return address === undefined || address === '' ? [] : [clientEndpointAt(address)];
 }

@@ -81,6 +81,11 @@ export async function podsOf({ namespace, name }: Cluster): Promise<readonly V1P
   return (await api.list<V1Pod>(resources.pod, namespace, selector)).items;
 }
 
+/** The client port at the address of a pod or Service. */
+export function clientEndpointAt(address = ''): string {
+  return address.includes(':') ? `[${address}]:2379` : `${address}:2379`;
+}
+
 export async function whileOperatorIsDown(body: () => Promise<unknown>): Promise<void> {
   const operator = ['-n', operatorNamespace, 'deployment/etcd-operator'];
   const replicas = await kubectl('get', ...operator, '-o=jsonpath={.spec.replicas}');

@@ -113,18 +113,7 @@ step('most volumes are gone: the status says so, and what to type', async (t) =>
   printTime(t, 'from the loss to the command in the status', beganMs);
   assert.equal((await cluster.status())?.phase, 'QuorumLost');
   const typedMs = performance.now();
-  // A command holds for the facts that it was printed with, and those may still be settling.
-  await until('the recovery begins', async () => {
-    const { recovery } = (await cluster.status()) ?? {};
-    const phase = recovery?.quorumLoss?.phase;
-    if (phase === undefined) return recovery?.dataLoss !== undefined;
-    if (phase !== 'WaitingForConfirmation') return true;
-    const typed = /kubectl annotate .*$/.exec(
-      (await cluster.condition('QuorumLost'))?.message ?? '',
-    );
-    if (typed !== null) await command('sh', '-c', typed[0]);
-    return false;
-  });
+  await cluster.confirmRecovery();
   // Kill the operators in the middle of the recovery; their successors must finish it.
   await kubectl('delete', 'pods', '--all', '-n', operatorNamespace, '--grace-period=0', '--force');
   await until(

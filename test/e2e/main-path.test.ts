@@ -3,11 +3,7 @@
  * loses its leader and a volume, is backed up and restored. A writer outside loses nothing.
  */
 import assert from 'node:assert/strict';
-import { utf8Bytes } from '../../src/base/bytes.ts';
-import { readEtcdBackup } from '../../src/operator/api/backup/etcd-backup.ts';
-import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import type { EtcdClient } from '../support/etcd-client.ts';
-import { api, makeClaim, until } from './kubernetes.ts';
+import { until } from './kubernetes.ts';
 import { loseVolumes } from './lose-data.ts';
 import { missingNodeShell, signalContainer } from './nodes.ts';
 import { SecuredCluster } from './secured-cluster.ts';
@@ -17,8 +13,6 @@ import { operatorFailsOver } from './tested-cluster.ts';
 const cluster = new SecuredCluster('e2e-main-path');
 const { namespace, writer, application, rootClient } = cluster;
 const step = story(writer);
-/** A snapshot has every change up to its backup's revision, and may have some from its own time. */
-const saving = { fromRevision: 0, toRevision: 0 };
 
 step('a new cluster begins with certificates and users', async () => {
   await cluster.begin();
@@ -68,41 +62,13 @@ step('a leader that lost pod and volume is replaced by a new member', async () =
   assert.equal((await cluster.settled(3)).clusterID, status.clusterID);
 });
 
-step('a backup under load is verified', async () => {
-  await makeClaim(namespace, 'backups');
-  await cluster.declare('EtcdBackup', 'good', { destination: { pvc: { claimName: 'backups' } } });
-  const saved = await until('the end of the backup', async () => {
-    const found = await api.get(resources.etcdBackup, { namespace, name: 'good' });
-    const status = found && readEtcdBackup(found).status;
-    if (status?.phase === 'Completed' || status?.phase === 'Failed') return status;
-    throw new Error(JSON.stringify(status));
-  });
-  assert.deepEqual([saved.phase, saved.verified], ['Completed', true], JSON.stringify(saved));
-  saving.fromRevision = saved.revision ?? 0;
-  saving.toRevision = await cluster.askOne(newestWrite, application);
-  await until('later writes', () => writer.ledger.lostAfter(saving.toRevision).length > 0);
-});
+step('a backup under load is verified', () => cluster.backUpUnderLoad());
 
 step('every acknowledged write is there, and the quorum was never said to be lost', async (t) => {
   await cluster.assertKept(t, writer, application);
   await cluster.assertQuorumWasNeverLost();
 });
 
-step('a restore brings back every write before the backup, and none after it', async () => {
-  const { clusterID: replaces } = await cluster.settled(3);
-  await cluster.patch({ restore: { backupRef: { name: 'good' }, replaces } });
-  await cluster.statusWith('another id', ({ clusterID }) => clusterID !== replaces);
-  await cluster.settled(3);
-  const reached = await cluster.askOne(newestWrite, application);
-  assert.ok(saving.fromRevision <= reached && reached <= saving.toRevision, `${reached}`);
-  const later = writer.ledger.lostAfter(reached);
-  const lost = await cluster.ask((client) => writer.ledger.complaints(client), application);
-  assert.deepEqual(lost, [later, later, later]);
-  await cluster.askOne((client) => assert.rejects(client.get('e2e/x'), /permission denied/));
-});
-
-async function newestWrite(client: EtcdClient): Promise<number> {
-  const written = { key: utf8Bytes('e2e/'), rangeEnd: utf8Bytes('e2e0'), keysOnly: true };
-  const { kvs } = await client.range(written);
-  return kvs.reduce((newest, { modRevision }) => Math.max(newest, modRevision), 0);
-}
+step('a restore brings back every write before the backup, and none after it', () =>
+  cluster.restoreBackup(),
+);

@@ -4,9 +4,20 @@ import { after } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChannelCredentials } from '@grpc/grpc-js';
 import type { V1Pod } from '@kubernetes/client-node';
+import { utf8Bytes } from '../../src/base/bytes.ts';
+import { readEtcdBackup } from '../../src/operator/api/backup/etcd-backup.ts';
+import { resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { ContinuousWriter } from './continuous-writer.ts';
-import { installOperator, kubectl, makeNamespace } from './kubernetes.ts';
+import {
+  api,
+  clientEndpointAt,
+  installOperator,
+  kubectl,
+  makeClaim,
+  makeNamespace,
+  until,
+} from './kubernetes.ts';
 import { TestedCluster } from './tested-cluster.ts';
 
 export const password = 'two words';
@@ -32,7 +43,7 @@ export function applicationOf(cluster: TestedCluster, address?: () => Promise<st
   const login: Login = { token: undefined, pending: undefined };
   return async (pod: V1Pod, timeoutMs = 60_000): Promise<EtcdClient> =>
     new Application(
-      `${(await address?.()) ?? pod.status?.podIP}:2379`,
+      clientEndpointAt((await address?.()) ?? pod.status?.podIP),
       timeoutMs,
       await cluster.security(pod),
       login,
@@ -42,6 +53,8 @@ export function applicationOf(cluster: TestedCluster, address?: () => Promise<st
 export class SecuredCluster extends TestedCluster {
   readonly application = applicationOf(this);
   readonly writer = new ContinuousWriter(this, this.application);
+  /** A snapshot has every change up to its backup's revision, and may have some later ones. */
+  readonly #saved = { fromRevision: 0, toRevision: 0 };
   #isWatching = true;
   #watching = Promise.resolve();
   #lostQuorum: string | undefined;
@@ -62,6 +75,41 @@ export class SecuredCluster extends TestedCluster {
     await this.assertNoRestarts();
     await this.writer.start();
     this.#watching = this.#watchStatus();
+  }
+
+  /** Makes a verified backup, and waits for writes that it does not have. */
+  async backUpUnderLoad(): Promise<void> {
+    const { namespace, writer, application } = this;
+    await makeClaim(namespace, 'backups');
+    await this.declare('EtcdBackup', 'good', { destination: { pvc: { claimName: 'backups' } } });
+    const saved = await until('the end of the backup', async () => {
+      const found = await api.get(resources.etcdBackup, { namespace, name: 'good' });
+      const status = found && readEtcdBackup(found).status;
+      if (status?.phase === 'Completed' || status?.phase === 'Failed') return status;
+      throw new Error(JSON.stringify(status));
+    });
+    assert.deepEqual([saved.phase, saved.verified], ['Completed', true], JSON.stringify(saved));
+    this.#saved.fromRevision = saved.revision ?? 0;
+    this.#saved.toRevision = await this.askOne(newestWrite, application);
+    await until('later writes', () => writer.ledger.lostAfter(this.#saved.toRevision).length > 0);
+  }
+
+  /** Asserts that the members then have every write before that backup, and none after it. */
+  async restoreBackup(): Promise<void> {
+    const { writer, application } = this;
+    const { clusterID: replaces } = await this.settled(3);
+    await this.patch({ restore: { backupRef: { name: 'good' }, replaces } });
+    await this.statusWith('another id', ({ clusterID }) => clusterID !== replaces);
+    await this.settled(3);
+    const reached = await this.askOne(newestWrite, application);
+    assert.ok(
+      this.#saved.fromRevision <= reached && reached <= this.#saved.toRevision,
+      `${reached}`,
+    );
+    const later = writer.ledger.lostAfter(reached);
+    const lost = await this.ask((client) => writer.ledger.complaints(client), application);
+    assert.deepEqual(lost, [later, later, later]);
+    await this.askOne((client) => assert.rejects(client.get('e2e/x'), /permission denied/));
   }
 
   async assertQuorumWasNeverLost(): Promise<void> {
@@ -85,6 +133,12 @@ export class SecuredCluster extends TestedCluster {
       await sleep(100);
     }
   }
+}
+
+async function newestWrite(client: EtcdClient): Promise<number> {
+  const written = { key: utf8Bytes('e2e/'), rangeEnd: utf8Bytes('e2e0'), keysOnly: true };
+  const { kvs } = await client.range(written);
+  return kvs.reduce((newest, { modRevision }) => Math.max(newest, modRevision), 0);
 }
 
 type Login = { token: string | undefined; pending: Promise<void> | undefined };

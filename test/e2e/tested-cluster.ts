@@ -12,7 +12,15 @@ import { resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { patienceMs } from '../support/until.ts';
 import type { ContinuousWriter } from './continuous-writer.ts';
-import { api, applyManifest, kubectl, podsOf, until } from './kubernetes.ts';
+import {
+  api,
+  applyManifest,
+  clientEndpointAt,
+  command,
+  kubectl,
+  podsOf,
+  until,
+} from './kubernetes.ts';
 
 type ClusterObject = {
   readonly metadata?: { readonly generation?: number };
@@ -127,6 +135,22 @@ export class TestedCluster {
     return this.statusWith(`no member ${id}`, ({ members }) => members.every((m) => m.id !== id));
   }
 
+  /** Runs the command that the status gives for a lost quorum. */
+  async confirmRecovery(): Promise<void> {
+    // A command holds for the facts that it was printed with, and those may still be settling.
+    await until('the recovery begins', async () => {
+      const { recovery } = (await this.status()) ?? {};
+      const phase = recovery?.quorumLoss?.phase;
+      if (phase === undefined) return recovery?.dataLoss !== undefined;
+      if (phase !== 'WaitingForConfirmation') return true;
+      const typed = /kubectl annotate .*$/.exec(
+        (await this.condition('QuorumLost'))?.message ?? '',
+      );
+      if (typed !== null) await command('sh', '-c', typed[0]);
+      return false;
+    });
+  }
+
   /** Waits for the status to report a failover newer than `before`. */
   failoverAfter(before: EtcdClusterStatus): Promise<FailoverStatus> {
     return until('a failover in the status', async () => {
@@ -177,7 +201,11 @@ export class TestedCluster {
   }
 
   async client(pod: V1Pod, timeoutMs = 20_000, secret?: string): Promise<EtcdClient> {
-    return new EtcdClient(`${pod.status?.podIP}:2379`, timeoutMs, await this.security(pod, secret));
+    return new EtcdClient(
+      clientEndpointAt(pod.status?.podIP),
+      timeoutMs,
+      await this.security(pod, secret),
+    );
   }
 
   /** A client that has logged in as root. */

@@ -294,7 +294,11 @@ export const longSuites: readonly Suite[] = [
   { name: 'kubeconfigs', files: ['test/integration/kubectl/*.test.ts'], tools: ['lab'] },
   // On a Kubernetes that stays, the files that need it untouched must come first.
   e2e('e2e-install', ['upgrade', 'manifests', 'releases', 'readme']),
-  e2e('e2e-operator', ['operator', 'storage', 'hibernation']),
+  e2e('e2e-operator', ['operator', 'storage', 'hibernation', 'pod-settings']),
+  { ...e2e('e2e-1.37', ['platform']), env: { K8S_VERSION: '1.37.3' } },
+  { ...e2e('e2e-1.35', ['platform'], 'kubernetes-1.35.2'), env: { K8S_VERSION: '1.35.2' } },
+  { ...e2e('e2e-1.30', ['platform'], 'kubernetes-1.30.14'), env: { K8S_VERSION: '1.30.14' } },
+  { ...e2e('e2e-ipv6', ['platform']), env: { K8S_IP_FAMILY: 'ipv6', K8S_DOMAIN: 'k8s.test' } },
   e2e('e2e-security', ['secured', 'tls', 'auth', 'own-certificate']),
   e2e('e2e-kubectl', ['kubectl']),
   e2e('e2e-cert-manager', ['cert-manager'], 'cert-manager'),

@@ -18,7 +18,9 @@ export const tools = {
   gcs: (env) => run(env, 'test/integration/backup/fake-gcs/build.sh'),
   'cert-manager': (env) => run(env, 'test/e2e/cert-manager/build.sh'),
   lab: (env) => run(env, 'test/e2e/lab/build.sh'),
-  kubernetes: (env) => run(env, 'test/e2e/run.sh', '--build-lab'),
+  kubernetes: buildKubernetes,
+  'kubernetes-1.35.2': (env) => buildKubernetes({ ...env, K8S_VERSION: '1.35.2' }),
+  'kubernetes-1.30.14': (env) => buildKubernetes({ ...env, K8S_VERSION: '1.30.14' }),
   helm: (env) => {
     if (env['HELM'] !== undefined || hasProgram('helm') || !hasProgram('go')) return {};
     run(env, 'test/e2e/lab/build.sh', 'helm');
@@ -57,6 +59,10 @@ export function hasProgram(name: string): boolean {
 /** An image without a C library can only run a static one, on which ldd fails. */
 export function hasStaticBusybox(): boolean {
   return spawnSync('sh', ['-c', 'path=$(command -v busybox) && ! ldd "$path"']).status === 0;
+}
+
+function buildKubernetes(env: Env): Env {
+  return run(env, 'test/e2e/run.sh', '--build-lab');
 }
 
 function install(env: Env, program: string, debianPackage: string): Env {
