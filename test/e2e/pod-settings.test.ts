@@ -67,6 +67,15 @@ step('a member whose memory limit is lowered in place is restarted', async () =>
   assert.equal(await cluster.askOne((client) => client.get('kept')), 'yes');
 });
 
+step('with hostUsers false it runs in a user namespace, on the same data', async () => {
+  const mappedRoot = /^ *0 +[1-9]\d* +65536$/m;
+  assert.doesNotMatch(await readInPod('/proc/self/uid_map'), mappedRoot);
+  await cluster.patch({ podTemplate: { spec: { hostUsers: false } } });
+  await cluster.settled(1);
+  assert.match(await readInPod('/proc/self/uid_map'), mappedRoot);
+  assert.equal(await cluster.askOne((client) => client.get('kept')), 'yes');
+});
+
 function resize(resources: object): Promise<string> {
   const patch = JSON.stringify({ spec: { containers: [{ name: 'etcd', resources }] } });
   return kubectl('patch', 'pod', ...member, '--subresource=resize', '-p', patch);

@@ -54,13 +54,21 @@ done
 [ $# = 0 ] || exit 0
 
 apt=()
-for pair in runc:runc nft:nftables ip:iproute2 busybox:busybox-static gcc:gcc openssl:openssl curl:curl; do
+for pair in pkg-config:pkg-config nft:nftables ip:iproute2 busybox:busybox-static gcc:gcc openssl:openssl curl:curl; do
   command -v "${pair%%:*}" >/dev/null || apt+=("${pair##*:}")
 done
+[ -e /usr/include/seccomp.h ] || apt+=(libseccomp-dev)
 if [ ${#apt[@]} != 0 ]; then
   command -v apt-get >/dev/null || fail "install ${apt[*]}"
   apt-get update -q
   DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends "${apt[@]}"
+fi
+
+# Debian 12's runc is too old for pods in user namespaces.
+runc=1.4.4
+if [[ $("$BIN/runc" --version 2>/dev/null) != "runc version $runc"* ]]; then
+  echo 'lab: building runc'
+  GOBIN=$BIN CGO_ENABLED=1 go install -trimpath -tags seccomp -ldflags '-s -w' "github.com/opencontainers/runc@v$runc"
 fi
 
 # The API server keeps its data in Go etcd.
