@@ -45,8 +45,8 @@ export function checkRemove(view: ReconfigView, id: bigint): void {
 
 /**
  * True if the quorum after this removal needs a founder that has not published its client URLs.
- * Such a founder joins only once there is a leader (bootstrap/peer-verdicts.ts), so there would never
- * be one again. This holds without `--strict-reconfig-check` too.
+ * Such a founder joins only once there is a leader (bootstrap/peer-verdicts.ts), so there would
+ * never be one again. This holds without `--strict-reconfig-check` too.
  */
 export function needsAbsentFounder(members: readonly Member[], removedId: bigint): boolean {
   const isAbsent = (member: Member) => hasStarted(member) && member.clientUrls.length === 0;
