@@ -1,5 +1,7 @@
 /** The suites of the release check. A new suite of any tier is among them unless it is named here. */
 import { availableParallelism } from 'node:os';
+import { pasts } from '../../sim/operator/mistakes/pasts.ts';
+import { firstPast } from '../../sim/operator/mistakes/production.ts';
 import { stories } from '../../sim/operator/pairs.ts';
 import { takeoverStories } from '../../sim/operator/takeover-pairs.ts';
 import type { Lanes, Suite } from '../suite.ts';
@@ -51,6 +53,15 @@ const onceFailed: Suite = {
 const sim = 'npm run --silent sim --';
 const simOperator = 'npm run --silent sim:operator --';
 const simPairs = 'npm run --silent sim:pairs';
+const simMistakes = 'npm run --silent sim:mistakes';
+
+/** Each case matches exactly one of these. Only the first past has pairs, which are half of all. */
+const mistakePatterns = [
+  `after ${firstPast}: delete the pair .* / running`,
+  `after ${firstPast}: delete the pair .* / stopped`,
+  `after ${firstPast}: (?!delete the pair )`,
+  ...Object.keys(pasts).map((past) => `after ${past}:`),
+];
 
 /** Long commands, and the short jobs with fixed seeds that run in their place. */
 const replacements: Readonly<Record<string, readonly string[]>> = {
@@ -60,6 +71,7 @@ const replacements: Readonly<Record<string, readonly string[]>> = {
     ...seedJobs(`${simOperator} --seed`, 600, 50),
     ...seedJobs(`${simOperator} --shuffled --seed`, 100, 50),
   ],
+  [simMistakes]: mistakePatterns.map((pattern) => `${simMistakes} -- '${pattern}'`),
   [simPairs]: Object.keys({ ...stories, ...takeoverStories }).map(
     (story) => `${simPairs} -- "${story} /"`,
   ),
