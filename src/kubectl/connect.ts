@@ -20,6 +20,7 @@ import type { Kubernetes, Terminal } from './command.ts';
 import {
   type ConfigView,
   exec,
+  findKubectl,
   type Kubectl,
   loginTimeoutMs,
   serve,
@@ -65,7 +66,7 @@ async function findRoute(given: FlagValues, terminal: Terminal): Promise<Found> 
   const flags = ['kubeconfig', 'context', 'as']
     .filter((name) => given.text(name) !== '')
     .map((name) => `--${name}=${given.text(name)}`);
-  for (const program of [environment['KUBECTL_PATH'] || 'kubectl', 'oc']) {
+  for (const program of [findKubectl(environment), 'oc']) {
     const kubectl = { program, flags, environment, isInteractive };
     const view = viewConfig(kubectl);
     if (view !== undefined) return await throughKubectl(kubectl, view, given.text('context'));

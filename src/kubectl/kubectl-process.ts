@@ -1,6 +1,8 @@
 /** Runs the user's kubectl beside the plugin. */
 import { execFile, spawn, spawnSync } from 'node:child_process';
+import { existsSync, realpathSync } from 'node:fs';
 import type { Socket } from 'node:net';
+import { delimiter, dirname, resolve as resolvePath } from 'node:path';
 import type { Terminal } from './command.ts';
 
 export type Kubectl = Pick<Terminal, 'environment' | 'isInteractive'> & {
@@ -35,6 +37,18 @@ exec "$@" 3<&-`;
 
 /** kubectl's own log repeats errors that its responses carry, and reports each closed tunnel. */
 const logLines = /^E\d{4} [\d:.]+ +\d+ \S+\] .*\n/gm;
+
+/**
+ * The kubectl to run. kubectl 1.37 sets KUBECTL_PATH to its own file, with links resolved. A
+ * multi-call binary acts as kubectl only under that name, so a link to the same file is preferred.
+ */
+export function findKubectl({ KUBECTL_PATH: given, PATH = '' }: Kubectl['environment']): string {
+  if (!given) return 'kubectl';
+  const links = [dirname(given), ...PATH.split(delimiter)].map((folder) =>
+    resolvePath(folder, 'kubectl'),
+  );
+  return links.find((link) => existsSync(link) && realpathSync(link) === given) ?? given;
+}
 
 /** The merged kubeconfig without its credentials; undefined if there is no such program. */
 export function viewConfig({ program, flags, environment }: Kubectl): ConfigView | undefined {
