@@ -96,9 +96,11 @@ async function commandsInHelp(
 /** Most variables are named after a flag, so that flag and the prefix stand for them. */
 function variables(): readonly string[] {
   const code = codeOf('src/**/*.ts');
+  const destructured = matches(code, /\{([^{}]+)\}(?: = [\w.]*\benv|: \w+\['environment'\])/g);
   return [
     ...matches(code, /\b((?:ETCD|ETCDCTL|AWS|AZURE|GOOGLE)_[A-Z0-9_]*)/g),
     ...matches(code, /\benv\w*\['([A-Z][A-Z0-9_]+)'\]/g),
+    ...matches(destructured.join(), /(?:^|,)\s*([A-Z][A-Z0-9_]+)\b/g),
   ];
 }
 
