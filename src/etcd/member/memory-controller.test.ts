@@ -12,7 +12,7 @@ const MIB = 1024 * 1024;
 function controlled(limit?: number) {
   const clock = new ManualClock();
   const now = { anonymous: 100, mapped: 30, heap: 20, buffers: 10, limit, unmapSteps: 1 };
-  const perSecond = { activeMs: 100, allocated: 10 };
+  const perSecond = { activeMs: 500, allocated: 10 };
   const total = { activeMs: 0, allocated: 0, samples: 0 };
   let [sampledMs, collectsUntilMs, unmapped] = [clock.monotonicMs(), 0, 0];
   const sample = () => {
@@ -67,11 +67,36 @@ test('memory is released once after a load, and never during it', () => {
   const { now, perSecond, within } = started();
   assert.deepEqual(within(60), []);
   perSecond.activeMs = 0;
-  assert.deepEqual(within(60), ['shrink-heap', 'trim']);
+  assert.deepEqual(within(60), ['collect-in-background', 'trim']);
   now.anonymous += 10;
-  assert.ok(!within(60).includes('shrink-heap'));
+  assert.deepEqual(within(60), []);
   now.anonymous += 20;
-  assert.equal(within(60).filter((action) => action === 'shrink-heap').length, 1);
+  assert.deepEqual(within(60), ['collect-in-background', 'trim']);
+});
+
+test('a member that has become idle is not paused, which would cost a leader its term', () => {
+  for (const limit of [256, 512, undefined]) {
+    const { now, perSecond, within } = started(limit);
+    now.anonymous += 100;
+    perSecond.activeMs = 0;
+    assert.deepEqual(new Set(within(60)), new Set(['collect-in-background', 'trim']));
+  }
+});
+
+test('a light load causes collections and trims only in a small container or near the limit', () => {
+  const all = ['collect-young', 'trim', 'collect-in-background'];
+  for (const [limit, anonymous, expected] of [
+    [undefined, 900, []],
+    [512, 127, []],
+    [512, 128, all],
+    [511, 110, all],
+  ] as const) {
+    const { now, perSecond, within } = started(limit);
+    perSecond.activeMs = 100;
+    within(2);
+    Object.assign(now, { anonymous, buffers: 30 });
+    assert.deepEqual(new Set(within(60)), new Set(expected));
+  }
 });
 
 test('a large heap is left to V8, at the start, under load and when idle', () => {
@@ -119,13 +144,13 @@ test('buffers that grow along with the heap are left to its own collections', ()
 });
 
 test('free memory is returned after growth, and not for as long as the size stays', () => {
-  const { now, within } = started();
+  const { now, within } = started(256);
   now.anonymous += 10;
   assert.deepEqual(within(60), ['trim', 'trim']);
 });
 
 test('growth that stays in use costs two collections, five seconds apart', () => {
-  const { now, within } = started();
+  const { now, within } = started(256);
   const once = ['collect-in-background', 'trim'];
   now.heap += 5;
   assert.deepEqual(within(10), []);
@@ -174,10 +199,11 @@ test('a limit that is lowered in place is reported once, and obeyed', () => {
   ]);
 });
 
-test('one timer samples once a second while idle, and more often under load or pressure', () => {
+test('one timer samples once a second while idle, and more often under heavy load or pressure', () => {
   for (const [limit, activeMs, expected] of [
     [undefined, 0, 10],
-    [undefined, 100, 100],
+    [undefined, 100, 10],
+    [undefined, 500, 100],
     [256, 0, 100],
     [128, 0, 500],
   ] as const) {

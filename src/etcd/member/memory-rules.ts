@@ -33,7 +33,7 @@ export type MemoryAction =
   | 'collect-young'
   /** A full collection that pauses the event loop. */
   | 'collect'
-  /** The same, which also gives up the heap's spare pages. */
+  /** Several of those, which also give up the heap's spare pages. Too slow for a leader. */
   | 'shrink-heap'
   | 'collect-in-background'
   /** Makes the C library return its free pages. */
@@ -46,6 +46,8 @@ type State = {
   /** The sample that the rules for each second saw last. */
   lastSecond: MemorySample;
   idleSeconds: number;
+  /** Whether the event loop worked little in the last second. */
+  isLoadLight: boolean;
   heavySeconds: number;
   idleFloorBytes: number;
   trimFloorBytes: number;
@@ -79,8 +81,9 @@ const SAMPLE_MS = { growingBuffers: 4, pressure: 20, busy: 100, idle: 1_000 };
 const SECOND_MS_MIN = 950;
 /** A forced collection blocks the event loop in proportion to the heap; V8 handles larger heaps. */
 export const shrunkHeapBytesMax = 64 * MIB;
-/** An idle second has less work than `activeMs`. Less growth is not worth a pause. */
+/** An idle second has less work than `activeMs`. Less growth is not worth a collection. */
 const IDLE = { activeMs: 30, seconds: 5, growthBytes: 24 * MIB };
+const LIGHT_LOAD_ACTIVE_MS = 250;
 const TRIMMED_GROWTH_BYTES = 4 * MIB;
 /** Marking more often, or a larger heap, for so little would cost too much processor time. */
 const OLD = { restMs: 5_000, growthBytes: 6 * MIB, heapBytesMax: 48 * MIB };
@@ -104,6 +107,7 @@ export function firstState(sample: MemorySample): MemoryState {
   return {
     lastSecond: sample,
     idleSeconds: 0,
+    isLoadLight: false,
     heavySeconds: 0,
     idleFloorBytes: 0,
     trimFloorBytes: sample.anonymousBytes,
@@ -130,8 +134,9 @@ export function decide(
   const actions = apply(rules.always);
   if (phase === 'started') actions.push(...apply(rules.started));
   if (phase === 'started' && sample.nowMs - state.lastSecond.nowMs >= SECOND_MS_MIN) {
-    const isIdle = rateOf('activeMs', state, sample) < IDLE.activeMs;
-    state.idleSeconds = isIdle ? state.idleSeconds + 1 : 0;
+    const activeMs = rateOf('activeMs', state, sample);
+    state.isLoadLight = activeMs < LIGHT_LOAD_ACTIVE_MS;
+    state.idleSeconds = activeMs < IDLE.activeMs ? state.idleSeconds + 1 : 0;
     actions.push(...apply(rules.eachSecond));
     state.lastSecond = sample;
   }
@@ -158,6 +163,7 @@ export function stateAfter(
 function nextSampleMs(state: MemoryState, sample: MemorySample): number {
   if (sample.nowMs < state.buffersGrowUntilMs) return SAMPLE_MS.growingBuffers;
   if (isUnderPressure(sample)) return SAMPLE_MS.pressure;
+  if (state.isLoadLight && hasRoom(sample)) return SAMPLE_MS.idle;
   const isSmall = (sample.limitBytes ?? Infinity) < SMALL_CONTAINER_BYTES;
   return state.idleSeconds === 0 || isSmall ? SAMPLE_MS.busy : SAMPLE_MS.idle;
 }
@@ -168,13 +174,19 @@ function rateOf(total: 'activeMs' | 'allocatedBytes', state: State, sample: Memo
   return ((sample[total] - lastSecond[total]) * 1_000) / (sample.nowMs - lastSecond.nowMs);
 }
 
+/** Far below its limit, a member spends no processor time on saving memory while it works. */
+function hasRoom({ limitBytes = Infinity, anonymousBytes }: MemorySample): boolean {
+  return limitBytes >= SMALL_CONTAINER_BYTES && anonymousBytes < limitBytes / 4;
+}
+
 function isUnderPressure({ limitBytes = Infinity, anonymousBytes }: MemorySample): boolean {
   return limitBytes < SMALL_CONTAINER_BYTES && anonymousBytes >= limitBytes / 2;
 }
 
 /**
  * Frees short-lived buffers early. V8 starts a young collection when objects fill the young
- * generation, but snapshots, lists and large values make many buffers and few objects.
+ * generation, but snapshots, lists and large values make many buffers and few objects. Under a
+ * heavy load this saves processor time too, because the buffers' pages are used again.
  *
  * A load that makes objects too is left to V8. A forced collection that meets V8's background
  * marking becomes a full one, which pauses longer and discards optimized code.
@@ -182,6 +194,7 @@ function isUnderPressure({ limitBytes = Infinity, anonymousBytes }: MemorySample
 function collectBuffers(state: State, sample: MemorySample): readonly MemoryAction[] {
   state.bufferFloorBytes = Math.min(state.bufferFloorBytes, sample.bufferBytes);
   state.heapFloorBytes = Math.min(state.heapFloorBytes, sample.heapBytes);
+  if (state.isLoadLight && hasRoom(sample)) return [];
   const allowedBytes = BUFFERS.bytesPerHeapByte * (sample.heapBytes - state.heapFloorBytes);
   const growthBytes = sample.bufferBytes - state.bufferFloorBytes;
   if (growthBytes < Math.max(BUFFERS.growthBytes, allowedBytes)) return [];
@@ -217,17 +230,20 @@ function trim(state: State, sample: MemorySample): readonly MemoryAction[] {
   if (hasGrown) state.trimFloorBytes += TRIMMED_GROWTH_BYTES;
   const isDue = state.isTrimDue && !sample.isCollecting;
   if (isDue) state.isTrimDue = false;
-  return hasGrown || isDue ? ['trim'] : [];
+  return (hasGrown && !hasRoom(sample)) || isDue ? ['trim'] : [];
 }
 
-/** Releases memory once after each load that made the process grow. */
+/**
+ * Releases memory once after each load that made the process grow. It must not pause the member:
+ * the followers of an idle leader are quick to suspect it.
+ */
 function releaseWhenIdle(state: State, sample: MemorySample): readonly MemoryAction[] {
   state.idleFloorBytes = Math.min(state.idleFloorBytes, sample.anonymousBytes);
   const hasGrown = sample.anonymousBytes - state.idleFloorBytes >= IDLE.growthBytes;
   if (state.idleSeconds < IDLE.seconds || !hasGrown) return [];
   state.idleFloorBytes = sample.anonymousBytes;
   state.isTrimDue = true;
-  return sample.heapBytes <= shrunkHeapBytesMax ? ['shrink-heap'] : [];
+  return sample.heapBytes <= shrunkHeapBytesMax ? ['collect-in-background'] : [];
 }
 
 /**
@@ -247,7 +263,8 @@ function collectOld(state: State, sample: MemorySample): readonly MemoryAction[]
   state.oldFloorBytes = state.oldRound === 'second' ? bytes : Math.min(state.oldFloorBytes, bytes);
   if (state.oldRound === 'second') state.oldRound = 'none';
   if (sample.nowMs < state.oldRestsUntilMs) return [];
-  if (bytes - state.oldFloorBytes < OLD.growthBytes || sample.oldBytes > OLD.heapBytesMax) {
+  const isWorthIt = sample.oldBytes <= OLD.heapBytesMax && !hasRoom(sample);
+  if (bytes - state.oldFloorBytes < OLD.growthBytes || !isWorthIt) {
     state.oldRound = 'none';
     return [];
   }
@@ -260,7 +277,7 @@ function collectOld(state: State, sample: MemorySample): readonly MemoryAction[]
 
 /**
  * Lets V8's young generation grow only while a heavy load lasts. Left alone, V8 grows it to 16 MiB
- * under any load. It shrinks again only in `releaseWhenIdle`.
+ * under any load.
  */
 function sizeYoung(state: State, sample: MemorySample): readonly MemoryAction[] {
   const couldGrow = state.heavySeconds >= HEAVY.seconds;
