@@ -19,7 +19,7 @@ export function processPageStats(storeBytes: () => number): PageFacts {
   return {
     storeBytes,
     faultCount,
-    blockedMs,
+    blockedMs: blockedTimer(),
     freeMemoryBytes: () => Math.min(process.availableMemory(), cachedStoreBytesMax()),
   };
 }
@@ -34,10 +34,20 @@ function faultCount(): number {
   return majorPageFault + (isExact ? loaderReadCount() : (sectors * 512) / pageBytes);
 }
 
-/** Without Linux's count of the time spent running and waiting for a core, all work is a wait. */
-function blockedMs(): number {
-  const [runNs = 0, queuedNs = 0] = (readIfThere('/proc/thread-self/schedstat') ?? '').split(' ');
-  return performance.eventLoopUtilization().active - (Number(runNs) + Number(queuedNs)) / 1e6;
+/**
+ * Without Linux's count of the time spent running and waiting for a core, all work is a wait. The
+ * count is read again only after enough work to contain a wait that matters.
+ */
+function blockedTimer(): () => number {
+  let [readAtActiveMs, blockedMs] = [Number.NEGATIVE_INFINITY, 0];
+  return () => {
+    const activeMs = performance.eventLoopUtilization().active;
+    if (activeMs - readAtActiveMs < limits.pageWaits.blockedMs) return blockedMs;
+    const [runNs = 0, queuedNs = 0] = (readIfThere('/proc/thread-self/schedstat') ?? '').split(' ');
+    readAtActiveMs = activeMs;
+    blockedMs = activeMs - (Number(runNs) + Number(queuedNs)) / 1e6;
+    return blockedMs;
+  };
 }
 
 /**
