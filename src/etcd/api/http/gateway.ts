@@ -55,11 +55,8 @@ const jsonGrowth = 2;
 const notFound: Status = { code: Code.notFound, message: 'Not Found' };
 const wrongMethod: Status = { code: Code.unimplemented, message: 'Method Not Allowed' };
 
-/** What answers each route. It reports its own failures. */
-export type GatewayRoutes = ReadonlyMap<string, (exchange: Exchange) => Promise<void>>;
-
 /** Serves every route in proto/ by POST with a JSON body, and as a WebSocket. */
-export function registerGateway(app: FastifyInstance, options: GatewayOptions): GatewayRoutes {
+export function registerGateway(app: FastifyInstance, options: GatewayOptions): void {
   const routes = new Map<string, (exchange: Exchange) => Promise<void>>();
   for (const method of services.flatMap((service) => service.methods)) {
     const rpc = options.rpcs.get(method.path);
@@ -94,7 +91,6 @@ export function registerGateway(app: FastifyInstance, options: GatewayOptions): 
       return reply;
     },
   });
-  return routes;
 }
 
 /** The framework would add a charset that etcd does not send. */

@@ -13,8 +13,7 @@ import { RefusalLog } from '../../transport/tls/refusal-log.ts';
 import { cleanTarget, redirectPage } from './clean-path.ts';
 import { crossOriginHeaders, isForeignOrigin, unknownHostMessage } from './cross-origin.ts';
 import { registerDebugVars } from './debug-vars.ts';
-import { type GatewayRoutes, registerGateway } from './gateway.ts';
-import { httpExchange } from './gateway-exchange.ts';
+import { registerGateway } from './gateway.ts';
 import { type HealthOptions, registerHealth } from './health.ts';
 import type { HttpServerOptions, MetricsSource } from './http-options.ts';
 import { reportNodeEndings } from './node-endings.ts';
@@ -38,8 +37,6 @@ const asInGo = {
   requestTimeout: 0,
 };
 
-const noRoutes: GatewayRoutes = new Map();
-
 /** No route has a schema. Without this the framework loads its schema compilers all the same. */
 function noSchemas(): never {
   throw new Error('routes have no schemas');
@@ -51,7 +48,6 @@ export async function createHttpApp(
   isNamed: (socket: Duplex) => boolean,
 ): Promise<HttpApp> {
   let server: Server | undefined;
-  let gateway = noRoutes;
   const upgrades =
     options.client?.servesGateway === true ? { IncomingMessage: GatewayRequest } : {};
   const app = Fastify({
@@ -69,16 +65,7 @@ export async function createHttpApp(
         if (options.health.isLeaving() || options.health.outage() !== undefined) {
           response.shouldKeepAlive = false;
         }
-        // A gateway call that `admit` would let through skips the framework, which only costs time.
-        const answer = request.method === 'POST' ? gateway.get(request.url ?? '') : undefined;
-        const isUsual =
-          answer !== undefined &&
-          hostRefusal(options, request) === undefined &&
-          !mayBeUser(options, isNamed, request);
-        if (!isUsual) return handler(request, response);
-        const { allowedOrigins } = options.browsers;
-        const headers = crossOriginHeaders(allowedOrigins, request.headers.origin);
-        void answer(httpExchange(request, response, headers));
+        handler(request, response);
       });
       return server;
     },
@@ -92,7 +79,7 @@ export async function createHttpApp(
     else redirect(request, reply, location);
   });
   await yieldToLoop();
-  gateway = registerRoutes(app, options, calls);
+  registerRoutes(app, options, calls);
   await yieldToLoop();
   await app.ready();
   await yieldToLoop();
@@ -103,11 +90,7 @@ export async function createHttpApp(
   return { app, server };
 }
 
-function registerRoutes(
-  app: FastifyInstance,
-  options: HttpServerOptions,
-  calls: OpenCalls,
-): GatewayRoutes {
+function registerRoutes(app: FastifyInstance, options: HttpServerOptions, calls: OpenCalls): void {
   // Handlers read bodies themselves: the gateway streams them and, like etcd's, ignores their
   // content type.
   app.removeAllContentTypeParsers();
@@ -127,18 +110,18 @@ function registerRoutes(
   };
   registerHealth(app, health);
   registerMetrics(app, options.metrics);
-  if (options.client === undefined) return noRoutes;
+  if (options.client === undefined) return;
   const { client, clock, log } = options;
   registerVersion(app, client.version);
   registerDebugVars(app, client.debug);
   if (client.servesProfiles) {
     registerProfiles(app, { clock, commandLine: client.debug.commandLine });
   }
-  if (!client.servesGateway) return noRoutes;
+  if (!client.servesGateway) return;
   registerOpenApi(app);
   registerPage(app, client.page, health);
   registerTopData(app, client.rpcs, options.clock);
-  return registerGateway(app, { ...client, calls, clock, log });
+  registerGateway(app, { ...client, calls, clock, log });
 }
 
 /** The paths whose handler serves a whole subtree. */
@@ -177,14 +160,6 @@ function hostRefusal(
   return isOpen ? undefined : unknownHostMessage(browsers.allowedHosts, headers);
 }
 
-function mayBeUser(
-  { client }: HttpServerOptions,
-  isNamed: (socket: Duplex) => boolean,
-  { socket }: IncomingMessage,
-): boolean {
-  return isNamed(socket) && client?.isAuthEnabled() === true;
-}
-
 /** Applies the host, certificate and CORS rules. Returns false if it has already responded. */
 function admit(
   options: HttpServerOptions,
@@ -203,7 +178,7 @@ function admit(
     send(reply, { status: 421, body: `${refusal}\n`, nosniff: true });
     return false;
   }
-  const isUser = mayBeUser(options, isNamed, request.raw);
+  const isUser = isNamed(request.raw.socket) && options.client?.isAuthEnabled() === true;
   // The matched route is checked because a path can be spelled in many ways.
   if (isUser && request.routeOptions.url?.startsWith('/v3/') === true) {
     send(reply, { status: 400, body: `${certificateIsIgnored}\n`, nosniff: true });
