@@ -1,7 +1,11 @@
 /**
  * Compares the hand-written codecs of hot messages with the generated ones, in CPU time per call.
+ * The generated codecs and the counters are compared with the packages that they stand in for.
  * Run it with `node test/bench/codecs.ts`. A hand-written codec that is not faster should go.
  */
+import { Counter, Histogram } from 'prom-client';
+import protobuf from 'protobufjs';
+import { exponentialBuckets, Instruments } from '../../src/etcd/metrics/instruments.ts';
 import { parseKeyValue, writeKeyValue } from '../../src/etcd/mvcc/key-value.ts';
 import { readEntryAt, writeEntryAt } from '../../src/etcd/proto/entry-bytes.ts';
 import { decodeKeyValue, encodeKeyValue } from '../../src/etcd/proto/generated/mvccpb.ts';
@@ -30,10 +34,8 @@ function nanosecondsOf(call: () => unknown): number {
   return Math.round((best * 1_000) / calls);
 }
 
-function compare(name: string, byHand: () => unknown, generated: () => unknown): void {
-  process.stdout.write(
-    `${name}: ${nanosecondsOf(byHand)} ns, generated ${nanosecondsOf(generated)} ns\n`,
-  );
+function compare(name: string, ours: () => unknown, other: () => unknown, by = 'generated'): void {
+  process.stdout.write(`${name}: ${nanosecondsOf(ours)} ns, ${by} ${nanosecondsOf(other)} ns\n`);
 }
 
 compare(
@@ -55,4 +57,41 @@ compare(
   'read KeyValue',
   () => parseKeyValue(stored),
   () => decodeKeyValue(stored),
+);
+
+const KeyValue = protobuf
+  .loadSync(`${import.meta.dirname}/../../proto/mvccpb/kv.proto`)
+  .lookupType('KeyValue');
+compare(
+  'encode KeyValue',
+  () => encodeKeyValue(kv),
+  () => KeyValue.encode(kv).finish(),
+  'protobufjs',
+);
+compare(
+  'decode KeyValue',
+  () => decodeKeyValue(stored),
+  () => KeyValue.decode(stored),
+  'protobufjs',
+);
+
+const labels = { grpc_service: 'etcdserverpb.KV', grpc_method: 'Put', grpc_type: 'unary' };
+const labelNames = Object.keys(labels);
+const buckets = [...exponentialBuckets(0.001, 14)];
+const instruments = new Instruments();
+const count = instruments.counter('calls', '', labelNames).by(() => labels);
+const series = instruments.histogram('seconds', '', buckets, labelNames).series(labels);
+const counter = new Counter({ name: 'calls', help: '-', labelNames }).labels(labels);
+const histogram = new Histogram({ name: 'seconds', help: '-', labelNames, buckets }).labels(labels);
+compare(
+  'count a call',
+  () => count('Put', 1),
+  () => counter.inc(),
+  'prom-client',
+);
+compare(
+  'observe its duration',
+  () => series.observe(0.003),
+  () => histogram.observe(0.003),
+  'prom-client',
 );
