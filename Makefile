@@ -1,6 +1,6 @@
 # Every target works as the first command on a machine with Node.js 20 or newer, npm and make.
 .DEFAULT_GOAL := help
-.PHONY: help up test check coverage unit seeds rounds integration differential crash faults mixed power-loss soak round-trip failover ride stable-leader fleet backup bench bench-quick age large-store h2load h2spec etcdctl clients interop package fuzz fuzz-transport e2e e2e-apiserver image build gen format peers clean release-check release-status
+.PHONY: help up test check coverage unit seeds rounds integration differential crash faults mixed power-loss soak round-trip failover ride stable-leader fleet backup bench bench-quick budget age large-store h2load h2spec etcdctl clients interop package fuzz fuzz-transport e2e e2e-apiserver image build gen format peers clean release-check release-status
 
 installed := node_modules/.package-lock.json
 
@@ -60,6 +60,9 @@ bench: $(installed) peers h2load ## throughput and latency beside Go etcd; rewri
 
 bench-quick: $(installed) peers h2load ## the same in a minute, printed only (ONLY=range,put)
 	npm run bench -- --quick
+
+budget: $(installed) ## counts the work of one write and of one idle second; needs strace
+	npm run budget
 
 age: $(installed) peers ## a store through 300 changes for each object, beside Go etcd: sizes, CPU, equal hashes (OBJECTS=5000, CHANGES=300)
 	npm run age
