@@ -40,8 +40,8 @@ async function printBudget(): Promise<void> {
   };
   for (let i = 0; i < 1_000; i += 1) await put(i);
   const [busy] = await Promise.all([sleep(1_000).then(countBoth), write()]);
-  // The last checkpoint and the release of memory are not part of an idle second.
-  await sleep(seconds * 1_000);
+  // The last checkpoint and the collections that follow a load are not part of an idle second.
+  await sleep(45_000);
   const idle = await countBoth();
   const rows = Object.keys(idle[0]).map((name) => {
     const atRest = (role: 0 | 1) => idle[role][name] as number;
