@@ -86,6 +86,34 @@ for (const [when, slow, calmBeats, beats] of [
   });
 }
 
+for (const [when, fault, followers, beats] of [
+  ["the request timeout if the others' logs stall in turns", 'stall', [2n, 3n], 70],
+  ['no more time if one other log is fast', 'stall', [3n], 10],
+  ['no more time if the others were only cut off in turns', 'cut', [2n, 3n], 10],
+] as const) {
+  test(`a leader's log gets ${when}`, async (t) => {
+    const { cluster, leader } = await clusterOf(t, 3);
+    const { loop, wal } = cluster.of(1n);
+    const put = () => void loop.propose({ put: { key: utf8Bytes('a') } }).catch(() => {});
+    const [rounds, faultBeats] = fault === 'cut' ? [1, 180] : [30, 6];
+    for (const id of Array.from({ length: rounds }, () => followers).flat()) {
+      await cluster.beats(2);
+      const release = fault === 'stall' ? cluster.of(id).wal.hold() : () => cluster.heal();
+      if (fault === 'cut') cluster.cut(id);
+      put();
+      await cluster.beats(faultBeats);
+      release();
+    }
+    await cluster.beats(2);
+    using _ = { [Symbol.dispose]: wal.hold() };
+    put();
+    await cluster.beats(beats - 1);
+    assert.equal(leader(), 1n);
+    await cluster.beats(5);
+    assert.equal(leader(), 2n);
+  });
+}
+
 test('a leader whose store stalls gets the request timeout', async (t) => {
   const { cluster, outages, leader } = await clusterOf(t, 3);
   cluster.of(1n).room = new Promise(() => {});

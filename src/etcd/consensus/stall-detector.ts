@@ -15,11 +15,14 @@ type StallParts = {
   readonly log: Log;
 };
 
+/** What a leader has seen of another voter's log. */
+type FollowerLog = { readonly match: number; readonly stallMs: number; hasAnswered: boolean };
+
 /** In election timeouts. Every follower of a dead leader has asked for votes by then. */
 const OUTAGE_ELECTIONS = 2;
 /** An election that peers take part in also gets the time for a split vote. */
 const VOTING_ELECTIONS = 5;
-/** Commits may stall for this share of the time before the quorum counts as slow. */
+/** A log or a quorum may stall for this share of the time before it counts as slow. */
 const USUAL_STALL_SHARE = 0.05;
 
 /**
@@ -39,10 +42,11 @@ export class StallDetector {
   /** The part of that time in which a quorum had committed some of them. */
   #behindMs = 0;
   /**
-   * How long commits have recently stalled, beyond the usual. This member's log gets that much more
-   * time: where all disks are saturated, they stall in turns and no member does better.
+   * How long commits, or the log of each follower, have recently stalled beyond the usual. This
+   * member's log gets that much more time: where all disks are saturated, no member does better.
    */
   #quorumStallMs = 0;
+  #followers = new Map<bigint, FollowerLog>();
   /** How long no leader was heard or, on the leader, no quorum. */
   #leaderlessMs = 0;
   #isVoting = false;
@@ -75,6 +79,8 @@ export class StallDetector {
   /** Called after raft has stepped the message. */
   heard({ type, from, commit }: Message): void {
     if (isVoteType(type)) this.#isVoting = true;
+    const follower = this.#followers.get(from);
+    if (follower !== undefined) follower.hasAnswered = true;
     if (from !== this.#parts.raft.lead || !isFromLeader(type)) return;
     this.leaderHeard();
     if (type === MessageType.MsgApp) this.#heardCommit = Math.max(this.#heardCommit, commit);
@@ -87,13 +93,14 @@ export class StallDetector {
   }
 
   tick(): void {
-    const { raft, machine, heartbeatMs, requestTimeoutMs } = this.#parts;
+    const { raft, machine, heartbeatMs } = this.#parts;
     const { appliedIndex, slices = 0 } = machine;
     const isStill = appliedIndex + slices === this.#progress;
     const isBehind = Math.max(raft.commitIndex, this.#heardCommit) > appliedIndex;
     const awaitsQuorum = isStill && !isBehind && this.#lastIndex > appliedIndex && raft.lead !== 0n;
-    const stallMs = this.#quorumStallMs + heartbeatMs * (Number(awaitsQuorum) - USUAL_STALL_SHARE);
-    this.#quorumStallMs = Math.min(Math.max(0, stallMs), requestTimeoutMs);
+    this.#quorumStallMs = this.#stallAfterTick(this.#quorumStallMs, awaitsQuorum);
+    if (raft.role === 'leader') this.#watchFollowers();
+    else this.#followers.clear();
     this.#progress = appliedIndex + slices;
     this.#lastIndex = raft.lastIndex;
     this.#leaderlessMs += heartbeatMs;
@@ -101,6 +108,30 @@ export class StallDetector {
     this.#behindMs = isStill && isBehind ? this.#behindMs + heartbeatMs : 0;
     if (this.#behindMs === 0) this.#transfers = 0;
     else if (raft.role === 'leader') this.#handOverIfDue();
+  }
+
+  #stallAfterTick(stallMs: number, isStalled: boolean): number {
+    const { heartbeatMs, requestTimeoutMs } = this.#parts;
+    const changeMs = heartbeatMs * (Number(isStalled) - USUAL_STALL_SHARE);
+    return Math.min(Math.max(0, stallMs + changeMs), requestTimeoutMs);
+  }
+
+  /** Disks that stall in turns delay no commit. A silent follower shows nothing about its disk. */
+  #watchFollowers(): void {
+    const { raft, memberId } = this.#parts;
+    const followers = new Map<bigint, FollowerLog>();
+    let leastMs: number | undefined;
+    for (const id of raft.confState().voters) {
+      if (id === memberId) continue;
+      const before = this.#followers.get(id);
+      const match = raft.progressOf(id)?.match ?? 0;
+      const isStalled = match === before?.match && before.hasAnswered && match < this.#lastIndex;
+      const stallMs = this.#stallAfterTick(before?.stallMs ?? 0, isStalled);
+      followers.set(id, { match, stallMs, hasAnswered: false });
+      leastMs = Math.min(leastMs ?? stallMs, stallMs);
+    }
+    this.#followers = followers;
+    this.#quorumStallMs = Math.max(this.#quorumStallMs, leastMs ?? 0);
   }
 
   /** Only entries that are on this member's own disk are applied. */
