@@ -594,7 +594,9 @@ export class World {
     return this.isFormed && this.members.some((one) => one.name === name && !one.isLearner);
   }
 
+  /** The only member needs no peer to elect itself and to serve. */
   #isIsolated(id: bigint): boolean {
+    if (this.members.length === 1) return false;
     return this.strains.has('isolated', id) || this.ports.cutOff.has(id);
   }
 

@@ -241,6 +241,21 @@ test('a user that is deleted by hand just after the operator’s new password co
   assert.ok(world.auth.users.has('app'));
 });
 
+test('a survivor that reaches no other pod is recovered once, since it leads by itself', async () => {
+  const world = new World(clusterOf({ size: 3, ...secured }), seededRandom(1));
+  await new Operator(world).settle();
+  const id = world.instances.get('main-1')?.memberId ?? 0n;
+  lose(world, 'main-0', 'main-2');
+  world.strains.begin('isolated', id, 600_000);
+  const person = new Person(world);
+  for (let tick = 0; tick < 100 && world.leader !== id; tick += 1) {
+    world.tick();
+    await new Operator(world).pass();
+    person.follow();
+  }
+  assert.deepEqual([world.violations, world.recoveries.size, world.leader], [[], 1, id]);
+});
+
 /** Every process ends, and these members lose their volumes. */
 function lose(world: World, ...names: readonly string[]): void {
   for (const name of [...world.instances.keys()]) world.kill(name);
