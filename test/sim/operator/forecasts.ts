@@ -97,6 +97,7 @@ export async function checkForecast(
   // Volumes that are made by hand need no StorageClass, so `diff` can only warn of a missing one.
   if (world.cluster.spec.storageSpec.storageClassName === 'missing')
     world.set('storageSpec.storageClassName', 'network');
+  keepOneRefusedFence(world);
   const told = await forecastOf(world, change);
   world.trace.push(`forecast ${JSON.stringify(told)}`);
   const expected = outcomeIn(told, world);
@@ -104,6 +105,14 @@ export async function checkForecast(
   const texts = [expected, found].map((outcome) => JSON.stringify(outcome));
   assert.deepEqual(found, expected, `the forecast is ${texts.join(', but it comes to ')}`);
   return told;
+}
+
+/** Which of several gets its turn depends on how soon a new member is healthy, as the manual says. */
+function keepOneRefusedFence(world: World): void {
+  const { spec, status } = world.cluster;
+  const granted = status?.fencedMembers ?? [];
+  const refused = spec.fencedMembers?.filter((name) => !granted.includes(name)) ?? [];
+  if (refused.length > 1) world.set('fencedMembers', [...granted, refused[0]]);
 }
 
 function unchanged(world: World): Outcome {

@@ -83,6 +83,12 @@ testRows([
     'wait: main-2: does not answer: connection refused',
   ],
   [
+    'of two fences, an unhealthy member gets the one that the quorum allows',
+    fencing('main-1', 'main-2'),
+    { ...three, 'main-2': down },
+    'delete-member main-2',
+  ],
+  [
     'a member that is down may be fenced',
     fencing('main-2'),
     { ...three, 'main-2': down },
