@@ -8,6 +8,7 @@ import { test } from 'node:test';
 import { Operator } from '../../test/sim/operator/operator.ts';
 import { World } from '../../test/sim/operator/world.ts';
 import { clusterOf } from '../../test/support/operator/operator-fixtures.ts';
+import { yieldToLoop } from '../base/end-of-turn.ts';
 import { seededRandom } from '../base/random.ts';
 
 type Loss = {
@@ -57,6 +58,19 @@ for (const [name, loss] of Object.entries(losses)) {
     t.diagnostic(`killed after each of ${writes.length} writes`);
   });
 }
+
+test('an operator that is killed during its last read makes no claim', async () => {
+  const world = new World(clusterOf({ size: 3 }), seededRandom(1));
+  await new Operator(world).settle();
+  const operator = new Operator(world, {
+    mishap: (_, call) => void (call === 'observe' && queueMicrotask(() => operator.kill())),
+  });
+  await operator.pass();
+  for (const { name } of world.members) world.kill(name);
+  world.look();
+  await yieldToLoop();
+  assert.deepEqual([operator.kills, world.violations], [1, []]);
+});
 
 /** Causes the loss, checks the repaired cluster and returns the operator's writes. */
 async function repair(

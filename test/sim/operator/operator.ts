@@ -214,6 +214,7 @@ export class Operator {
       if (life !== this.kills) await new Promise(() => {});
     };
     return {
+      isKilled: () => life !== this.kills,
       read: (name, work) => reach('before read', name).then(work),
       write: async (name, work) => {
         await reach('before write', name, work);

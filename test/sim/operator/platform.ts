@@ -38,7 +38,10 @@ import type { World } from './world.ts';
 /** Carries every call of the operator. A call may fail, and the operator may die in it. */
 export type Wire = Readonly<
   Record<'read' | 'write', <T>(name: string, work: () => T) => Promise<T>>
->;
+> & {
+  /** A kill ends the process, although the calls that it had begun still return here. */
+  readonly isKilled?: () => boolean;
+};
 
 const noCache = { known: () => undefined, written: () => {}, deleted: () => {} };
 
@@ -105,7 +108,7 @@ export class WorldPlatform implements Platform {
   }
 
   mayAct(): boolean {
-    return true;
+    return this.#wire.isKilled?.() !== true;
   }
 
   writeStatus(cluster: EtcdCluster, status: EtcdClusterStatus): Promise<boolean> {
