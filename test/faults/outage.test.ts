@@ -1,6 +1,6 @@
 /** `--drain-when-unhealthy`, as clients see it. The long suite `ride` has whole applications. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { type TestContext, test } from 'node:test';
@@ -66,6 +66,30 @@ test('a member that is cut off sends its clients away, and serves what needs no 
     network.heal();
     assert.equal(await until('the member serves again', () => client.get('key')), 'before');
     assert.equal((await client.range({ key: utf8Bytes('moved') })).kvs[0]?.version, 11);
+  });
+});
+
+test("etcd's client renews a lease although every new stream picks the draining member", {
+  skip: missingPeers('etcdctl'),
+}, async (t) => {
+  await withNetwork(t, flags, async (nodes, network) => {
+    const leader = await leaderAmong(nodes);
+    const victim = nodes.find((node) => node !== leader) as Node;
+    const endpoints = `--endpoints=${victim.member.endpoint},${leader.member.endpoint}`;
+    const patient = [endpoints, '--dial-timeout=30s', '--command-timeout=30s'];
+    const { stdout } = await run(peerProgram('etcdctl'), [...patient, 'lease', 'grant', '600']);
+    const seen = await attach(t, victim);
+    network.isolate(victim.port);
+    await until('the member drains', () => seen.watch);
+
+    // A login precedes each stream and ends at the leader, so round robin picks the other next.
+    const args = [...patient, '--user=a:b', 'lease', 'keep-alive', stdout.split(' ')[1] ?? ''];
+    const keeper = spawn(peerProgram('etcdctl'), args, { stdio: ['ignore', 'pipe', 'ignore'] });
+    t.after(() => keeper.kill());
+    const [output] = await Promise.race([once(keeper.stdout, 'data'), once(keeper, 'close')]);
+    assert.match(String(output), /keepalived with TTL\(600\)/);
+    // A connection that is held meanwhile is served afterwards.
+    await run(peerProgram('etcdctl'), [...patient, 'endpoint', 'status']);
   });
 });
 

@@ -74,6 +74,12 @@ export type InterceptorOptions = LeaderStreamsOptions & {
 /** These are observed through the calls that they make, which name the real keys and revisions. */
 const madeOfOtherCalls = /^\/v3(lock|election)pb\./;
 
+/**
+ * etcd's client requires a leader for every renewal and for the login before it. Only the refusal
+ * of a draining member sends them elsewhere.
+ */
+const keepsLeases = /\/(LeaseKeepAlive|Authenticate)$/;
+
 /** A probe's connection is not reported as a client. */
 const probes = /^\/grpc\.health\./;
 
@@ -134,7 +140,7 @@ export class Interceptors {
     const answer = (request: T, call: Call, reply: Reply): ReturnType<UnaryRpc['handle']> => {
       if (consensus.isLearner && row.onLearner?.(request) !== true) throw notForLearners();
       if (!isProbe) this.#clients.called(call);
-      this.#checkMetadata('unary', call);
+      this.#checkMetadata('unary', path, call);
       const response = serve(request, call, reply);
       if (response === undefined) return undefined;
       return response instanceof Promise ? response.then(encode) : encode(response);
@@ -214,7 +220,7 @@ export class Interceptors {
     const open = (stream: RpcStream, call: Call): void => {
       if (this.#options.consensus.isLearner && onLearner?.() !== true) throw notForLearners();
       if (!probes.test(path)) this.#clients.called(call);
-      this.#checkMetadata('stream', call);
+      this.#checkMetadata('stream', path, call);
       // The bidirectional streams are watches and lease renewals. The others need only this member.
       const led = this.#leaderStreams.bind(stream, call, kind === 'bidi-stream');
       const bound = this.#userStreams.bind(led.stream, led.call);
@@ -228,7 +234,7 @@ export class Interceptors {
     return { kind, path, open };
   }
 
-  #checkMetadata(type: 'unary' | 'stream', call: Call): void {
+  #checkMetadata(type: 'unary' | 'stream', path: string, call: Call): void {
     const version = call.metadata('client-api-version') ?? 'unknown';
     // Bytes that are not UTF-8 arrive as replacement characters.
     if (version.includes('\uFFFD')) throw new EtcdError('InvalidClientAPIVersion');
@@ -236,6 +242,7 @@ export class Interceptors {
     const { consensus } = this.#options;
     // etcd's client gives a watch up on this error, so a leadership transfer must not cause it.
     if (requiresLeader(call) && consensus.leader === 0n && !consensus.expectsLeader) {
+      if (consensus.refusal !== undefined && keepsLeases.test(path)) throw consensus.refusal;
       throw new EtcdError('NoLeader');
     }
   }
