@@ -114,6 +114,29 @@ for (const [when, fault, followers, beats] of [
   });
 }
 
+for (const [claim, stalls, beats, expected] of [
+  ['five short stalls of all logs allow for a much longer one', 5, 30, 1n],
+  ['one short stall of all logs keeps a hand-over within two election timeouts', 1, 20, 2n],
+] as const) {
+  test(claim, async (t) => {
+    const { cluster, leader } = await clusterOf(t, 3);
+    const { loop, wal } = cluster.of(1n);
+    const put = () => void loop.propose({ put: { key: utf8Bytes('a') } }).catch(() => {});
+    await cluster.beats(2);
+    for (let count = 0; count < stalls; count += 1) {
+      const releases = cluster.members.map((member) => member.wal.hold());
+      put();
+      await cluster.beats(3);
+      for (const release of releases) release();
+      await cluster.beats(7);
+    }
+    using _ = { [Symbol.dispose]: wal.hold() };
+    put();
+    await cluster.beats(beats);
+    assert.equal(leader(), expected);
+  });
+}
+
 test('a leader whose store stalls gets the request timeout', async (t) => {
   const { cluster, outages, leader } = await clusterOf(t, 3);
   cluster.of(1n).room = new Promise(() => {});

@@ -24,6 +24,8 @@ const OUTAGE_ELECTIONS = 2;
 const VOTING_ELECTIONS = 5;
 /** A log or a quorum may stall for this share of the time before it counts as slow. */
 const USUAL_STALL_SHARE = 0.05;
+/** A saturated disk's next stall, as after a compaction, can be longer than all earlier ones. */
+const STALL_FACTOR = 4;
 
 /**
  * Notices when this member makes no progress, and makes a leader hand over if the others do.
@@ -43,7 +45,7 @@ export class StallDetector {
   #behindMs = 0;
   /**
    * How long commits, or the log of each follower, have recently stalled beyond the usual. This
-   * member's log gets that much more time: where all disks are saturated, no member does better.
+   * member's log then gets more time: where all disks are saturated, no member does better.
    */
   #quorumStallMs = 0;
   #followers = new Map<bigint, FollowerLog>();
@@ -147,7 +149,10 @@ export class StallDetector {
   #patienceMs(elections: number): number {
     const { electionTimeoutMs, requestTimeoutMs } = this.#parts;
     if (!this.#awaitsLog()) return requestTimeoutMs;
-    return Math.min(elections * electionTimeoutMs + this.#quorumStallMs, requestTimeoutMs);
+    return Math.min(
+      elections * electionTimeoutMs + STALL_FACTOR * this.#quorumStallMs,
+      requestTimeoutMs,
+    );
   }
 
   /**
