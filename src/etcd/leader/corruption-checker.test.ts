@@ -1,5 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { StateMachine } from '../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
+import { utf8Bytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { EtcdError } from '../errors.ts';
 import type { HashKvAnswer, HashKvResult } from '../mvcc/store.ts';
@@ -68,6 +71,27 @@ test('a member that starts is refused only by a different hash of the same compa
   const peers = (): PeerHash[] => [peer(2n, answerOf(8)), peer(3n, answerOf(7))];
   const words = /^Error: 1 found data inconsistency with peers$/;
   await assert.rejects(setUp({ peers }).checker.initialCheck(), words);
+});
+
+test('a peer that has compacted at the deletion of the last key does not differ', async () => {
+  const machine = new StateMachine(new MemoryBackend());
+  const key = utf8Bytes('a');
+  machine.apply({ put: { key } });
+  await machine.apply({ compaction: { revision: 2 } }).compaction?.done;
+  machine.apply({ deleteRange: { key } });
+  const own = await machine.state.store.hashKv(0);
+  await machine.apply({ compaction: { revision: 3 } }).compaction?.done;
+  const compacted = await machine.state.store.hashKv(3);
+  assert.notEqual(compacted.hash, own.hash);
+  for (const [answer, expected] of [
+    [compacted, []],
+    [{ ...compacted, hash: 1 }, [2n]],
+  ] as const) {
+    const { checker, raised } = setUp({ own: [own], peers: () => [peer(2n, answer)] });
+    await checker.periodicCheck();
+    assert.deepEqual(raised, expected);
+  }
+  await setUp({ own: [own], peers: () => [peer(2n, compacted)] }).checker.initialCheck();
 });
 
 test('lagging, compacted, foreign or unreachable peers do not block a start', async () => {

@@ -121,7 +121,7 @@ export class CorruptionChecker {
       if (words !== undefined) log.warn(words, { ...fields, error });
       return false;
     }
-    if (answer.hash === own.hash) return false;
+    if (matches(own, answer)) return false;
     const isSameCompaction = answer.compactRevision === own.compactRevision;
     const what = isSameCompaction ? 'hash' : 'compact revision';
     log.warn(`found different ${what} values from remote peer`, {
@@ -161,7 +161,7 @@ export class CorruptionChecker {
         ...follower,
       });
     }
-    if (answer.compactRevision === before.compactRevision && answer.hash !== before.hash) {
+    if (answer.compactRevision === before.compactRevision && !matches(before, answer)) {
       isImpossible = true;
       log.warn('same compact revision then hashes must match', {
         ...compactRevisions,
@@ -281,6 +281,10 @@ const startRefusals: ReadonlyMap<string, string> = new Map([
   ['Compacted', 'cannot fetch hash from remote peer; local member is behind'],
   ['ClusterIDMismatch', 'cluster ID mismatch'],
 ]);
+
+function matches(own: HashKvAnswer, { hash }: HashKvAnswer): boolean {
+  return hash === own.hash || hash === own.compactionHash;
+}
 
 function differsFromItself(before: HashKvAnswer, after: HashKvAnswer): boolean {
   return (

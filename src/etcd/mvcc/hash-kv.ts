@@ -15,7 +15,14 @@ export type HashKvResult = {
 };
 
 /** Adds the store's revision at the time of hashing. */
-export type HashKvAnswer = HashKvResult & { readonly revision: number };
+export type HashKvAnswer = HashKvResult & {
+  readonly revision: number;
+  /**
+   * What a member with the same data answers once it has compacted at `hashRevision`, if that is
+   * not `hash`. As in etcd, the two differ only when no key is live.
+   */
+  readonly compactionHash?: number;
+};
 
 /**
  * Work per event-loop turn: about half a millisecond, since a client request takes several turns.
@@ -37,10 +44,11 @@ export async function hashKvOf(
   compactRevision: number,
   yieldToLoop: () => Promise<void>,
   ahead: Pick<ReadAhead, 'records'>,
-): Promise<number> {
+): Promise<Pick<HashKvAnswer, 'hash' | 'compactionHash'>> {
   const strict = await hashPass(pin, index, revision, compactRevision, true, yieldToLoop, ahead);
-  if (strict.anyAlive) return strict.hash;
-  return (await hashPass(pin, index, revision, compactRevision, false, yieldToLoop, ahead)).hash;
+  if (strict.anyAlive) return { hash: strict.hash };
+  const { hash } = await hashPass(pin, index, revision, compactRevision, false, yieldToLoop, ahead);
+  return hash === strict.hash ? { hash } : { hash, compactionHash: strict.hash };
 }
 
 async function hashPass(

@@ -360,7 +360,7 @@ export class MvccStore {
     this.#checkOpen();
     return await this.#reads.pinned(job, async (pin) => {
       const nextTurn = (): Promise<void> => this.sharing.scheduler.turn(job);
-      const hash = await hashKvOf(
+      const hashes = await hashKvOf(
         pin,
         this.#index,
         hashRevision,
@@ -369,7 +369,7 @@ export class MvccStore {
         this.ahead,
       );
       observer?.hashed(((clock?.monotonicMs() ?? 0) - startMs) / 1_000);
-      return { hash, compactRevision, hashRevision, revision: currentRevision };
+      return { ...hashes, compactRevision, hashRevision, revision: currentRevision };
     });
   }
 
