@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import perfHooks from 'node:perf_hooks';
 import { test } from 'node:test';
 import { Exposition } from './exposition.ts';
 import { Instruments } from './instruments.ts';
@@ -70,4 +71,17 @@ test('a reset leaves the series without labels at zero and no other', async () =
   plain.reset();
   const series = (await linesOf(make)).filter((line) => !line.startsWith('#'));
   assert.deepEqual(series, ['plain_total 0']);
+});
+
+test("the event loop's lag leaves out the interval of its timer", async (t) => {
+  const histogram = { min: 99e6, max: 600e6, mean: 0, stddev: 0, percentile: () => 0 };
+  const { mock } = t.mock.method(perfHooks, 'monitorEventLoopDelay', () => ({
+    ...histogram,
+    enable: () => {},
+    reset: () => {},
+  }));
+  const text = await new Exposition([]).text();
+  assert.deepEqual(mock.calls[0]?.arguments, [{ resolution: 100 }]);
+  assert.match(text, /^nodejs_eventloop_lag_min_seconds 0$/m);
+  assert.match(text, /^nodejs_eventloop_lag_max_seconds 0\.5$/m);
 });
