@@ -14,10 +14,10 @@ export class ReadyBuilder {
   #hardState: HardState;
   #soft: SoftState = { lead: 0n, role: 'follower' };
   /**
-   * A changed commit index is written with the next entries, or once per tick. It need not be
-   * durable, and a separate write would only delay the entries that follow.
+   * A changed commit index is written with the next entries, or after a whole tick without any. It
+   * need not be durable, and a write of its own costs the entries that follow a separate sync.
    */
-  #commitIsDue = false;
+  #ticksSinceWrite = 0;
 
   constructor(core: Core, hardState: HardState) {
     this.#core = core;
@@ -25,7 +25,7 @@ export class ReadyBuilder {
   }
 
   ticked(): void {
-    this.#commitIsDue = true;
+    this.#ticksSinceWrite += 1;
   }
 
   take(mayApply: boolean): Ready | undefined {
@@ -77,13 +77,13 @@ export class ReadyBuilder {
     const isNewVote = term !== before.term || vote !== before.vote;
     const isNewCommit = commit !== before.commit;
     const hasUnstable = core.log.hasUnstable;
-    if (!hasUnstable && !isNewVote && !(isNewCommit && this.#commitIsDue)) {
+    if (!hasUnstable && !isNewVote && !(isNewCommit && this.#ticksSinceWrite > 1)) {
       this.#releasePromises(core.sendAfterAppend);
       return undefined;
     }
     const { entries, snapshot } = core.log.takeUnstable();
     if (isNewVote || isNewCommit) this.#hardState = { term, vote, commit };
-    this.#commitIsDue = false;
+    this.#ticksSinceWrite = 0;
     this.#outstanding = {
       entries,
       ...(isNewVote || isNewCommit ? { hardState: this.#hardState } : {}),
