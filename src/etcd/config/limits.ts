@@ -182,7 +182,7 @@ export const limits = Object.freeze({
   }),
   /** With more than this pending, applying pauses until a commit ends. */
   pendingBacklogBytesMax: 24 * 1024 * 1024,
-  /** Delay of a commit that nothing else starts. In a member a checkpoint comes earlier. */
+  /** Delay of a commit that nothing else starts. Under load a checkpoint comes earlier. */
   pendingWriteMs: 2_000,
   /** Cache of recently committed or read records, served without going to lmdb. */
   readCacheBytesMax: 9 * 1024 * 1024,

@@ -93,7 +93,7 @@ test('a marker raises the log’s commit index to its own, and never lowers it',
   assert.deepEqual([done.at(-2), wal.commitIndex], ['marker 200', 250]);
 });
 
-test('a checkpoint runs every second, without writing a marker each time', async () => {
+test('a checkpoint follows the first write within a second, without a marker', async () => {
   const { applied, done, clock, policy } = setUp();
   policy.start();
   applied(5);
@@ -105,6 +105,27 @@ test('a checkpoint runs every second, without writing a marker each time', async
   assert.deepEqual(done, ['checkpoint 5'], 'nothing new was applied since');
   await policy.stop();
 });
+
+for (const [load, entries, mib, seconds] of [
+  ['a light load', 20, 0.05, [1, 6, 11]],
+  ['many entries', 250, 0, [1, 3, 5, 7, 9, 11]],
+  ['large entries', 1, 1, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]],
+] as const) {
+  test(`checkpoints are as frequent as the work to replay needs: ${load}`, async () => {
+    const { applied, done, clock, policy } = setUp({ snapshotCount: 10_000 });
+    policy.start();
+    for (let second = 1; second <= 11; second += 1) {
+      applied(second * entries, mib);
+      clock.advance(1_000);
+      await turns(2);
+    }
+    assert.deepEqual(
+      done,
+      seconds.map((second) => `checkpoint ${second * entries}`),
+    );
+    await policy.stop();
+  });
+}
 
 test('fast store growth triggers an early checkpoint', async () => {
   const { applied, done, state } = setUp();

@@ -34,6 +34,11 @@ type PolicyOptions = {
  */
 const CHECKPOINT_STEP_MS = 1_000;
 /**
+ * A checkpoint takes three syncs however little it holds. With less work than this to replay, it
+ * waits until the last one is `steps` old.
+ */
+const LIGHT_LOAD = { entries: 500, bytes: 1024 * 1024, steps: 5 };
+/**
  * From this `--snapshot-count` on, a due marker waits for the next timed checkpoint. A busy member
  * reaches etcd's default ten times a second, and each checkpoint rewrites the index's pages.
  */
@@ -68,6 +73,7 @@ export class SnapshotPolicy {
   readonly #logBytes = new LogBytes();
   #running: Promise<void> | undefined;
   #bytesSinceMarker = 0;
+  #sinceCheckpoint = { bytes: 0, steps: LIGHT_LOAD.steps };
   readonly #logBytesMax: number;
   readonly #heldBytesMax: number;
   #transfers = 0;
@@ -88,7 +94,8 @@ export class SnapshotPolicy {
   start(): void {
     this.#stopStep = this.#options.clock.every(CHECKPOINT_STEP_MS, () => {
       this.#holdForReceivers();
-      this.#step();
+      this.#sinceCheckpoint.steps += 1;
+      if (!this.#mayWait()) this.#step();
     });
   }
 
@@ -121,6 +128,7 @@ export class SnapshotPolicy {
     this.#appliedBefore = index;
     this.#logBytes.applied(index, bytes);
     this.#bytesSinceMarker += bytes;
+    this.#sinceCheckpoint.bytes += bytes;
     const growth = this.#options.state.growthSinceCheckpointBytes();
     const { snapshotCount } = this.#options.config;
     const due = snapshotCount < TIMED_COUNT_MIN && index - this.#snapshotted >= snapshotCount;
@@ -181,10 +189,20 @@ export class SnapshotPolicy {
     this.#holdUntilMs = this.#options.clock.monotonicMs() + this.#options.limits.snapshotHoldMs;
   }
 
+  #mayWait(): boolean {
+    const { bytes, steps } = this.#sinceCheckpoint;
+    return (
+      steps < LIGHT_LOAD.steps &&
+      this.#appliedBefore - this.#checkpointed < LIGHT_LOAD.entries &&
+      Math.max(bytes, this.#options.state.growthSinceCheckpointBytes()) < LIGHT_LOAD.bytes
+    );
+  }
+
   #step(): void {
     if (this.#running !== undefined) return;
     const position = this.#options.state.position();
     if (position.index <= this.#checkpointed) return;
+    this.#sinceCheckpoint = { bytes: 0, steps: 0 };
     this.#running = this.#checkpoint(position)
       .catch((error: unknown) => {
         this.#options.owner.fail(new Error('failed to sync the state to disk', { cause: error }));
