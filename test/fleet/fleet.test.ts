@@ -17,11 +17,12 @@
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { changesIn } from './control-plane.ts';
+import { isPodReady } from '../../src/operator/kubernetes/read-objects.ts';
+import { changesIn, nameOf, summaryOf, writesIn } from './control-plane.ts';
 import { Fleet, realName, say, standInName } from './fleet.ts';
 import { zoneOf } from './nodes.ts';
 import { RealWriter } from './real-writer.ts';
-import { measureRest, perCluster, type Rest, sayCost } from './rest.ts';
+import { measureRest, meterShares, perCluster, type Rest, sayCost } from './rest.ts';
 import { loseZone, replaceZone } from './zone-loss.ts';
 
 const sizes = (process.env['FLEET_SIZES'] ?? '0,100,200').split(',').map(Number);
@@ -33,6 +34,8 @@ const CHART_CLUSTERS_MAX = 200;
 /** What the production guide advises for a thousand. */
 const LARGE_LIMIT_MIB = 1_536;
 const SECRET_READS_MAX = 6;
+/** The clusters that have an unready pod when an operator starts. */
+const UNREADY_CLUSTERS = 10;
 /** The calls that only look at a member. */
 const looks = /^(Check|Observe|Authenticate|(Auth)?Status|(Member|User|Role)(List|Get)|GET .*)$/;
 
@@ -76,18 +79,32 @@ async function restart(t: TestContext, fleet: Fleet, size: number): Promise<void
   const { standIns, kubelets, plane } = fleet;
   const limitMib = size <= CHART_CLUSTERS_MAX ? fleet.chartLimitMib : LARGE_LIMIT_MIB;
   say(`${size} clusters, and ${limitMib} MiB for each replica`);
+  // The API server lists these last.
+  const names = [...standIns.clusters.keys()].slice(1).slice(-UNREADY_CLUSTERS);
+  const unready = () => kubelets.podsIn(1).filter((pod) => names.includes(nameOf(pod).namespace));
+  kubelets.failProbes(unready());
+  await fleet.until('the pods are unready', () => !unready().some(isPodReady));
   const containers = () => ({ ...kubelets.counts, restarts: kubelets.restarts });
   const [startMs, before, requests] = [performance.now(), containers(), plane.record()];
   standIns.calls.clear();
+  const shares = meterShares(fleet);
   await fleet.startOperator(String(size), limitMib);
-  await fleet.until('the operator has seen every member', () => {
-    const members = [...standIns.members.values()];
-    const unseen = members.filter(({ askedMs, streams }) => askedMs < startMs || streams === 0);
-    return unseen.length === 0 || `${unseen.length} are left`;
-  });
-  say(
-    `the operator has seen all ${((performance.now() - startMs) / 1_000).toFixed(0)} s after its start`,
+  const untilSeen = async (what: string, addresses: readonly string[]): Promise<void> => {
+    await fleet.until(`the operator has seen ${what}`, () => {
+      const members = addresses.flatMap((address) => standIns.members.get(address) ?? []);
+      const unseen = members.filter(({ askedMs, streams }) => askedMs < startMs || streams === 0);
+      return unseen.length === 0 || `${unseen.length} are left`;
+    });
+    const seconds = ((performance.now() - startMs) / 1_000).toFixed(0);
+    say(`the operator has seen ${what} ${seconds} s after its start`);
+  };
+  await untilSeen(
+    `${names.length} unready members`,
+    unready().map(({ status }) => status?.podIP ?? ''),
   );
+  kubelets.failProbes([]);
+  await untilSeen('all', [...standIns.members.keys()]);
+  say(shares());
   await fleet.untilCalm();
   sayCost(fleet, requests());
   await t.test(`an operator that starts beside ${size} clusters disturbs no member`, () => {
@@ -97,6 +114,13 @@ async function restart(t: TestContext, fleet: Fleet, size: number): Promise<void
       [],
     );
     assert.deepEqual(containers(), before);
+  });
+  await t.test('and rewrites no status that has not changed', () => {
+    const isUnchanged = (name: string) => standIns.clusters.has(name) && !names.includes(name);
+    assert.equal(
+      summaryOf(writesIn(requests()).filter(({ namespace }) => isUnchanged(namespace))),
+      'none',
+    );
   });
 }
 

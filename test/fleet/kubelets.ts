@@ -1,6 +1,7 @@
 /** Stands in for the kubelets of all nodes: it runs each pod's container and reports its state. */
 import type { V1Pod, V1PodStatus, V1Secret } from '@kubernetes/client-node';
 import type { ObjectCache } from '../../src/operator/kubernetes/object-cache.ts';
+import { isPodReady } from '../../src/operator/kubernetes/read-objects.ts';
 import { type ObjectName, resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { type Container, type ContainerStart, commandOf } from './container.ts';
 import { type ControlPlane, nameOf } from './control-plane.ts';
@@ -19,6 +20,7 @@ export class Kubelets {
   readonly counts = { started: 0, stopped: 0 };
   /** Stamps hand their Secrets over, which spares the API server a read for each member. */
   readonly knownSecrets = new Map<string, V1Secret>();
+  readonly #failingProbes = new Set<string>();
   readonly #plane: ControlPlane;
   readonly #nodes: Nodes;
   readonly #start: (start: ContainerStart) => Promise<Container>;
@@ -49,6 +51,13 @@ export class Kubelets {
     return [...this.pods.values()].filter(({ spec }) => zoneOf(spec?.nodeName ?? '') === zone);
   }
 
+  /** Makes the readiness probes of these pods fail, and of no others. */
+  failProbes(pods: readonly V1Pod[]): void {
+    this.#failingProbes.clear();
+    for (const { metadata } of pods) this.#failingProbes.add(metadata?.uid ?? '');
+    for (const pod of this.pods.values()) this.#enqueue(pod);
+  }
+
   /** Ends the containers of a zone, or all, and reports nothing. */
   kill(zone?: number): void {
     for (const [key, { pod, container }] of this.#running) {
@@ -73,7 +82,7 @@ export class Kubelets {
     if (isLeaving) return await this.#plane.removePod(pod);
     running ??= await this.#run(pod);
     this.#running.set(key, running);
-    const status = statusOf(running);
+    const status = statusOf(running, this.#failingProbes.has(pod.metadata?.uid ?? ''));
     if (gistOf({ status }) === gistOf(pod)) return;
     const patch = { metadata: { uid: pod.metadata?.uid }, status };
     this.pods.put(await this.#plane.client.mergePatch(resources.pod, nameOf(pod), patch, 'status'));
@@ -107,18 +116,18 @@ export function textsIn({ data = {} }: V1Secret): Readonly<Record<string, string
   );
 }
 
-export function isReady({ status }: V1Pod): boolean {
-  return status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') === true;
-}
-
 function gistOf(pod: V1Pod): string {
   const { restartCount, started } = pod.status?.containerStatuses?.[0] ?? {};
-  return [pod.status?.podIP, isReady(pod), restartCount, started].join();
+  return [pod.status?.podIP, isPodReady(pod), restartCount, started].join();
 }
 
 /** It has the fields of a real kubelet's report, because the operator keeps pods in memory. */
-function statusOf({ pod, address, container, startedAt }: Running): V1PodStatus {
-  const { isRunning, isReady: ready, restarts: restartCount } = container;
+function statusOf(
+  { pod, address, container, startedAt }: Running,
+  failsProbe: boolean,
+): V1PodStatus {
+  const { isRunning, restarts: restartCount } = container;
+  const ready = container.isReady && !failsProbe;
   const {
     name = '',
     image = '',

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { globSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { V1Container } from '@kubernetes/client-node';
+import { readIfThere } from '../../src/base/read-if-there.ts';
 import { freePort } from '../support/network/ports.ts';
 import { etcdTs } from '../support/processes/launcher.ts';
 import { MemoryGroup } from '../support/processes/memory-group.ts';
@@ -57,12 +58,8 @@ export class Replica {
     throw new Error(`the operator in ${this.#folder} has ended with ${end}\n${log}`);
   }
 
-  /** The processor time of all its threads. */
   get processorMs(): number {
-    const threads = globSync(`/proc/${this.#child.pid}/task/*/schedstat`);
-    return (
-      threads.reduce((sum, file) => sum + Number.parseInt(readFileSync(file, 'utf8'), 10), 0) / 1e6
-    );
+    return processorMsOf(this.#child.pid as number);
   }
 
   /** As kubelet counts it, and as the limit does. */
@@ -74,4 +71,13 @@ export class Replica {
     if (this.#child.kill('SIGTERM')) await once(this.#child, 'exit');
     await this.#group.remove();
   }
+}
+
+/** The processor time of all threads of the processes that match `pid`. */
+export function processorMsOf(pid: number | string): number {
+  const nanosecondsOf = (file: string): number => Number.parseInt(readIfThere(file) ?? '0', 10);
+  return globSync(`/proc/${pid}/task/*/schedstat`).reduce(
+    (ms, file) => ms + nanosecondsOf(file) / 1e6,
+    0,
+  );
 }

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { conditionIn } from '../../src/operator/api/conditions.ts';
 import { type ApiRequest, nameOf, summaryOf, writesIn } from './control-plane.ts';
 import { type Fleet, type StoredCluster, say } from './fleet.ts';
+import { processorMsOf } from './replica.ts';
 
 /** By default the mean time between two passes over a cluster at rest. */
 const restSeconds = Number(process.env['FLEET_REST_SECONDS'] ?? 90);
@@ -70,6 +71,24 @@ export function sayCost(fleet: Fleet, requests: readonly ApiRequest[]): void {
   say(`  since its start: ${seconds} s of processor time, at most ${peaks} MiB`);
   say(`  requests to the API: ${summaryOf(requests)}`);
   say(`  calls to stand-ins: ${callsOf(fleet)}`);
+}
+
+/** Returns a function that says who has used the processor since now. */
+export function meterShares(fleet: Fleet): () => string {
+  const read = () => ({
+    leader: fleet.replicas[0]?.processorMs ?? 0,
+    standby: fleet.replicas[1]?.processorMs ?? 0,
+    'stand-ins': processorMsOf(process.pid),
+    // The fleet has process ids of its own, so /proc lists nothing else.
+    'all, with the API server and its store': processorMsOf('[0-9]*'),
+  });
+  const before = Object.values(read());
+  return () => {
+    const shares = Object.entries(read()).map(
+      ([who, ms], at) => `${((ms - Number(before[at])) / 1_000).toFixed(0)} ${who}`,
+    );
+    return `  processor seconds until then: ${shares.join(', ')}`;
+  };
 }
 
 function both(figures: readonly number[]): string {

@@ -17,6 +17,11 @@ import { planCertificates } from '../../src/operator/features/tls/plan-certifica
 import { type Resource, resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { contentHash } from '../../src/operator/resources/content-hash.ts';
 import { commandHash } from '../../src/operator/resources/member-stateful-set.ts';
+import {
+  peerSecretName,
+  secretAnnotations,
+  serverSecretName,
+} from '../../src/operator/resources/tls-names.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { type ControlPlane, nameOf, namespaces } from './control-plane.ts';
 import { type Kubelets, textsIn } from './kubelets.ts';
@@ -40,7 +45,7 @@ const storeFolders: Readonly<Record<string, string>> = {
   Service: 'services/specs',
 };
 
-type Recorded = KubernetesObject & { readonly status?: { tlsAuthorities?: unknown } };
+type Recorded = KubernetesObject & { readonly status: { tlsAuthorities?: unknown } };
 
 type Parts = {
   readonly plane: ControlPlane;
@@ -90,8 +95,6 @@ async function objectsOf({ client }: ControlPlane, namespace: string) {
     await addNamed(resources.volume, `pvc-${metadata?.uid}`);
   }
   await addNamed(addresses, serviceAddressIn(objects));
-  // The operator would replace a copy's CAs, as foreign ones, if its status named the original's.
-  for (const { status } of ofKind<Recorded>(objects, 'EtcdCluster')) delete status?.tlsAuthorities;
   return objects;
 }
 
@@ -130,13 +133,19 @@ function stamp(
     swaps.set(before, after[at] ?? '');
   }
   const stamped = swapped(objects, swaps);
-  const issued = certificatesFor(copy);
+  const issued = certificatesFor({ ...copy, status: undefined });
   for (const secret of ofKind<V1Secret>(stamped, 'Secret')) {
     const { name } = nameOf(secret);
     const { data = secret.data, metadata = secret.metadata } = issued.get(name) ?? {};
     Object.assign(secret, { data });
     Object.assign(secret.metadata ?? {}, { annotations: metadata?.annotations });
     kubelets.knownSecrets.set(`${namespace}/${name}`, secret);
+  }
+  const recordIn = (name: string): unknown =>
+    JSON.parse(issued.get(name)?.metadata?.annotations?.[secretAnnotations.trust] ?? '');
+  for (const { status } of ofKind<Recorded>(stamped, 'EtcdCluster')) {
+    const [peer, client] = [peerSecretName(copy), serverSecretName(copy)].map(recordIn);
+    status.tlsAuthorities = { peer, client };
   }
   return stamped;
 }

@@ -9,10 +9,10 @@ import type {
   V1StatefulSet,
 } from '@kubernetes/client-node';
 import type { ObjectCache } from '../../src/operator/kubernetes/object-cache.ts';
+import { isPodReady } from '../../src/operator/kubernetes/read-objects.ts';
 import { type ObjectName, resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { contentHash } from '../../src/operator/resources/content-hash.ts';
 import { type ControlPlane, nameOf } from './control-plane.ts';
-import { isReady } from './kubelets.ts';
 import { type Nodes, zoneOf } from './nodes.ts';
 
 const selectedNode = 'volume.kubernetes.io/selected-node';
@@ -68,7 +68,7 @@ export class Workloads {
 
   async #report(set: V1StatefulSet, pod: V1Pod | undefined): Promise<void> {
     const observedGeneration = set.metadata?.generation;
-    const readyReplicas = Number(pod !== undefined && isReady(pod));
+    const readyReplicas = Number(pod !== undefined && isPodReady(pod));
     const { status: before } = set;
     const isSeen = before?.observedGeneration === observedGeneration;
     if (isSeen && (before?.readyReplicas ?? 0) === readyReplicas) return;

@@ -1,11 +1,11 @@
 /** A zone with one member of every cluster loses power, and is later given up. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isPodReady } from '../../src/operator/kubernetes/read-objects.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { nameOf } from './control-plane.ts';
 import { type Fleet, holds, type StoredCluster, say } from './fleet.ts';
-import { isReady } from './kubelets.ts';
 import { zoneName } from './nodes.ts';
-import { sayCost } from './rest.ts';
+import { meterShares, sayCost } from './rest.ts';
 
 /** The node controller's default `--node-monitor-grace-period`. */
 const NODE_GRACE_MS = 50_000;
@@ -25,8 +25,10 @@ export async function loseZone(fleet: Fleet, zone: number): Promise<void> {
     return flaws.length === 0 || `${flaws.length} are not, such as ${flaws[0]}`;
   };
   const seconds = (): string => ((performance.now() - startMs) / 1_000).toFixed(0);
+  const shares = meterShares(fleet);
   await fleet.until('every status is true', () => flawsOf(false));
   say(`every status is true ${seconds()} s after the zone lost power`);
+  say(shares());
   await fleet.until('every status names the node', () => flawsOf(true));
   say(
     `  and names the node after ${seconds()} s; Kubernetes noticed after ${NODE_GRACE_MS / 1_000}`,
@@ -81,7 +83,7 @@ async function noticeLater({ nodes, kubelets, plane }: Fleet, zone: number): Pro
   await nodes.markUnreachable(zone);
   for (const { namespace, name } of kubelets.podsIn(zone).map(nameOf)) {
     const pod = kubelets.pods.get(namespace, name);
-    if (pod === undefined || !isReady(pod)) continue;
+    if (pod === undefined || !isPodReady(pod)) continue;
     const conditions = pod.status?.conditions?.map((one) =>
       one.type === 'Ready' ? { ...one, status: 'False', lastTransitionTime: new Date() } : one,
     );

@@ -1,4 +1,4 @@
-import type { KubernetesObject, V1Pod } from '@kubernetes/client-node';
+import type { KubernetesObject, V1Pod, V1StatefulSet } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
@@ -23,7 +23,7 @@ import { Informer, type InformerOptions, type ListWatchClient } from './informer
 import type { WriteCache } from './kubernetes-actions.ts';
 import type { ObjectChange } from './object-cache.ts';
 import type { ClusterObjects } from './observe-kubernetes.ts';
-import { readWorkload } from './read-objects.ts';
+import { isPodReady, readWorkload } from './read-objects.ts';
 
 type Change = ObjectChange<KubernetesObject>;
 
@@ -130,6 +130,14 @@ export class ClusterCaches implements WriteCache {
 
   keys(): readonly string[] {
     return [...this.#of(resources.etcdCluster).cache.values()].map(keyOf);
+  }
+
+  /** Whether a pod of the cluster is not ready, or is missing. */
+  lacksReadyPods(key: string): boolean {
+    if (this.evictedIn(key.split('/')[0] ?? '').length > 0) return false;
+    const pods = this.#of<V1Pod>(resources.pod).cache.ofCluster(key);
+    const sets = this.#of<V1StatefulSet>(resources.statefulSet).cache.ofCluster(key);
+    return pods.filter(isPodReady).length < sets.filter(({ spec }) => spec?.replicas !== 0).length;
   }
 
   /** The clusters that EtcdRoles and EtcdUsers refer to, missing ones too. */

@@ -10,6 +10,7 @@ import { accessFinalizer } from '../api/users/declared-access.ts';
 import { KubernetesError } from '../kubernetes-client/kubernetes-client.ts';
 import { objectPath, type Resource, resources } from '../kubernetes-client/resources.ts';
 import { OperatorMetrics } from '../metrics.ts';
+import { labelKeys } from '../resources/labels.ts';
 import { Runner } from '../runner/runner.ts';
 import { Controller } from './controller.ts';
 import { EventRecorder } from './event-recorder.ts';
@@ -371,4 +372,25 @@ test('passes begin one in each turn of the event loop, and then run side by side
   assert.deepEqual([...counts], [0, 1, 2, 3, 4, 5]);
   ended.resolve(1_000);
   await bench.stop();
+});
+
+test('a new operator begins with the cluster that lacks a ready pod', async (t) => {
+  const { mock } = t.mock.method(Runner.prototype, 'pass', () => Promise.resolve(60_000));
+  const objects = Array.from({ length: 100 }, (_, at) => {
+    const name = `c${String(at).padStart(2, '0')}`;
+    const metadata = { namespace: 'db', name, uid: name, labels: { [labelKeys.cluster]: name } };
+    const status = { conditions: [{ type: 'Ready', status: at === 90 ? 'False' : 'True' }] };
+    return [
+      { ...manifest, metadata },
+      { kind: 'StatefulSet', metadata },
+      { kind: 'Pod', metadata, status },
+    ];
+  });
+  const bench = new Bench(objects.flat());
+  await bench.pass(3_000);
+  await bench.stop();
+  const names = mock.calls.map(({ arguments: [cluster] }) => cluster?.metadata.name);
+  assert.equal(new Set(names).size, 100);
+  // A namespace's eight workers were taken before the pods were listed.
+  assert.ok(names.indexOf('c90') <= 8, names.join());
 });

@@ -83,6 +83,7 @@ export class Controller {
           if (status?.members.some(({ isLearner }) => isLearner))
             this.#copies.observeStatus(key, status);
         }
+        this.#queue.addFirst(caches.keys().filter((key) => caches.lacksReadyPods(key)));
         for (const key of caches.keys()) this.#queue.add(key);
       },
     });

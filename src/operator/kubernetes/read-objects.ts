@@ -256,9 +256,7 @@ export function readInstance(
     templateHash: pod.metadata?.annotations?.[annotationKeys.templateHash] ?? '',
     revision: pod.metadata?.labels?.['controller-revision-hash'] ?? '',
     ...omitUndefined({ tls: readTls(pod) }),
-    isReady:
-      pod.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') ===
-      true,
+    isReady: isPodReady(pod),
     container: readContainer(pod, status?.state),
     message: status?.state?.waiting?.message ?? schedulingOf(pod)?.message ?? '',
     ...omitUndefined({ heldBy: holdingContainer(pod, container) }),
@@ -344,4 +342,8 @@ function endsByMs({ metadata }: V1Pod): number | undefined {
 /** The client library returns dates, while raw JSON has strings. */
 function toMs(time: Date | string | undefined): number {
   return time === undefined ? 0 : new Date(time).getTime();
+}
+
+export function isPodReady({ status }: V1Pod): boolean {
+  return status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') === true;
 }

@@ -197,3 +197,12 @@ test('while no worker is free, a change goes before a key that is only due, but 
   for (const key of ['busy', 'changed', 'due']) await bench.finish(key);
   assert.deepEqual(bench.started, ['busy', 'changed', 'due', 'later']);
 });
+
+test('keys that are added first overtake those that wait, in their group too', async () => {
+  const bench = new Bench(1);
+  for (const key of ['a/1', 'b/1', 'c/1', 'c/2']) bench.queue.add(key);
+  bench.queue.addFirst(['c/2', 'd/1']);
+  const order = ['a/1', 'c/2', 'd/1', 'b/1', 'c/1'];
+  for (const key of order) await bench.finish(key);
+  assert.deepEqual(bench.started, order);
+});

@@ -43,7 +43,7 @@ export class WorkQueue {
   readonly #onError: (key: string, error: unknown) => void;
   readonly #entries = new Map<string, Entry>();
   /** The groups take turns, each with its keys in the order of arrival. */
-  readonly #waiting = new Map<string, string[]>();
+  #waiting = new Map<string, string[]>();
   /** The number of running keys in each non-empty group. */
   readonly #busy = new Map<string, number>();
   #running = 0;
@@ -76,6 +76,15 @@ export class WorkQueue {
     if (entry.isRunning) return;
     this.#enqueue(key);
     this.#dispatch();
+  }
+
+  /** Adds the keys ahead of all that wait. The groups still take turns. */
+  addFirst(keys: readonly string[]): void {
+    for (const key of keys) this.add(key);
+    const isFirst = new Set(keys);
+    const waiting = [...this.#waiting.values()].flat();
+    waiting.sort((a, b) => Number(isFirst.has(b)) - Number(isFirst.has(a)));
+    this.#waiting = Map.groupBy(waiting, (key) => this.#options.groupOf(key));
   }
 
   /** Adds the key after `ms`; of several such calls the earliest counts. */

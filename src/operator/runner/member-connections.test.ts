@@ -3,6 +3,10 @@ import { type TestContext, test } from 'node:test';
 import { status } from '@grpc/grpc-js';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { decodeStatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
+import {
+  decodeObserveResponse,
+  encodeObserveResponse,
+} from '../../etcd/proto/generated/etcdtspb.ts';
 import { MemberClient } from '../member-client/member-client.ts';
 import { UserTokens } from '../member-client/user-tokens.ts';
 import { MemberConnections } from './member-connections.ts';
@@ -10,7 +14,10 @@ import { MemberConnections } from './member-connections.ts';
 /** One member that answers no ping, and whose first calls each end in a timeout after `wait`. */
 function connectionsTo(t: TestContext, timeouts: number, wait: 'advance' | 'standStill') {
   const clock = new ManualClock();
-  t.mock.method(MemberClient.prototype, 'observe', () => () => {});
+  const { mock } = t.mock.method(MemberClient.prototype, 'observe', () => () => {});
+  const report = (term: number): void =>
+    mock.calls[0]?.arguments[0]?.(decodeObserveResponse(encodeObserveResponse({ term })));
+  const awaited: unknown[] = [];
   t.mock.method(MemberClient.prototype, 'ping', () => new Promise(() => {}));
   t.mock.method(MemberClient.prototype, 'memberList', () => Promise.resolve([]));
   let calls = 0;
@@ -23,7 +30,8 @@ function connectionsTo(t: TestContext, timeouts: number, wait: 'advance' | 'stan
     throw Object.assign(new Error('too late'), { code: status.DEADLINE_EXCEEDED });
   });
   const connections = new MemberConnections({
-    ...{ clock, tokens: new UserTokens(clock), onChange: () => {}, onTick: () => {} },
+    ...{ clock, tokens: new UserTokens(clock), onTick: () => {} },
+    onChange: (isAwaited) => awaited.push(isAwaited),
     ...{ expected: () => undefined, credentials: () => ({}) },
   });
   const endpoint = 'http://127.0.0.1:1';
@@ -32,22 +40,45 @@ function connectionsTo(t: TestContext, timeouts: number, wait: 'advance' | 'stan
     await connections.refreshViews();
     return [connections.views[0]?.kind, calls];
   };
-  return { connections, refreshed };
+  return { clock, connections, refreshed, report, awaited };
 }
 
 test("a timeout during the operator's own stall is not the member's", async (t) => {
-  const { refreshed } = connectionsTo(t, 2, 'standStill');
+  const { refreshed, report } = connectionsTo(t, 2, 'standStill');
+  report(1);
   assert.deepEqual(await refreshed(), ['reported', 3]);
 });
 
 test('an operator that keeps stalling gives no verdict', async (t) => {
-  const { connections, refreshed } = connectionsTo(t, Infinity, 'standStill');
+  const { connections, refreshed, report } = connectionsTo(t, Infinity, 'standStill');
+  report(1);
   await assert.rejects(refreshed(), /too busy/);
   assert.deepEqual(connections.views, []);
 });
 
 test('only the first pass waits for a member that is silent', async (t) => {
-  const { refreshed } = connectionsTo(t, Infinity, 'advance');
+  const { refreshed, report } = connectionsTo(t, Infinity, 'advance');
+  report(1);
   assert.deepEqual(await refreshed(), ['unreachable', 1]);
   assert.deepEqual(await refreshed(), ['unreachable', 1]);
+});
+
+test('the first pass waits for the first reports, and only later ones need another', async (t) => {
+  const { connections, refreshed, report, awaited } = connectionsTo(t, 0, 'advance');
+  const first = refreshed();
+  await turns(5);
+  assert.deepEqual(connections.views, []);
+  report(1);
+  assert.deepEqual(await first, ['reported', 1]);
+  report(2);
+  assert.deepEqual(awaited, [true, false]);
+});
+
+test('a member that never reports delays only the first pass, by two seconds', async (t) => {
+  const { clock, refreshed } = connectionsTo(t, 0, 'advance');
+  const first = refreshed();
+  clock.standStill(2_000);
+  clock.advance(0);
+  assert.deepEqual(await first, ['reported', 1]);
+  assert.deepEqual(await refreshed(), ['reported', 2]);
 });

@@ -35,7 +35,12 @@ export type Members = Pick<
 /** Members that have not answered during a longer stall of the operator are asked again. */
 const STALL = { msMax: 500, triesMax: 3 };
 
-export type ConnectionOptions = StreamListeners & {
+/** The longest wait for the members' first reports; as long as a call would wait. */
+const FIRST_REPORTS_MS = 2_000;
+
+export type ConnectionOptions = Pick<StreamListeners, 'onTick'> & {
+  /** `isAwaited`: the running pass has yet to ask the members, so this needs no further one. */
+  readonly onChange: (isAwaited?: boolean) => void;
   readonly clock: Clock;
   readonly tokens: UserTokens;
   readonly expected: (memberName: string) => ExpectedMember | undefined;
@@ -58,10 +63,18 @@ export class MemberConnections {
   #views: readonly MemberView[] = [];
   readonly #stores = new StoreComparison();
   readonly #compactions: LastCompactions;
+  #hasAsked = false;
+  #firstReports: AbortController | undefined;
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
-    this.#streams = new FailoverStreams(options.clock, (one) => this.#clientFor(one), options);
+    this.#streams = new FailoverStreams(options.clock, (one) => this.#clientFor(one), {
+      onTick: options.onTick,
+      onChange: () => {
+        options.onChange(this.#firstReports !== undefined);
+        if (!this.#streams.isConnecting) this.#firstReports?.abort();
+      },
+    });
     this.#compactions = new LastCompactions(options.clock, async (name) => {
       const target = this.#targets.find(({ memberName }) => memberName === name);
       const report = target && (await publicReportOf(target.probesUrl ?? target.endpoint));
@@ -114,6 +127,8 @@ export class MemberConnections {
   };
 
   async refreshViews(): Promise<void> {
+    if (!this.#hasAsked && this.#streams.isConnecting) await this.#awaitFirstReports();
+    this.#hasAsked = true;
     for (let tries = 0; tries < STALL.triesMax; tries += 1) {
       const members = this.#targets.flatMap((target) => {
         const isSilent = this.#streams.isSilent(target.memberName);
@@ -131,6 +146,13 @@ export class MemberConnections {
     throw new Error(
       'the operator is too busy to tell whether the members answer; give it more CPU',
     );
+  }
+
+  /** Without them, a new operator would write an incomplete status, and need a second pass. */
+  async #awaitFirstReports(): Promise<void> {
+    this.#firstReports = new AbortController();
+    await this.#options.clock.after(FIRST_REPORTS_MS, this.#firstReports.signal).catch(() => {});
+    this.#firstReports = undefined;
   }
 
   async #readPeerPort({ memberName, endpoint }: MemberTarget) {

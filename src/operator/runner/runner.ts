@@ -31,7 +31,11 @@ import { FleetWork, StoreWork } from '../features/maintenance/io/store-work.ts';
 import { drainMember } from '../features/membership/io/drain-member.ts';
 import { LateWrites } from '../features/membership/io/late-writes.ts';
 import { OutdatedPods } from '../features/rollout/io/outdated-pods.ts';
-import { OperatorCertificate, readTlsObjects } from '../features/tls/io/read-secrets.ts';
+import {
+  OperatorCertificate,
+  readServerSecret,
+  readTlsObjects,
+} from '../features/tls/io/read-secrets.ts';
 import type { ClientPorts } from '../features/users/connection.ts';
 import { AccessObserver, type DeclaredAccess } from '../features/users/io/access-observer.ts';
 import { AccessReconciler } from '../features/users/io/access-reconciler.ts';
@@ -106,7 +110,7 @@ export class Runner {
   #snapshot: Snapshot | undefined;
   /** When each marked instance may be marked again. */
   readonly #marked = new Map<string, number>();
-  #passedMs = Infinity;
+  #passedMs = -Infinity;
   #isCheckDue = false;
   #isClosed = false;
   readonly access: AccessObserver;
@@ -146,11 +150,11 @@ export class Runner {
         const own = { peerTls, ...(tls && { tls }), ...(user && { user }) };
         return platform.credentials?.(this.cluster, name, own) ?? own;
       },
-      onChange: () => {
+      onChange: (isAwaited) => {
         const seconds = this.#failovers.takeElectionSeconds();
         if (seconds !== undefined) metrics?.failoverEnded(seconds);
         this.#checkSoon();
-        options.onChange();
+        if (!isAwaited) options.onChange();
       },
       onTick: () => this.check(),
     });
@@ -265,12 +269,15 @@ export class Runner {
     const isSecured =
       cluster.status?.tlsStages !== undefined ||
       [...workloads, ...instances].some(({ tls }) => tls);
-    const secrets = await readTlsObjects(
-      this.#options.platform.objects,
-      cluster,
-      isSecured,
-      userCertificatesOf(cluster, users),
-    );
+    const { platform, isStandby } = this.#options;
+    const secrets = isStandby
+      ? await readServerSecret(platform.objects, cluster, isSecured)
+      : await readTlsObjects(
+          platform.objects,
+          cluster,
+          isSecured,
+          userCertificatesOf(cluster, users),
+        );
     this.#certificate.take(cluster, secrets);
     this.#peerCertificate.take(cluster, secrets);
     if (isFirst) this.#follow();

@@ -120,6 +120,13 @@ export class FailoverStreams {
     );
   }
 
+  /** Whether a member's first report is still expected. */
+  get isConnecting(): boolean {
+    return [...this.#streams.values()].some(
+      (one) => one.state.kind === 'connecting' && !one.isSilent,
+    );
+  }
+
   /** Whether a call to this member would only wait for its timeout. */
   isSilent(memberName: string): boolean {
     return this.#streams.get(memberName)?.isSilent === true;

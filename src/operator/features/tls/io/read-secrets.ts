@@ -18,6 +18,8 @@ import { secretNames } from '../secret-names.ts';
 /** The timeout for one Secret. It is short because every pass reads them. */
 export const SECRET_READ_MS = 5_000;
 
+const noUsers: UserCertificates = { wanted: [], warnings: [] };
+
 export type SecretReader = ApiVerbs<'get' | 'list'>;
 
 /**
@@ -28,7 +30,7 @@ export async function readTlsObjects(
   reader: SecretReader,
   cluster: EtcdCluster,
   hasSecuredMembers: boolean,
-  users: UserCertificates = { wanted: [], warnings: [] },
+  users = noUsers,
 ): Promise<ObservedTls | undefined> {
   const names = secretNames(cluster, hasSecuredMembers);
   if (names.length === 0) return undefined;
@@ -39,6 +41,18 @@ export async function readTlsObjects(
     ...users.wanted.map(({ secretName }) => readSecret(reader, cluster, secretName)),
   ]);
   return { managed, users, secrets: secrets.filter((one) => one !== undefined) };
+}
+
+/** Reads only what it takes to call the members. */
+export async function readServerSecret(
+  reader: SecretReader,
+  cluster: EtcdCluster,
+  hasSecuredMembers: boolean,
+): Promise<ObservedTls | undefined> {
+  const name = serverSecretName(cluster);
+  if (!secretNames(cluster, hasSecuredMembers).includes(name)) return undefined;
+  const secret = await readSecret(reader, cluster, name);
+  return secret && { managed: undefined, users: noUsers, secrets: [secret] };
 }
 
 async function readSecret(

@@ -96,9 +96,8 @@ export class AccessObserver {
     const sources = [own.operator, own.root, ...users.map(({ secret }) => secret)];
     const { namespace } = cluster.metadata;
     this.#made.clear();
-    const readings = await Promise.all(
-      sources.flatMap((source) => (source === undefined ? [] : [this.#read(namespace, source)])),
-    );
+    const distinct = new Map(sources.flatMap((one) => (one ? [[JSON.stringify(one), one]] : [])));
+    const readings = await Promise.all(distinct.values().map((one) => this.#read(namespace, one)));
     this.#readings.clear();
     for (const [id, reading] of readings) this.#readings.set(id, reading);
     this.logins.declare(operatorUser, this.passwordOf(own.operator));
