@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { repositoryRoot } from '../../support/processes/peers.ts';
-import { measuredBy, writeMarkedSection } from '../../support/text/marked-section.ts';
+import { measuredBy } from '../../support/text/marked-section.ts';
 import { publishRows } from '../published.ts';
 import { formatTable } from '../report.ts';
 import { type Age, type Plan, periods } from './ageing-store.ts';
@@ -11,7 +11,7 @@ type Run = { readonly plan: Plan; readonly ours: readonly Age[]; readonly theirs
 type Figure = (ages: readonly Age[]) => number;
 type Size = 'fileBytes' | 'inUseBytes' | 'pagesBytes';
 
-/** The manual shows the periods and the plot of the last run with so many objects. */
+/** The manual shows the plot of the last run with so many objects. */
 const shownObjects = 5_000;
 const lastThird = (2 * periods) / 3;
 
@@ -33,14 +33,14 @@ function cell({ ours, theirs }: Run, figure: Figure): string {
   return `${own.toFixed(0)} / ${other.toFixed(0)}: **${(own / other).toFixed(2)}**`;
 }
 
-/** A row for every `step` periods, with the sizes at their end. */
-export function formatAges(run: Run, step = 1): string {
-  const rows = Array.from({ length: periods / step }, (_, row) => {
-    const end = (row + 1) * step;
+/** A row for each period, with the sizes at its end. */
+export function formatAges(run: Run): string {
+  const rows = Array.from({ length: periods }, (_, row) => {
+    const end = row + 1;
     const sizes = (['fileBytes', 'inUseBytes', 'pagesBytes'] as const).map((size) =>
       cell(run, (ages) => mib(ages[end - 1], size)),
     );
-    const cpu = cell(run, (ages) => cpuMicros(ages.slice(0, end), end - step - 1));
+    const cpu = cell(run, (ages) => cpuMicros(ages.slice(0, end), row - 1));
     return [((run.plan.changesEach * end) / periods).toFixed(0), ...sizes, cpu];
   });
   const head = ['changes for each object', 'file MiB', 'in use MiB', 'in pages MiB', 'CPU µs'];
@@ -70,7 +70,6 @@ export function publishAges(run: Run): void {
   const command = `OBJECTS=${objects} CHANGES=${changesEach} SEED=${seed} make age`;
   publishRows('age', formatSummary(run), measuredBy(command));
   if (objects !== shownObjects) return;
-  writeMarkedSection('docs/reference/benchmarks.md', 'age-periods', `${formatAges(run, 3)}\n`);
   writeFileSync(join(repositoryRoot, 'docs/images/ageing.svg'), drawSizes(run));
 }
 

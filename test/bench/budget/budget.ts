@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MemberProcess } from '../../support/processes/member-process.ts';
 import { ProcessCluster } from '../../support/processes/process-cluster.ts';
 import { until } from '../../support/until.ts';
+import type { Totals } from './probe.ts';
 
 const seconds = 10;
 const writesPerSecond = 20;
@@ -18,7 +19,7 @@ const value = 'v'.repeat(2_000);
 
 type Counts = Record<string, number>;
 
-const probe = `NODE_OPTIONS=--import=${import.meta.resolve('./allocation-probe.ts')}`;
+const probe = `NODE_OPTIONS=--import=${import.meta.resolve('./probe.ts')}`;
 const cluster = await ProcessCluster.start({ size: 3, kind: 'etcd-ts', runBy: ['env', probe] });
 try {
   await printBudget();
@@ -38,6 +39,8 @@ async function printBudget(): Promise<void> {
       await put(i);
     }
   };
+  // The first scrape starts the process's own metrics.
+  for (const { clientUrl } of cluster.members) await (await fetch(`${clientUrl}/metrics`)).text();
   for (let i = 0; i < 1_000; i += 1) await put(i);
   const [busy] = await Promise.all([sleep(1_000).then(countBoth), write()]);
   // The last checkpoint and the collections that follow a load are not part of an idle second.
@@ -54,18 +57,19 @@ async function printBudget(): Promise<void> {
 }
 
 async function countPerSecond(member: MemberProcess): Promise<Counts> {
-  const before = await allocatedBytes(member);
+  const before = await totalsOf(member);
   const calls = await systemCalls(member);
-  const allocated = (await allocatedBytes(member)) - before;
+  const after = await totalsOf(member);
   const count = (pattern: string) => calls.filter((call) => call.match(pattern)).length;
   const peerPorts = cluster.members.map(({ config }) => config.peerPort).join('|');
   const totals: Counts = {
-    'turns of the event loop': count(`^${member.pid} +epoll_p?wait`),
+    'turns of the event loop': after.turns - before.turns,
     'system calls': calls.length,
     'files opened': count(' openat\\('),
     'writes to peers': count(` writev?\\(\\d+<TCP.*:(${peerPorts})\\b`),
     'hand-overs between threads': count(' futex\\(.*FUTEX_WAIT| write\\(.*eventfd'),
-    'KiB of objects': allocated / 1024,
+    'copies of the value': (after.copiedBytes - before.copiedBytes) / value.length,
+    'KiB of objects': (after.allocatedBytes - before.allocatedBytes) / 1024,
   };
   return Object.fromEntries(Object.entries(totals).map(([name, sum]) => [name, sum / seconds]));
 }
@@ -80,10 +84,10 @@ async function systemCalls({ name, pid }: MemberProcess): Promise<readonly strin
   return readFileSync(path, 'utf8').match(/^\d+ +\w+\(.*/gm) ?? [];
 }
 
-async function allocatedBytes(member: MemberProcess): Promise<number> {
-  const reports = () => member.logText().match(/(?<=^allocated )\d+/gm) ?? [];
+async function totalsOf(member: MemberProcess): Promise<Totals> {
+  const reports = () => member.logText().match(/(?<=^totals )\{.*\}/gm) ?? [];
   const known = reports().length;
   process.kill(member.pid as number, 'SIGWINCH');
-  await until('the member reports its allocations', () => reports().length > known);
-  return Number(reports()[known]);
+  await until('the member reports its totals', () => reports().length > known);
+  return JSON.parse(reports()[known] as string) as Totals;
 }
