@@ -61,7 +61,8 @@ export function resetRoot(world: World): boolean {
 export function checkAccess({ api, auth, cluster }: World): void {
   const { users, roles } = api.declared();
   assert.equal(auth.isEnabled, cluster.spec.auth?.enabled ?? auth.isEnabled, 'authentication');
-  if (cluster.spec.auth) assert.equal(conditionIn(cluster.status, 'AuthReady')?.status, 'True');
+  if (cluster.spec.auth)
+    assert.equal(conditionIn(cluster.status, 'AuthReady')?.status, 'True', 'AuthReady');
   const canLogIn = (one: Declared) =>
     one.kind === 'EtcdRole' ||
     one.passwordSecretRef !== undefined ||
