@@ -7,6 +7,7 @@ import {
   KubernetesClient,
   KubernetesError,
   type KubernetesTimes,
+  OwnerRefusedError,
   type WatchEvent,
 } from './kubernetes-client.ts';
 import { inNamespace } from './namespaced-client.ts';
@@ -327,3 +328,24 @@ test('a name that is not valid is refused before any request is sent', async () 
     assert.deepEqual(seen, []);
   });
 });
+
+for (const [cause, refused, kind] of [
+  ['its owner', '"blockOwnerDeletion":true', OwnerRefusedError],
+  ['a quota', '"name":"p"', KubernetesError],
+] as const) {
+  test(`a dry run shows that an apply is refused for ${cause}`, async () => {
+    const owner = { apiVersion: 'v1', kind: 'K', name: 'o', uid: '1', blockOwnerDeletion: true };
+    const answer: Answer = (request, response) =>
+      json(request.body.includes(refused) ? 403 : 200, { message: 'no' })(request, response);
+    await withServer(answer, async (client, seen) => {
+      const applied = client.apply(resources.pod, {
+        metadata: { ...pod, ownerReferences: [owner] },
+      });
+      await assert.rejects(applied, { constructor: kind, status: 403, message: 'no' });
+      assert.deepEqual(
+        seen.map(({ line }) => line.endsWith('dryRun=All')),
+        [false, true],
+      );
+    });
+  });
+}

@@ -32,6 +32,9 @@ export class KubernetesError extends Error {
   }
 }
 
+/** A write would pass, if its object did not block the deletion of its owner. */
+export class OwnerRefusedError extends KubernetesError {}
+
 class ResponseTooLarge extends Error {}
 class NoAnswer extends Error {}
 
@@ -215,10 +218,33 @@ export class KubernetesClient {
 
   /** Server-side apply: sets our fields, keeps other managers', and creates a missing object. */
   async apply<T extends KubernetesObject>(resource: Resource, object: T): Promise<T> {
+    try {
+      return await this.#apply(resource, object);
+    } catch (error) {
+      if (!hasStatus(error, 403) || !(await this.#isOwnerAtFault(resource, object))) throw error;
+      const { status, reason, message } = error as KubernetesError;
+      throw new OwnerRefusedError(status, reason, message);
+    }
+  }
+
+  /** All admission plugins refuse with the same code, so a dry run tells this cause apart. */
+  async #isOwnerAtFault(resource: Resource, object: KubernetesObject): Promise<boolean> {
+    const owners = object.metadata?.ownerReferences ?? [];
+    if (!owners.some(({ blockOwnerDeletion }) => blockOwnerDeletion)) return false;
+    const ownerReferences = owners.map((owner) => ({ ...owner, blockOwnerDeletion: false }));
+    const unblocking = { ...object, metadata: { ...object.metadata, ownerReferences } };
+    return await this.#apply(resource, unblocking, { dryRun: 'All' }).then(Boolean, () => false);
+  }
+
+  async #apply<T extends KubernetesObject>(
+    resource: Resource,
+    object: T,
+    options: WriteOptions = {},
+  ): Promise<T> {
     return await this.#json<T>({
       method: 'PATCH',
       path: objectPath(resource, nameOf(object)),
-      query: { fieldManager: this.#fieldManager, force: 'true' },
+      query: { fieldManager: this.#fieldManager, force: 'true', ...options },
       body: object,
       contentType: 'application/apply-patch+yaml',
     });

@@ -7,7 +7,7 @@ import { podSettings } from '../../../test/support/operator/operator-fixtures.ts
 import { silentLog } from '../../base/log.ts';
 import { apiVersion, clusterKind, type EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { accessFinalizer } from '../api/users/declared-access.ts';
-import { KubernetesError } from '../kubernetes-client/kubernetes-client.ts';
+import { KubernetesError, OwnerRefusedError } from '../kubernetes-client/kubernetes-client.ts';
 import { objectPath, type Resource, resources } from '../kubernetes-client/resources.ts';
 import { OperatorMetrics } from '../metrics.ts';
 import { labelKeys } from '../resources/labels.ts';
@@ -393,4 +393,15 @@ test('a new operator begins with the cluster that lacks a ready pod', async (t) 
   assert.equal(new Set(names).size, 100);
   // A namespace's eight workers were taken before the pods were listed.
   assert.ok(names.indexOf('c90') <= 8, names.join());
+});
+
+test('a refused owner is reported only once the API server must know the CRD', async (t) => {
+  const bench = new Bench([manifest]);
+  t.after(() => bench.stop());
+  const refusal = new OwnerRefusedError(403, 'Forbidden', 'cannot find RESTMapping');
+  t.mock.method(bench.server, 'apply', () => Promise.reject(refusal));
+  await bench.pass(30_000);
+  assert.doesNotMatch(JSON.stringify([...bench.server.objects.values()]), /RESTMapping|Warning/);
+  await bench.pass(15_000);
+  assert.match(JSON.stringify(bench.statusOf()), /RESTMapping/);
 });

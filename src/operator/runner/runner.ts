@@ -23,6 +23,7 @@ import type { Parts, ReconcileResult } from '../core/pass.ts';
 import { haltReasonOf } from '../core/state.ts';
 import { blockedStatus, type Obstacle } from '../core/status.ts';
 import type { ReconcileSettings, StepInput } from '../core/step.ts';
+import { TooEarlyError } from '../features/admission/io/refused-writes.ts';
 import { planFailover } from '../features/failover/forget-dead-leader.ts';
 import { Failovers } from '../features/failover/io/failovers.ts';
 import { failoverBounds } from '../features/failover/rate-limit.ts';
@@ -195,7 +196,10 @@ export class Runner {
       const { stableWaitMs, freshMs, restMinMs, restMaxMs } = reconcileLimits;
       // A pass that follows another closely may not have read everything anew.
       const isSettled = waitMs === stableWaitMs && startedMs - this.#passedMs >= freshMs;
-      const isCalm = rests && isSettled && this.connections.isCalm && !this.#users.isBehind(this);
+      // The first one may precede the first list of backups, whose end wakes no cluster.
+      const isEarly = this.#passedMs === -Infinity && found.backups === undefined;
+      const isCalm =
+        rests && isSettled && !isEarly && this.connections.isCalm && !this.#users.isBehind(this);
       if (!isCalm || !mayIdle(input, result, (later) => reconcile(later, parts))) return waitMs;
       return restMaxMs - plainRandom.below(restMaxMs - restMinMs);
     } finally {
@@ -400,9 +404,9 @@ export class Runner {
       return isDone;
     } catch (error) {
       const why = steadyText(error);
-      metrics?.action(action.kind, isTooEarly(why) ? 'too-early' : 'failed');
-      if (isTooEarly(why)) {
-        log.info('etcd refused the action; it will be retried', { ...fields, why });
+      metrics?.action(action.kind, isTooEarly(error) ? 'too-early' : 'failed');
+      if (isTooEarly(error)) {
+        log.info('the action is refused for now; it will be retried', { ...fields, why });
         return false;
       }
       if (action.kind === 'write-secret') {
@@ -512,9 +516,10 @@ export class Runner {
   }
 }
 
-/** Whether this is one of the transient refusals that accompany every membership change. */
-function isTooEarly(message: string): boolean {
-  return mentions(message, 'Unhealthy', 'MemberNotEnoughStarted', 'LearnerNotReady');
+/** etcd's transient refusals accompany every membership change. */
+function isTooEarly(error: unknown): boolean {
+  if (error instanceof TooEarlyError) return true;
+  return mentions(messageOf(error), 'Unhealthy', 'MemberNotEnoughStarted', 'LearnerNotReady');
 }
 
 /** The error's message without its varying parts, so that repeats become one event. */

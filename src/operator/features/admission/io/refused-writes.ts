@@ -3,7 +3,11 @@ import { messageOf } from '../../../../base/error-text.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import { describeAction, type PlatformAction } from '../../../core/action.ts';
 import type { RefusedWrite } from '../../../core/observed/admission.ts';
-import { hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import {
+  hasStatus,
+  KubernetesError,
+  OwnerRefusedError,
+} from '../../../kubernetes-client/kubernetes-client.ts';
 
 /** 500 is the answer for a webhook that is down, and for an unknown field in an applied object. */
 const refusals = [400, 403, 422, 500];
@@ -14,14 +18,24 @@ export function isRefusal(error: unknown): boolean {
 
 /** The oldest refusal is forgotten beyond this number. */
 const REFUSED_MAX = 16;
+/**
+ * The admission plugin OwnerReferencesPermissionEnforcement learns of new CRDs every 30 s, and
+ * until then accepts no EtcdCluster as an owner.
+ */
+const DISCOVERY_MS = 40_000;
+
+/** A refusal that passes by itself, and so is neither an event nor in the status. */
+export class TooEarlyError extends KubernetesError {}
 
 /** Remembers one cluster's refused writes until they succeed or its manifest changes. */
 export class RefusedWrites {
   readonly #clock: Clock;
+  readonly #discoveredMs: number;
   #refused: readonly (RefusedWrite & { readonly generation: number })[] = [];
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.#discoveredMs = clock.monotonicMs() + DISCOVERY_MS;
   }
 
   of({ metadata }: EtcdCluster): readonly RefusedWrite[] {
@@ -35,6 +49,10 @@ export class RefusedWrites {
     try {
       return await write;
     } catch (error) {
+      if (error instanceof OwnerRefusedError && this.#clock.monotonicMs() < this.#discoveredMs) {
+        const message = 'the API server does not accept an EtcdCluster as an owner yet';
+        throw new TooEarlyError(error.status, error.reason, message);
+      }
       if (action.kind !== 'write-secret' && isRefusal(error)) {
         const { generation } = metadata;
         const refusal = { what, why: messageOf(error), atMs: this.#clock.wallMs(), generation };

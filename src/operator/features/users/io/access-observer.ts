@@ -97,7 +97,9 @@ export class AccessObserver {
     const { namespace } = cluster.metadata;
     this.#made.clear();
     const distinct = new Map(sources.flatMap((one) => (one ? [[JSON.stringify(one), one]] : [])));
-    const readings = await Promise.all(distinct.values().map((one) => this.#read(namespace, one)));
+    const readings = await Promise.all(
+      [...distinct.values()].map((one) => this.#read(namespace, one)),
+    );
     this.#readings.clear();
     for (const [id, reading] of readings) this.#readings.set(id, reading);
     this.logins.declare(operatorUser, this.passwordOf(own.operator));
