@@ -154,10 +154,7 @@ export class ChangeStream {
       );
     };
     stop.addEventListener('abort', limit, { once: true });
-    const writing = writer.run(giveUp.signal).finally(() => {
-      writer.close();
-      ended.abort();
-    });
+    const writing = writer.run(giveUp.signal).finally(() => ended.abort());
     writing.catch(() => {}); // Awaited below.
     const snapshot = this.#keepSnapshot(started, over);
     try {

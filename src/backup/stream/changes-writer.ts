@@ -75,8 +75,12 @@ export class ChangesWriter {
     this.#room.resolve();
   }
 
-  /** Throws on errors that a retry cannot fix, or when `giveUp` aborts. */
-  async run(giveUp: AbortSignal): Promise<void> {
+  /** Throws on errors that a retry cannot fix, or when `giveUp` aborts. `add` then stops waiting. */
+  run(giveUp: AbortSignal): Promise<void> {
+    return this.#writeAll(giveUp).finally(() => this.close());
+  }
+
+  async #writeAll(giveUp: AbortSignal): Promise<void> {
     for (;;) {
       const [oldest] = this.#waiting;
       if (oldest === undefined && this.#isClosing) return await this.#merger.ended();

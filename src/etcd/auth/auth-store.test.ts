@@ -233,3 +233,15 @@ test('names that are too long for a backend key are kept, listed and exported as
   assert.equal(place.store.user(`${long}1`), undefined);
   assert.throws(() => place.user('x'.repeat(nameBytesMax + 1)), { name: 'InvalidAuthMgmt' });
 });
+
+test('revoking a permission keeps those that share only its key or its end', () => {
+  const place = new Place();
+  place.role('r', [0, 'a', 'z'], [0, 'a', 'c'], [0, 'x', 'z']);
+  place.user('ann', 'r');
+  place.enable();
+  place.do((store, txn) =>
+    store.revokePermission(txn, { role: 'r', key: b('a'), rangeEnd: b('z') }),
+  );
+  const answers = ['b', 'm', 'y'].map((key) => place.as('ann', 'read', key));
+  assert.deepEqual(answers, ['allowed', 'PermissionDenied', 'allowed']);
+});

@@ -3,8 +3,9 @@ import { test } from 'node:test';
 import { RpcMember } from '../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { attachedKeys, attachKey } from '../backend/lease-keys.ts';
+import { decodeTxnRequest, encodeTxnRequest } from '../proto/generated/etcdserverpb.ts';
 import type { AttachedKeys } from './request-permission.ts';
-import { checkLeaseWriteAllowed } from './request-permission.ts';
+import { checkLeaseWriteAllowed, checkTxnAllowed } from './request-permission.ts';
 
 const long = 'x'.repeat(2_000);
 
@@ -42,4 +43,25 @@ test('one forbidden key is found wherever it lies in a lease', async () => {
     await assert.rejects(keysRead([...permitted, key]), { name: 'PermissionDenied' });
     await assert.rejects(keysRead(['b', key]), { name: 'PermissionDenied' });
   }
+});
+
+test('a forbidden key is found in every part of a nested transaction', async () => {
+  const member = new RpcMember();
+  await member.enableUsers('secret');
+  const { auth } = member.machine.state;
+  const asking = {
+    auth,
+    info: { username: 'ann', revision: auth.revision },
+    attachedKeys: () => [],
+  };
+  const nested = (key: Uint8Array) =>
+    [
+      { compare: [{ key }] },
+      { success: [{ requestRange: { key } }] },
+      { success: [{ requestPut: { key } }] },
+      { failure: [{ requestDeleteRange: { key } }] },
+    ].map((requestTxn) => decodeTxnRequest(encodeTxnRequest({ failure: [{ requestTxn }] })));
+  for (const txn of nested(utf8Bytes('b'))) checkTxnAllowed(asking, txn);
+  for (const txn of nested(utf8Bytes('z')))
+    assert.throws(() => checkTxnAllowed(asking, txn), { name: 'PermissionDenied' });
 });

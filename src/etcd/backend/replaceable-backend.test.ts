@@ -588,3 +588,34 @@ test('a disk that fails at any step leaves the old file in use, or the member st
     rmSync(root, { recursive: true });
   }
 });
+
+test('after a defragmentation that cannot be rolled back, nothing more is stored', async (t) => {
+  const root = newRoot();
+  let isRenamed = false;
+  const disk: Disk = {
+    ...nodeDisk,
+    rename: (from, to) => {
+      isRenamed ||= dirname(to) === root;
+      return nodeDisk.rename(from, to);
+    },
+    syncDir: (path) =>
+      isRenamed && path === root ? Promise.reject(new Error('EIO')) : nodeDisk.syncDir(path),
+  };
+  const backend = await openAt(root, { disk });
+  t.after(() => backend.close());
+  await assert.rejects(backend.defragment(), /cannot roll back/);
+  assert.throws(() => backend.write(() => {}), /cannot roll back/);
+  await assert.rejects(backend.checkpoint(), /cannot roll back/);
+});
+
+test('readers see a long write only at its end', async (t) => {
+  const backend = await openAt(newRoot(), { wrap: writtenBehind });
+  t.after(() => backend.close());
+  const key = Buffer.from('k');
+  const isSeen = () => backend.read((txn) => txn.get('index', key)) !== undefined;
+  const write = backend.beginLongWrite();
+  backend.write((txn) => txn.put('index', key, key));
+  const wasSeen = isSeen();
+  write.end();
+  assert.deepEqual([wasSeen, isSeen()], [false, true]);
+});

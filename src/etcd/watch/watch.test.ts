@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { turns } from '../../../test/support/manual-clock.ts';
+import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { rounds } from '../../../test/support/rounds.ts';
 import { testSeed } from '../../../test/support/seed.ts';
 import {
@@ -713,4 +713,34 @@ test('a revision that does not fit into memory ends its streams, live or catchin
   const seen = sinks.map(({ received }) => received.flatMap((one) => one.response.events).length);
   assert.deepEqual(seen, [9, 9, 18, 9]);
   assert.deepEqual(world.hub.counts, { streams: 1, synced: 1, catchingUp: 0 });
+});
+
+test('one step of catch-up serves a bounded number of watchers', () => {
+  const world = new World();
+  world.apply([['k', 'v']]);
+  const sinks = Array.from({ length: 10 }, () => new TestSink());
+  for (const sink of sinks)
+    world.hub.openStream(sink).create(createRequest('k', { startRevision: 2 }));
+  world.step();
+  assert.equal(sinks.filter(({ received }) => received.length > 1).length, 3);
+});
+
+test('watchers share one read of a large revision, which waits for their full stream', async (t) => {
+  const clock = new ManualClock();
+  const world = new World({ clock });
+  const { mock } = t.mock.method(world.store, 'withRevision');
+  world.store.leavesLarge = true;
+  world.apply(Array.from({ length: 9 }, (_, i) => [`k${i}`, 'v']));
+  const sink = new TestSink();
+  const stream = world.hub.openStream(sink);
+  for (let i = 0; i < 3; i += 1)
+    stream.create(createRequest('k', { rangeEnd: utf8Bytes('l'), startRevision: 2 }));
+  for (const events of [9, 18, 27]) {
+    sink.drain(1);
+    await turns(1);
+    clock.advance(10);
+    await world.settleAll();
+    assert.equal(sink.received.flatMap(({ response }) => response.events).length, events);
+  }
+  assert.equal(mock.callCount(), 1);
 });
