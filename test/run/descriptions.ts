@@ -86,6 +86,7 @@ export const longDescriptions: Descriptions = {
   interop: `Keys, watches, leases, errors, deadlines, cancels, large messages and metadata, through
     grpc-python (installed into .cache by python3's venv and pip, with messages generated from
     proto/), Python's etcd3 (gRPC) and etcd3gw (JSON) under load, curl and h2load.`,
+  upstream: "etcd's own suites `common` and `e2e` pass, but for a list of tests with reasons.",
   h2spec: "Our HTTP/2 passes h2spec's suites, strict cases too.",
   browser: 'The pages of members and operator in a real Chromium (on PATH, or in CHROMIUM).',
   faults: `The random scenarios of the short suite with more rounds, a store larger than memory on a

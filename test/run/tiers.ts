@@ -201,6 +201,12 @@ export const longSuites: readonly Suite[] = [
     env: { KEYS: '100000' },
     tools: withPeers,
   },
+  {
+    name: 'upstream',
+    files: ['test/against-etcd/upstream/*.test.ts'],
+    tools: [...withPeers, 'upstream', 'ip', 'curl'],
+    missing: missingRoot,
+  },
   { name: 'ctl', files: ['test/against-etcd/etcdctl/{ctl,check}.test.ts'], tools: withPeers },
   { name: 'alerts', files: ['test/integration/alerts/*.test.ts'], tools: ['prometheus', 'helm'] },
   { name: 'certificates', files: ['test/against-etcd/certificates/*.test.ts'], tools: withPeers },

@@ -13,6 +13,8 @@ export const tools = {
   bundle: (env) => ({ LAUNCHER: env['LAUNCHER'] ?? installBundle(repositoryRoot) }),
   peers: (env) => run(env, 'test/peers/build.sh'),
   'etcd-3.5': (env) => run(env, 'test/peers/build.sh', '--3.5'),
+  upstream: (env) => run(env, 'test/peers/upstream/build.sh'),
+  curl: (env) => install(env, 'curl', 'curl'),
   s3: (env) => run(env, 'test/integration/backup/versitygw/build.sh'),
   azurite: installAzurite,
   gcs: (env) => run(env, 'test/integration/backup/fake-gcs/build.sh'),
