@@ -75,7 +75,7 @@ export class ChangesWriter {
     this.#room.resolve();
   }
 
-  /** Throws on errors that a retry cannot fix, or when `giveUp` aborts. `add` then stops waiting. */
+  /** Throws on errors that a retry cannot fix, or when `giveUp` aborts. That releases `add`. */
   run(giveUp: AbortSignal): Promise<void> {
     return this.#writeAll(giveUp).finally(() => this.close());
   }
