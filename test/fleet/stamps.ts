@@ -143,6 +143,7 @@ function stamp(
   }
   const recordIn = (name: string): unknown =>
     JSON.parse(issued.get(name)?.metadata?.annotations?.[secretAnnotations.trust] ?? '');
+  // The operator would replace a copy's CAs, as foreign ones, if its status named the original's.
   for (const { status } of ofKind<Recorded>(stamped, 'EtcdCluster')) {
     const [peer, client] = [peerSecretName(copy), serverSecretName(copy)].map(recordIn);
     status.tlsAuthorities = { peer, client };
