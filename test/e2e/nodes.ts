@@ -13,13 +13,15 @@ const nodeShell = words(process.env['E2E_NODE_SHELL']);
 const ctr = words(process.env['E2E_CTR'] ?? 'ctr -n k8s.io');
 const zoneLabel = 'topology.kubernetes.io/zone';
 
+export const isLabOrKind = script !== '';
+
 /** For a step's `skip`. */
 export const missingNodeShell =
-  script === '' && nodeShell.length === 0 && 'E2E_NODE_SHELL does not say how to reach the node';
+  !isLabOrKind && nodeShell.length === 0 && 'E2E_NODE_SHELL does not say how to reach the node';
 
 /** For a step's `skip`: false if there are that many workers in three zones, which can be made to fail. */
 export async function missingWorkers(count = 4): Promise<string | false> {
-  if (script === '') return 'only the nodes of the lab and of kind can be made to fail';
+  if (!isLabOrKind) return 'only the nodes of the lab and of kind can be made to fail';
   if ((await workers()).length < count) return `needs ${count} workers: K8S_NODES=${count}`;
   const zones = (await workerNodes()).flatMap(
     ({ metadata }) => metadata?.labels?.[zoneLabel] ?? [],

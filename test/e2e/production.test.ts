@@ -1,10 +1,11 @@
 /**
  * examples/production.yaml, and the defaults of a bare manifest. In the lab the example runs on XFS
- * disks, and both its namespace and the operator's deny all traffic by default. Two steps leave a
- * rule out, which shows that the policies are enforced and that the rule is needed.
+ * disks. There and on kind, its namespace and the operator's deny all traffic by default. Two steps
+ * leave a rule out, which shows that the policies are enforced and that the rule is needed.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
 import type { V1Pod } from '@kubernetes/client-node';
@@ -26,7 +27,7 @@ import {
   operatorNamespace,
   until,
 } from './kubernetes.ts';
-import { missingCpu } from './nodes.ts';
+import { isLabOrKind, missingCpu } from './nodes.ts';
 import { installMonitoringKinds } from './prometheus.ts';
 import { filesIn, missingS3Program, s3Bucket, s3Endpoint, s3Keys, startS3 } from './s3-pod.ts';
 import { story } from './story.ts';
@@ -41,14 +42,16 @@ const step = story();
 const skip = missingS3Program || missingApplication || (await missingCpu(1.25));
 const isLab =
   (await kubectl('get', 'storageclass/xfs', 'node/lab', '-o=name').catch(() => '')) !== '';
-const labOnly = skip || (!isLab && 'needs the lab, for its disks and enforced NetworkPolicies');
+const missingPolicies =
+  skip || (!isLabOrKind && 'needs the lab or kind, which enforce NetworkPolicies');
 const application = new Application(cluster);
 
 const s3Pod = { matchLabels: { app: 's3' } };
 const applicationPods = { matchLabels: { app: 'application' } };
 const objectStorage = [{ to: [{ podSelector: s3Pod }], ports: [{ port: 7070 }] }];
-/** This process, in either lab. */
-const testProcess = ['198.18.0.1/32', '198.19.0.1/32'].map((cidr) => ({ ipBlock: { cidr } }));
+const testProcess = Object.values(networkInterfaces())
+  .flatMap((addresses = []) => addresses.filter(({ family }) => family === 'IPv4'))
+  .map(({ address }) => ({ ipBlock: { cidr: `${address}/32` } }));
 const clients = [{ podSelector: applicationPods }, ...testProcess];
 
 // The next story may use the same operator.
@@ -56,8 +59,8 @@ after(() => kubectl('delete', 'networkpolicy', '-n', operatorNamespace, '--all')
 
 step('a bare manifest gets the default requests, which yield to a LimitRange', async () => {
   await makeNamespace(operatorNamespace);
-  if (isLab) await denyAll(operatorNamespace);
-  await installOperator(image, undefined, `--set=networkPolicy.enabled=${isLab}`);
+  if (isLabOrKind) await denyAll(operatorNamespace);
+  await installOperator(image, undefined, `--set=networkPolicy.enabled=${isLabOrKind}`);
   await makeNamespace(namespace);
   const requestsOf = async (name: string) => {
     const bare = new TestedCluster(namespace, name);
@@ -81,7 +84,7 @@ step(
     await installMonitoringKinds();
     await makeClaim(namespace, 'unused');
     await startS3(namespace, 'unused');
-    if (isLab) await closeNamespace();
+    if (isLabOrKind) await closeNamespace();
     await makeQuota();
     const identity = await generateIdentity();
     const recipients = await identityToRecipient(identity);
@@ -96,7 +99,7 @@ step(
       if (document.get('kind') === 'EtcdCluster') {
         document.setIn(['spec', 'etcdOptions'], patientMembers.etcdOptions);
         if (isLab) document.setIn(['spec', 'storageSpec', 'storageClassName'], 'xfs');
-        if (isLab) document.setIn(['spec', 'networkPolicy'], { clients });
+        if (isLabOrKind) document.setIn(['spec', 'networkPolicy'], { clients });
       }
       const object = document.toJS() as { readonly metadata: object };
       await applyManifest({ ...object, metadata: { ...object.metadata, namespace } });
@@ -115,7 +118,7 @@ step(
     t.diagnostic(`reported ${Date.now() - Math.max(...starts)} ms after the last member started`);
     await cluster.patch({ networkPolicy: { egress: { objectStorage } } });
   },
-  labOnly,
+  missingPolicies,
 );
 
 step(
@@ -171,7 +174,7 @@ step(
     await kubectl('label', 'pod', ...pod, 'app.kubernetes.io/name=prometheus');
     await until('five scrapes', async () => (await scrape()) === '200\n'.repeat(5));
   },
-  labOnly,
+  missingPolicies,
 );
 
 step(
@@ -231,7 +234,7 @@ step(
     assert.equal(await here('pdb/main', '-o=jsonpath={.status.expectedPods}'), '3');
     await application.journal.works();
   },
-  labOnly,
+  missingPolicies,
 );
 
 step(
@@ -240,7 +243,7 @@ step(
     const report = await application.through('Restore', async () => {
       await cluster.patch({
         restore,
-        ...(isLab && { networkPolicy: { egress: { objectStorage } } }),
+        ...(isLabOrKind && { networkPolicy: { egress: { objectStorage } } }),
       });
       await cluster.statusWith(
         'another id',
