@@ -29,6 +29,9 @@ test: $(installed) ## unit tests, a few seeds of each simulation, and the main p
 check: $(installed) ## format, lint, types, import rules, unused code, generated files, unit tests
 	npm run check
 
+e2e: $(installed) ## the operator on kind or in the lab: runs each story that can run here, and names the rest (hours)
+	test/e2e/run.sh
+
 coverage: $(installed) ## the lines and branches of each module that unit tests reach (ONLY=src/etcd/wal)
 	@node_modules/.bin/node test/run/coverage.ts
 
@@ -125,5 +128,4 @@ crash: $(installed); CRASH_KILLS=$${CRASH_KILLS:-200} $(run) --long crash
 faults: $(installed); $(run) faults && FAULT_ROUNDS=$${FAULT_ROUNDS:-20} $(run) --long faults memory-limit
 power-loss: $(installed); POWER_LOSS_CUTS=$${POWER_LOSS_CUTS:-100} ROUNDS=$${ROUNDS:-3} FAULT_ROUNDS=$${FAULT_ROUNDS:-5} $(run) --long power-loss
 fuzz-transport: $(installed); node_modules/.bin/node --test test/faults/fuzz/transport.test.ts
-e2e: $(installed); test/e2e/run.sh
 e2e-apiserver: $(installed); test/e2e/apiserver.sh

@@ -2,7 +2,7 @@
 # Runs test files on a real Kubernetes, which it brings up and takes down.
 #
 #   test/e2e/run.sh [NODE'S TEST FLAGS] FILE…   these files, in turn
-#   test/e2e/run.sh [--quick]                   all files, each on a new Kubernetes; quick: the main path
+#   test/e2e/run.sh [--quick]                   all that can run here, each on a new Kubernetes; quick: the main path
 #   test/e2e/run.sh --build-lab                 builds the lab's programs if it is to be used
 #
 # Where it runs:
@@ -29,9 +29,14 @@ lab=$(cd "${K8S_LAB:-test/e2e/lab}" && pwd)
 quick=${E2E_QUICK:-}
 [ "${1:-}" != --quick ] || { quick=1; shift; }
 if [ $# = 0 ]; then
-  [ -n "$quick" ] || "$node" test/run/run.ts --long 'e2e-*' || status=$?
-  "$node" test/run/run.ts e2e || status=$?
-  exit "${status:-0}"
+  [ -z "$quick" ] || exec "$node" test/run/run.ts e2e
+  results=$(mktemp -d)
+  trap 'rm -rf "$results"' EXIT
+  trap 'exit 130' INT TERM
+  # The second run counts the first one's failures.
+  TEST_RESULTS=$results/e2e.json "$node" test/run/run.ts e2e || true
+  "$node" test/run/run.ts --after "$results/e2e.json" --long 'e2e-*'
+  exit
 fi
 
 refuse() { echo "e2e: $*" >&2; exit 2; }

@@ -146,6 +146,8 @@ export function describeSuite(suite: Suite, descriptions: Descriptions): string 
     .filter(([name]) => name !== 'NODE_COMPILE_CACHE')
     .map(([name, value]) => `${name}=${value}`);
   const lines = [...text.split(/\n */), ...(settings.length > 0 ? [settings.join(' ')] : [])];
+  const missing = suite.missing?.();
+  if (missing) lines.push(`It cannot run here: ${missing}`);
   return [suite.name, ...lines].join('\n    ');
 }
 

@@ -8,7 +8,7 @@ import { repositoryRoot } from '../support/processes/peers.ts';
 import { until } from '../support/until.ts';
 import { describeSuite, longDescriptions, shortDescriptions } from './descriptions.ts';
 import { wrongSetting } from './settings.ts';
-import { filesOf, runSuite, type Suite } from './suite.ts';
+import { filesOf, runSuite, type Suite, suitesAskedFor } from './suite.ts';
 import { allowedSkips, ciSuites, longSuites, testSuites } from './tiers.ts';
 import { closingLines, counts, judge, type Rules } from './verdict.ts';
 
@@ -105,6 +105,14 @@ test('a suite that ran nothing fails under CI and when it is named, whatever is 
   const refused = await run(t, { 'a.mjs': passing }, { missing: () => 'needs root' }).done;
   assert.equal(counts(judge(refused, lenient)), '0 passed, 0 failed, 1 skipped');
   assert.equal(counts(judge(refused, strict)), '0 passed, 1 failed, 0 skipped');
+});
+
+test('a pattern leaves out the suites that cannot run here, but never all of them', () => {
+  const tier = [{ name: 'e2e-tls' }, { name: 'e2e-disks', missing: () => 'needs root' }];
+  assert.deepEqual(
+    ['e2e-*', 'e2e-d*', 'e2e-disks'].map((pattern) => suitesAskedFor(pattern, tier)),
+    [['e2e-tls'], ['e2e-disks'], ['e2e-disks']],
+  );
 });
 
 test('a file fails if it has no test, cannot be loaded, or exits before its end', async (t) => {

@@ -7,7 +7,7 @@ import { describeSuite, longDescriptions, shortDescriptions } from './descriptio
 import { type JobResult, lastLines } from './job.ts';
 import { narrowTo } from './only.ts';
 import { givenSettings, wrongSetting } from './settings.ts';
-import { runSuite, type Suite } from './suite.ts';
+import { runSuite, type Suite, suitesAskedFor } from './suite.ts';
 import { allowedSkips, ciSuites, longSuites, testSuites } from './tiers.ts';
 import { type Tool, tools } from './tools.ts';
 import { closingLines, counts, type Finding, judge, type SuiteResult } from './verdict.ts';
@@ -107,7 +107,7 @@ async function run(suites: readonly Suite[]): Promise<boolean> {
     const broken = lacking && AbortSignal.abort(`the tool ${lacking} was not built; see above`);
     const around = { root: repositoryRoot, logs, env, signal: broken ?? signal };
     const result = await runSuite(suite, around, tell);
-    const isAskedByName = names.some((name) => matchesGlob(suite.name, name));
+    const isAskedByName = names.some((name) => suitesAskedFor(name, tier).includes(suite.name));
     const found = judge(result, { isStrict, isAskedByName, allowedSkips });
     results.suites.push(result);
     results.findings.push(...found);

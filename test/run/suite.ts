@@ -1,6 +1,6 @@
 /** What a suite is, and how its files and commands are run side by side. */
 import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, matchesGlob } from 'node:path';
 import { type Job, type JobResult, runJob, type Surroundings } from './job.ts';
 import { together } from './reporter.ts';
 import type { Tool } from './tools.ts';
@@ -34,6 +34,13 @@ export type Suite = {
   /** Says why the suite cannot run on this machine, if it cannot. */
   readonly missing?: () => string | false;
 };
+
+/** A name or pattern asks for those of its suites that can run here, or for all if none can. */
+export function suitesAskedFor(pattern: string, tier: readonly Suite[]): readonly string[] {
+  const matching = tier.filter(({ name }) => matchesGlob(name, pattern));
+  const runnable = matching.filter((suite) => !suite.missing?.());
+  return (runnable.length > 0 ? runnable : matching).map(({ name }) => name);
+}
 
 export function filesOf({ files = [] }: Suite, root: string): readonly string[] {
   const matches = (pattern: string): readonly string[] => {

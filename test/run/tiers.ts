@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { compiledFolder } from './job.ts';
 import type { Suite } from './suite.ts';
-import { hasProgram, type Tool } from './tools.ts';
+import { hasProgram, hasStaticBusybox, type Tool } from './tools.ts';
 import type { AllowedSkip } from './verdict.ts';
 
 /** One more than there are processors, because tests also wait: for disks, elections and leases. */
@@ -93,7 +93,7 @@ export const ciSuites: readonly Suite[] = [
   {
     name: 'workflows',
     commands: ['CGO_ENABLED=0 go run -trimpath github.com/rhysd/actionlint/cmd/actionlint@v1.7.12'],
-    missing: () => !hasProgram('go') && 'needs Go',
+    missing: missingGo,
   },
   { name: 'chart', files: [besideCode.helm], tools: ['helm'], atOnce },
   {
@@ -337,7 +337,7 @@ export const longSuites: readonly Suite[] = [
   },
   { ...e2e('e2e-node-pool', ['node-pool']), env: { K8S_NODES: '4' } },
   {
-    ...e2e('e2e-control-plane', ['control-plane'], 'lab', 'busybox'),
+    ...e2e('e2e-control-plane', ['control-plane'], 'kube-apiserver', 'busybox'),
     env: { K8S_NODES: '3', K8S_NODE_GRACE: '20', K8S_TOLERATION: '20' },
   },
   { name: 'lab', commands: ['test/e2e/lab/check.sh'], tools: ['lab'], missing: missingLab },
@@ -351,21 +351,14 @@ export const longSuites: readonly Suite[] = [
 
 /** The only skips that pass under CI=true. */
 export const allowedSkips: readonly AllowedSkip[] = hasProgram('kind')
-  ? [
-      ...['losses', 'losses-by-hand'].map((name) => ({
-        file: `test/e2e/${name}.test.ts`,
-        why: 'the volumes of this Kubernetes belong to their nodes',
-        because: "kind's volumes cannot be tied to a node that a test makes up; the lab's can",
-      })),
-      {
-        file: 'test/e2e/production.test.ts',
-        why: 'needs the lab, for its disks and enforced NetworkPolicies',
-        because: "the story's policies name the lab's addresses, so on kind it runs without them",
-      },
-    ]
+  ? ['losses', 'losses-by-hand'].map((name) => ({
+      file: `test/e2e/${name}.test.ts`,
+      why: 'the volumes of this Kubernetes belong to their nodes',
+      because: "kind's volumes cannot be tied to a node that a test makes up; the lab's can",
+    }))
   : [];
 
-/** Each file gets a Kubernetes of its own. */
+/** Each file gets a Kubernetes of its own. `more` are the tools that the stories need beside it. */
 function e2e(name: string, stories: readonly string[], ...more: readonly Tool[]): Suite {
   return {
     name,
@@ -373,7 +366,7 @@ function e2e(name: string, stories: readonly string[], ...more: readonly Tool[])
     through: 'test/e2e/run.sh',
     lanes: labs,
     tools: ['kubernetes', 'buildah', 'image', ...more],
-    missing: missingKubernetes,
+    missing: () => missingKubernetes() || more.map(missingTool).find(Boolean) || false,
   };
 }
 
@@ -409,6 +402,19 @@ function missingKubernetes(): string | false {
     return !E2E_IMAGE && 'KUBECONFIG is set: name its image in E2E_IMAGE, or unset it';
   if (hasProgram('kind')) return false;
   return missingLab() && 'needs kind, KUBECONFIG, or root and cgroup v1 for the lab';
+}
+
+function missingTool(tool: Tool): string | false {
+  if (tool === 'prometheus') return ![tool, 'apt-get'].some(hasProgram) && 'needs prometheus';
+  if (tool === 'busybox') {
+    const canInstall = !missingRoot() && hasProgram('apt-get');
+    return !canInstall && !hasStaticBusybox() && 'needs a statically linked busybox';
+  }
+  return ['peers', 's3', 'cert-manager', 'kube-apiserver'].includes(tool) && missingGo();
+}
+
+function missingGo(): string | false {
+  return !hasProgram('go') && 'needs Go';
 }
 
 function missingRoot(): string | false {

@@ -20,6 +20,7 @@ export const tools = {
   gcs: (env) => run(env, 'test/integration/backup/fake-gcs/build.sh'),
   'cert-manager': (env) => run(env, 'test/e2e/cert-manager/build.sh'),
   lab: (env) => run(env, 'test/e2e/lab/build.sh'),
+  'kube-apiserver': (env) => run(env, 'test/e2e/lab/build.sh', 'kube'),
   kubernetes: buildKubernetes,
   'kubernetes-1.35.2': (env) => buildKubernetes({ ...env, K8S_VERSION: '1.35.2' }),
   'kubernetes-1.30.14': (env) => buildKubernetes({ ...env, K8S_VERSION: '1.30.14' }),
