@@ -1,6 +1,7 @@
 /**
- * `make coverage`: the lines and branches of each module that the unit tests reach, by Node's own
- * coverage. ONLY names folders of `src`, which then get only their own tests. It judges no figure.
+ * `make coverage`: the lines and branches of each module that unit tests and simulations reach, by
+ * Node's own coverage. ONLY names folders of `src`, which then get only their own tests. It judges
+ * no figure.
  */
 import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
@@ -16,6 +17,9 @@ process.chdir(repositoryRoot);
 const output = '.cache/coverage';
 const folders = (process.env['ONLY'] || 'src').split(',').map((one) => `${relative('.', one)}/`);
 const isChosen = (path: string): boolean => folders.some((folder) => path.startsWith(folder));
+const simulations = folders.includes('src/') ? ['test/sim/'] : [];
+const isRun = (path: string): boolean =>
+  [...folders, ...simulations].some((folder) => path.startsWith(folder));
 const notSources = ['**/*.{test,bench,d}.ts', '**/generated/**'];
 
 rmSync(output, { recursive: true, force: true });
@@ -42,7 +46,7 @@ function testProcesses(): readonly string[] {
   const groups = [...testSuites, ...ciSuites]
     .filter(({ name }) => name === 'unit' || name === 'seeds')
     .flatMap((suite) => {
-      const chosen = filesOf(suite, repositoryRoot).filter(isChosen);
+      const chosen = filesOf(suite, repositoryRoot).filter(isRun);
       return [...Map.groupBy(chosen, suite.processOf ?? String).values()];
     });
   return groups.map((group, index) => {
