@@ -112,6 +112,8 @@ function conditionFindings(call: CommandContext, cluster: Cluster): readonly Fin
     if (status.phase === 'Hibernated' && type !== 'Stalled' && type !== 'DataLossPossible')
       return [];
     const found = conditionIn(status, type);
+    // The certificates are in order, but applications have a deadline.
+    if (found?.reason === 'RestartClients') return { what: found.message };
     if (found?.status !== bad || found.reason === 'MembersUnhealthy') return [];
     if (isLockedOut(cluster) && followsFromLockOut(found)) return [];
     // Unhealthy members get a line each.

@@ -211,6 +211,15 @@ test('status says that a rollback is coming', async () => {
   assert.match(await world({}, { update }).plugin('status'), /In progress\n.*rolled back by 9/);
 });
 
+test('a CA rotation needs attention only while applications must restart', async () => {
+  const screenWith = (reason: string) => {
+    const conditions = [{ type: 'TLSReady', status: 'True', reason, message: 'by noon' }];
+    return world({ tls: {} }, { conditions }).plugin('status');
+  };
+  assert.match(await screenWith('RestartClients'), /Needs attention\n( .*\n)* +- by noon\n/);
+  assert.doesNotMatch(await screenWith('AuthorityChanging'), /by noon/);
+});
+
 test('status names a move and a user that is not ready, and a planned wait only once', async () => {
   const storage = { storageClassName: 'fast', volumeSizeRequest: '8Gi', tooLarge: ['a'] };
   const { plugin, put } = world(
