@@ -20,6 +20,7 @@ async function formed(spec: object) {
   await change(spec);
   return {
     world,
+    operator,
     change,
     restore: () =>
       change({ restore: { replaces: world.cluster.status?.clusterID, destination, name: 'good' } }),
@@ -69,6 +70,14 @@ test('a skipped bootstrap.restore is a warning until the backup is restored', as
   await restore();
   assert.equal(skipped(), '');
   assert.equal(world.events.filter((one) => one === 'RestoreSkipped').length, 1);
+});
+
+test('the warning has no command while a restore is asked for', async () => {
+  const { world, operator, recreate, skipped } = await formed({ size: 1 });
+  await recreate({ destination, name: 'good' });
+  world.change({ restore: { replaces: 'c1', destination, name: 'good' } });
+  await operator.pass();
+  assert.match(skipped(), /that an earlier cluster left$/);
 });
 
 test('the warning asks for a backup if none is named, and ends with the field', async () => {

@@ -7,8 +7,10 @@ import type { Feature, PlanInput } from '../../core/step.ts';
  * Their owner may have wanted to get rid of that data, so the status says what has happened.
  */
 export const skippedRestore: Feature = {
-  report: (input, _, { clusterID }) =>
-    persistentWarning(input, 'RestoreSkipped', warningOf(input, clusterID)),
+  report: (input, _, { clusterID }) => {
+    const report = persistentWarning(input, 'RestoreSkipped', warningOf(input, clusterID));
+    return input.cluster.spec.restore?.replaces === clusterID ? { ...report, events: [] } : report;
+  },
 };
 
 function warningOf({ cluster, state, settings }: PlanInput, replaces: string): string | undefined {
@@ -22,6 +24,8 @@ function warningOf({ cluster, state, settings }: PlanInput, replaces: string): s
     state.members.some(({ volume }) => volume?.origin && !volume.isRetained) ||
     status?.warnings.some((warning) => warning.startsWith(what));
   if (!isSkipped) return undefined;
+  // The command would overwrite a restore that is already asked for.
+  if (spec.restore?.replaces === replaces) return what;
   // A restore in place does not take the newest backup by default.
   const isNamed = source.name || 'backupRef' in source.place || replaysChanges(source.point);
   const fields = { replaces, ...(!isNamed && { name: 'BACKUP' }) };
