@@ -36,10 +36,6 @@ export class JwtTokens {
     this.#keys = readKeys(options);
   }
 
-  get canSign(): boolean {
-    return this.#keys.sign !== undefined;
-  }
-
   /** Throws TokenVerifyOnly. */
   async sign(info: AuthInfo, nowMs: number): Promise<string> {
     const { sign } = this.#keys;

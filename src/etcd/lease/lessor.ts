@@ -122,10 +122,6 @@ export class Lessor {
     return this.#checkpoints.areStored;
   }
 
-  get isPrimary(): boolean {
-    return this.#isPrimary;
-  }
-
   get size(): number {
     return this.#leases.size;
   }

@@ -199,10 +199,6 @@ export class RunBuilder extends EntryWriter {
   #length = 0;
   #end = 0;
 
-  get length(): number {
-    return this.#length;
-  }
-
   get sizeBytes(): number {
     return this.#end;
   }
