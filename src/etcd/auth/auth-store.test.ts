@@ -245,3 +245,44 @@ test('revoking a permission keeps those that share only its key or its end', () 
   const answers = ['b', 'm', 'y'].map((key) => place.as('ann', 'read', key));
   assert.deepEqual(answers, ['allowed', 'PermissionDenied', 'allowed']);
 });
+
+test('a revoked role takes only its own permissions, from that user only, and for good', () => {
+  const place = new Place();
+  place.enable();
+  place.role('r1', [read, 'a', '']);
+  place.role('r2', [read, 'b', '']);
+  place.user('ann', 'r1', 'r2');
+  place.user('bob', 'r1');
+  assert.equal(place.as('ann', 'read', 'a'), 'allowed');
+  const expected = ['PermissionDenied', 'allowed', 'allowed', place.store.revision + 1];
+  const found = () => [
+    place.as('ann', 'read', 'a'),
+    place.as('ann', 'read', 'b'),
+    place.as('bob', 'read', 'a'),
+    place.store.revision,
+  ];
+  place.do((store, txn) => store.revokeRole(txn, 'ann', 'r1'));
+  assert.deepEqual(found(), expected);
+  place.reopen();
+  assert.deepEqual(found(), expected);
+});
+
+test('revoking a part of a granted range is refused, and changes nothing', () => {
+  const place = new Place();
+  place.enable();
+  place.role('r', [read, 'a', 'c']);
+  place.user('ann', 'r');
+  const { revision } = place.store;
+  for (const [key, rangeEnd] of [
+    ['a', ''],
+    ['b', 'c'],
+  ] as const) {
+    const request = { role: 'r', key: b(key), rangeEnd: b(rangeEnd) };
+    const revoke = () => place.do((store, txn) => store.revokePermission(txn, request));
+    assert.throws(revoke, { name: 'PermissionNotGranted' });
+  }
+  assert.deepEqual(
+    [place.as('ann', 'read', 'a', 'c'), place.store.revision],
+    ['allowed', revision],
+  );
+});

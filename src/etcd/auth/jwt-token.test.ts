@@ -115,3 +115,11 @@ test('keys that are missing, do not fit the method or each other are refused at 
   assert.throws(() => tokensOf('ES384', ec), /not suitable for ES384/);
   assert.throws(() => tokensOf('ES256', { privateKey: 'no key' }));
 });
+
+test('a token has an owner only once it is verified', async () => {
+  const tokens = tokensOf('HS256', { privateKey: secret });
+  const token = await tokens.sign(ann, 0);
+  assert.equal(tokens.ownerOf(token), undefined);
+  await tokens.verify(token, 0);
+  assert.equal(tokens.ownerOf(token), 'ann');
+});

@@ -1,9 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { turns } from '../../../test/support/manual-clock.ts';
-import { RpcMember, type TestStream } from '../../../test/support/member/rpc-member.ts';
+import {
+  RpcMember,
+  type RpcMemberOptions,
+  type TestStream,
+} from '../../../test/support/member/rpc-member.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { services } from '../proto/generated/descriptors.ts';
+import { JwtTokens } from '../auth/jwt-token.ts';
+import { EtcdError } from '../errors.ts';
+import type { RangeQuery } from '../mvcc/store.ts';
+import { methods, services } from '../proto/generated/descriptors.ts';
 import {
   decodeAuthenticateResponse,
   decodeRangeResponse,
@@ -22,8 +29,8 @@ const b = utf8Bytes;
 const kv = '/etcdserverpb.KV';
 
 /** A member with auth on: root, and ann who may read and write b to d. */
-async function enabled(): Promise<RpcMember> {
-  const member = new RpcMember();
+async function enabled(options: RpcMemberOptions = {}): Promise<RpcMember> {
+  const member = new RpcMember(options);
   await member.enableUsers('p');
   return member;
 }
@@ -249,10 +256,10 @@ test('a member that is loading a snapshot takes no lease for one without keys', 
   const request = encodeLeaseTimeToLiveRequest({ ID: 5n, keys: true });
   const ask = (method: string) =>
     outcomeOf(member, `/etcdserverpb.Lease/${method}`, request, 'ann');
-  const methods = ['LeaseTimeToLive', 'LeaseLeases', 'LeaseKeepAlive'];
+  const names = ['LeaseTimeToLive', 'LeaseLeases', 'LeaseKeepAlive'];
   assert.equal(await ask('LeaseTimeToLive'), 'ok');
   Object.assign(member.machine.state.store, { isLoading: true });
-  for (const method of methods) assert.match(await ask(method), /is loading/);
+  for (const method of names) assert.match(await ask(method), /is loading/);
 });
 
 test('bad peer URLs, a full store and a failed barrier are reported before missing rights', async () => {
@@ -265,4 +272,60 @@ test('bad peer URLs, a full store and a failed barrier are reported before missi
   member.consensus.become({ leader: 0n });
   const linearizable = encodeMemberListRequest({ linearizable: true });
   assert.equal(await ask('Cluster/MemberList', linearizable), '14 etcdserver: request timed out');
+});
+
+const root = { ':certificate': 'root' };
+const oldRevision = '3 etcdserver: revision of auth store is old';
+
+function get(member: RpcMember, key: string, metadata: Readonly<Record<string, string>>) {
+  const request = encodeRangeRequest({ key: b(key) });
+  return member.call(`${kv}/Range`, request, () => 'read', metadata);
+}
+
+test('a long read gives no result if the rules change before it ends', async (t) => {
+  const member = await enabled();
+  const { store } = member.machine.state;
+  const readWhile = (meanwhile: () => Promise<unknown>) => {
+    t.mock.method(store, 'rangeInSlices', (query: RangeQuery) =>
+      meanwhile().then(() => store.range(query)),
+    );
+    return get(member, 'b', { ':certificate': 'ann' });
+  };
+  assert.equal(await readWhile(() => put(member, 'b', root)), 'read');
+  assert.match(await readWhile(() => Promise.reject(new EtcdError('Compacted'))), /compacted/);
+  const revoke = () => member.ask(methods.Auth.UserRevokeRole, { name: 'ann', role: 'r' }, root);
+  assert.equal(await readWhile(revoke), oldRevision);
+});
+
+function jwtTokens(secret: string): JwtTokens {
+  const bounds = { ttlMs: 60_000, verifiedMax: 2, verifiedBytesMax: 4_096 };
+  const keys = { publicKey: undefined, privateKey: b(secret.repeat(32)) };
+  return new JwtTokens({ signMethod: 'HS256', ...keys, ...bounds });
+}
+
+test('a read with a JWT is checked alike at the first use of the token and later', async () => {
+  const member = await enabled({ authTokens: { kind: 'jwt', tokens: jwtTokens('a') } });
+  const current = member.machine.state.auth.revision;
+  for (const [secret, revision, key, outcome] of [
+    ['a', current, 'b', 'read'],
+    ['a', current, 'a', '7 etcdserver: permission denied'],
+    ['a', current - 1, 'b', oldRevision],
+    ['x', current, 'b', '16 etcdserver: invalid auth token'],
+  ] as const) {
+    // Tokens of the same second are equal.
+    await member.elapse(1_000);
+    const token = await jwtTokens(secret).sign(
+      { username: 'ann', revision },
+      member.clock.wallMs(),
+    );
+    for (const use of ['first', 'later'])
+      assert.equal(await get(member, key, { token }), outcome, use);
+  }
+});
+
+test('with tokens disabled, a token is refused even beside a good certificate', async () => {
+  const member = await enabled({ authTokens: { kind: 'none' } });
+  const refusal = await put(member, 'b', { ...root, token: 'abcdefghijklmnop.1' });
+  assert.deepEqual([refusal, member.revision], ['16 etcdserver: invalid auth token', 1]);
+  assert.equal(await put(member, 'b', root), 'put');
 });

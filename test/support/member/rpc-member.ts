@@ -35,6 +35,7 @@ import {
   type LeaseTimeToLiveResponseInit,
   type PutResponse,
 } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import type { Tokens } from '../../../src/etcd/service/access.ts';
 import { unshared } from '../../../src/etcd/sharing/sharing.ts';
 import { untimed } from '../../../src/etcd/timing/timing.ts';
 import { Contention } from '../../../src/etcd/top/contention.ts';
@@ -179,6 +180,8 @@ export type RpcMemberOptions = StateMachineOptions & {
   /** Additional server flags. */
   readonly flags?: readonly string[];
   readonly audit?: CallObserver;
+  /** Simple tokens by default. */
+  readonly authTokens?: Tokens;
 };
 
 export class RpcMember {
@@ -222,7 +225,7 @@ export class RpcMember {
       countRequest: (_type: 'unary' | 'stream', version: string) => this.counted.push(version),
       audit: options.audit,
     };
-    this.services = this.#createServices(config);
+    this.services = this.#createServices(config, options);
     this.rpcs = rpcTable(this.services, rpcOptions);
   }
 
@@ -319,7 +322,7 @@ export class RpcMember {
     });
   }
 
-  #createServices(config: Config): RpcServices {
+  #createServices(config: Config, { authTokens }: RpcMemberOptions): RpcServices {
     const { consensus, clock, hub } = this;
     return createRpcServices(
       {
@@ -327,7 +330,7 @@ export class RpcMember {
         consensus,
         state: this.#state(),
         auth: {
-          tokens: { kind: 'simple', tokens: stateOptions.tokens },
+          tokens: authTokens ?? { kind: 'simple', tokens: stateOptions.tokens },
           passwords: new PasswordHasher({ cost: 4 }),
         },
         hub,

@@ -76,3 +76,19 @@ test('a deleted user gets no event, progress or lasting stream by watching as a 
     [],
   );
 });
+
+test('a streamed list sends no further page once its user is deleted, and fails', async () => {
+  const { member, put } = await streamOfAnn();
+  for (let i = 0; i < 25; i += 1) await put(`b${i}`);
+  const { path, encodeRequest } = methods.KV.RangeStream;
+  const list = member.open(path, { ':certificate': 'ann' });
+  // Both pages come from one read, so the second has passed its permission check already.
+  list.writeInChunks = (chunks) => {
+    const header = { username: 'root', authRevision: member.machine.state.auth.revision };
+    member.machine.apply({ header, authUserDelete: { name: 'ann' } });
+    return list.write(Buffer.concat(chunks));
+  };
+  list.onMessage(encodeRequest({ key: utf8Bytes('b'), rangeEnd: utf8Bytes('c') }));
+  await turns(500);
+  assert.deepEqual([list.written.length, list.ending], [1, denied]);
+});
