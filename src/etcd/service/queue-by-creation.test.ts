@@ -49,3 +49,12 @@ for (const { name: kind, path } of [methods.Lock.Lock, methods.Election.Campaign
     assert.deepEqual(await versions(), { 'c/1': 1 });
   });
 }
+
+test('a Lock whose lease ends while it waits does not get the lock', async () => {
+  const { member, call, versions } = await heldLock(methods.Lock.Lock.path);
+  const refused = assert.rejects(call(2n), { message: 'mutex: session is expired' });
+  await turns();
+  for (const ID of [2n, 1n]) await member.ask(methods.Lease.LeaseRevoke, { ID });
+  await refused;
+  assert.deepEqual(await versions(), {});
+});

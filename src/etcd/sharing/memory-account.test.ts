@@ -83,6 +83,8 @@ test('a host that leaks leases is refused until they end, and no other is', asyn
     );
   for (let id = 1; id <= 75; id += 1) await grant(id, 'leaking');
   await assert.rejects(grant(76, 'leaking'), /too many requests/);
+  // A grant that fails does not count against its host.
+  for (let i = 0; i < 100; i += 1) await assert.rejects(grant(1, 'other'), /already exists/);
   for (let id = 101; id <= 110; id += 1) await grant(id, 'other');
   assert.equal(sharing.memory.heldBytes, 85 * limits.openBytes.lease);
   for (let ID = 1n; ID <= 75n; ID += 1n) await member.ask(methods.Lease.LeaseRevoke, { ID });
