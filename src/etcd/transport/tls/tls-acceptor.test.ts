@@ -12,14 +12,17 @@ import { ended } from '../../../../test/support/member/ended.ts';
 import { configOf } from '../../../../test/support/member/parsed-command.ts';
 import {
   ecKey,
+  integer,
   keyPemOf,
   type Made,
   make,
   pemOf,
+  sequence,
   extensions as x,
 } from '../../../../test/support/network/certificate-maker.ts';
 import { until } from '../../../../test/support/until.ts';
 import { silentLog } from '../../../base/log.ts';
+import { der, derTag } from '../../../base/x509/der.ts';
 import { Endings } from '../../calls/endings.ts';
 import { certificateSubject, TlsAcceptor } from './tls-acceptor.ts';
 
@@ -29,10 +32,14 @@ const stranger = make({ subject: 'alice', extensions: [] });
 const as = (own: Made) => ({ cert: pemOf([own]), key: keyPemOf(own) });
 
 /** A port that greets each admitted caller by name. */
-async function serve(t: TestContext) {
+async function serve(t: TestContext, moreFiles: Readonly<Record<string, Buffer>> = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'acceptor-'));
   t.after(() => rmSync(folder, { recursive: true }));
-  const files = { ...as(make({ subject: 'server', extensions: [] })), 'trusted-ca': pemOf([root]) };
+  const files = {
+    ...as(make({ subject: 'server', extensions: [] })),
+    'trusted-ca': pemOf([root]),
+    ...moreFiles,
+  };
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
   const flags = Object.keys(files).map((name) => `--${name}-file=${join(folder, name)}`);
   const refusals: unknown[] = [];
@@ -67,7 +74,7 @@ async function serve(t: TestContext) {
     await until('the refusal is logged', () => refusals.length > 0);
     assert.match(String(refusals.shift()), words);
   };
-  return { call, refused, endings, to, caFile: join(folder, 'trusted-ca') };
+  return { call, refused, endings, to, folder, caFile: join(folder, 'trusted-ca') };
 }
 
 test('a trusted client may begin its handshake late, and a TCP probe is no refusal', async (t) => {
@@ -130,4 +137,30 @@ test('an authority that has left the CA file admits no further caller', async (t
   assert.equal((await call({ ...as(alice), session })).answer, '');
   await refused(/unknown authority/);
   assert.equal((await call(as(stranger))).answer, 'hello alice');
+});
+
+test('while the CA file is missing, the previous authorities decide', async (t) => {
+  const { call, refused, caFile } = await serve(t);
+  rmSync(caFile);
+  assert.equal((await call(as(alice))).answer, 'hello alice');
+  await refused(/trusted-ca: no such file/);
+  assert.equal((await call(as(stranger))).answer, '');
+  await refused(/unknown authority/);
+  writeFileSync(caFile, pemOf([stranger]));
+  assert.equal((await call(as(stranger))).answer, 'hello alice');
+});
+
+test('a revoked caller is refused, and so is every caller while the list is missing', async (t) => {
+  const time = der(derTag.utcTime, Buffer.from('260101000000Z'));
+  const revoking = (serial: number): Buffer =>
+    sequence(sequence(time, sequence(sequence(integer(serial), time))));
+  const bob = make({ subject: 'bob', issuer: root, extensions: [], serial: Buffer.of(10) });
+  const { call, refused, folder } = await serve(t, { 'client-crl': revoking(9) });
+  assert.equal((await call(as(bob))).answer, 'hello bob');
+  writeFileSync(join(folder, 'client-crl'), revoking(10));
+  assert.equal((await call(as(bob))).answer, '');
+  await refused(/transport: certificate serial 0a revoked/);
+  assert.equal((await call(as(alice))).answer, 'hello alice');
+  rmSync(join(folder, 'client-crl'));
+  assert.equal((await call(as(alice))).answer, '');
 });

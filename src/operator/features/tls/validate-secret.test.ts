@@ -139,3 +139,16 @@ test('a PEM file with more than 512 certificates is not parsed', () => {
   );
   assert.deepEqual(counts, [512, 0]);
 });
+
+test('a user’s intermediate authority signs only if its issuer is in the Secret', () => {
+  const tls = { peer: { auto: { authoritySecret: 'middle' } } };
+  const world = new CertificateWorld(clusterOf({ tls }));
+  const files = made({ subject: { commonName: 'middle' }, hosts: [], isAuthority: true });
+  world.put('middle', { ...files, 'ca.crt': '' });
+  const { problem, writes } = world.plan();
+  const message = 'Secret middle: ca.crt lacks the issuer of this CA';
+  assert.deepEqual([problem, writes], [{ reason: 'NoAuthority', message }, []]);
+  world.put('middle', files);
+  assert.equal(world.pass(), 'main-peer-tls');
+  assert.equal(world.certificate('main-peer-tls').issuer, 'CN=middle');
+});
