@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, readSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { type TestContext, test } from 'node:test';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
@@ -12,6 +12,7 @@ import { type Random, seededRandom } from '../../base/random.ts';
 import { nodeDisk } from '../io/node-disk.ts';
 import { historyKey } from '../mvcc/revision.ts';
 import { type Backend, cursorsOf, type ReadTxn } from './backend.ts';
+import { FileCursor, FileTables } from './file-cursor.ts';
 import { FileTxn } from './file-txn.ts';
 import { LmdbBackend } from './lmdb-backend.ts';
 import { dataName, pageBytes } from './prepare-file.ts';
@@ -133,4 +134,20 @@ test('a cursor fails on a damaged page, and reads nothing once its pin is closed
   assert.throws(() => readAll(open('history')), new RegExp(`damaged: page ${page}:`));
   pin.close();
   assert.throws(() => readAll(open('history')), /replaced or closed/);
+});
+
+test('a cursor fails if its table has more or fewer entries than its root says', async (t) => {
+  const { backend } = await openStore(t);
+  backend.write((txn) => {
+    for (const main of [2, 3]) txn.put('history', historyKey(main, 0), emptyBytes);
+  });
+  const pin = backend.pin();
+  const commit = await pin.laterCommit?.();
+  assert.ok(commit);
+  const tables = new FileTables(commit.meta, (...where) => readSync(commit.fd, ...where));
+  const read = (entries: number) =>
+    readAll(new FileCursor(tables, { ...tables.rootOf('history'), entries }));
+  assert.doesNotThrow(() => read(2));
+  for (const entries of [1, 3]) assert.throws(() => read(entries), /does not match its count/);
+  pin.close();
 });

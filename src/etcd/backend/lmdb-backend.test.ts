@@ -413,3 +413,13 @@ test('a count and a lookup see the same commit, also before its end is reported'
   await backend.close();
   assert.deepEqual(counts, [found, found]);
 });
+
+test('a store of another format is refused, and its file stays as it is', async () => {
+  const dir = newDir();
+  const backend = await openAt(dir);
+  backend.write((txn) => txn.put('local', utf8Bytes('format'), utf8Bytes('99')));
+  await backend.close();
+  const before = readFileSync(`${dir}/state.lmdb`);
+  await assert.rejects(openAt(dir), /has store format 99, this is \d/);
+  assert.ok(before.equals(readFileSync(`${dir}/state.lmdb`)));
+});

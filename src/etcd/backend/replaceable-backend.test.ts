@@ -619,3 +619,31 @@ test('readers see a long write only at its end', async (t) => {
   write.end();
   assert.deepEqual([wasSeen, isSeen()], [false, true]);
 });
+
+test('a failed long write is never seen, although a part of it has reached the file', async (t) => {
+  const root = newRoot();
+  const wrap = t.mock.fn(writtenBehind);
+  const backend = await openAt(root, { wrap });
+  const file = wrap.mock.calls[0]?.arguments[0] as LmdbBackend;
+  backend.write((txn) => txn.put('meta', sequenceKey, sequenceKey));
+  await backend.checkpoint();
+  const before = contents(backend);
+  const write = backend.beginLongWrite();
+  for (let i = 0; file.latest.get('index', Buffer.of(0)) === undefined; i++) {
+    assert.ok(i < 256, 'a part is committed');
+    backend.write((txn) => txn.put('index', Buffer.of(i), Buffer.alloc(2 ** 20)));
+    await backend.room();
+  }
+  const failure = new Error('the entry cannot be applied');
+  const waiting = assert.rejects(backend.checkpoint(), failure);
+  write.fail(failure);
+  await waiting;
+  assert.throws(() => backend.write(() => {}), failure);
+  assert.throws(() => backend.pin(), { name: 'Stopped' });
+  assert.ok(contents(backend) === before, 'until the member stops');
+  // The last checkpoint is refused, and the file is released all the same.
+  await backend.close().catch(() => {});
+  const reopened = await openAt(root);
+  t.after(() => reopened.close());
+  assert.ok(contents(reopened) === before, 'after the next start');
+});

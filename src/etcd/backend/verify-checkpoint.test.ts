@@ -5,6 +5,7 @@ import { after, test } from 'node:test';
 import { rounds } from '../../../test/support/rounds.ts';
 import { testSeed } from '../../../test/support/seed.ts';
 import { emptyBytes, utf8Bytes } from '../../base/bytes.ts';
+import { messageWithCauses } from '../../base/error-text.ts';
 import { type Log, silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import { nodeDisk } from '../io/node-disk.ts';
@@ -93,5 +94,17 @@ test('a copy of an open store has exactly the contents of its checkpoint, or is 
     assert.ok(opened === undefined || contentsOf(opened).equals(at(saved).contents));
     await opened?.close();
     fs.rmSync(copy, { recursive: true });
+  }
+});
+
+test('a checkpoint of the wrong length is refused, and the file stays as it is', async () => {
+  const dir = await closedStore();
+  const before = fs.readFileSync(`${dir}/${dataName}`);
+  const { size } = fs.statSync(`${dir}/${checkpointName}`);
+  for (const bytes of [size + 1, size - pageBytes]) {
+    fs.truncateSync(`${dir}/${checkpointName}`, bytes);
+    const refusal = await open(dir).then(() => 'opened', messageWithCauses);
+    assert.match(refusal, new RegExp(`checkpoint has ${bytes} bytes, not ${size}`));
+    assert.ok(before.equals(fs.readFileSync(`${dir}/${dataName}`)));
   }
 });

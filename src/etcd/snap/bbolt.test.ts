@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { byteSourceOf } from '../../../test/support/storage/byte-source.ts';
 import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { bucketStats } from '../db/bucket-stats.ts';
-import { PAGE_BYTES, readPageHeader, writeMetaPage } from './bbolt-format.ts';
+import { PAGE_BYTES, readPageHeader, writeMetaPage, writePageHeader } from './bbolt-format.ts';
 import { BboltCorruptError, BboltFile } from './bbolt-reader.ts';
 import { type BboltSource, planBbolt, planBboltInTurns, streamBbolt } from './bbolt-writer.ts';
 import { hashBucketsInTurns } from './bucket-hash.ts';
@@ -234,3 +234,21 @@ test('a root outside of the file is refused', () => {
 function fromBase64(text: string): string {
   return Buffer.from(text, 'base64').toString('hex');
 }
+
+test('an impossible page size is refused', () => {
+  const bytes = write({ b: [[key(1), key(2)]] });
+  for (const pageBytes of [0, 256, 4_000, 2 ** 17]) {
+    writeMetaPage(bytes, 0, { pageBytes, root: 2, highWater: 3, txid: 9n });
+    assert.throws(() => read(bytes), { message: `bbolt: page size ${pageBytes}` });
+  }
+});
+
+test('a page that claims gigabytes of a large file is refused', () => {
+  const bytes = write({ b: [[key(1), key(2)]] });
+  const [highWater, overflow] = [2 ** 21, 2 ** 20];
+  writeMetaPage(bytes, 0, { pageBytes: PAGE_BYTES, root: 2, highWater, txid: 9n });
+  const page = bytes.subarray(2 * PAGE_BYTES);
+  writePageHeader(page, { ...readPageHeader(page), overflow });
+  const source = { ...byteSourceOf(bytes), sizeBytes: highWater * PAGE_BYTES };
+  assert.throws(() => new BboltFile(source).buckets(), /page 2 claims 1048576 further pages/);
+});
