@@ -105,3 +105,22 @@ void test('versions that the cluster had are remembered while the process lives'
     machine.apply({ clusterVersionSet: { ver } });
   assert.deepEqual([...machine.state.membership.formerVersions], ['3.0.0', '3.6.0']);
 });
+
+void test('a malformed change or cluster version stops the member, and is not stored', async () => {
+  const machine = new StateMachine(new MemoryBackend());
+  change(machine, add, 1n);
+  const stored = () => {
+    const { membership } = machine.state;
+    return [membership.members(), membership.clusterVersion, machine.applier.appliedIndex];
+  };
+  const before = stored();
+  for (const [apply, words] of [
+    [() => change(machine, 9, 2n), /a change of members of type 9/],
+    [() => change(machine, add, 2n, memberOf(3n)), /names member 2 and 3/],
+    [() => machine.apply({ clusterVersionSet: { ver: 'three' } }), /"three" is invalid/],
+  ] as const) {
+    assert.throws(apply, words);
+    await machine.restart();
+    assert.deepEqual(stored(), before);
+  }
+});

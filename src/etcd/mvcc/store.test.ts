@@ -6,7 +6,11 @@ import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { Bucket, ReadTxn } from '../backend/backend.ts';
-import { decodeRangeRequest } from '../proto/generated/etcdserverpb.ts';
+import {
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  decodeRangeRequest,
+} from '../proto/generated/etcdserverpb.ts';
 import { keyValuesIn } from './entry-run.ts';
 import { KeyIndex } from './key-index.ts';
 import { keyOf, parseKeyValue } from './key-value.ts';
@@ -319,4 +323,44 @@ void test('a change gives the stored bytes after later writes of any size have r
     assert.ok(Buffer.alloc(sizes[at] as number, at).equals(value));
     assert.deepEqual([version, isCreate], [1 + Math.floor(at / 3), at < 3]);
   }
+});
+
+void test('a read of changes ends before a revision that is too large, with no part of it', () => {
+  const machine = new StateMachine(new MemoryBackend());
+  for (const keys of [['a', 'b'], ['c', 'd', 'e'], ['f']]) {
+    machine.apply({ txn: { success: keys.map((key) => ({ requestPut: { key: b(key) } })) } });
+  }
+  const read = (from: number, revisionMax: number): string => {
+    const { changes, nextRevision } = machine.state.store.changes(from, 100, Infinity, revisionMax);
+    return `[${changes.map(({ main }) => main).join()}] then ${nextRevision}`;
+  };
+  assert.equal(read(2, 2), '[2,2] then 3');
+  assert.equal(read(3, 2), '[] then 3');
+  assert.equal(read(2, 3), '[2,2,3,3,3,4] then 5');
+});
+
+void test('the number of keys follows the writes after it was first counted', () => {
+  const machine = new StateMachine(new MemoryBackend());
+  const { store } = machine.state;
+  assert.equal(store.keyCount, 0);
+  for (const key of ['a', 'b', 'c', 'a']) machine.apply({ put: { key: b(key) } });
+  assert.equal(store.keyCount, 3);
+  machine.apply({ deleteRange: { key: b('a'), rangeEnd: b('c') } });
+  assert.equal(store.keyCount, 1);
+});
+
+void test('as in etcd, an unknown operator holds and an unknown target compares as equal', () => {
+  const machine = new StateMachine(new MemoryBackend());
+  const put = { key: b('k') };
+  machine.apply({ put });
+  const holds = (target: number, result: number): boolean => {
+    const compare = [{ key: put.key, target, result, version: 77 }];
+    return machine.apply({ txn: { compare, success: [{ requestPut: put }] } }).changes.length > 0;
+  };
+  const { EQUAL, NOT_EQUAL, LESS, GREATER } = Compare_CompareResult;
+  assert.equal(holds(Compare_CompareTarget.VERSION, 9), true);
+  assert.deepEqual(
+    [EQUAL, NOT_EQUAL, LESS, GREATER].filter((result) => holds(9, result)),
+    [EQUAL],
+  );
 });
