@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import fs from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -58,5 +60,20 @@ test('an empty directory is not forced, and a path is rejected as the word', asy
     assert.deepEqual(readdirSync(dir.root), ['member']);
     await makeLog(dir);
     await assert.rejects(shouldForceNewCluster(dir, '../a', silentLog), /a word of letters/);
+  });
+});
+
+test('without room for the copy nothing is forced, and the word still counts later', async (t) => {
+  await withDataDir(async (dir) => {
+    await makeLog(dir);
+    const full = { ...(await fs.statfs(dir.root)), bfree: 0, bavail: 0 };
+    t.mock.method(fs, 'statfs', async () => full);
+    syncBuiltinESMExports();
+    const refusal = await shouldForceNewCluster(dir, 'a', silentLog).catch(String);
+    t.mock.restoreAll();
+    syncBuiltinESMExports();
+    assert.match(String(refusal), /no room for a copy of the data: .* and 0 are free/);
+    assert.deepEqual(readdirSync(dir.root), ['member']);
+    assert.equal(await shouldForceNewCluster(dir, 'a', silentLog), true);
   });
 });

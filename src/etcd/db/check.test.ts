@@ -148,13 +148,13 @@ test('a file that was cut off is damaged', async () => {
   assert.ok(kindsOf(report).includes('file-cut'));
 });
 
-test('a page that is free and used is damage', async () => {
+/** Checks a copy of the sample in which the first entry of the free list names one page. */
+async function withFreeEntry(count: bigint, page: 'used' | number): Promise<CheckReport> {
   const dir = copyOfSample();
   const pages = readFileSync(data(dir));
   const file = new LmdbFile(data(dir));
   const [meta] = file.metas;
   file.close();
-  // The first free page becomes the root of the table of tables, which is used.
   const pageOf = (number: number): Buffer => pages.subarray(number * pageBytes);
   let list = meta?.freeList.page ?? 0;
   while (!isLeaf(pageOf(list))) list = childAt(pageOf(list), nodeAt(pageOf(list), 0));
@@ -163,10 +163,26 @@ test('a page that is free and used is damage', async () => {
   const value = node + 8 + pages.readUInt16LE(node + 6);
   const isBig = pages.readUInt16LE(node + 4) === 1;
   const ids = isBig ? Number(pages.readBigUInt64LE(value)) * pageBytes + 24 : value;
-  pages.writeBigUInt64LE(1n, ids);
-  pages.writeBigUInt64LE(BigInt(used), ids + 8);
+  pages.writeBigUInt64LE(count, ids);
+  pages.writeBigUInt64LE(BigInt(page === 'used' ? used : page), ids + 8);
   writeFileSync(data(dir), pages);
-  const report = await checkDir(dir, '');
+  return await checkDir(dir, '');
+}
+
+test('a free list that names a meta page, no page, or more than it holds is damage', async () => {
+  for (const [count, page, words] of [
+    [1n, 1, /it names page 1, there are/],
+    [1n, 1e9, /it names page 1000000000, there are/],
+    [1_000_000n, 0, /says that it names 1000000 pages/],
+  ] as const) {
+    const { findings } = await withFreeEntry(count, page);
+    assert.deepEqual([findings.isDamaged, findings.first?.kind], [true, 'free-list']);
+    assert.match(findings.first?.message ?? '', words);
+  }
+});
+
+test('a page that is free and used is damage', async () => {
+  const report = await withFreeEntry(1n, 'used');
   assert.ok(kindsOf(report).includes('free-and-used'), kindsOf(report).join());
 });
 

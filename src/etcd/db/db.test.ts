@@ -1,11 +1,29 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { test } from 'node:test';
-import { makeEtcdDataDir } from '../../../test/support/storage/etcd-data-dir.ts';
+import { DatabaseSync } from 'node:sqlite';
+import { type TestContext, test } from 'node:test';
+import {
+  type EtcdDataDir,
+  makeEtcdDataDir,
+  memberId,
+} from '../../../test/support/storage/etcd-data-dir.ts';
 import { humanBytes } from '../../base/human-bytes.ts';
 import { formatTable } from '../../base/table.ts';
+import { DataDir } from '../bootstrap/data-dir.ts';
+import { ConfChangeType, encodeConfChange } from '../proto/generated/raftpb.ts';
+import { Wal } from '../wal/wal.ts';
 import { runDb } from './db.ts';
 import { formatResult } from './output.ts';
 
@@ -145,4 +163,92 @@ test('an encrypted snapshot is refused with the command that restores it', async
   const { code, err } = await db('restore', `${dir}/snapshot`, `--data-dir=${dir}/data`);
   assert.equal(code, 1);
   assert.match(err, /snapshot is encrypted: restore it with "etcd-ts backup restore"/);
+});
+
+/** A stopped etcd, and a place for a new data directory. */
+async function stoppedEtcd(t: TestContext, options: Partial<EtcdDataDir> = {}) {
+  const dir = mkdtempSync(join(tmpdir(), 'db-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const [dataDir, target] = [join(dir, 'old'), join(dir, 'new')];
+  await makeEtcdDataDir({ dataDir, keys: 3, ...options });
+  const database = join(dataDir, 'member/snap/db');
+  const before = readFileSync(database);
+  const assertRefused = async (argv: readonly string[], words: RegExp): Promise<void> => {
+    const { code, err } = await db(...argv, `--data-dir=${target}`);
+    assert.match(err, words);
+    assert.equal(code, 1);
+    assert.deepEqual(existsSync(target) ? readdirSync(target) : [], [], 'nothing is left behind');
+    assert.ok(before.equals(readFileSync(database)), 'the source is unchanged');
+  };
+  return { dataDir, database, target, assertRefused };
+}
+
+test('the data of etcd 3.4 is not imported', async (t) => {
+  const { dataDir, assertRefused } = await stoppedEtcd(t, { hasNoTerm: true });
+  await assertRefused(['import', dataDir], /does not record the term .* with etcd 3.5 first/);
+});
+
+test('a member whose removal is only in its log is not imported', async (t) => {
+  const data = encodeConfChange({ type: ConfChangeType.ConfChangeRemoveNode, nodeId: memberId });
+  const { dataDir, assertRefused } = await stoppedEtcd(t, { logged: [{ type: 1, data }] });
+  await assertRefused(['import', dataDir], /member 8e9e05c52164694d was removed from its cluster/);
+});
+
+test('data that names no voter is not imported, and the suggested restore works', async (t) => {
+  const etcd = await stoppedEtcd(t, { isRestoredByOldEtcdctl: true, appliedIndex: 2 });
+  await etcd.assertRefused(['import', etcd.dataDir], /a voting member.* restore --skip-hash-check/);
+  const flags = ['--skip-hash-check', `--data-dir=${etcd.target}`];
+  assert.equal((await db('restore', etcd.database, ...flags)).code, 0);
+});
+
+test('an import fails if etcd writes to its database meanwhile', async (t) => {
+  const { dataDir, database, assertRefused } = await stoppedEtcd(t);
+  const read = Wal.read.bind(Wal);
+  t.mock.method(Wal, 'read', (...given: Parameters<typeof read>) => {
+    utimesSync(database, 1, 1);
+    return read(...given);
+  });
+  await assertRefused(['import', dataDir], /changed while it was read: stop its member first/);
+});
+
+test('an etcd that holds the lock of its log is not imported', async (t) => {
+  const { dataDir, assertRefused } = await stoppedEtcd(t);
+  const segment = join(dataDir, 'member/wal/0000000000000000-0000000000000000.wal');
+  const bytes = readFileSync(segment);
+  // SQLite locks only a file that is empty or its own.
+  writeFileSync(segment, '');
+  const holder = new DatabaseSync(segment);
+  t.after(() => holder.close());
+  holder.exec('PRAGMA journal_mode = OFF; BEGIN EXCLUSIVE');
+  writeFileSync(segment, bytes);
+  await assertRefused(['import', dataDir], /a running etcd is using .*: stop it first/);
+});
+
+test('a snapshot without an applied index is not imported', async (t) => {
+  const { database, assertRefused } = await stoppedEtcd(t, { appliedIndex: 0 });
+  await assertRefused(['import', database, '--skip-hash-check'], /its applied index: restore it/);
+});
+
+test('a restore refuses to bump the revision beyond the exact numbers', async (t) => {
+  const { database, assertRefused } = await stoppedEtcd(t);
+  const bump = [`--bump-revision=${Number.MAX_SAFE_INTEGER - 3}`, '--mark-compacted'];
+  await assertRefused(['restore', database, '--skip-hash-check', ...bump], /4 cannot grow by/);
+});
+
+test('a member stopped while it loaded a snapshot is not taken for an empty one', async (t) => {
+  const { dataDir, target } = await stoppedEtcd(t);
+  assert.equal((await db('import', dataDir, `--data-dir=${target}`)).code, 0);
+  const dir = new DataDir(target, '');
+  renameSync(dir.statePath(1), dir.outlinePath(1));
+  for (const argv of [
+    ['export', target, `${target}.db`],
+    ['defrag', target],
+    ['check', target],
+    ['check', dir.outlinePath(1)],
+  ]) {
+    const { code, err } = await db(...argv);
+    assert.match(err, /stopped while it loaded a snapshot/, argv.join(' '));
+    assert.equal(code, 1);
+  }
+  assert.equal(existsSync(`${target}.db`), false);
 });

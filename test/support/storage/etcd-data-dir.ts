@@ -27,6 +27,8 @@ export type EtcdDataDir = {
   readonly keys: number;
   /** The last log entry applied to the database. */
   readonly appliedIndex?: number;
+  /** The database lacks that entry's term, as before etcd 3.5. */
+  readonly hasNoTerm?: boolean;
   /** Adds etcd 3.5's defects: a voter stored as a learner, and a removed member still listed. */
   readonly hasWrongMembers?: boolean;
   /** Makes it a database of etcd 3.7 that has these learners too. */
@@ -84,7 +86,7 @@ export async function makeEtcdDataDir(options: EtcdDataDir): Promise<void> {
         entries: () => [
           [utf8Bytes('consistent_index'), applied],
           ...(hasVersion ? [[utf8Bytes('storageVersion'), utf8Bytes('3.7.0')] as const] : []),
-          [utf8Bytes('term'), term],
+          ...(options.hasNoTerm ? [] : [[utf8Bytes('term'), term] as const]),
         ],
       },
     ],
