@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { gunzipSync } from 'node:zlib';
+import { gunzipSync, gzipSync } from 'node:zlib';
 import { testSeed } from '../../../test/support/seed.ts';
 import { seededRandom } from '../../base/random.ts';
 import { DamagedBackup } from '../backups.ts';
@@ -70,5 +71,24 @@ test('damage is either detected or harmless', async () => {
       .then(() => decodeChanges(damaged, file, ''))
       .catch((error: unknown) => error);
     if (!(found instanceof DamagedBackup)) assert.deepEqual(found, contents, `seed ${seed}`);
+  }
+});
+
+test('a file that was edited and compressed again is damaged from its first revision', async () => {
+  const text = gunzipSync(await written()).toString();
+  assert.throws(() => decodeChanges(gzipSync(text.replace('AP8K', 'AP8L')), file, ''), {
+    message: 'f is damaged: its checksum is not the one that it was written with',
+    soundRevision: 8,
+  });
+});
+
+test('a header without its cluster or series is refused despite a right checksum', async () => {
+  const [header = ''] = gunzipSync(await written())
+    .toString()
+    .split('\n');
+  for (const field of ['clusterId', 'series']) {
+    const text = `${header.replace(`"${field}"`, '"other"')}\n`;
+    const bytes = gzipSync(`${text}{"sha256":"${hash('sha256', text)}"}\n`);
+    assert.throws(() => decodeChanges(bytes, file, ''), /f is damaged: its header is incomplete/);
   }
 });
