@@ -57,3 +57,16 @@ test('a scrape for one cluster has its status and nothing else', async () => {
   assert.deepEqual(await linesOf(metrics, 'db/main'), [line]);
   assert.ok((await linesOf(metrics)).includes(line));
 });
+
+test('a client at risk has a series for as long as the status lists it', async () => {
+  const clientsAtRisk = [{ reason: 'CertificateExpired', user: 'a"b', address: '::1' } as const];
+  const source = { queueDepth: () => 0, phases: () => [], isLeading: () => true };
+  const clusters = () => [clusterOf({}, { status: { clientsAtRisk } })];
+  const metrics = new OperatorMetrics({ ...source, clusters });
+  assert.deepEqual(await linesOf(metrics, 'db/main'), [
+    'etcd_ts_operator_cluster_client_at_risk{namespace="db",name="main",' +
+      'reason="CertificateExpired",user="a\\"b",address="::1"} 1',
+  ]);
+  clientsAtRisk.pop();
+  assert.deepEqual(await linesOf(metrics, 'db/main'), []);
+});

@@ -116,10 +116,10 @@ step(
     );
     const used = new Set(rules.flatMap(({ query }) => query.match(/\w+(?=\{)/g) ?? []));
     const known = new Set(await prometheus.ask<string[]>('label/__name__/values'));
-    // That one has no series until there is an alarm.
+    // These have no series until a client is at risk, or there is an alarm.
     assert.deepEqual(
       [...used].filter((name) => !known.has(name)),
-      ['etcd_debugging_server_alarms'],
+      ['etcd_ts_operator_cluster_client_at_risk', 'etcd_debugging_server_alarms'],
     );
   },
   skip,
