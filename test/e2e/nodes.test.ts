@@ -62,6 +62,13 @@ async function hasLocalVolumes(cluster: TestedCluster): Promise<boolean> {
   return cluster === local || (await classesOf(cluster))[0] === (await classesOf(local))[0];
 }
 
+/** Members can rejoin before their kubelet does. Until then, Kubernetes may still evict the pods. */
+async function untilUntainted({ name }: ClusterNode): Promise<void> {
+  await kubectl('wait', `node/${name}`, '--for=condition=Ready', '--timeout=3m');
+  const taints = () => kubectl('get', 'node', name, '-o=jsonpath={.spec.taints[*].key}');
+  await until(`${name} has no taint`, async () => (await taints()) === '');
+}
+
 async function writesGoOn(): Promise<void> {
   for (const { ledger } of writers) {
     const { acknowledgedCount } = ledger;
@@ -137,6 +144,7 @@ for (const [fault, begin, end] of [
       } finally {
         await node[end]();
       }
+      await untilUntainted(node);
       assert.deepEqual(await ids(), before);
     },
     skip,
@@ -169,6 +177,7 @@ step(
     } finally {
       await node.start();
     }
+    await untilUntainted(node);
     await settled();
   },
   skip,
