@@ -108,9 +108,19 @@ use_kind() {
   export KUBECONFIG=$PWD/$logs/kubeconfig E2E_NODE_SCRIPT=$PWD/test/e2e/kind-node.sh
   E2E_LOAD_ARCHIVE="$(command -v kind) load image-archive --name $kind_name"
   export E2E_LOAD_ARCHIVE
+  [ -z "${made_kind:-}" ] || [ "${K8S_NODES:-0}" = 0 ] || request_cpu_for_kube_proxy
   kind_nodes=$(kind get nodes --name "$kind_name")
   each_kind_node route ||
     refuse 'no route to the pods and Services of kind: run the test as root, or with sudo without a password'
+}
+
+# kubeadm's kube-proxy requests no CPU. With several nodes on a small machine, one sync of its rules
+# then takes longer than a stopping member keeps its port open.
+request_cpu_for_kube_proxy() {
+  kubectl -n kube-system patch daemonset/kube-proxy --patch '{"spec": {
+    "updateStrategy": {"rollingUpdate": {"maxUnavailable": "100%"}},
+    "template": {"spec": {"containers": [{"name": "kube-proxy", "resources": {"requests": {"cpu": "250m"}}}]}}}}'
+  kubectl -n kube-system rollout status daemonset/kube-proxy --timeout=5m
 }
 
 # The same admission, timeouts and zones as in the lab.

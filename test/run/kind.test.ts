@@ -58,6 +58,14 @@ test('a new cluster has the zones and the timeouts of the lab', { skip }, () => 
   );
 });
 
+test('kube-proxy gets a CPU request only in a cluster that the run has made', { skip }, () => {
+  const isPatched = (kind: string): boolean =>
+    runAmong({ ...standIns, kind }, script, { ...env, K8S_NODES: '1' }).calls.some((call) =>
+      call.includes('patch daemonset/kube-proxy'),
+    );
+  assert.deepEqual([standIns.kind, 'echo k'].map(isPatched), [true, false]);
+});
+
 test('a new cluster has the given version, IP family and domain', { skip }, () => {
   const settings = { K8S_VERSION: '1.35.2', K8S_IP_FAMILY: 'ipv6', K8S_DOMAIN: 'k8s.test' };
   const ipv6 = {
