@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { compiledFolder } from './job.ts';
 import type { Suite } from './suite.ts';
-import { hasProgram, hasStaticBusybox, type Tool } from './tools.ts';
+import { hasProgram, missingGo, missingRoot, missingTool, type Tool } from './tools.ts';
 import type { AllowedSkip } from './verdict.ts';
 
 /** One more than there are processors, because tests also wait: for disks, elections and leases. */
@@ -324,7 +324,11 @@ export const longSuites: readonly Suite[] = [
   e2e('e2e-backup', ['backup', 'restore'], 'peers', 's3'),
   { ...e2e('e2e-production', ['production'], 'peers', 's3'), env: { K8S_NODES: '3' } },
   e2e('e2e-losses', ['losses', 'losses-by-hand']),
-  { ...e2e('e2e-disks', ['disks'], 'lab'), env: { K8S_LAB: 'test/e2e/lab' }, missing: missingLab },
+  {
+    ...e2e('e2e-disks', ['disks'], 'lab'),
+    env: { K8S_LAB: 'test/e2e/lab' },
+    missing: missingLabDisks,
+  },
   e2e('e2e-tenant', ['tenant']),
   e2e('e2e-runbooks', ['runbooks']),
   e2e('e2e-webhook', ['webhook']),
@@ -404,21 +408,11 @@ function missingKubernetes(): string | false {
   return missingLab() && 'needs kind, KUBECONFIG, or root and cgroup v1 for the lab';
 }
 
-function missingTool(tool: Tool): string | false {
-  if (tool === 'prometheus') return ![tool, 'apt-get'].some(hasProgram) && 'needs prometheus';
-  if (tool === 'busybox') {
-    const canInstall = !missingRoot() && hasProgram('apt-get');
-    return !canInstall && !hasStaticBusybox() && 'needs a statically linked busybox';
-  }
-  return ['peers', 's3', 'cert-manager', 'kube-apiserver'].includes(tool) && missingGo();
-}
-
-function missingGo(): string | false {
-  return !hasProgram('go') && 'needs Go';
-}
-
-function missingRoot(): string | false {
-  return process.getuid?.() !== 0 && 'needs root';
+/** run.sh prefers a Kubernetes that the caller names, and only the lab has disks that can fail. */
+function missingLabDisks(): string | false {
+  const { E2E_LAB, E2E_KIND, KUBECONFIG } = process.env;
+  const isElsewhere = !E2E_LAB && (E2E_KIND || KUBECONFIG);
+  return isElsewhere ? 'needs the lab: unset E2E_KIND and KUBECONFIG' : missingLab();
 }
 
 function missingLab(): string | false {

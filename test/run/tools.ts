@@ -56,6 +56,22 @@ export const tools = {
 
 export type Tool = keyof typeof tools;
 
+/** Why a tool of an end-to-end test cannot be had on this machine. */
+export function missingTool(tool: Tool): string | false {
+  if (tool === 'prometheus') return ![tool, 'apt-get'].some(hasProgram) && 'needs prometheus';
+  if (tool === 'busybox')
+    return !canInstall() && !hasStaticBusybox() && 'needs a statically linked busybox';
+  return ['peers', 's3', 'cert-manager', 'kube-apiserver'].includes(tool) && missingGo();
+}
+
+export function missingGo(): string | false {
+  return !hasProgram('go') && 'needs Go';
+}
+
+export function missingRoot(): string | false {
+  return process.getuid?.() !== 0 && 'needs root';
+}
+
 export function hasProgram(name: string): boolean {
   return spawnSync('sh', ['-c', `command -v ${name}`]).status === 0;
 }
@@ -69,13 +85,17 @@ function buildKubernetes(env: Env): Env {
   return run(env, 'test/e2e/run.sh', '--build-lab');
 }
 
+function canInstall(): boolean {
+  return !missingRoot() && hasProgram('apt-get');
+}
+
 function install(env: Env, program: string, debianPackage: string): Env {
   return hasProgram(program) ? {} : installPackage(env, debianPackage);
 }
 
 /** Root on Debian gets the package. Elsewhere the tests that need the program skip, and name it. */
 function installPackage(env: Env, debianPackage: string): Env {
-  if (process.getuid?.() !== 0 || !hasProgram('apt-get')) return {};
+  if (!canInstall()) return {};
   const quietly = { ...env, DEBIAN_FRONTEND: 'noninteractive' };
   run(quietly, 'apt-get', '-qq', 'update');
   return run(quietly, 'apt-get', '-qq', 'install', '--no-install-recommends', debianPackage);
