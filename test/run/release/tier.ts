@@ -9,8 +9,16 @@ import { ciSuites, longSuites, testSuites } from '../tiers.ts';
 
 /** Two judge no figure, `lab` tests no part of the product, and `rounds` repeats `make test`. */
 const leftOut = ['bench', 'failover', 'lab', 'rounds'];
-/** These limit or measure the processor, so only the simulations run beside them. */
-const alone = ['stable-leader', 'ride', 'slow-links', 'bystander', 'fleet', 'apiserver'];
+/** These limit, measure or fill the processor, so only the simulations run beside them. */
+const alone = [
+  'stable-leader',
+  'ride',
+  'slow-links',
+  'bystander',
+  'fleet',
+  'apiserver',
+  'upstream',
+];
 /** Most other suites have too few files to keep the processors busy, so they run together. */
 const sharedLanes: Lanes = Array.from(
   { length: Math.min(8, availableParallelism() + 1) },
