@@ -40,6 +40,9 @@ const skip =
   missingPeers('etcd-3.5', 'etcd-3.6', 'etcd', 'etcdctl') ||
   (!hasStaticBusybox() && 'needs a statically linked busybox: the package busybox-static');
 
+/** One wait spans three joins and three removals. On kind with two cores, a join can take 80 s. */
+const moveLimitMs = 600_000;
+
 async function prepare(): Promise<void> {
   for (const program of ['etcd-3.5', 'etcd-3.6', 'etcd'] as const) {
     await command(
@@ -103,7 +106,7 @@ async function kamaji(t: TestContext): Promise<void> {
   await old.kubectl('delete', 'etcdcluster', 'new', '--cascade=foreground', '--wait=false');
   await old.says(/"memberCount":5/);
   assert.equal(await pods(), running);
-  await until('the deletion', async () => (await old.status()) === undefined);
+  await until('the deletion', async () => (await old.status()) === undefined, moveLimitMs);
   await old.isBack();
 }
 
@@ -194,14 +197,15 @@ class Release {
   }
 
   reaches(phase: string, reason: string) {
-    return until(`${phase}, ${reason}`, async () => {
+    const reached = async () => {
       const status = await this.status();
       return (
         status?.takeover?.phase === phase &&
         conditionIn(status, 'Ready')?.reason === reason &&
         status.takeover
       );
-    });
+    };
+    return until(`${phase}, ${reason}`, reached, moveLimitMs);
   }
 
   async takeOver(more?: object): Promise<void> {
