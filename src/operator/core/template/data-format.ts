@@ -116,15 +116,14 @@ export function dataImagesOf(input: PlanInput): EtcdClusterStatus['dataImages'] 
 /**
  * The image that the member must keep as long as it has its volume; undefined if it may get the
  * wanted one. Where the tags do not tell, a rollback assumes the worst, unless the member's own
- * image refuses the data; a manifest is obeyed.
+ * image refuses the data; a manifest is obeyed. This holds for founders too: they may have restored
+ * a backup, or be serving clients while the operator cannot reach them.
  */
 export function requiredImage(input: PlanInput, member: MemberState): string | undefined {
   const { cluster, state, requestedUpdate, settings } = input;
   const wanted = state.template.image;
   if (member.workload?.image === wanted || settings.ignoresImages) return undefined;
-  // A restore's founder has data before its cluster has formed.
-  const hasData = state.hasFormed || cluster.status?.restoring !== undefined;
-  if (isInMemory(cluster) || !hasData) return undefined;
+  if (isInMemory(cluster)) return undefined;
   const { image: ran, givenImage = ran, isUnstarted } = dataImageOf(input, member);
   const image = isUnstarted && guardsData(input, wanted) ? ran : givenImage;
   if (image === undefined || image === wanted) return undefined;

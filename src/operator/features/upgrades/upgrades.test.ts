@@ -7,7 +7,7 @@ import {
   streamOf,
   templateOf,
 } from '../../../../test/support/operator/operator-fixtures.ts';
-import { doing, Passes, settled } from '../../../../test/support/operator/reconcile-rows.ts';
+import { doing, Passes, run, settled } from '../../../../test/support/operator/reconcile-rows.ts';
 import { readEtcdBackup } from '../../api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import { retryAnnotation } from '../../api/cluster/upgrades.ts';
@@ -260,6 +260,29 @@ test('a manifest that is reverted across a data format still says what to do', (
   passes.spec = { image: 'x:v0.1.0', size: 1 };
   const result = passes.after(1);
   assert.deepEqual([planned(result), stalled(result)], [undefined, 'RollbackBlocked']);
+});
+
+test('a founder keeps its newer image, although the operator has never learned the cluster ID', () => {
+  const newer = { image: 'x:v0.99.0' };
+  const imageAfter = (spec: object, down: Partial<ObservedInstance>, status: object) => {
+    const member = on({ ...next, ...newer }, down);
+    const bootstrap = {
+      initialCluster: [{ name: 'main-0', peerUrl: '' }],
+      initialClusterState: 'new',
+      initialClusterToken: '',
+    } as const;
+    const result = run(clusterOf({ ...spec, size: 1 }, { status: { ...status, clusterID: '' } }), {
+      'main-0': { ...member, workload: { ...member.workload, bootstrap } },
+    });
+    assert.equal(result.status.phase, 'Creating');
+    return planned(result)?.image;
+  };
+  const { spec, cluster } = failed({ ...next, ...newer }, good, 1);
+  assert.equal(imageAfter(spec, crashed, { ...cluster.status }), newer.image);
+  assert.equal(imageAfter({ image: 'x:v0.1.0' }, crashed, {}), newer.image);
+  // A new cluster's wrong image can still be corrected.
+  assert.equal(imageAfter(good, crashed, {}), good.image);
+  assert.equal(imageAfter(good, waiting('ImagePullBackOff'), {}), good.image);
 });
 
 test('a rollback is not called blocked while the old options may bring the member up', () => {
