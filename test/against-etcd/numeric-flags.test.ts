@@ -14,10 +14,12 @@ const crippling = [
   'grpc-keepalive-timeout',
   'corrupt-check-time',
 ];
+const unknownToEtcd = ['force-new-cluster-bump-from'];
 
 function allFlagsAt(value: number): readonly string[] {
   return flagTable
     .filter(({ name, kind }) => /int|duration/.test(kind) && !crippling.includes(name))
+    .filter(({ name }) => !unknownToEtcd.includes(name))
     .map(({ name, kind }) => `--${name}=${value}${kind === 'duration' ? 'ms' : ''}`)
     .filter((flag) => parse([flag]).kind === 'config');
 }

@@ -230,11 +230,14 @@ export class Twins {
   revision = 1;
 
   static async start(flags: readonly string[] = []): Promise<Twins> {
-    const [etcd, ours] = await Promise.all([
-      Twin.start('etcd', flags),
-      Twin.start('etcd-ts', flags),
-    ]);
-    return new Twins(etcd, ours);
+    const starts = [Twin.start('etcd', flags), Twin.start('etcd-ts', flags)] as const;
+    try {
+      return new Twins(...(await Promise.all(starts)));
+    } catch (error) {
+      // The server that did start would keep the test's process alive.
+      await Promise.allSettled(starts.map(async (start) => (await start).close()));
+      throw error;
+    }
   }
 
   private constructor(etcd: Twin, ours: Twin) {
