@@ -122,7 +122,7 @@ function unpackPrometheus(env: Env): Env {
   // Newer releases of Debian have promtool in a package of its own.
   for (const name of programs) {
     if (existsSync(join(cwd, 'usr/bin', name))) continue;
-    if (process.getuid?.() === 0) run(env, 'apt-get', '-qq', 'update');
+    if (!missingRoot()) run(env, 'apt-get', '-qq', 'update');
     execFileSync('apt-get', ['-qq', 'download', name], { cwd, env, stdio: 'inherit' });
     for (const file of globSync(`${name}_*.deb`, { cwd }))
       run(env, 'dpkg-deb', '-x', join(cwd, file), cwd);
