@@ -90,13 +90,13 @@ async function verifyHistory(work: Work, history: History): Promise<readonly str
   }
   // A restore to a time reads these, and one to a revision may be proved with them.
   const reach = history.backups.filter(isIntact).map((one) => spanFrom(files, one));
-  const isOfUse = ({ first, last }: (typeof files)[number]): boolean =>
+  const isReachable = ({ first, last }: (typeof files)[number]): boolean =>
     reach.some((span) => first <= span.last && last >= span.first);
-  for (const file of [...unread].filter(isOfUse)) {
+  for (const file of [...unread].filter(isReachable)) {
     work.stop.throwIfAborted();
     await attempt(() => readChanges(work, file));
   }
-  for (const span of problems.length > 0 ? [] : joined(files.filter(isOfUse))) {
+  for (const span of problems.length > 0 ? [] : joined(files.filter(isReachable))) {
     const toMs = Math.max(
       ...history.series
         .filter((one) => endOf(one).revision <= span.last)

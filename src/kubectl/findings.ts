@@ -77,11 +77,11 @@ export function findingsOf(
             : []),
         ];
   // Conditions and warnings quote each other, and the remedies.
-  const isTold = (text: string): boolean =>
+  const isReported = (text: string): boolean =>
     findings.some(({ what }) => what.includes(text)) ||
     (status.remedies ?? []).some((remedy) => text.includes(formatRemedy(remedy)));
   for (const finding of [...conditionFindings(call, cluster), ...rest])
-    if (!isTold(finding.what)) findings.push(finding);
+    if (!isReported(finding.what)) findings.push(finding);
   return findings;
 }
 

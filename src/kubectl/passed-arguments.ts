@@ -24,9 +24,9 @@ export function withArgumentSeparator(
   }
   const [command = '', first = '-', second, third = ''] = words;
   // A cluster that is named like a command of etcdctl needs the dashes.
-  const isEtcdctls =
+  const isEtcdctlCommand =
     'ctl'.startsWith(command) && isCommand(first) && !(second === '--' && isCommand(third));
-  const head = words.splice(0, first.startsWith('-') || isEtcdctls ? 1 : 2);
+  const head = words.splice(0, first.startsWith('-') || isEtcdctlCommand ? 1 : 2);
   if (words[0] === '--help' || words[0] === '-h') return [command, '--help'];
   return [...head, ...flags, ...(words[0] === '--' ? [] : ['--']), ...words];
 }

@@ -277,8 +277,8 @@ class Operator {
   }
 }
 
-function answerOf(isWell: boolean): { status: number; contentType: string; body: string } {
-  const [status, body] = isWell ? [200, 'ok\n'] : [503, 'not ready\n'];
+function answerOf(isOk: boolean): { status: number; contentType: string; body: string } {
+  const [status, body] = isOk ? [200, 'ok\n'] : [503, 'not ready\n'];
   return { status, contentType: 'text/plain', body };
 }
 

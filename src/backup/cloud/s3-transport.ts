@@ -67,8 +67,8 @@ export class S3Transport {
       const to = { hostname: proxy.host, port: proxy.port, path, headers };
       const onward: Request = Object.assign(request.clone(), to);
       const { response } = await this.#direct.handle(onward, options);
-      const isProxys = [403, 407, 500, 502, 503, 504].includes(response.statusCode);
-      if (!isProxys || 'x-amz-request-id' in response.headers) return { response };
+      const mayBeProxyError = [403, 407, 500, 502, 503, 504].includes(response.statusCode);
+      if (!mayBeProxyError || 'x-amz-request-id' in response.headers) return { response };
       (response.body as Readable).destroy();
       const error = new Error(`the proxy ${hostPortText(proxy)} answers ${response.statusCode}`);
       // With the status, the SDK and the store treat it as they would the server's own answer.

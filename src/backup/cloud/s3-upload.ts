@@ -65,7 +65,7 @@ export class Uploader {
    * Aborts unfinished uploads whose key begins with `Key`. AWS cannot limit the right to list them
    * to a prefix, so an account may lack it: the bucket's lifecycle rule must then remove them.
    */
-  async abortAll({ Bucket, Key: Prefix }: S3Object, isMeant = (_key: string) => true) {
+  async abortAll({ Bucket, Key: Prefix }: S3Object, matchesKey = (_key: string) => true) {
     const unlessHopeless = (error: unknown): undefined => {
       if (!hasCode(error, 'AccessDenied', 'NoSuchUpload') && !isUnsupportedHeader(error))
         throw error;
@@ -75,7 +75,7 @@ export class Uploader {
       const request = new ListMultipartUploadsCommand({ Bucket, Prefix, ...after });
       const page = await this.client.send(request).catch(unlessHopeless);
       for (const { Key = '', UploadId } of page?.Uploads ?? []) {
-        if (!Key.startsWith(Prefix) || !isMeant(Key)) continue;
+        if (!Key.startsWith(Prefix) || !matchesKey(Key)) continue;
         const abort = new AbortMultipartUploadCommand({ Bucket, Key, UploadId });
         await this.client.send(abort).catch(unlessHopeless);
       }

@@ -34,8 +34,8 @@ export async function readCatalog(store: CatalogSource): Promise<Catalog> {
   const looksDamaged = ({ backups, series }: History): boolean =>
     backups.some(({ isWhole }) => !isWhole) ||
     series.some((one) => one.files.every(({ last }) => last < endOf(one).revision));
-  const isDoubted = first.orphans.length > 0 || first.histories.some(looksDamaged);
-  return isDoubted ? await readOnce(store, texts) : first;
+  const looksInconsistent = first.orphans.length > 0 || first.histories.some(looksDamaged);
+  return looksInconsistent ? await readOnce(store, texts) : first;
 }
 
 /** Files in `texts` are not read again: a newer one may name files that the listing lacks. */
@@ -89,8 +89,8 @@ function orphansIn(
   const names = new Set(stored.map(({ name }) => name));
   const snapshots = stored.flatMap(({ name }) => {
     const owner = /^(\d{4}-\d\d-\d\dT\d{6}Z-rev-\d+)\.snapshot(?:\.zst\.age)?$/.exec(name)?.[1];
-    const isAtWork = names.has(owner + claimSuffix) || names.has(owner + removalSuffix);
-    return owner === undefined || isAtWork ? [] : [{ owner, shown: name }];
+    const isInProgress = names.has(owner + claimSuffix) || names.has(owner + removalSuffix);
+    return owner === undefined || isInProgress ? [] : [{ owner, shown: name }];
   });
   return [...snapshots, ...[...files.keys()].map((owner) => ({ owner, shown: `${owner}.*` }))];
 }

@@ -85,9 +85,9 @@ export function rangesOf(history: History): readonly { range: HistoryRange; reas
         : 'change files are missing';
       // Only the end of a span can be in reach: its changes lead on from there.
       const reached = reach.find(({ first, last }) => first <= span.last && span.last <= last);
-      const isStump =
+      const isEmptyStart =
         span.last === series.metadata.firstRevision && span.last < endOf(series).revision;
-      if (reached === undefined || isStump) return [];
+      if (reached === undefined || isEmptyStart) return [];
       const first = Math.max(span.first, reached.first);
       return [{ range: rangeOf(history, series, { first, last: span.last }, isStart), reason }];
     }),

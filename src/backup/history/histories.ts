@@ -85,8 +85,8 @@ const otherRevisions = /is another one than before$|and was at \d+ before$/;
 /** For what 0.2.0 wrote: in the order of time, a history goes on while its revisions rise. */
 function continues(item: Item, { end, series }: History): boolean {
   if (!('isWhole' in item)) {
-    const isParted = series.length > 0 && otherRevisions.test(item.metadata.reason);
-    return item.metadata.firstRevision >= end && !isParted;
+    const hasDiverged = series.length > 0 && otherRevisions.test(item.metadata.reason);
+    return item.metadata.firstRevision >= end && !hasDiverged;
   }
   const { revision, savedAt } = item.metadata;
   const isDuring = (one: Series): boolean =>

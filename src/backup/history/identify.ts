@@ -87,11 +87,11 @@ function contradicts(marks: readonly Mark[], end: number, seen: MemberProbe): bo
   const renewed = Object.entries(origins)
     .filter(isRenewed)
     .map(([, id]) => id);
-  const hasBegunAnew = seen.origins.some(
+  const hasNewOrigin = seen.origins.some(
     ({ id, kind }) => renewed.includes(id) && kind !== 'unknown',
   );
   // One member gets a new data directory when it is repaired; the others then vouch for it.
-  if (hasBegunAnew || (renewed.length > 0 && !sharesOrigin(marks, seen))) return true;
+  if (hasNewOrigin || (renewed.length > 0 && !sharesOrigin(marks, seen))) return true;
   // A member without a quorum may lag, so only the marks that it has passed count.
   const passed = marks.filter(({ revision }) => seen.isCurrent || revision < seen.revision);
   const wentBack = (mark: Mark): boolean =>

@@ -30,9 +30,9 @@ async function revisionsIn(work: Work, series: Series, atMs: number): Promise<re
   const at = files.findIndex(({ toMs }) => toMs > atMs);
   const before = at === -1 ? files : files.slice(0, at);
   const known = before.reduce((most, { last }) => Math.max(most, last), metadata.firstRevision);
-  const isJustThen = before.some((one) => one.last === known && one.toMs === atMs);
+  const isAtFileEnd = before.some((one) => one.last === known && one.toMs === atMs);
   const assertNoGap = (last: number): void => {
-    if (last <= known || isJustThen) return;
+    if (last <= known || isAtFileEnd) return;
     const missing = `the changes of revisions ${known + 1} to ${last} were pruned or lost`;
     throw new Error(`${new Date(atMs).toISOString()} cannot be restored: ${missing}`);
   };
@@ -50,7 +50,7 @@ async function revisionsIn(work: Work, series: Series, atMs: number): Promise<re
   // The change after that revision tells whether the stream was keeping up.
   const later = files.find(({ first, last }) => first <= revision + 1 && last > revision);
   if (later === undefined)
-    return isJustThen || endOf(series).revision === revision ? [revision] : [];
+    return isAtFileEnd || endOf(series).revision === revision ? [revision] : [];
   const all = later === file ? changes : await read(later);
   const rest = all.filter((one) => one.modRevision > revision);
   const sure = rest.findIndex(({ isLate, sinceMs = -Infinity }) => !isLate || sinceMs >= atMs);

@@ -41,12 +41,12 @@ export class SeriesEnded extends Error {
   /** The cluster has no changes before this revision. */
   readonly compactRevision: number;
   /** The cluster has other changes than were delivered. */
-  readonly hasParted: boolean;
+  readonly hasDiverged: boolean;
 
-  constructor(reason: string, { compactRevision = 0, hasParted = false } = {}) {
+  constructor(reason: string, { compactRevision = 0, hasDiverged = false } = {}) {
     super(reason);
     this.compactRevision = compactRevision;
-    this.hasParted = hasParted;
+    this.hasDiverged = hasDiverged;
   }
 }
 
@@ -201,7 +201,9 @@ export class ChangeFeed {
     const { revision, changes, isStored } = this.#position;
     const known = new Set(changes?.map(changeLine));
     if (known.size > 0 && !found.every((one) => known.has(changeLine(one)))) {
-      throw new SeriesEnded(`revision ${revision} is another one than before`, { hasParted: true });
+      throw new SeriesEnded(`revision ${revision} is another one than before`, {
+        hasDiverged: true,
+      });
     }
     this.#position = { ...this.#position, changes: changes ?? found, isStored: true };
     if (isStored) return;

@@ -34,7 +34,7 @@ export async function startSeries(
 ): Promise<Started> {
   const catalog = await readCatalog(work.store);
   const seen = await members.look();
-  const left = before?.end.hasParted === true ? before.history : undefined;
+  const left = before?.end.hasDiverged === true ? before.history : undefined;
   const history = await begin(work, catalog, await identify(catalog, seen, left));
   if (history === undefined) throw new Error('another program began a history at the same time');
   const oldest = before?.history === history.id ? before.end.compactRevision : 0;

@@ -53,10 +53,10 @@ export class AssumedCluster {
       // The status is written before a restart, so it may still call that member healthy.
       const isRestarting =
         workload && (pod?.isBeingDeleted !== false || awaitsRestart(pod, workload));
-      const isComing =
+      const willBeReady =
         state === 'Starting' || state === 'Unready' || (state === 'Healthy' && isRestarting);
       if (phase === 'Removing' || workload?.isBeingDeleted !== false) this.#stop(name);
-      else if (isComing) this.#start({ ...workload, revision: undefined });
+      else if (willBeReady) this.#start({ ...workload, revision: undefined });
     }
   }
 

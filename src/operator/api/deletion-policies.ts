@@ -6,7 +6,7 @@
 import { apiGroup, apiVersion, clusterKind, clusterPlural } from './etcd-cluster.ts';
 
 const isProtected = (cluster: string) => `${cluster}.spec.?deletionProtection.orValue(false)`;
-const isGoing = (object: string) => `has(${object}.metadata.deletionTimestamp)`;
+const isBeingDeleted = (object: string) => `has(${object}.metadata.deletionTimestamp)`;
 
 function refusalFor(cluster: string) {
   const [namespace, name] = [`${cluster}.metadata.namespace`, `${cluster}.metadata.name`];
@@ -47,8 +47,8 @@ export const deletionPolicies = [
         // A terminating namespace loses its claims anyway, so a refusal would only keep it stuck.
         expression: [
           `!${isProtected('oldObject')}`,
-          isGoing('oldObject'),
-          isGoing('namespaceObject'),
+          isBeingDeleted('oldObject'),
+          isBeingDeleted('namespaceObject'),
         ].join(' || '),
         ...refusalFor('oldObject'),
       },
@@ -64,7 +64,7 @@ export const deletionPolicies = [
       matchConstraints: deletionsOf('', 'namespaces'),
       validations: [
         {
-          expression: `!${isProtected('params')} || ${isGoing('oldObject')}`,
+          expression: `!${isProtected('params')} || ${isBeingDeleted('oldObject')}`,
           ...refusalFor('params'),
         },
       ],

@@ -43,16 +43,16 @@ export function stateOf(seen: StepInput): ClusterState {
   const template = desiredTemplate(input, tls);
   const wanted = { template, templateHash: templateHash(cluster, template) };
   const around = { hasList: list !== undefined, term, leaderId, leaderIndex, nowMs };
-  const isLed = list !== undefined && leaderId !== 0n;
-  const electing = !isLed && isElecting(input, membership);
+  const hasLeader = list !== undefined && leaderId !== 0n;
+  const electing = !hasLeader && isElecting(input, membership);
   const judged = [...memberNames(input, list)].map(([name, listed]): AssessedMember => {
-    const isIts = ({ memberName }: { readonly memberName: string }) => memberName === name;
-    const view = observed.views.find(isIts);
+    const isOfMember = ({ memberName }: { readonly memberName: string }) => memberName === name;
+    const view = observed.views.find(isOfMember);
     const report = view?.kind === 'reported' ? view.report : undefined;
-    const workload = observed.workloads.find(isIts);
-    const volume = volumeOf(observed.volumes.filter(isIts), listed, workload);
+    const workload = observed.workloads.find(isOfMember);
+    const volume = volumeOf(observed.volumes.filter(isOfMember), listed, workload);
     const old = observed.oldMembers?.find((one) => one.name === name);
-    const newest = old?.instance ?? newestInstance(observed.instances.filter(isIts), workload);
+    const newest = old?.instance ?? newestInstance(observed.instances.filter(isOfMember), workload);
     const isNew = !hasFormed || listed?.name === '' || volume?.state === 'pending';
     const instance = isNew && volume?.refusal === undefined ? withGrace(newest, nowMs) : newest;
     const facts = { listed, workload, volume, instance, report, old };
@@ -76,7 +76,7 @@ export function stateOf(seen: StepInput): ClusterState {
       isUpdated: workload !== undefined && isUpdated(cluster, wanted, workload, volume),
     });
     const known = Object.assign(member, { health: healthOf(member, around) });
-    return Object.assign(known, { liveness: livenessOf(input, known, isLed || electing) });
+    return Object.assign(known, { liveness: livenessOf(input, known, hasLeader || electing) });
   });
   const all = { membership, tls, leaderId, members: judged.sort(byOrdinal) };
   const members = judged.map((one) => Object.assign(one, votingStatusOf(input, one, all)));
@@ -86,7 +86,7 @@ export function stateOf(seen: StepInput): ClusterState {
     ...wanted,
     ...clusterIds(cluster, reports, restored?.clusterID ?? ''),
     isElecting: electing,
-    isUnseen: hasFormed && !isLed && !electing && isUnseen(membership, members),
+    isUnseen: hasFormed && !hasLeader && !electing && isUnseen(membership, members),
     isLoginRefused: isLoginRefused(observed),
     leader: members.find(({ isLeader }) => isLeader),
   };
@@ -142,8 +142,8 @@ function hasFormedBefore({ cluster, observed }: StepInput): boolean {
   if (activeRestore(cluster) !== undefined) return false;
   // Founders start with one entry each, and only a leader commits more. It may have gone unseen.
   const founders = workloads[0]?.bootstrap.initialCluster.length ?? Infinity;
-  const wasLed = reportsIn(observed).some(({ raftIndex }) => raftIndex > founders);
-  if (wasLed && !isInMemory(cluster) && bootstrapSource(cluster) === undefined) return true;
+  const hadLeader = reportsIn(observed).some(({ raftIndex }) => raftIndex > founders);
+  if (hadLeader && !isInMemory(cluster) && bootstrapSource(cluster) === undefined) return true;
   // A bootstrap says NotFormed before it makes a claim. Claims without that have outlived a status.
   const isForming =
     cluster.status && (conditionIn(cluster.status, 'Degraded')?.status ?? 'Unknown') === 'Unknown';
@@ -233,12 +233,12 @@ function isElecting({ observed, nowMs }: StepInput, { members }: Membership): bo
   const reports = reportsIn(observed);
   const voters = members.filter(({ isLearner }) => !isLearner);
   const answering = voters.filter(({ id }) => reports.some(({ memberId }) => memberId === id));
-  const wasLed = observed.streams.some(({ last }) => {
+  const hadLeader = observed.streams.some(({ last }) => {
     if (last === undefined) return false;
     const silenceMs = last.millisSinceLeaderHeard + nowMs - last.receivedMs;
     return silenceMs < reconcileLimits.electionMs;
   });
-  return wasLed && answering.length > voters.length / 2;
+  return hadLeader && answering.length > voters.length / 2;
 }
 
 /**

@@ -20,8 +20,11 @@ import { isUnproven } from './template/last-good.ts';
 type Unjudged = Omit<AssessedMember, 'liveness'>;
 type Symptom = Omit<Liveness, 'sinceMs'>;
 
-/** `isLed` is true if the cluster has a quorum or is electing a leader. */
-export function livenessOf(input: StepInput, member: Unjudged, isLed: boolean): Liveness {
+export function livenessOf(
+  input: StepInput,
+  member: Unjudged,
+  hasQuorumOrElection: boolean,
+): Liveness {
   const seen = symptomOf(input, member);
   const mayHang =
     !member.old &&
@@ -29,8 +32,8 @@ export function livenessOf(input: StepInput, member: Unjudged, isLed: boolean): 
     member.instance?.isBeingDeleted === false &&
     !member.instance.isReady;
   const hung = { state: 'Down', cause: seen.cause ?? 'Hang' } as const;
-  const symptom = mayHang && hasFailedUpdate(input, member, isLed) ? hung : seen;
-  const sinceMs = sinceOf(input, member, symptom, isLed);
+  const symptom = mayHang && hasFailedUpdate(input, member, hasQuorumOrElection) ? hung : seen;
+  const sinceMs = sinceOf(input, member, symptom, hasQuorumOrElection);
   return { ...(mayHang && isSilentTooLong(input, member, sinceMs) ? hung : symptom), sinceMs };
 }
 
@@ -68,11 +71,15 @@ function failureOf(instance: ObservedInstance): Liveness['cause'] {
 }
 
 /** Whether the update has given the member up, and its process does no work for the cluster. */
-function hasFailedUpdate(input: StepInput, member: Unjudged, isLed: boolean): boolean {
+function hasFailedUpdate(
+  input: StepInput,
+  member: Unjudged,
+  hasQuorumOrElection: boolean,
+): boolean {
   const { failedMember, phase } = input.cluster.status?.update ?? {};
   // A rollback that a new spec has ended may have brought its member up already.
   const isOver = phase === 'RolledBack' && input.requestedUpdate?.isHeld !== true;
-  const isIdle = member.report === undefined || member.isLearner || !isLed;
+  const isIdle = member.report === undefined || member.isLearner || !hasQuorumOrElection;
   return failedMember === member.name && !isOver && isIdle && isUnproven(input, member);
 }
 
@@ -93,14 +100,14 @@ function sinceOf(
   { cluster: { status }, nowMs }: StepInput,
   { name, workload, health }: Unjudged,
   now: Symptom,
-  isLed: boolean,
+  hasQuorumOrElection: boolean,
 ): number {
   const before = status?.members.find((one) => one.name === name);
   if (before?.isHealthy !== health.isHealthy) return nowMs;
   // 0.3.0 and earlier recorded only the phase.
   if (before.since === undefined) return Date.parse(before.lastTransitionTime);
   // Without a leader every member is unready.
-  if (now.state === 'Unready' && isLed && status?.leaderID === '') return nowMs;
+  if (now.state === 'Unready' && hasQuorumOrElection && status?.leaderID === '') return nowMs;
   const classOf = ({ state, cause }: Pick<MemberStatus, 'state' | 'cause'>) =>
     state === 'Down' && cause !== 'Node' ? 'Starting' : state;
   const isSame =

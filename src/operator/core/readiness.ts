@@ -19,23 +19,23 @@ export const readiness: Feature = {
     // A failed update has an event of its own.
     const isRefused = outcome.then === 'fail' && outcome.reason !== soFar.update?.reason;
     const before = conditionIn(input.cluster.status, 'Progressing');
-    const isNews = isRefused && before?.message !== outcome.message;
+    const isNewRefusal = isRefused && before?.message !== outcome.message;
     const [kstatus, found] = withLockout(kstatusOf(input, outcome, soFar), soFar);
     const outage = kstatus === 'Stalled' ? withRestoreOutage(input, found) : undefined;
     const cause = outage ?? found;
     const wasLate = conditionIn(input.cluster.status, 'Stalled')?.reason === late;
     const own = outage?.remedies ?? (cause.reason === cannotRunReason ? cause.remedies : undefined);
     const refusal = own ?? (isRefused ? remediesOf(input, outcome) : []);
-    const isUnadvised = kstatus === 'Stalled' && !soFar.remedies && refusal.length === 0;
+    const lacksRemedy = kstatus === 'Stalled' && !soFar.remedies && refusal.length === 0;
     return {
       conditions: kstatusConditions(kstatus, cause),
       remedies: [
         ...refusal,
-        ...(isUnadvised ? remediesOf(input, { ...cause, remedies: undefined }) : []),
+        ...(lacksRemedy ? remediesOf(input, { ...cause, remedies: undefined }) : []),
         ...urgentRemedies(input),
       ],
       events: [
-        ...(isNews ? [event('Warning', 'Refused', outcome.message)] : []),
+        ...(isNewRefusal ? [event('Warning', 'Refused', outcome.message)] : []),
         ...(cause.reason === late && !wasLate ? [event('Warning', late, cause.message)] : []),
       ],
     };

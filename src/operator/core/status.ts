@@ -146,12 +146,14 @@ function phaseOf(input: PlanInput, outcome: StepOutcome): ClusterPhase {
   if (!hasQuorum(state)) return 'QuorumLost';
   if (writeBlockingAlarm(state) !== undefined || outcome.then === 'fail') return 'Degraded';
   if (outcome.then === 'continue') return 'Healthy';
-  const isIll = voters(state).some((one) => !one.health.isHealthy && !isStarting(input, one));
-  const isMeant = outcome.reason === 'RollingOut' || outcome.reason === 'ChangingTls';
+  const hasUnhealthyVoter = voters(state).some(
+    (one) => !one.health.isHealthy && !isStarting(input, one),
+  );
+  const isPlannedRestart = outcome.reason === 'RollingOut' || outcome.reason === 'ChangingTls';
   const isShort =
     voters(state).length < cluster.spec.size &&
     state.members.some(({ isLearner, liveness }) => isLearner && liveness.state === 'Down');
-  return (isIll && !isMeant) || isShort ? 'Degraded' : 'Progressing';
+  return (hasUnhealthyVoter && !isPlannedRestart) || isShort ? 'Degraded' : 'Progressing';
 }
 
 /**

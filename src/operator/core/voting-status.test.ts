@@ -43,7 +43,7 @@ function multisets(size: number, from = 0): readonly (readonly State[])[] {
 type Case = {
   readonly voters: readonly State[];
   readonly learner: State | undefined;
-  readonly isLed: boolean;
+  readonly hasLeader: boolean;
 };
 
 const answers = (state: State) => !('report' in states[state][0] && !states[state][0].report);
@@ -53,14 +53,14 @@ const cases = [1, 2, 3, 4, 5].flatMap((size) =>
     [undefined, ...(size < 5 ? (['answers', 'silent'] as const) : [])].flatMap((learner) =>
       // The first voter leads.
       [false, ...(voters[0] === 'answers' ? [true] : [])].map(
-        (isLed): Case => ({ voters, learner, isLed }),
+        (hasLeader): Case => ({ voters, learner, hasLeader }),
       ),
     ),
   ),
 );
 
 /** The status is the true one unless `recorded` says otherwise. */
-function inputFor({ voters, learner, isLed }: Case, recorded?: readonly MemberStatus[]) {
+function inputFor({ voters, learner, hasLeader }: Case, recorded?: readonly MemberStatus[]) {
   const options: readonly MemberOptions[] = [
     ...voters.map((state) => states[state][0]),
     ...(learner ? [{ ...states[learner][0], listed: { isLearner: true } }] : []),
@@ -71,9 +71,9 @@ function inputFor({ voters, learner, isLed }: Case, recorded?: readonly MemberSt
   const status = { ...formed.status, members: recorded ?? members };
   const cluster = { ...formed, status } as typeof formed;
   const named = Object.fromEntries(options.map((one, at) => [`main-${at}`, one]));
-  const leader = isLed ? 1n : 0n;
+  const leader = hasLeader ? 1n : 0n;
   const streams = members.map(({ name, id }) => streamOf(name, BigInt(id), leader));
-  const seen = observedOf(formed, named, { isConfirmed: isLed, leader, streams });
+  const seen = observedOf(formed, named, { isConfirmed: hasLeader, leader, streams });
   const input = inputOf(cluster, seen);
   return { ...input, state: stateOf(input) };
 }
@@ -82,17 +82,17 @@ const formed = clusterOf({ size: 3 }, { status: { clusterID: 'c1' } });
 const all = cases.map((one) => ({ ...one, input: inputFor(one), name: JSON.stringify(one) }));
 
 test('the membership is confirmed with a quorum, local with any voter’s answer, or else unknown', () => {
-  for (const { voters, isLed, input, name } of all) {
-    const kind = isLed ? 'confirmed' : voters.some(answers) ? 'local' : 'unknown';
+  for (const { voters, hasLeader, input, name } of all) {
+    const kind = hasLeader ? 'confirmed' : voters.some(answers) ? 'local' : 'unknown';
     assert.equal(input.state.membership.kind, kind, name);
   }
 });
 
 test('a voter has the voting status of its state, and a learner never has a vote', () => {
-  for (const { voters, learner, isLed, input, name } of all) {
+  for (const { voters, learner, hasLeader, input, name } of all) {
     const expected = voters.map((state) => states[state].slice(1));
     // A local list may lack the learner's promotion.
-    if (learner) expected.push([isLed ? 'no' : 'unknown', states[learner][2]]);
+    if (learner) expected.push([hasLeader ? 'no' : 'unknown', states[learner][2]]);
     const found = input.state.members.map(({ votes, hasData }) => [votes, hasData]);
     assert.deepEqual(found, expected, name);
   }
@@ -100,7 +100,7 @@ test('a voter has the voting status of its state, and a learner never has a vote
 
 test('the gate lets a voter go only if the members that are known to vote are a quorum', () => {
   const passed = new Set<string>();
-  for (const { voters, isLed, input, name } of all) {
+  for (const { voters, hasLeader, input, name } of all) {
     for (const [at, member] of input.state.members.slice(0, voters.length).entries()) {
       const { length } = voters.filter(
         (state, other) => other !== at && states[state][1] === 'yes',
@@ -114,7 +114,7 @@ test('the gate lets a voter go only if the members that are known to vote are a 
       for (const kind of ['restart', 'stop', 'retire', 'remove'] as const) {
         if (gate(input, { kind, member }) !== undefined) continue;
         passed.add(kind);
-        assert.ok(isLed && length >= needed[kind], `${kind} ${member.name} in ${name}`);
+        assert.ok(hasLeader && length >= needed[kind], `${kind} ${member.name} in ${name}`);
       }
     }
   }
@@ -133,12 +133,12 @@ test('only a voter that is known not to vote restarts without the checks', () =>
 
 test('a quorum is lost only if most voters are known to be gone, and all others have answered', () => {
   let verdicts = 0;
-  for (const { voters, learner, isLed, input, name } of all) {
+  for (const { voters, learner, hasLeader, input, name } of all) {
     const withData = [...voters, ...(learner ? [learner] : [])].filter(
       (state) => states[state][2] !== 'no',
     );
     const isGone = voters.filter((state) => state !== 'lost').length < quorumOf(voters.length);
-    const isKnown = !isLed && isGone && voters.some(answers) && withData.some(answers);
+    const isKnown = !hasLeader && isGone && voters.some(answers) && withData.some(answers);
     const quiet = withData.filter((state) => !answers(state));
     const verdict = lostQuorumOf(input.state, input.cluster);
     assert.equal(verdict !== undefined, isKnown && quiet.length === 0, name);

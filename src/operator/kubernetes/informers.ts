@@ -192,10 +192,10 @@ export class Informer<T extends KubernetesObject> {
     const since = this.cache.moment;
     const { items, resourceVersion } = await this.#listWithinBudget(source, signal);
     this.cache.replaceAll(items, resourceVersion, since, source.namespace);
-    const isNews = !source.isSynced;
+    const hasChanged = !source.isSynced;
     source.isSynced = true;
     source.isRefused = false;
-    if (isNews) this.#onSynced();
+    if (hasChanged) this.#onSynced();
     const nowMs = this.#clock.monotonicMs();
     const pauseMs = Math.max(READMIT.pauseMsMin, READMIT.timesListDuration * (nowMs - startedMs));
     return {
@@ -278,10 +278,10 @@ export class Informer<T extends KubernetesObject> {
       return;
     }
     if (!source.isRefused) this.#log.warn('the API server refuses to list this resource', facts);
-    const isNews = !source.isRefused || source.isSynced;
+    const hasChanged = !source.isRefused || source.isSynced;
     source.isRefused = true;
     source.isSynced = false;
-    if (isNews) this.#onSynced();
+    if (hasChanged) this.#onSynced();
   }
 
   /** A forbidden source is dispensable if it is optional or one of several namespaces. */

@@ -59,12 +59,12 @@ export class ObjectCache<T extends KubernetesObject> {
 
   /** Forgets a namespace's objects without reporting them as deleted. */
   evict(namespace: string): void {
-    const isNews = !this.#evicted.has(namespace);
+    const isNewEviction = !this.#evicted.has(namespace);
     this.#events += 1;
     this.#evicted.set(namespace, this.#events);
     this.#budget.release(this, namespace);
     for (const key of this.#groups.get(namespace) ?? []) this.#index(key, undefined);
-    if (isNews) this.#onEviction(namespace);
+    if (isNewEviction) this.#onEviction(namespace);
   }
 
   /** Read this before requesting a list, and pass it to `replaceAll` with the response. */

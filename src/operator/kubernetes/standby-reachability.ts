@@ -17,7 +17,7 @@ const silenceMsMax = 5_000;
  */
 export function standbyReachesMore(all: readonly Views[], nowMs: number): boolean {
   const available = ({ cluster }: Views) => conditionIn(cluster.status, 'Available');
-  const isGained = (one: Views) =>
+  const isReachableOnlyHere = (one: Views) =>
     hasUnreachableMembers(one.cluster) &&
     nowMs - Date.parse(available(one)?.lastTransitionTime ?? '') >= unseenMsMin &&
     one.streams.some(
@@ -30,7 +30,7 @@ export function standbyReachesMore(all: readonly Views[], nowMs: number): boolea
   const namespaces = [
     ...Map.groupBy(serving, ({ cluster }) => cluster.metadata.namespace).values(),
   ];
-  return most(namespaces, (clusters) => most(clusters, isGained));
+  return most(namespaces, (clusters) => most(clusters, isReachableOnlyHere));
 }
 
 export function hasUnreachableMembers({ status }: EtcdCluster): boolean {

@@ -54,8 +54,10 @@ export function clusterManifest(text: string, name?: string): ClusterManifest {
     throw new Error(`there is no ${clusterKind} ${name ?? ''} in it, but ${names.join(', ')}`);
   }
   if (wanted.length > 1) {
-    const isTold = new Set(names).size === names.length;
-    const choice = isTold ? `choose one, as with --name ${names[0]}` : 'give each its own file';
+    const hasUniqueNames = new Set(names).size === names.length;
+    const choice = hasUniqueNames
+      ? `choose one, as with --name ${names[0]}`
+      : 'give each its own file';
     const found = `there are ${wanted.length} ${clusterKind}s in it (${names.join(', ')})`;
     throw new Error(`${found}: ${choice}`);
   }

@@ -105,10 +105,10 @@ export class Supervisor {
     const before = this.#plan;
     this.#plan = plan;
     await this.#starting;
-    const isToGoOnAlone = plan.recovery !== undefined && plan.recovery !== this.#running.recovery;
+    const isNewRecovery = plan.recovery !== undefined && plan.recovery !== this.#running.recovery;
     const isOtherStep = this.#isFirst && String(before.first) !== String(plan.first);
     const isSame =
-      this.#running.templateHash === plan.templateHash && !isToGoOnAlone && !isOtherStep;
+      this.#running.templateHash === plan.templateHash && !isNewRecovery && !isOtherStep;
     if (isSame) return;
     this.#firstSinceMs = undefined;
     await this.#terminate();
@@ -196,17 +196,17 @@ export class Supervisor {
     this.#options.onChange();
   }
 
-  /** `hasSaidWhy` is false after a signal, when the last output does not explain the exit. */
+  /** `hasExitMessage` is false after a signal, when the last output does not explain the exit. */
   #exited(
     child: ChildProcess,
     ended: { readonly reason: string; readonly exitCode: number },
-    hasSaidWhy: boolean,
+    hasExitMessage: boolean,
   ): void {
     if (this.#child !== child) return;
     this.#child = undefined;
     this.#isReady = false;
     this.#ended = ended;
-    this.#lastOutput = hasSaidWhy ? lastOutput(this.#plan.logFile, this.#logStart) : '';
+    this.#lastOutput = hasExitMessage ? lastOutput(this.#plan.logFile, this.#logStart) : '';
     // Notify first, because a failover may be waiting for this.
     this.#options.onChange();
     removeProcessRecord(this.#plan.recordFile);

@@ -113,7 +113,7 @@ export class UserTokens {
     try {
       return await member(user);
     } catch (refusal) {
-      if (!isLearners(refusal)) throw refusal;
+      if (!isLearnerRefusal(refusal)) throw refusal;
       for (const other of this.#members) {
         if (other === member) continue;
         try {
@@ -136,7 +136,7 @@ export function isWrongPassword(error: unknown): boolean {
   return mentions(error, 'AuthFailed', 'NoPasswordUser');
 }
 
-function isLearners(error: unknown): boolean {
+function isLearnerRefusal(error: unknown): boolean {
   return mentions(error, 'NotSupportedForLearner');
 }
 

@@ -218,7 +218,7 @@ function stayingMembers(cluster: EtcdCluster, { predecessor }: MemberPlan): V1La
   return { matchLabels, matchExpressions: [members, others] };
 }
 
-/** Unless told otherwise members avoid sharing a zone and a node, but run where they can. */
+/** By default members avoid sharing a zone and a node, but run where they can. */
 function topologySpread(cluster: EtcdCluster, plan: MemberPlan): V1TopologySpreadConstraint[] {
   const { topologySpreadConstraints } = plan.podTemplate.spec;
   if (topologySpreadConstraints !== undefined) {

@@ -103,7 +103,7 @@ export function steadyStatePatch({ metadata, spec }: V1StatefulSet): readonly ob
   const flag = (containers[at]?.args ?? []).indexOf('--initial-cluster-state=new');
   const flagPath = `/spec/template/spec/containers/${at}/args/${flag}`;
   const keyPath = `annotations/${key.replace('/', '~1')}`;
-  const isTold = spec?.template.metadata?.annotations?.[key] === 'new';
+  const isTemplateMarkedNew = spec?.template.metadata?.annotations?.[key] === 'new';
   return [
     ...hold,
     ...(flag < 0
@@ -113,7 +113,7 @@ export function steadyStatePatch({ metadata, spec }: V1StatefulSet): readonly ob
           { op: 'replace', path: flagPath, value: '--initial-cluster-state=existing' },
         ]),
     ...withoutRestore(spec?.template.spec, readTemplate(metadata)?.podTemplate.spec),
-    ...(isTold
+    ...(isTemplateMarkedNew
       ? [{ op: 'replace', path: `/spec/template/metadata/${keyPath}`, value: 'existing' }]
       : []),
     { op: 'replace', path: `/metadata/${keyPath}`, value: 'existing' },

@@ -25,7 +25,7 @@ export type Members = Pick<
   | 'targets'
   | 'views'
   | 'streams'
-  | 'isCalm'
+  | 'isStable'
   | 'pingAll'
   | 'whenCaughtUp'
   | 'setTargets'
@@ -100,9 +100,9 @@ export class MemberConnections {
     this.#streams.whenCaughtUp(work);
   }
 
-  /** Whether the members are well, and will all report when that changes. */
-  get isCalm(): boolean {
-    return this.#streams.isCalm && !this.#targets.some(({ isForeign }) => isForeign);
+  /** Whether the members are healthy, and will all report when that changes. */
+  get isStable(): boolean {
+    return this.#streams.isStable && !this.#targets.some(({ isForeign }) => isForeign);
   }
 
   pingAll(): void {

@@ -198,9 +198,9 @@ export class Runner {
       const isSettled = waitMs === stableWaitMs && startedMs - this.#passedMs >= freshMs;
       // The first one may precede the first list of backups, whose end wakes no cluster.
       const isEarly = this.#passedMs === -Infinity && found.backups === undefined;
-      const isCalm =
-        rests && isSettled && !isEarly && this.connections.isCalm && !this.#users.isBehind(this);
-      if (!isCalm || !mayIdle(input, result, (later) => reconcile(later, parts))) return waitMs;
+      const isStable =
+        rests && isSettled && !isEarly && this.connections.isStable && !this.#users.isBehind(this);
+      if (!isStable || !mayIdle(input, result, (later) => reconcile(later, parts))) return waitMs;
       return restMaxMs - plainRandom.below(restMaxMs - restMinMs);
     } finally {
       this.#storeWork.releaseUnused();
@@ -218,7 +218,7 @@ export class Runner {
   async standBy(stored: EtcdCluster): Promise<number | undefined> {
     const cluster = await this.#prepare(stored);
     // Credentials matter only for a new stream, and the end of the old one causes a call.
-    if (this.#snapshot && this.#follow() && this.connections.isCalm) return undefined;
+    if (this.#snapshot && this.#follow() && this.connections.isStable) return undefined;
     const declared = this.#options.platform.declared();
     if (cluster.spec.auth !== undefined) await this.access.readSecrets(cluster, declared);
     await this.#connect(declared);

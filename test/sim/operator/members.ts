@@ -77,7 +77,7 @@ export class WorldMembers implements Members {
     work();
   }
 
-  get isCalm(): boolean {
+  get isStable(): boolean {
     const led = this.streams().filter(
       ({ state, last }) => state.kind === 'connected' && last?.leader,
     );

@@ -101,9 +101,9 @@ test('at its deadline a wait stalls the cluster with the cause and a command, an
     stall(later) ?? '',
     /^DeadlineExceeded: Scale is overdue: learner main-3: waiting: Unschedulable.*add a node.*set spec.size to 3: kubectl patch etcdcluster -n db main --type=merge -p '{"spec":{"size":3}}'$/,
   );
-  const isTold = ({ actions }: ReconcileResult) =>
+  const isReported = ({ actions }: ReconcileResult) =>
     actions.some((one) => 'reason' in one && one.reason === 'DeadlineExceeded');
-  assert.deepEqual([late, later].map(isTold), [true, false]);
+  assert.deepEqual([late, later].map(isReported), [true, false]);
 });
 
 test('a crash loop restarts neither clock, and a member without memory is never replaced', () => {

@@ -171,10 +171,10 @@ function lastingCauseOf({ cluster, nowMs }: PlanInput, member: MemberState): Liv
   const { container } = instance;
   if (container.state === 'waiting' && container.reason === 'InvalidImageName') return 'Image';
   // The verdict stands while the process tries again.
-  const wasTold =
+  const wasReported =
     conditionIn(cluster.status, 'Stalled')?.reason === cannotRunReason &&
     cluster.status?.remedies?.some((remedy) => remedy.member === member.name);
-  if (!wasTold && !isCrashLooping(instance, nowMs)) return undefined;
+  if (!wasReported && !isCrashLooping(instance, nowMs)) return undefined;
   if (isOutOfMemory(instance)) return 'Memory';
   return isDiskFull(instance) && !(volume && isGrowing(volume)) ? 'Volume' : undefined;
 }

@@ -31,8 +31,8 @@ export function replaceMember(
   const { length } = ownMembers(state).filter(({ isLearner }) => !isLearner);
   if (length > cluster.spec.size) {
     const { phase, outcome } = retire(input, member, why);
-    const isInNoHurry = outcome.then === 'act' && member.health.isHealthy;
-    const wait = isInNoHurry ? awaitEndpointSync(input, member) : undefined;
+    const canWait = outcome.then === 'act' && member.health.isHealthy;
+    const wait = canWait ? awaitEndpointSync(input, member) : undefined;
     return { ...request, phase, outcome: wait ?? outcome };
   }
   if (length < cluster.spec.size)

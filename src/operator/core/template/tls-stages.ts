@@ -46,8 +46,8 @@ export function tlsStateOf(
     next === 'plain' && hasOwnUrl(input, urls ?? [], 'tls') && hasCertificates(input, 'peer');
   const peer = opensPeerPort || keepsCertificates ? 'both' : next;
   // The client surface waits at `both` for the peer URLs, so one rollout finishes both surfaces.
-  const isClientThrough = (): boolean => peer !== 'both' && runsItsTemplate(input);
-  const client = stageOf(input, 'client', urls && isClientThrough, hasFormed);
+  const canFinishClient = (): boolean => peer !== 'both' && runsItsTemplate(input);
+  const client = stageOf(input, 'client', urls && canFinishClient, hasFormed);
   const clientCertAuth = spec.tls?.client?.clientCertAuth === true;
   const isKnownSecured = urls !== undefined && urls.length > 0 && urls.every(hasScheme('tls'));
   const behindClosedPort =
@@ -107,7 +107,7 @@ type Goal = 'plain' | 'tls';
 function stageOf(
   input: StepInput,
   surface: TlsSurface,
-  isThrough: ((wanted: Goal) => boolean) | undefined,
+  canFinish: ((wanted: Goal) => boolean) | undefined,
   hasFormed: boolean,
 ): TlsStage {
   const goal = wantedStage(input.cluster, surface);
@@ -121,10 +121,10 @@ function stageOf(
   if (stages.size === 1 && first === goal) return goal;
   if (first === 'plain' && stages.size === 1 && !hasCertificates(input, surface)) return 'plain';
   if (!hasFormed) return stages.size === 1 ? first : 'both';
-  if (goal === 'both') return stages.size === 1 && isThrough === undefined ? first : goal;
+  if (goal === 'both') return stages.size === 1 && canFinish === undefined ? first : goal;
   if (stages.size > 1) return stages.has(goal === 'tls' ? 'plain' : 'tls') ? 'both' : goal;
-  if (isThrough === undefined) return first;
-  return first === 'both' && isThrough(goal) ? goal : 'both';
+  if (canFinish === undefined) return first;
+  return first === 'both' && canFinish(goal) ? goal : 'both';
 }
 
 /**

@@ -91,11 +91,13 @@ export function backupReady(
     .filter(({ status }) => status?.phase === 'Failed')
     .toSorted((a, b) => endMs(a) - endMs(b))
     .at(-1);
-  const isNews =
+  const hasFailedSinceSuccess =
     failed !== undefined && (last === undefined || endMs(failed) > Date.parse(last.time));
-  const fault = isNews ? failed : broken;
+  const fault = hasFailedSinceSuccess ? failed : broken;
   if (fault !== undefined) {
-    const why = isNews ? failed.status?.conditions[0] : broken?.status?.conditions.find(isFault);
+    const why = hasFailedSinceSuccess
+      ? failed.status?.conditions[0]
+      : broken?.status?.conditions.find(isFault);
     const cause = `${fault.kind} ${fault.metadata.name}: ${why?.message ?? ''}`;
     const message = `${cause}; ${good ?? 'there is no good backup'}`;
     return { type, status: 'False', reason: why?.reason ?? 'Failed', message };

@@ -114,7 +114,7 @@ function progressOf(ready: ReadyCondition, streaming: ReadyCondition | undefined
 const waitingReasons = ['Suspended', 'ClusterMissing', 'ClusterNotFormed', 'BackupPending'];
 
 /**
- * A start is no good news: a stream that has failed stays failed until it keeps up, and so does one
+ * A start proves nothing: a stream that has failed stays failed until it keeps up, and so does one
  * that starts for longer than a snapshot may take. The status remembers this for the next operator.
  */
 function lasting(

@@ -27,15 +27,19 @@ function fenceReport(input: PlanInput, soFar: EtcdClusterStatus): Report {
     .join('; ');
   const isDown = members.some((one) => one.reason === reason && one.phase !== 'Removing');
   const message = [...granted.map((name) => `${name} is fenced`), ...refusals].join('; ');
-  const isNews =
+  const isNewRefusal =
     refusals.length > 0 && conditionIn(input.cluster.status, 'Fenced')?.message !== message;
-  const isWell = soFar.phase === 'Healthy' || soFar.phase === 'Progressing';
+  const isOperational = soFar.phase === 'Healthy' || soFar.phase === 'Progressing';
   const verdict =
     refusals.length > 0
       ? ({ status: 'False', reason: 'FenceRefused' } as const)
       : ({ status: 'True', reason: 'Fenced' } as const);
   return {
-    status: { members, fencedMembers: granted, phase: isDown && isWell ? 'Degraded' : soFar.phase },
+    status: {
+      members,
+      fencedMembers: granted,
+      phase: isDown && isOperational ? 'Degraded' : soFar.phase,
+    },
     conditions: [
       { type: 'Fenced', ...verdict, message },
       ...(isDown ? withMessage(soFar, 'MembersUnhealthy', ill) : []),
@@ -45,7 +49,7 @@ function fenceReport(input: PlanInput, soFar: EtcdClusterStatus): Report {
         : []),
     ],
     remedies: granted.map((name) => unfenceRemedy(input, name)),
-    events: isNews ? [event('Warning', 'FenceRefused', refusals.join('; '))] : [],
+    events: isNewRefusal ? [event('Warning', 'FenceRefused', refusals.join('; '))] : [],
   };
 }
 

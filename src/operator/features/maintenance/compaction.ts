@@ -23,12 +23,12 @@ const warning =
 
 /** Clients may compact too, so only the members can tell that nothing does. */
 export function uncompactedWarning({ cluster, state, nowMs }: PlanInput): string | undefined {
-  const isNeglected = state.members.some(({ report }) => {
+  const isUncompacted = state.members.some(({ report }) => {
     if (report === undefined || !isFilling(report)) return false;
     // An operator that has just started has not asked yet.
     if (report.compaction === undefined) return cluster.status?.warnings.includes(warning) === true;
     const { revision, sinceMs } = report.compaction;
     return revision <= 0 || (revision < report.revision && nowMs - sinceMs > compactionAgeMsMax);
   });
-  return isNeglected && !hasAutoCompaction(cluster) ? warning : undefined;
+  return isUncompacted && !hasAutoCompaction(cluster) ? warning : undefined;
 }

@@ -125,8 +125,8 @@ function awaitEnd({ cluster, state }: PlanInput, name: string): readonly Operati
     limitMs,
   } as const;
   const message = `${name} is being defragmented`;
-  const isWell = healthyCount(voters(state)) >= cluster.spec.size && !isOutOfSpace(state);
-  return isWell
+  const isClusterHealthy = healthyCount(voters(state)) >= cluster.spec.size && !isOutOfSpace(state);
+  return isClusterHealthy
     ? [{ ...request, outcome: waitFor('Defragmenting', message, reconcileLimits.stableWaitMs) }]
     : [{ ...request, rank: 'Last', outcome: blockedBy('Defragmenting', message) }];
 }

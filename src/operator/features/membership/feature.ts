@@ -23,7 +23,8 @@ export const membership: Feature = {
       spec.size % 2 === 0 && !isMoving(status?.takeover?.phase)
         ? [`size ${spec.size} is even: it survives no more failures than ${spec.size - 1}`]
         : [];
-    const isNews = status?.observedGeneration !== metadata.generation && !metadata.isBeingDeleted;
+    const isNewGeneration =
+      status?.observedGeneration !== metadata.generation && !metadata.isBeingDeleted;
     return {
       status: {
         currentReplicas: present.length,
@@ -46,7 +47,7 @@ export const membership: Feature = {
           .map(({ name }) => `member ${name} was not added by the operator and is left alone`),
       ],
       events: [
-        ...(isNews ? even : []).map((text) => event('Warning', 'EvenSize', text)),
+        ...(isNewGeneration ? even : []).map((text) => event('Warning', 'EvenSize', text)),
         ...memberNotices(input),
       ],
     };

@@ -36,10 +36,10 @@ export function alertRules(cluster: EtcdCluster, spec: MonitoringSpec) {
     ...deadlineAlerts(series),
     ...operatorAlerts(series),
   };
-  const isAsleep = conditionIn(cluster.status, 'Hibernated')?.status === 'True';
+  const isHibernated = conditionIn(cluster.status, 'Hibernated')?.status === 'True';
   const rules = alertNames
     .filter((alert) => !spec.disabledAlerts?.includes(alert))
-    .filter((alert) => !isAsleep || whileHibernated.includes(alert))
+    .filter((alert) => !isHibernated || whileHibernated.includes(alert))
     .map((alert) => ({
       alert,
       expr: all[alert].expr,
@@ -69,10 +69,10 @@ function quorumAlerts(
     `max(${operator(clusterMetricNames.condition, 'type="Available"', matcher)})`;
   const unseen = `${available('status="True"')} unless max(${member('up')} == 1)`;
   // Any other reason says that no members should serve: they hibernate, or do not exist yet.
-  const isMeant = available('status="False",reason!~"QuorumLost|Electing|Alarm.+"');
+  const isDownAsPlanned = available('status="False",reason!~"QuorumLost|Electing|Alarm.+"');
   return {
     EtcdQuorumLost: {
-      expr: `absent(${healthyVoters}) unless ${isMeant} unless (${unseen})`,
+      expr: `absent(${healthyVoters}) unless ${isDownAsPlanned} unless (${unseen})`,
       for: '2m',
       severity: 'critical',
       says: 'has no quorum and takes no writes',

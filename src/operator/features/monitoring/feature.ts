@@ -39,7 +39,7 @@ export const monitoring: Feature = {
     }
     const before = conditionIn(cluster.status, type);
     const verdict = result === undefined ? (before ?? pending) : verdictOf(result);
-    const isNews = result !== undefined && verdict.reason !== before?.reason;
+    const isNewReason = result !== undefined && verdict.reason !== before?.reason;
     const notice =
       verdict.status === 'True'
         ? event('Normal', 'MonitoringApplied', verdict.message)
@@ -48,7 +48,7 @@ export const monitoring: Feature = {
     return {
       status: { monitoring: { objects, ...deadlinesOf(input, soFar) } },
       conditions: [verdict],
-      events: isNews ? [notice] : [],
+      events: isNewReason ? [notice] : [],
     };
   },
 };

@@ -41,8 +41,9 @@ export function strandedOutcome(
   if (hasQuorum(state) && member.listed === undefined) {
     // The scheduler's anti-affinity counts a terminating pod, and this one never ends.
     const text = 'it is removed, but its pod keeps new members out of that zone';
-    const isInTheWay = member.instance?.nodeName && risksOf(input).some((one) => one.isAvoidable);
-    return isInTheWay ? { text, remedy: trouble.remedy } : undefined;
+    const isBlockingZone =
+      member.instance?.nodeName && risksOf(input).some((one) => one.isAvoidable);
+    return isBlockingZone ? { text, remedy: trouble.remedy } : undefined;
   }
   if (hasQuorum(state) && member.loss !== undefined) return undefined;
   if (!mayRemove(input, member)) {

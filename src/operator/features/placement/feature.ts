@@ -113,16 +113,16 @@ export const transferLeaderOnCordon = chore(
   { needs: ['quorum', 'login'], goesFirst: true },
   (input) => {
     const { cluster, observed, state } = input;
-    const isGoing = ({ instance }: MemberState): boolean => {
+    const isOnCordonedNode = ({ instance }: MemberState): boolean => {
       const node = observed.nodes?.get(instance?.nodeName ?? '');
       return node !== undefined && isCordonedOrTainted(input, node);
     };
     const { leader } = state;
-    if (leader === undefined || !isGoing(leader)) return proceed;
+    if (leader === undefined || !isOnCordonedNode(leader)) return proceed;
     // A member that is about to be disturbed would only hand the leadership back.
     const named = operationsIn(cluster.status).map(({ member }) => member);
     const members = state.members.filter(
-      (one) => one.isUpdated && !named.includes(one.name) && !isGoing(one),
+      (one) => one.isUpdated && !named.includes(one.name) && !isOnCordonedNode(one),
     );
     const handOver = planLeaderTransfer({ ...state, members }, leader, 'LeavingNode');
     return handOver.then === 'act' ? handOver : proceed;

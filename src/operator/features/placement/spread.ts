@@ -59,7 +59,7 @@ const calmMs = 60_000;
 /** The scheduler may not take the hint, so the pause after a move grows fourfold, up to a day. */
 const pauseMs = { first: 60_000, longest: 86_400_000 };
 
-/** Any other cause would keep a lost member's successor down too, so a person is told. */
+/** Any other cause would keep a lost member's successor down too, so it is reported. */
 export function lacksRoom({ liveness }: MemberState): boolean {
   return ['Scheduling', 'Node', 'Volume', 'Admission'].includes(liveness.cause ?? '');
 }

@@ -38,12 +38,12 @@ export const recovery: Feature = {
     if (quorumLoss !== undefined && advice !== undefined) {
       const { phase: reason, confirmation } = quorumLoss;
       conditions.push({ type: 'QuorumLost', status: 'True', ...advice, reason });
-      const isNews = before?.quorumLoss?.confirmation !== confirmation;
-      if (isNews) events.push(event('Warning', 'QuorumLost', advice.message));
+      const isNew = before?.quorumLoss?.confirmation !== confirmation;
+      if (isNew) events.push(event('Warning', 'QuorumLost', advice.message));
     } else if (allLost !== undefined) {
       conditions.push({ type: 'QuorumLost', status: 'True', ...allLost });
-      const isNews = conditionIn(input.cluster.status, 'QuorumLost')?.reason !== needsRestore;
-      if (isNews) events.push(event('Warning', 'QuorumLost', allLost.message));
+      const isNew = conditionIn(input.cluster.status, 'QuorumLost')?.reason !== needsRestore;
+      if (isNew) events.push(event('Warning', 'QuorumLost', allLost.message));
     }
     if (dataLoss !== undefined) {
       const { message, remedies } = costOf(input, dataLoss);
@@ -51,8 +51,8 @@ export const recovery: Feature = {
         ? ({ status: 'False', reason: 'Accepted' } as const)
         : ({ status: 'True', reason: 'QuorumRecovered' } as const);
       conditions.push({ type: 'DataLossPossible', ...verdict, message, remedies });
-      const isNews = before?.dataLoss?.recoveredAt !== dataLoss.recoveredAt;
-      if (isNews) events.push(event('Warning', 'QuorumRecovered', message));
+      const isNew = before?.dataLoss?.recoveredAt !== dataLoss.recoveredAt;
+      if (isNew) events.push(event('Warning', 'QuorumRecovered', message));
     }
     return { status: { recovery: status }, conditions, events };
   },

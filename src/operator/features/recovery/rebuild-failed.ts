@@ -43,8 +43,8 @@ function lastingCrashOf(
   member: MemberState,
 ): string | undefined {
   const { instance, workload, isLearner, isUpdated, liveness, report, old } = member;
-  const isCurable = liveness.cause === 'Crash' || liveness.cause === 'Volume';
-  if (!isCurable || !instance || report || isLearner || !(old ?? isUpdated)) return undefined;
+  const isRepairable = liveness.cause === 'Crash' || liveness.cause === 'Volume';
+  if (!isRepairable || !instance || report || isLearner || !(old ?? isUpdated)) return undefined;
   // An old pod that crashes on fresh data would be retired and brought back without end.
   if (old && cluster.status?.takeover?.phase === 'GivingBack') return undefined;
   // A pod that is about to be restarted, as for a larger volume, says nothing about the next one.

@@ -73,7 +73,8 @@ function restoreWarnings({ cluster, observed }: PlanInput): readonly string[] {
 /** Warns once about a failed trial restore, unless the pass's outcome already reports it. */
 function restoreNotices(plan: PlanInput, outcome: StepOutcome): readonly Action[] {
   const message = trialOf(plan)?.state === 'failed' ? restoreObstacle(plan) : undefined;
-  const isTold = outcome.then === 'fail' && outcome.message === message;
-  if (message === undefined || isTold || plan.cluster.status?.warnings.includes(message)) return [];
+  const isReported = outcome.then === 'fail' && outcome.message === message;
+  if (message === undefined || isReported || plan.cluster.status?.warnings.includes(message))
+    return [];
   return [event('Warning', 'RestoreNotStarted', message)];
 }

@@ -41,8 +41,8 @@ export const tryRestore = chore({ needs: [], goesFirst: true }, (input) => {
   if (trial.isBeingDeleted || trial.uid === '') return proceed;
   const end = { kind: 'end-trial', uid: trial.uid } as const;
   // The trial would keep that member's next pod off its node, so it starts over beside another.
-  const isInTheWay = trial.nodeName !== undefined && !nodes.includes(trial.nodeName);
-  if (isOpen || isInTheWay || trialOf(input) === undefined) return act('Restoring', [end]);
+  const isBlockingNode = trial.nodeName !== undefined && !nodes.includes(trial.nodeName);
+  if (isOpen || isBlockingNode || trialOf(input) === undefined) return act('Restoring', [end]);
   // The members' own requests are known to satisfy the namespace's LimitRange.
   return act('Restoring', trial.mayLackRequests === true ? [end, ...begin(true)] : []);
 });

@@ -10,8 +10,8 @@ export const rollout: Feature = {
     const { spec, status } = cluster;
     const good = ownMembers(state).filter(({ isUpdated, health }) => isUpdated && health.isHealthy);
     const { template, templateHash: hash } = state;
-    const isAllGood = good.length === ownMembers(state).length && good.length >= spec.size;
-    const lastGoodTemplate = isAllGood
+    const isRolledOut = good.length === ownMembers(state).length && good.length >= spec.size;
+    const lastGoodTemplate = isRolledOut
       ? { hash, image: template.image, template: JSON.stringify(template), ...formatOf(input) }
       : status?.lastGoodTemplate;
     const currentVersion = lowestVersion(state) ?? status?.currentVersion ?? '';

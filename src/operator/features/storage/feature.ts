@@ -38,9 +38,12 @@ export function storageHealthy(input: PlanInput): BareCondition {
     const message = 'no member has reported on its storage';
     return { type, status: 'Unknown', reason: 'NotReported', message };
   }
-  const isMeant = ({ name }: StorageWarning): boolean => name === 'memory' && isInMemory(cluster);
+  const isExpected = ({ name }: StorageWarning): boolean =>
+    name === 'memory' && isInMemory(cluster);
   const found = reports.flatMap(({ memberName, warnings }) =>
-    warnings.filter((warning) => !isMeant(warning)).map((warning) => ({ memberName, ...warning })),
+    warnings
+      .filter((warning) => !isExpected(warning))
+      .map((warning) => ({ memberName, ...warning })),
   );
   if (found.length === 0) {
     const message = 'no member reports a storage problem';

@@ -389,8 +389,8 @@ function leave(progress: Progress): Move {
   );
   if (next === undefined) return awaiting(progress, 'Stopping', 'the new members are stopping');
   // A voter that is down keeps an old one from joining again. One missed answer does not show that.
-  const isInTheWay = next.isLearner || isDown(progress, next);
-  const hindrance = isInTheWay ? undefined : oldMemberBlockerOf(progress);
+  const isBlockingJoin = next.isLearner || isDown(progress, next);
+  const hindrance = isBlockingJoin ? undefined : oldMemberBlockerOf(progress);
   const transfer = handOver(progress, next);
   return (
     hindered(progress, hindrance) ??

@@ -34,10 +34,10 @@ export function oldMembersOf(
         one.report.raftIndex >= source.raftIndex,
     );
     const id = newestList(reportsIn(observed))?.find((one) => one.peerUrls.includes(peerUrl))?.id;
-    const isNoted = !hasLog && !hasRejoined(cluster, name, id);
+    const mayLackData = !hasLog && !hasRejoined(cluster, name, id);
     const [loss] = [
       hasRetainedLabel(claim) && `its volume has the label ${labelKeys.retained}`,
-      isNoted && isLost(claim, claimUid, found?.isReady) && 'its volume is lost',
+      mayLackData && isLost(claim, claimUid, found?.isReady) && 'its volume is lost',
       isRetired && isRecovering(cluster) && 'it is stopped for the recovery',
       !set && !found && 'its pod and its StatefulSet are deleted',
     ].filter((one) => one !== false);

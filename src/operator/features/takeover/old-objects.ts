@@ -191,13 +191,13 @@ function service({ cluster, phase, source, seen }: Progress, old: OldService): C
     const metadata = { labels: nulls(labels), annotations };
     return isMarked ? [patching(`releasing Service ${name}`, live, { metadata, spec })] : [];
   }
-  const isLike = (other: unknown) => contentHash(live.spec?.selector) === contentHash(other);
-  if (isMarked && isLike(selector)) return [];
+  const hasSelector = (other: unknown) => contentHash(live.spec?.selector) === contentHash(other);
+  if (isMarked && hasSelector(selector)) return [];
   const by =
-    isLike(old.spec.selector) || isLike(clusterSelector(cluster))
+    hasSelector(old.spec.selector) || hasSelector(clusterSelector(cluster))
       ? ''
       : `, after ${fieldManagerOf(live, 'selector')} changed it`;
-  const what = isLike(selector)
+  const what = hasSelector(selector)
     ? `marking Service ${name} to be kept`
     : `pointing Service ${name} at the ${ours.includes(phase) ? 'new' : 'old'} members${by}`;
   return [patching(what, live, { metadata: { labels, annotations: keepMarks }, spec })];
@@ -227,10 +227,10 @@ function aliases({ cluster, phase, reason, source, seen, old, kept }: Progress):
   if (contentHash(seen.aliases?.endpoints ?? []) === contentHash(endpoints)) return [];
   const what = servingNames(names);
   const failure = reason === 'GivingBack' ? seen.failures?.get(what) : undefined;
-  const isInTheWay = seen.aliases?.endpoints?.some(
+  const hasStaleEndpoint = seen.aliases?.endpoints?.some(
     ({ hostname = '' }) => !names.includes(hostname),
   );
-  if (failure && !isInTheWay) return [];
+  if (failure && !hasStaleEndpoint) return [];
   if (failure && seen.aliases && failure.forMs >= aliasFailingMsMax)
     return [patching(servingNames([]), seen.aliases, { endpoints: [] })];
   if (seen.aliases !== undefined) return [patching(what, seen.aliases, { endpoints })];

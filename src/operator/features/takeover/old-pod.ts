@@ -8,7 +8,7 @@ import { ports } from '../../resources/names.ts';
 import { copiedSettings } from '../../resources/pod-field-table.ts';
 import type { CredentialSearch } from './old-credentials.ts';
 
-/** The API server fills these in, so they are nobody's choice. */
+/** The API server fills these in, so they are not the user's settings. */
 const kubernetesDefaults: Readonly<Record<string, unknown>> = {
   dnsPolicy: 'ClusterFirst',
   restartPolicy: 'Always',

@@ -77,12 +77,12 @@ export function slotsOf(source: Source, { statefulSet, pods, claims }: ObservedT
   const slots = Array.from({ length: count }, (_, ordinal): Slot => {
     const name = oldName(source, ordinal);
     const pod = named(name);
-    const isOthers = pod?.metadata?.ownerReferences?.some(({ uid }) => uid !== source.uid);
+    const hasOtherOwner = pod?.metadata?.ownerReferences?.some(({ uid }) => uid !== source.uid);
     const claimName = `${mount ?? 'data'}-${name}`;
     return {
       ...{ ordinal, name, claimName },
       claim: claims.find(({ metadata }) => metadata?.name === claimName),
-      pod: isGated(pod?.spec) || isOthers ? undefined : pod,
+      pod: isGated(pod?.spec) || hasOtherOwner ? undefined : pod,
       returnPod: named(returnPodName(source, ordinal)),
     };
   });

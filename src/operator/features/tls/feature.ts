@@ -155,8 +155,10 @@ function rotationVerdict(input: PlanInput): BareCondition | undefined {
 
 function restartNotices(input: PlanInput): readonly Action[] {
   const { reason, message = '' } = tlsReady(input) ?? {};
-  const isNews = reason !== conditionIn(input.cluster.status, 'TLSReady')?.reason;
-  return reason === restartClients && isNews ? [event('Warning', restartClients, message)] : [];
+  const isNewReason = reason !== conditionIn(input.cluster.status, 'TLSReady')?.reason;
+  return reason === restartClients && isNewReason
+    ? [event('Warning', restartClients, message)]
+    : [];
 }
 
 function plaintextWarning({ cluster }: PlanInput): string | undefined {

@@ -305,14 +305,14 @@ function signedHere(
     notBeforeMs: Math.max(nowMs - backdatedMs, own?.validFromDate.getTime() ?? 0),
     notAfterMs: Math.min(nowMs + spec.durationMs, expiresMs),
   });
-  const isTop = own !== undefined && isSelfSigned(own);
-  const chain = isTop ? '' : issuer.certificate;
+  const isRootCa = own !== undefined && isSelfSigned(own);
+  const chain = isRootCa ? '' : issuer.certificate;
   const leaves = mountedSecrets(cluster, surface).map(({ isForMembers }): PairPlan => {
     const hosts = isForMembers ? hostsOf(input, surface, spec) : [];
     return { kind: 'issue', order: order(hosts), issuer, chain };
   });
   const warning = given === undefined ? undefined : expiryWarning(secret, nowMs);
-  return { leaves, caBundle: isTop ? [own] : secret.bundle, warning };
+  return { leaves, caBundle: isRootCa ? [own] : secret.bundle, warning };
 }
 
 /** The name includes the creation time, because clients look CAs up by name. */

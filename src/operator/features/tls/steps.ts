@@ -23,7 +23,7 @@ import { securedSurfaces } from './secret-names.ts';
 /**
  * Switches peer URLs between http and https while all members accept both. It changes one URL at a
  * time, and only while every member is healthy and updated, since any other could be cut off.
- * If all accept only TLS, an http URL reaches nobody, and is corrected at once.
+ * If all accept only TLS, an http URL is unreachable, and is corrected at once.
  */
 export const changePeerUrls = requester(
   { kind: 'Update', cause: 'TLS', phase: 'Waiting', needs: ['quorum', 'login'] },

@@ -79,7 +79,7 @@ export function planSurface(surface: Surface, nowMs: number): SurfacePlan {
 
   const { contents = [], trusted = known } = nextStep(surface, states, known, isDue, nowMs);
   const record = trust.recordWith(caIds(trusted));
-  const isHurrying = isUrgent || (wasUrgent && nowMs < delivery.doneMs);
+  const isStillUrgent = isUrgent || (wasUrgent && nowMs < delivery.doneMs);
   const isSigned = isTrusted(members.chain, caBundle);
   const loading = isSigned ? 'certificates of the new CA' : 'the new CA';
   const urgentStep = `the members load ${isWithdrawing ? loading : 'their final certificates'}`;
@@ -89,8 +89,8 @@ export function planSurface(surface: Surface, nowMs: number): SurfacePlan {
     ),
     record,
     change: rotation,
-    urgentStep: isHurrying ? urgentStep : undefined,
-    delivery: isHurrying ? delivery : undefined,
+    urgentStep: isStillUrgent ? urgentStep : undefined,
+    delivery: isStillUrgent ? delivery : undefined,
   };
 }
 

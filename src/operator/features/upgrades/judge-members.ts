@@ -25,10 +25,10 @@ export function changedMembers(
   const { state, cluster, nowMs } = input;
   const judged = state.members.filter((one) => {
     // A template whose pods are evicted, or deleted by hand, before they come up must still fail.
-    const wasIll = before.some(({ name, isHealthy }) => name === one.name && !isHealthy);
+    const wasUnhealthy = before.some(({ name, isHealthy }) => name === one.name && !isHealthy);
     const { instance } = one;
     const isReplaced =
-      wasIll && instance?.isBeingDeleted === true && !isStuckTerminating(instance, nowMs);
+      wasUnhealthy && instance?.isBeingDeleted === true && !isStuckTerminating(instance, nowMs);
     const seen = isReplaced ? { ...one, instance: undefined } : one;
     return isChanged(input, one) && !hasOtherCause(input, seen);
   });
@@ -46,9 +46,9 @@ export function changedMembers(
   return judged.flatMap(({ name, instance, report, health: { isHealthy } }) => {
     // Without a quorum a voter answers but does not get ready, and a new member exits.
     const isJoining = mayJoin && isLearner(name);
-    const isExcused =
+    const isWaitingForQuorum =
       report !== undefined || (isJoining && !(instance && cannotPullImage(instance)));
-    if (lacksVoters && isExcused) return [];
+    if (lacksVoters && isWaitingForQuorum) return [];
     const last = before.find((one) => one.name === name);
     const restartCount = instance?.restartCount ?? 0;
     const restarts = Math.max(0, restartCount - (last?.restartCount ?? restartCount));

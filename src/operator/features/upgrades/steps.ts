@@ -75,5 +75,5 @@ export const awaitUpdate: Requester = (input) => {
   return [{ ...request, outcome: begins }];
 };
 
-/** A backup that takes longer goes on, but a person is told. */
+/** A backup that takes longer continues, but is reported. */
 const backupMsMax = 3_600_000;

@@ -21,11 +21,12 @@ export const users: Feature = {
   prepare: withPublicReports,
   report: ({ cluster, observed, state: { isLoginRefused }, settings }, _, soFar) => {
     const verdict = authCondition(cluster, observed.access, isLoginRefused, settings.advice);
-    const isWell = ['Healthy', 'Progressing'].includes(soFar.phase);
+    const isOperational = ['Healthy', 'Progressing'].includes(soFar.phase);
     const isDegraded = isLoginRefused && verdict?.status === 'False';
     const isOnlyFault = isDegraded && conditionIn(soFar, 'Degraded')?.status === 'False';
     return {
-      status: isLoginRefused && isWell ? { phase: isDegraded ? 'Degraded' : 'Progressing' } : {},
+      status:
+        isLoginRefused && isOperational ? { phase: isDegraded ? 'Degraded' : 'Progressing' } : {},
       conditions: [
         verdict && { type: 'AuthReady', ...verdict },
         isOnlyFault ? { ...verdict, type: 'Degraded', status: 'True' } : undefined,

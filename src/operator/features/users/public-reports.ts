@@ -30,7 +30,8 @@ export function withPublicReports(input: StepInput): StepInput {
     guarded.find(({ isLeader }) => isLeader)?.memberId ??
     (leaderId || idOf(cluster.status?.leaderID ?? ''));
   // While there is a leader, a login is possible, and a member that grants none is unreachable.
-  const isLed = reports.some((one) => one.leader !== 0n) || guarded.some((one) => one.hasLeader);
+  const isLeaderKnown =
+    reports.some((one) => one.leader !== 0n) || guarded.some((one) => one.hasLeader);
   // Adopted volumes have a cluster whose ID the status lacks until its first quorum.
   const hasRun =
     formedClusterId(cluster) !== '' || observed.volumes.some(({ origin }) => origin !== '');
@@ -49,7 +50,7 @@ export function withPublicReports(input: StepInput): StepInput {
   const views = observed.views.map((view): MemberView => {
     if (view.kind === 'public')
       return viewOf(view.memberName, view.report, { isLoginRefused: true });
-    if (view.kind !== 'unreachable' || !view.leaderless || isLed || !hasRun) return view;
+    if (view.kind !== 'unreachable' || !view.leaderless || isLeaderKnown || !hasRun) return view;
     return viewOf(view.memberName, view.leaderless, { isProbed: true, lacksLogin: true });
   });
   return { ...input, observed: { ...observed, views } };

@@ -57,7 +57,7 @@ export function loginProblemOf(
   if (passwordSecretRef !== undefined || metadata.isBeingDeleted) return undefined;
   const client = spec.tls?.client;
   if (client?.clientCertAuth !== true) {
-    // Whoever has the key of JWTs can sign one for any user.
+    // The JWT signing key can sign a token for any user.
     const mayHaveToken = spec.etcdOptions.some((option) => option.startsWith('--auth-token=jwt'));
     if (!isRequired || mayHaveToken) return undefined;
     const message =

@@ -42,8 +42,9 @@ export async function reconcileSchedule(
   const written = object && readEtcdBackupSchedule(object);
   if (!written || written.metadata.isBeingDeleted) return undefined;
   // Backups of a hibernated cluster could only fail.
-  const isAsleep = clusterOf(`${written.metadata.namespace}/${written.clusterRef}`)?.spec.hibernate;
-  const schedule = isAsleep ? { ...written, isSuspended: true } : written;
+  const isHibernated = clusterOf(`${written.metadata.namespace}/${written.clusterRef}`)?.spec
+    .hibernate;
+  const schedule = isHibernated ? { ...written, isSuspended: true } : written;
   const { cronJob, verdict } = await keepCronJob(deps, schedule);
   if (cronJob !== undefined) await recordJobs(objects, schedule, cronJob);
   const isBegun = await beginAtOnce(objects, schedule);

@@ -114,9 +114,9 @@ export class FailoverStreams {
   }
 
   /** Whether every member has a leader, misses no peer, and will report when that changes. */
-  get isCalm(): boolean {
+  get isStable(): boolean {
     return [...this.#streams.values()].every(
-      (one) => reportsChanges(one) && !one.isPinged && !isTroubled(one.last),
+      (one) => reportsChanges(one) && !one.isPinged && !missesLeaderOrPeer(one.last),
     );
   }
 
@@ -148,17 +148,19 @@ export class FailoverStreams {
 
   #reportOf(stream: Stream, last: ObserveResponse): FailoverReport {
     const nowMs = this.#clock.wallMs();
-    const isHeard = stream.state.kind === 'connected' && !stream.isSilent;
-    const receivedMs = isHeard ? nowMs - this.#overdueMs(stream) : stream.receivedMs;
-    const isLed = leads(last) || !isTroubled(last);
-    const unledMs = isLed ? 0 : last.millisSinceLeader + receivedMs - stream.receivedMs;
+    const isResponsive = stream.state.kind === 'connected' && !stream.isSilent;
+    const receivedMs = isResponsive ? nowMs - this.#overdueMs(stream) : stream.receivedMs;
+    const hasLeaderContact = leads(last) || !missesLeaderOrPeer(last);
+    const leaderSilenceMs = hasLeaderContact
+      ? 0
+      : last.millisSinceLeader + receivedMs - stream.receivedMs;
     return {
       memberId: last.header?.memberId ?? 0n,
       leader: last.leaderId,
       term: last.term,
       lastTerm: last.lastTerm,
       lastIndex: last.lastIndex,
-      millisSinceLeaderHeard: last.heartbeatMillis > 0 ? unledMs : last.millisSinceLeader,
+      millisSinceLeaderHeard: last.heartbeatMillis > 0 ? leaderSilenceMs : last.millisSinceLeader,
       storageWarnings: last.storageWarnings.slice(0, STORAGE_WARNINGS_MAX),
       dataFormat: last.dataFormat,
       ...(last.fullVolumeBytes > 0 && { fullVolumeBytes: last.fullVolumeBytes }),
@@ -231,10 +233,10 @@ export class FailoverStreams {
     stream.last = report;
     stream.failures = 0;
     this.#heard(stream);
-    if (isTroubled(report)) {
+    if (missesLeaderOrPeer(report)) {
       this.pingAll(stream.target.memberName, MISSED_HEARTBEATS * report.heartbeatMillis);
     }
-    if (isTroubled(report) || reportsHeartbeats(stream)) this.#alert(stream);
+    if (missesLeaderOrPeer(report) || reportsHeartbeats(stream)) this.#alert(stream);
     const facts = ['leaderId', 'term', 'stateHash'] as const;
     if (facts.some((fact) => before?.[fact] !== report[fact])) this.#listeners.onChange();
   }
@@ -312,7 +314,7 @@ function leads({ leaderId, header }: ObserveResponse): boolean {
   return leaderId === header?.memberId;
 }
 
-function isTroubled(report: ObserveResponse | undefined): boolean {
+function missesLeaderOrPeer(report: ObserveResponse | undefined): boolean {
   return report === undefined || report.leaderId === 0n || report.missedPeers > 0;
 }
 

@@ -96,7 +96,7 @@ test('a healthy cluster has no timer, and its reports hold', async () => {
   watched.clock.advance(3_600_000);
   watched.judge();
   const { streams, verdicts, changes, pings, clock } = watched;
-  assert.deepEqual([streams.isCalm, [...verdicts], changes, pings], [true, [], 0, 0]);
+  assert.deepEqual([streams.isStable, [...verdicts], changes, pings], [true, [], 0, 0]);
   assert.ok(streams.observed().every(({ last }) => last?.receivedMs === clock.wallMs()));
   watched.say(1, { stateHash: 7 });
   await watched.run(0);
@@ -122,7 +122,7 @@ test('a follower on a dead node is marked, and no pass waits for it', async () =
   await watched.run(500);
   assert.deepEqual([...watched.verdicts], ['mark main-2']);
   const silent = names.filter((name) => watched.streams.isSilent(name));
-  assert.deepEqual([silent, watched.changes, watched.streams.isCalm], [['main-2'], 1, false]);
+  assert.deepEqual([silent, watched.changes, watched.streams.isStable], [['main-2'], 1, false]);
   await watched.run(5_000);
   assert.equal(watched.pings, 2, 'a member that stays dead causes no further calls');
 });

@@ -41,9 +41,9 @@ export class LateWrites {
     const sinceMs = this.#doubtSinceMs;
     if (sinceMs === undefined || !this.#isRevocationDue) return;
     // A deleted cluster may still have to stop the last pod of its takeover.
-    const isStill = haltReasonOf(cluster) !== undefined && !this.#isHoldingBack;
+    const isHalted = haltReasonOf(cluster) !== undefined && !this.#isHoldingBack;
     this.#isHoldingBack = false;
-    if (isStill || !platform.mayAct(cluster)) return;
+    if (isHalted || !platform.mayAct(cluster)) return;
     try {
       const time = new Date(clock.wallMs()).toISOString();
       await platform.revokeWrites?.(cluster, platform.snapshot(cluster, []), time);

@@ -227,8 +227,8 @@ export class AccessReconciler {
       ...(connectionSecret && { connectionSecret }),
     };
     const drift = status.lastDrift;
-    const isNews = drift !== undefined && drift.time !== declared.status?.lastDrift?.time;
-    if (!(await this.#writeStatus(declared, status)) || !isNews) return;
+    const isNewDrift = drift !== undefined && drift.time !== declared.status?.lastDrift?.time;
+    if (!(await this.#writeStatus(declared, status)) || !isNewDrift) return;
     const message = `etcd differed from the declaration: ${drift.message}`;
     await this.#options.events.record(declared, { type: 'Warning', reason: 'Drift', message });
   }

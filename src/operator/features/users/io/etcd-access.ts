@@ -57,10 +57,10 @@ export class EtcdAccess {
     this.#isKnown = false;
     const status = await readAuthStatus(client);
     const before = this.#status;
-    const isOurDoing =
+    const hasOnlyOwnChanges =
       before?.isEnabled === status.isEnabled &&
       before.revision + this.#ownChanges === status.revision;
-    if (!isOurDoing) this.#forget();
+    if (!hasOnlyOwnChanges) this.#forget();
     this.#status = status;
     this.#ownChanges = 0;
     // Roles come first: "user not found" then means the caller, whose certificate names no user.
