@@ -20,8 +20,8 @@ const only = new RegExp(process.env['ONLY'] ?? '');
 const list = readFileSync(join(import.meta.dirname, 'expected-failures.txt'), 'utf8');
 const expectedFailures = new Set(list.match(/^\w\S*/gm));
 const notRun = new Set(list.match(/^\S+(?= \(not run\))/gm));
-/** These measure latencies, so nothing runs beside them. */
-const isTimed = (name: string): boolean => name.includes('WatchDelay');
+/** These measure latencies, or run etcdctl 1,000 times in 30 s, so nothing runs beside them. */
+const isTimed = (name: string): boolean => /WatchDelay|TinySnapshotCatchupEntries/.test(name);
 const skip = !existsSync(join(built, 'sources')) && 'needs Go: run "make upstream"';
 /** The tests use fixed ports, and a failed one can leave its members running. */
 const isolated = [
@@ -29,7 +29,8 @@ const isolated = [
   ...['sh', '-c', 'ip link set lo up && "$0" "$@"'],
 ];
 
-test("etcd's own suites", { skip, concurrency: availableParallelism() + 1 }, async (t) => {
+// One cluster for each core: many tests have only 10 s, which includes the start of their members.
+test("etcd's own suites", { skip, concurrency: availableParallelism() }, async (t) => {
   const programs = linkPrograms(t);
   const names = ['common', 'e2e'].flatMap(testsOf);
   assert.deepEqual(

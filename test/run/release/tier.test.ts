@@ -51,3 +51,8 @@ test('the simulations and the helpers of tests are found in the code of a job', 
     [],
   );
 });
+
+test("etcd's own suites run before the simulations, and share no lane", () => {
+  const upstream = releaseSuites.find(({ name }) => name === 'upstream');
+  assert.deepEqual([upstream?.turn, upstream?.lanes], ['first', undefined]);
+});

@@ -9,16 +9,8 @@ import { ciSuites, longSuites, testSuites } from '../tiers.ts';
 
 /** Two judge no figure, `lab` tests no part of the product, and `rounds` repeats `make test`. */
 const leftOut = ['bench', 'failover', 'lab', 'rounds'];
-/** These limit, measure or fill the processor, so only the simulations run beside them. */
-const alone = [
-  'stable-leader',
-  'ride',
-  'slow-links',
-  'bystander',
-  'fleet',
-  'apiserver',
-  'upstream',
-];
+/** These limit or measure the processor, so only the simulations run beside them. */
+const alone = ['stable-leader', 'ride', 'slow-links', 'bystander', 'fleet', 'apiserver'];
 /** Most other suites have too few files to keep the processors busy, so they run together. */
 const sharedLanes: Lanes = Array.from(
   { length: Math.min(8, availableParallelism() + 1) },
@@ -88,6 +80,7 @@ function fromLongTier(suite: Suite): Suite {
   const { name, commands = [] } = suite;
   const isSplit = commands.some((command) => command in replacements);
   const isSerial = suite.atOnce === undefined && suite.lanes === undefined;
+  const turn = turnOf(name);
   return {
     ...suite,
     name: shortSuites.some((short) => short.name === name) ? `long-${name}` : name,
@@ -95,10 +88,16 @@ function fromLongTier(suite: Suite): Suite {
     env: { DEFAULT_SEED: '20261230', ...suite.env, ...(name === 'fleet' && largestFleetOnly) },
     commands: commands.flatMap((command) => replacements[command] ?? command),
     atOnce: isSplit ? Math.min(8, availableParallelism()) : (suite.atOnce ?? 1),
-    // The simulations have a clock of their own, so no wait for a processor can fail them.
-    ...(name.startsWith('sim') && { turn: 'background' }),
-    ...(isSerial && !name.startsWith('sim') && !alone.includes(name) && { lanes: sharedLanes }),
+    ...(turn && { turn }),
+    ...(isSerial && !turn && !alone.includes(name) && { lanes: sharedLanes }),
   };
+}
+
+function turnOf(name: string): Suite['turn'] {
+  // Even at the lowest priority, the simulations make Go etcd fail etcd's tests of watch latency.
+  if (name === 'upstream') return 'first';
+  // The simulations have a clock of their own, so no wait for a processor can fail them.
+  return name.startsWith('sim') ? 'background' : undefined;
 }
 
 /** The seeds begin beyond those of `make seeds`. */
