@@ -58,8 +58,15 @@ function rideLines(report: string): string[][] {
         String(Math.max(...pairs.map((pair) => Number(pair?.split(' / ')[side])))),
       );
       const label = `Failover: seconds an application waits, ${cells.get(rideColumns.event)}`;
-      return comparison(label, ours, theirs, 'less');
+      const [, ...cellsOfServers] = comparison(label, ours, theirs, 'less');
+      return [label, ...cellsOfServers.map((text) => wordsFor(Number(text)) ?? text)];
     });
+}
+
+/** A wait as long as the client's timeout or the fault measures the test, and not the server. */
+function wordsFor(seconds: number): string | undefined {
+  if (seconds >= 14.5 && seconds <= 15) return 'never resumes in the 15 s';
+  return seconds >= 5 && seconds < 5.5 ? 'a write times out at 5 s' : undefined;
 }
 
 const steady = 'Three members: 50 updates and 50 gets a second';
