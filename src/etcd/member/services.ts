@@ -12,30 +12,25 @@ import type { Origin } from '../bootstrap/origin.ts';
 import type { Client } from '../calls/client.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
 import type { Consensus } from '../consensus/consensus.ts';
-import { EtcdError, LoadingError } from '../errors.ts';
+import { LoadingError } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
 import type { EtcdMetrics } from '../metrics/etcd-metrics.ts';
 import type { MvccStore } from '../mvcc/store.ts';
 import { MemberPage } from '../page/member-page.ts';
-import {
-  leaseTimeToLiveOnLeader,
-  promoteOnLeader,
-  renewLeaseOnLeader,
-} from '../peer/peer-client.ts';
 import type { PeerDialer } from '../peer/peer-dialer.ts';
 import type { PeerTransport } from '../peer/transport.ts';
 import { AlarmType } from '../proto/generated/etcdserverpb.ts';
 import { encodeOriginResponse } from '../proto/generated/etcdtspb.ts';
 import { Access } from '../service/access.ts';
 import { AuthService } from '../service/auth.ts';
-import { ClusterService, type ClusterServiceOptions } from '../service/cluster.ts';
+import { ClusterService } from '../service/cluster.ts';
 import { ConnectedClients } from '../service/connected-clients.ts';
 import { CostlyWrites } from '../service/costly-writes.ts';
 import { DowngradeService } from '../service/downgrade.ts';
 import { Drain } from '../service/drain.ts';
 import { FailoverService } from '../service/failover.ts';
 import { KvService, type KvServiceOptions } from '../service/kv.ts';
-import { LeaseService, type LeaseServiceOptions } from '../service/lease.ts';
+import { LeaseService } from '../service/lease.ts';
 import { MaintenanceService, type SnapshotSource } from '../service/maintenance.ts';
 import { ServingStatus } from '../service/serving-status.ts';
 import { SpaceGuard } from '../service/space-guard.ts';
@@ -50,16 +45,13 @@ import type { Contention } from '../top/contention.ts';
 import { TopService } from '../top/top.ts';
 import { WatchHub } from '../watch/watch-hub.ts';
 import type { MemberAuth } from './auth.ts';
+import { type PeerRequests, peerRequests } from './peer-requests.ts';
 
 /** The part of the live state that services use. */
 type ServedState = Pick<LiveState, 'hash' | 'defragment' | 'loading'> & {
   readonly current: State & Pick<LiveState['current'], 'applier'>;
   openDatabase(reader: 'client', client: Client, signal?: AbortSignal): Promise<SnapshotSource>;
 };
-
-/** What services ask of other members. */
-type PeerRequests = Pick<LeaseServiceOptions, 'renewAtLeader' | 'timeToLiveAtLeader'> &
-  Pick<ClusterServiceOptions, 'promoteAtLeader' | 'connectedForMs'>;
 
 type ServiceParts = {
   readonly config: Config;
@@ -320,50 +312,9 @@ function createClusterService(
   });
 }
 
-function peerRequests(parts: MemberParts): PeerRequests {
-  return {
-    connectedForMs: (id) => {
-      const sinceMs = parts.peers.activeSinceMs(id);
-      return sinceMs === undefined ? undefined : parts.clock.monotonicMs() - sinceMs;
-    },
-    renewAtLeader: (id, signal) =>
-      atLeader(parts, signal, (url, bounded) => renewLeaseOnLeader(url, id, bounded, parts.dialer)),
-    timeToLiveAtLeader: (id, keys, signal) =>
-      atLeader(parts, signal, (url, bounded) =>
-        leaseTimeToLiveOnLeader(url, id, keys, bounded, parts.dialer),
-      ),
-    promoteAtLeader: (id, token, signal) =>
-      atLeader(parts, signal, (url, bounded) =>
-        promoteOnLeader(url, id, token, bounded, parts.dialer),
-      ),
-  };
-}
-
 function countPromotion({ server }: EtcdMetrics, failure: Error | undefined): void {
   if (failure === undefined) return server.learnerPromoteSuccesses.inc();
   server.learnerPromoteFailures.inc({ Reason: failure.message });
-}
-
-/** Tries the leader's peer URLs in turn. */
-async function atLeader<T>(
-  parts: ServiceParts,
-  signal: AbortSignal | undefined,
-  ask: (url: string, signal: AbortSignal) => Promise<T>,
-): Promise<T> {
-  const { leader } = parts.consensus.status();
-  const urls = parts.members().find(({ id }) => id === leader)?.peerUrls ?? [];
-  let failure: unknown = new EtcdError('NoLeader');
-  for (const url of urls) {
-    const timeout = parts.clock.timeout(requestTimeoutMs(parts.config));
-    const bounded = signal === undefined ? timeout : AbortSignal.any([signal, timeout]);
-    try {
-      return await ask(url, bounded);
-    } catch (error) {
-      if (error instanceof EtcdError) throw error;
-      failure = error;
-    }
-  }
-  throw failure;
 }
 
 /**
