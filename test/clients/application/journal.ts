@@ -7,8 +7,10 @@ type Entry = { readonly atMs: number } & (
   | { readonly kind: 'wrote'; readonly writer: number; readonly member: string }
   | { readonly kind: 'event'; readonly version: number }
   | { readonly kind: 'failed' | 'watch-ended'; readonly error: string }
-  | { readonly kind: 'locked' | 'lock-lost' }
+  | { readonly kind: 'locked' | 'lock-lost' | 'login' | 'watch-stream' }
 );
+
+export type EntryKind = Entry['kind'];
 
 export type Harm = {
   readonly failedCalls: readonly string[];
@@ -43,13 +45,20 @@ export class Journal implements Disposable {
   }
 
   /** Waits until the application has a new write, a new event, and new proof of its lock. */
-  async works(): Promise<void> {
-    const fromMs = Date.now();
-    await until(`${this.name} writes, watches and holds its lock`, () => {
-      const kinds = new Set(this.#between(fromMs).map(({ kind }) => kind));
-      if (kinds.has('wrote') && kinds.has('event') && kinds.has('locked')) return true;
+  works(): Promise<void> {
+    return this.shows(['wrote', 'event', 'locked'], Date.now());
+  }
+
+  /** Waits until the application has an entry of each of these kinds. */
+  async shows(kinds: readonly EntryKind[], fromMs = 0): Promise<void> {
+    await until(`${this.name} notes ${kinds.join(', ')}`, () => {
+      if (kinds.every((kind) => this.timesOf(kind, fromMs).length > 0)) return true;
       throw new Error(JSON.stringify([this.#entries.slice(-5), this.#otherLines.slice(-15)]));
     });
+  }
+
+  timesOf(kind: EntryKind, fromMs: number): readonly number[] {
+    return this.#between(fromMs).flatMap((entry) => (entry.kind === kind ? entry.atMs : []));
   }
 
   harm(fromMs = 0): Harm {

@@ -1,10 +1,10 @@
-// An ordinary application on etcd's Go client. It holds a lock, watches a key and writes without
-// retries. It prints what it sees as lines of JSON, for test/clients/application/journal.ts.
+// Ordinary applications on etcd's Go client and on the JSON gateway. The default one holds a lock,
+// watches a key and writes without retries. Each prints what it sees as lines of JSON, for
+// test/clients/application/journal.ts.
 package main
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -14,10 +14,10 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
-	"go.uber.org/zap"
 )
 
 var (
+	kind         = flag.String("kind", "writer", "which application it is; see kinds")
 	secret       = flag.String("secret", "/etc/etcd", "the folder of the connection Secret")
 	name         = flag.String("name", "app", "it writes /app/data/NAME and locks /app/locks/NAME")
 	watched      = flag.String("watch", "/app/data/app", "the key that it watches")
@@ -25,6 +25,7 @@ var (
 	pause        = flag.Duration("pause", 200*time.Millisecond, "a writer's pause between calls")
 	timeout      = flag.Duration("timeout", 5*time.Second, "the timeout of a call")
 	leaseSeconds = flag.Int("lease-seconds", 10, "the time to live of the lock's lease")
+	clients      = flag.Int("clients", 1, "the number of clients in a crowd")
 	addsWatches  = flag.Bool("add-watches", false, "add a brief watch every second")
 	loadsOnce    = flag.Bool("load-once", false, "keep the certificate of the start")
 )
@@ -42,37 +43,43 @@ func noteFailure(call string, err error) {
 	note("failed", fields{"error": fmt.Sprintf("%s: %.160s", call, fmt.Sprint(err))})
 }
 
+var kinds = map[string]func(){
+	"writer":         writeWatchAndLock,
+	"crowd":          holdLeases,
+	"quiet-watch":    func() { watchQuietly() },
+	"progress-watch": func() { watchQuietly(clientv3.WithProgressNotify()) },
+	"leader-watch":   func() { watch(clientv3.WithRequireLeader(context.Background()), connect()) },
+	"waiting-lock":   waitForLock,
+	"json":           followGateway,
+}
+
 func main() {
 	flag.Parse()
-	client, err := connect()
+	run, isKnown := kinds[*kind]
+	if !isKnown {
+		log.Fatalf("no application is of the kind %q", *kind)
+	}
+	run()
+}
+
+// must ends the program if its start fails.
+func must[T any](value T, err error) T {
 	if err != nil {
 		log.Fatal(err)
 	}
+	return value
+}
+
+func writeWatchAndLock() {
+	client := connect()
 	for writer := range *writers {
 		go write(client, writer)
 	}
 	if *addsWatches {
 		go addWatches(client)
 	}
-	go watch(client)
+	go watch(context.Background(), client)
 	holdLock(client)
-}
-
-func connect() (*clientv3.Client, error) {
-	config, err := configFrom(*secret)
-	if err != nil {
-		return nil, err
-	}
-	if *loadsOnce && config.TLS != nil {
-		pair, err := tls.LoadX509KeyPair(*secret+"/tls.crt", *secret+"/tls.key")
-		if err != nil {
-			return nil, err
-		}
-		config.TLS.GetClientCertificate, config.TLS.Certificates = nil, []tls.Certificate{pair}
-	}
-	// A busy machine must not fail the start.
-	config.DialTimeout, config.Logger = time.Minute, zap.NewNop()
-	return clientv3.New(config)
 }
 
 func write(client *clientv3.Client, writer int) {
@@ -90,7 +97,7 @@ func write(client *clientv3.Client, writer int) {
 
 // watch reads the key and follows it from there. The client resumes a watch on a new connection by
 // itself, so the channel closes only if the server refuses the watch.
-func watch(client *clientv3.Client) {
+func watch(watching context.Context, client *clientv3.Client) {
 	for ; ; time.Sleep(retryPause) {
 		ctx, cancel := context.WithTimeout(context.Background(), *timeout)
 		current, err := client.Get(ctx, *watched)
@@ -100,7 +107,7 @@ func watch(client *clientv3.Client) {
 			continue
 		}
 		from := clientv3.WithRev(current.Header.Revision + 1)
-		for response := range client.Watch(context.Background(), *watched, from) {
+		for response := range client.Watch(watching, *watched, from) {
 			err = response.Err()
 			for _, event := range response.Events {
 				note("event", fields{"version": event.Kv.Version})
