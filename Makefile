@@ -79,7 +79,7 @@ large-store: $(installed) peers ## the life of a store of 7 GiB in 1 GiB of memo
 failover: $(installed) peers ## time without a write when the leader dies, beside Go etcd (KILLS=10)
 	npm run failover
 
-ride: $(installed) peers ## what applications see while a member fails, beside Go etcd; needs root (ROWS_ONLY=cut-leader prints)
+ride: $(installed) peers ## checks what applications see in faults, beside Go etcd; needs root (ROWS_ONLY=cut-leader; TRIALS=5 publishes)
 	npm run ride
 
 stable-leader: $(installed) ## counts elections under load, a CPU limit, a slow disk and jitter; needs root (MINUTES=30)

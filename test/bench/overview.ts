@@ -44,29 +44,41 @@ type Quote = readonly [label: string, title: string, column: string];
 
 export const rideColumns = {
   event: 'event',
-  stall: 'Go: stall, s',
-  silence: 'Go: silent watch, s',
+  trials: 'trials',
+  wait: 'Go: wait, s',
+  locks: 'locks lost',
 };
 
-/** The events of `make ride` that befall the leader, each with its longest stall or silence. */
-function rideLines(report: string): string[][] {
-  return parseRows(report)
-    .filter((cells) => cells.get(rideColumns.event)?.startsWith('leader'))
-    .map((cells) => {
-      const pairs = [rideColumns.stall, rideColumns.silence].map((name) => cells.get(name));
-      const [ours, theirs] = [0, 1].map((side) =>
-        String(Math.max(...pairs.map((pair) => Number(pair?.split(' / ')[side])))),
-      );
-      const label = `Failover: seconds an application waits, ${cells.get(rideColumns.event)}`;
-      const [, ...cellsOfServers] = comparison(label, ours, theirs, 'less');
-      return [label, ...cellsOfServers.map((text) => wordsFor(Number(text)) ?? text)];
-    });
+/** What `make ride` prints for a wait that only the client's timeout or the trial's end has ended. */
+export const rideWords = { timeout: 'timeout', never: 'never' };
+const unmeasuredWaits = new Map([
+  [rideWords.timeout, { seconds: 5, text: 'a write times out at 5 s' }],
+  [rideWords.never, { seconds: Infinity, text: 'never resumes in the 15 s' }],
+]);
+
+/** The events of `make ride` that befall the leader. */
+function rideRows(report: string) {
+  return parseRows(report).filter((cells) => cells.get(rideColumns.event)?.startsWith('leader'));
 }
 
-/** A wait as long as the client's timeout or the fault measures the test, and not the server. */
-function wordsFor(seconds: number): string | undefined {
-  if (seconds >= 14.5 && seconds <= 15) return 'never resumes in the 15 s';
-  return seconds >= 5 && seconds < 5.5 ? 'a write times out at 5 s' : undefined;
+function rideLine(cells: ReadonlyMap<string, string>): string[] {
+  const label = `Failover: seconds an application waits, ${cells.get(rideColumns.event)}`;
+  const [waits, locks] = [rideColumns.wait, rideColumns.locks].map((name) =>
+    cells.get(name)?.split(' / '),
+  );
+  if (waits === undefined || locks === undefined) throw new Error(`no figure for "${label}"`);
+  const figures = waits.map((text) => unmeasuredWaits.get(text) ?? { seconds: Number(text), text });
+  const texts = figures.map(({ seconds, text }, side) => {
+    const isBetter = figures.some((other) => seconds < other.seconds);
+    const lost = `${locks[side]} ${locks[side] === '1' ? 'lock' : 'locks'} lost`;
+    return `${isBetter ? `**${text}**` : text}; ${lost}`;
+  });
+  return [label, ...texts];
+}
+
+function rideTrials(report: string): string {
+  const trials = Math.min(...rideRows(report).map((row) => Number(row.get(rideColumns.trials))));
+  return `A failover row is ${trials === 1 ? 'a single trial' : `the median of ${trials} trials`}.`;
 }
 
 const steady = 'Three members: 50 updates and 50 gets a second';
@@ -91,7 +103,7 @@ export function formatOverview(report: string): string {
   const [, ours, theirs] = Array.from(killed?.values() ?? [], (text) => text.split(' ')[0]);
   const rows = overviewRows(report);
   const lines = [
-    ...rideLines(report),
+    ...rideRows(report).map(rideLine),
     comparison('Election: ms until any member writes, leader killed', ours, theirs, 'less'),
     ...quotes.map(([label, title, column]) => {
       const figure = rows.find((row) => row.title === title && row.unit === column)?.figure;
@@ -105,7 +117,8 @@ export function formatOverview(report: string): string {
   );
   const behind = loads.filter(({ figure }) => Number(figure.ratios[0]) > 1).length;
   const memory = `Go etcd uses less memory under ${behind} of the ${loads.length} measured loads.`;
-  return `${formatTable(['measurement', 'etcd-ts', 'Go etcd'], lines)}\n\n${memory}\n`;
+  const table = formatTable(['measurement', 'etcd-ts', 'Go etcd'], lines);
+  return `${table}\n\n${rideTrials(report)} ${memory}\n`;
 }
 
 function comparison(

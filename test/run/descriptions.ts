@@ -102,9 +102,9 @@ export const longDescriptions: Descriptions = {
     other suites test. For the other processor it has no binary of the builder's.`,
   'stable-leader': `Real members with --fast-failover hold no needless election.
     See docs/reference/benchmarks.md#needless-elections`,
-  ride: `Applications in Go and Python keep their locks, miss no event and write again while one of
-    three members is stopped, killed, cut off or has a hanging disk. A hand-over fails no write.
-    Go etcd is only printed. See docs/reference/benchmarks.md#what-applications-see-when-a-member-fails`,
+  ride: `Applications in Go, Python and JSON see what a table expects while one member fails, all
+    disks are slow or the quorum is lost. None loses a lease or lock that it keeps on Go etcd.
+    See docs/reference/benchmarks.md#what-applications-see-when-a-member-fails`,
   'slow-links': `A member is behind 2 to 100 Mbit/s, also with delay. No data is sent twice, and no
     leader or lease is lost. It prints a table beside Go etcd, and needs Perl and /dev/net/tun.
     See docs/reference/timeouts.md#measuring-it`,

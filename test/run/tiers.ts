@@ -270,7 +270,7 @@ export const longSuites: readonly Suite[] = [
   {
     name: 'ride',
     commands: ['npm run --silent ride'],
-    env: { SERVERS_ONLY: 'etcd-ts,go' },
+    env: { TRIALS: '1' },
     tools: [...withPeers, 'ip', 'nft'],
     missing: missingRoot,
   },

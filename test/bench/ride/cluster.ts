@@ -1,6 +1,5 @@
-/** Three members with mutual TLS and users, each on a disk of its own, and the faults of one. */
-import { execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
+/** Three members with mutual TLS and users, each on a disk of its own. */
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { credentials } from '@grpc/grpc-js';
@@ -12,9 +11,15 @@ import { MemberProcess, type ServerKind } from '../../support/processes/member-p
 import { peerProgram } from '../../support/processes/peers.ts';
 import { type ClusterTls, etcdctlTls, tlsFlags } from '../../support/processes/process-cluster.ts';
 import { until } from '../../support/until.ts';
+import { Firewall } from './firewall.ts';
 import { serverVariables } from './member-pod.ts';
 
+/** Members are named by their role before the fault. The witness is a follower that always runs. */
+const roles = ['leader', 'follower', 'witness'] as const;
+export type Role = (typeof roles)[number];
+
 export type Node = {
+  readonly role: Role;
   readonly machine: SlowMachine;
   readonly member: MemberProcess;
   readonly ports: { readonly client: number; readonly peer: number; readonly metrics: number };
@@ -23,6 +28,7 @@ export type Node = {
 };
 
 export const login = { username: 'app', password: 'secret' };
+export const rootUser = { name: 'root', password: 'root-secret' };
 
 export class RideCluster implements AsyncDisposable {
   readonly ca: CertificateAuthority;
@@ -42,10 +48,11 @@ export class RideCluster implements AsyncDisposable {
     };
   }
 
-  async start(kind: ServerKind, cpus: number | undefined): Promise<void> {
-    for (const name of ['m1', 'm2', 'm3']) this.nodes.push(await this.#makeNode(kind, name));
-    if (cpus !== undefined) for (const { machine } of this.nodes) machine.limitCpus(cpus);
-    this.#markPeerConnections();
+  async addMembers(kind: ServerKind): Promise<void> {
+    for (const role of roles) this.nodes.push(await this.#makeNode(kind, role));
+  }
+
+  async start(): Promise<void> {
     const members = this.nodes.map(({ member }) => member);
     const initial = members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
     for (const member of members) member.start(initial, 'new');
@@ -53,7 +60,7 @@ export class RideCluster implements AsyncDisposable {
     const { caFile, client } = this.#tls;
     const flags = [`--endpoints=${members[0]?.clientUrl}`, ...etcdctlTls(caFile, client)];
     for (const command of [
-      'user add root --no-password',
+      `user add ${rootUser.name}:${rootUser.password}`,
       `user add ${login.username}:${login.password}`,
       'role add app',
       'role grant-permission app readwrite /app/ --prefix',
@@ -65,58 +72,41 @@ export class RideCluster implements AsyncDisposable {
     }
   }
 
-  /** The witness is the second follower, which no row harms. */
-  roles(): Promise<Readonly<Record<'leader' | 'follower' | 'witness', Node>>> {
-    return until('the members agree on a leader', async () => {
+  node(role: Role): Node {
+    const node = this.nodes.find((one) => one.role === role);
+    if (node === undefined) throw new Error(`the cluster has no ${role} yet`);
+    return node;
+  }
+
+  /** Moves the leadership to this member, unless it leads already. */
+  async makeLeader(role: Role): Promise<void> {
+    await until(`all members follow the ${role}`, async () => {
       const statuses = await Promise.all(this.nodes.map(({ client }) => client.status()));
-      const at = statuses.findIndex(({ header }) =>
-        statuses.every(({ leader }) => leader === header?.memberId),
-      );
-      const [leader, follower, witness] = [0, 1, 2].map((i) => this.nodes[(at + i) % 3]);
-      return leader && follower && witness && { leader, follower, witness };
+      const id = statuses[roles.indexOf(role)]?.header?.memberId ?? 0n;
+      if (statuses.every(({ leader }) => leader === id)) return true;
+      const at = statuses.findIndex(({ leader, header }) => leader === header?.memberId);
+      await this.nodes[at]?.client.moveLeader(id);
+      return false;
     });
-  }
-
-  /** Drops the packets between the member and its peers on arrival, so that no sender notices. */
-  cutOff({ ports }: Node): void {
-    const matches = ['ct mark', 'tcp sport', 'tcp dport'];
-    nft(matches.map((match) => `add rule ride arriving ${match} ${ports.peer} drop`));
-  }
-
-  /**
-   * A process that waits for a frozen file system cannot be killed. So a shell thaws it when its
-   * input closes, which also happens if this process dies.
-   */
-  async freezeDisk({ machine }: Node): Promise<void> {
-    const script = 'fsfreeze --freeze "$0" || exit; (echo); read _; fsfreeze --unfreeze "$0"';
-    const shell = spawn('sh', ['-c', script, machine.folder], { detached: true });
-    const ended = once(shell, 'close');
-    this.#cleanUp.defer(async () => {
-      shell.stdin.destroy();
-      await ended;
-    });
-    await Promise.race([once(shell.stdout, 'data'), ended]);
-    if (shell.exitCode !== null) throw new Error(`fsfreeze cannot freeze ${machine.folder}`);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.#cleanUp.disposeAsync();
   }
 
-  async #makeNode(kind: ServerKind, name: string): Promise<Node> {
+  async #makeNode(kind: ServerKind, role: Role): Promise<Node> {
     const machine = this.#cleanUp.adopt(new SlowMachine(2_048), (one) => one.close());
     const ports = { client: await freePort(), peer: await freePort(), metrics: await freePort() };
-    const inGroup = ['setpriv', `--regid=${ports.peer}`, '--clear-groups', '--pdeathsig=KILL'];
     const member = new MemberProcess({
       kind,
-      name,
-      dataDir: join(machine.folder, name),
-      logPath: join(this.#folder, `${name}.log`),
+      name: role,
+      dataDir: join(machine.folder, role),
+      logPath: join(this.#folder, `${role}.log`),
       clientPort: ports.client,
       peerPort: ports.peer,
       isSecured: true,
       flags: [...tlsFlags(this.#tls), `--listen-metrics-urls=http://127.0.0.1:${ports.metrics}`],
-      runBy: [...machine.runBy, ...inGroup, 'env', ...serverVariables],
+      runBy: [...machine.runBy, ...Firewall.runBy(ports), 'env', ...serverVariables],
     });
     const { caFile, client: root } = this.#tls;
     const [ca, key, cert] = [caFile, root.key, root.cert].map((path) => readFileSync(path));
@@ -125,26 +115,6 @@ export class RideCluster implements AsyncDisposable {
       client.close();
       await member.kill('SIGKILL');
     });
-    return { machine, member, ports, client };
+    return { role, machine, member, ports, client };
   }
-
-  /**
-   * All members have one address, so the group of the process tells which one has dialed a peer.
-   * The group and the connection's mark have the number of that member's peer port.
-   */
-  #markPeerConnections(): void {
-    const ports = this.nodes.map((node) => node.ports.peer);
-    const toPeers = `tcp dport { ${ports.join()} }`;
-    nft([
-      'add table ride',
-      'add chain ride leaving { type filter hook output priority 0; }',
-      'add chain ride arriving { type filter hook input priority 0; }',
-      ...ports.map((port) => `add rule ride leaving skgid ${port} ${toPeers} ct mark set ${port}`),
-    ]);
-    this.#cleanUp.defer(() => nft(['delete table ride']));
-  }
-}
-
-function nft(commands: readonly string[]): void {
-  execFileSync('nft', [commands.join('; ')]);
 }

@@ -11,6 +11,11 @@ tools.ip(env);
 const missing =
   cannotSlowDown() || (!hasProgram('nft') && 'needs nft on PATH') || missingCommonClients();
 if (missing !== false) throw new Error(missing);
+
+// Only a whole run of this checkout, with enough trials for a median, changes the documents.
+const { ROWS_ONLY, SERVERS_ONLY, LAUNCHER, TRIALS } = process.env;
+const isPublished = (ROWS_ONLY ?? SERVERS_ONLY ?? LAUNCHER) === undefined && Number(TRIALS) >= 5;
 const table = [process.execPath, join(import.meta.dirname, 'table.ts')];
+if (isPublished) table.push('--publish');
 const args = ['--net', '--mount', 'sh', '-c', 'ip link set lo up && exec "$0" "$@"', ...table];
 process.exitCode = spawnSync('unshare', args, { env, stdio: 'inherit' }).status ?? 1;

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readinessProbe } from './member-pod.ts';
 
@@ -10,19 +10,34 @@ type Ports = { readonly client: number; readonly metrics: number };
  * readiness probe and accept them. It never closes a connection that both ends keep.
  */
 export class Service implements Disposable {
-  readonly #server = createServer({ noDelay: true }, (socket) => void this.#forward(socket));
+  readonly #entrances = new Map<Ports, Server>();
   readonly #members: Set<Ports>;
   /** In the order of their turns. */
   readonly #ready = new Set<Ports>();
+  #isBalancing = false;
 
   constructor(members: readonly Ports[]) {
     this.#members = new Set(members);
-    this.#server.listen(0, '127.0.0.1');
-    for (const member of members) void this.#probe(member);
+    for (const member of members) {
+      const server = createServer({ noDelay: true }, (one) => void this.#forward(one, member));
+      this.#entrances.set(member, server.listen(0, '127.0.0.1'));
+      void this.#probe(member);
+    }
   }
 
-  get url(): string {
-    return `https://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+  /** An address that leads to this member until `balance`, so a test can place its clients. */
+  urlTo(member: Ports): string {
+    const address = this.#entrances.get(member)?.address() as AddressInfo;
+    return `https://127.0.0.1:${address.port}`;
+  }
+
+  /** From now on, all addresses are alike. */
+  balance(): void {
+    this.#isBalancing = true;
+  }
+
+  get isEmpty(): boolean {
+    return this.#ready.size === 0;
   }
 
   get isWhole(): boolean {
@@ -37,7 +52,7 @@ export class Service implements Disposable {
 
   [Symbol.dispose](): void {
     this.#members.clear();
-    this.#server.close();
+    for (const server of this.#entrances.values()) server.close();
   }
 
   async #probe(member: Ports): Promise<void> {
@@ -64,9 +79,9 @@ export class Service implements Disposable {
     }
   }
 
-  async #forward(client: Socket): Promise<void> {
+  async #forward(client: Socket, home: Ports): Promise<void> {
     client.on('error', () => {}); // `close` follows.
-    for (const member of Array.from(this.#ready)) {
+    for (const member of this.#isBalancing ? Array.from(this.#ready) : [home]) {
       if (this.#ready.delete(member)) this.#ready.add(member);
       const server = connect({ port: member.client, host: '127.0.0.1', noDelay: true });
       if (!(await once(server, 'connect').catch(() => false))) continue;

@@ -1,89 +1,71 @@
 /**
- * What applications see while one of three members fails. ROWS_ONLY and SERVERS_ONLY pick by the
- * keys below. It fails if an application of etcd-ts is harmed; figures are not judged. A run
- * without those variables writes its table into docs/reference/benchmarks.md.
+ * Runs the cases on both servers, and prints the expectations that fail on each. Only those of
+ * etcd-ts decide the exit code. ROWS_ONLY and SERVERS_ONLY pick by key, and TRIALS repeats the
+ * cases that the README quotes. With `--publish` the table goes into the documents.
  */
 import { join } from 'node:path';
 import type { ServerKind } from '../../support/processes/member-process.ts';
 import { repositoryRoot } from '../../support/processes/peers.ts';
 import { measuredBy, writeMarkedSection } from '../../support/text/marked-section.ts';
-import { rideColumns, writeOverview } from '../overview.ts';
+import { writeOverview } from '../overview.ts';
 import { pick } from '../pick.ts';
-import { formatTable } from '../report.ts';
-import { type Outcome, type RideEvent, runTrial } from './trial.ts';
-
-const allRows: Readonly<Record<string, RideEvent & { readonly title: string }>> = {
-  'hand-over': { title: 'six hand-overs', kind: 'hand-over', victim: 'leader' },
-  'half-cpu': { title: 'the same, half a CPU', kind: 'hand-over', victim: 'leader', cpus: 0.5 },
-  stop: { title: 'leader shut down', kind: 'stop', victim: 'leader' },
-  kill: { title: 'leader killed', kind: 'kill', victim: 'leader' },
-  'cut-follower': { title: 'follower cut off', kind: 'cut', victim: 'follower' },
-  'cut-leader': { title: 'leader cut off', kind: 'cut', victim: 'leader' },
-  'disk-follower': { title: "follower's disk hangs", kind: 'freeze-disk', victim: 'follower' },
-  'disk-leader': { title: "leader's disk hangs", kind: 'freeze-disk', victim: 'leader' },
-};
+import { cases, type RideCase } from './cases.ts';
+import { failuresBesideGo, failuresOf } from './expectations.ts';
+import { formatFigures, type Row, type Trial } from './figures.ts';
+import type { Outcome } from './outcome.ts';
+import { runTrial } from './trial.ts';
 
 const allServers: Readonly<Record<string, ServerKind>> = { 'etcd-ts': 'etcd-ts', go: 'etcd' };
 
-const columns: Readonly<Record<string, (all: readonly Outcome[]) => string | number>> = {
-  [rideColumns.stall]: (all) => longest(all, 'go', 'stallMs'),
-  [rideColumns.silence]: (all) => longest(all, 'go', 'silenceMs'),
-  'Python: stall, s': (all) => longest(all, 'python', 'stallMs'),
-  'Python: silent watch, s': (all) => longest(all, 'python', 'silenceMs'),
-  'failed calls': (all) => all.flatMap(({ failedCalls }) => failedCalls).length,
-  'locks lost': (all) => all.filter(({ locksLost }) => locksLost > 0).length,
-  'all endpoints: rate kept, %': (all) =>
-    Math.round(100 * (all.find(({ group }) => group === 'endpoints')?.rateKept ?? 0)),
-};
-
-const { ROWS_ONLY, SERVERS_ONLY } = process.env;
+const { ROWS_ONLY, SERVERS_ONLY, TRIALS = '1' } = process.env;
+if (!/^[1-9]\d*$/.test(TRIALS)) throw new Error(`TRIALS is "${TRIALS}", and not a count`);
 const servers = pick(allServers, SERVERS_ONLY);
-const lines: string[][] = [];
-const complaints: string[] = [];
-for (const [key, row] of pick(allRows, ROWS_ONLY)) {
-  const trials: (readonly Outcome[])[] = [];
-  for (const [server, kind] of servers) {
-    const logs = `.cache/ride/${key}-${server}`;
-    console.log(`${process.uptime().toFixed(0)} s, ${server}: ${row.title}; logs in ${logs}`);
-    const outcomes = await runTrial(kind, row, join(repositoryRoot, logs));
-    trials.push(outcomes);
-    for (const outcome of outcomes) {
-      const own = complaintsOf(row, outcome);
-      console.log(`  ${[describe(outcome), ...own].join('; ')}`);
-      if (kind === 'etcd-ts')
-        complaints.push(...own.map((one) => `${key}: ${outcome.name} ${one}`));
-    }
+const rows: Row[] = [];
+const failed = new Map(servers.map(([server]) => [server, [] as string[]]));
+for (const [key, rideCase] of pick(cases, ROWS_ONLY)) {
+  const rounds: ReadonlyMap<string, Trial>[] = [];
+  for (let count = 1; count <= (rideCase.isQuoted ? Number(TRIALS) : 1); count += 1) {
+    const name = count === 1 ? key : `${key}-${count}`;
+    const round = await runRound(name, rideCase);
+    rounds.push(round);
+    for (const [server, { failures }] of round)
+      failed.get(server)?.push(...failures.map((one) => `${name}: ${one}`));
   }
-  lines.push([row.title, ...Object.values(columns).map((cell) => trials.map(cell).join(' / '))]);
+  const byServer = servers.map(([server]) => rounds.flatMap((round) => round.get(server) ?? []));
+  rows.push({ title: rideCase.title, byServer });
 }
-const table = formatTable([rideColumns.event, ...Object.keys(columns)], lines);
-const text = `${measuredBy('make ride')}\n\n${table}\n`;
+
+const text = `${measuredBy(`TRIALS=${TRIALS} make ride`)}\n\n${formatFigures(rows)}\n`;
 console.log(`\n${text}`);
-if ((ROWS_ONLY ?? SERVERS_ONLY) === undefined) {
+if (process.argv.includes('--publish')) {
   writeMarkedSection('docs/reference/benchmarks.md', 'ride', text);
   writeOverview();
 }
-for (const complaint of complaints) console.error(`failed: ${complaint}`);
-process.exitCode = complaints.length > 0 ? 1 : 0;
-
-function complaintsOf({ kind }: RideEvent, outcome: Outcome): readonly string[] {
-  return [
-    outcome.locksLost > 0 && 'lost its lock',
-    outcome.eventsOutOfStep > 0 && 'missed or repeated an event',
-    ...outcome.watchEnds.map((error) => `lost its watch: ${error}`),
-    !outcome.hasResumed && 'did not resume during the fault',
-    kind === 'hand-over' && outcome.failedCalls.length > 0 && 'had a call fail',
-  ].filter((complaint) => complaint !== false);
+// etcd-ts comes last, where a log's tail shows it.
+for (const [server, failures] of [...failed].toReversed()) {
+  console.log(`${server}: ${failures.length} expectations fail`);
+  for (const failure of failures) console.log(`  ${failure}`);
 }
+process.exitCode = failed.get('etcd-ts')?.length ? 1 : 0;
 
-function describe({ name, stallMs, silenceMs, failedCalls }: Outcome): string {
-  const failures = [...Map.groupBy(failedCalls, String)].map(
-    ([error, { length }]) => `${length} × ${error}`,
+/** One trial on each server. */
+async function runRound(name: string, rideCase: RideCase): Promise<ReadonlyMap<string, Trial>> {
+  const { title, expects, victim = 'leader' } = rideCase;
+  const seen = new Map<string, readonly Outcome[]>();
+  for (const [server, kind] of servers) {
+    const logs = `.cache/ride/${name}-${server}`;
+    console.log(`${process.uptime().toFixed(0)} s, ${server}: ${title}; logs in ${logs}`);
+    seen.set(server, await runTrial(kind, rideCase, join(repositoryRoot, logs)));
+  }
+  const ofGo = seen.get('go');
+  return new Map(
+    [...seen].map(([server, outcomes]) => {
+      const failures = [
+        ...failuresOf(expects, victim, outcomes),
+        ...(server === 'etcd-ts' && ofGo ? failuresBesideGo(outcomes, ofGo) : []),
+      ];
+      console.log(`  ${server}: ${failures.length} expectations fail`);
+      return [server, { outcomes, failures }];
+    }),
   );
-  return [`${name}: stall ${stallMs} ms, silent watch ${silenceMs} ms`, ...failures].join('; ');
-}
-
-function longest(all: readonly Outcome[], of: Outcome['group'], gap: 'stallMs' | 'silenceMs') {
-  const gaps = all.filter(({ group }) => group === of).map((outcome) => outcome[gap]);
-  return (Math.max(...gaps) / 1_000).toFixed(2);
 }

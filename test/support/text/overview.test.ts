@@ -25,13 +25,15 @@ test("the README's table and the chart show what docs/reference/benchmarks.md sa
 test("the README's table marks the better figure, whichever server has it", () => {
   const changed = published
     .replace(/^\| killed +\|.*/m, '| killed | 1500 (1600) | 900 (2000) |')
-    .concat('\n\n| event | Go: stall, s | Go: silent watch, s |\n| - | - | - |\n')
-    .concat('| leader cut off | 70.00 / 1.00 | 2.00 / 70.00 |\n')
+    .concat('\n\n| event | trials | Go: wait, s | locks lost |\n| - | - | - | - |\n')
+    .concat('| leader tied | 5 | timeout / timeout | 0 / 0 |\n')
+    .concat('| leader lost | 5 | never / 7.00 | 3 / 1 |\n')
     .replace(/(?<=^\| 32 clients get +\| )\S+ \/ [\d,]+/m, '9,000 / 10,000')
     .replace(/(?<=^\| 1,000,000 keys: restore +\| )\S+ \/ [\d.]+/m, '0.5 / 2');
   const table = formatOverview(changed);
   assert.match(table, /leader killed \| 1,500 \| \*\*900\*\* \|/);
-  assert.match(table, /leader cut off \| 70 \| 70 \|/);
+  assert.match(table, /leader tied( \| a write times out at 5 s; 0 locks lost){2} \|/);
+  assert.match(table, /leader lost \| never .*; 3 locks lost \| \*\*7.00\*\*; 1 lock lost \|/);
   assert.match(table, /gets\/s.* \| 9,000 \| \*\*10,000\*\* \|/);
   assert.match(table, /to restore.* \| \*\*0.5\*\* \| 2 \|/);
   assert.throws(() => formatOverview(published.replace('| Three idle', '| Idle')), /no figure/);
