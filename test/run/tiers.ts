@@ -67,6 +67,7 @@ export const testSuites: readonly Suite[] = [
       'src/operator/{features/*,kubernetes}/*.test.ts',
       'src/etcd/{bootstrap,backend,wal,member}/*.test.ts',
       '{src,tools,test/support,test/run}/**/*.test.ts',
+      'test/against-etcd/upstream/outcome.test.ts',
       ...not([...Object.values(besideCode), ...seeds]),
     ],
     processOf: moduleOf,
@@ -203,7 +204,7 @@ export const longSuites: readonly Suite[] = [
   },
   {
     name: 'upstream',
-    files: ['test/against-etcd/upstream/*.test.ts'],
+    files: ['test/against-etcd/upstream/upstream.test.ts'],
     tools: [...withPeers, 'upstream', 'ip', 'curl'],
     missing: missingRoot,
   },

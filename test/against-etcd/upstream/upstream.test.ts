@@ -14,6 +14,7 @@ import { type TestContext, test } from 'node:test';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { kindUnderTest } from '../../support/processes/member-process.ts';
 import { peerProgram, repositoryRoot } from '../../support/processes/peers.ts';
+import { outcomeOf } from './outcome.ts';
 
 const built = join(repositoryRoot, '.cache/upstream');
 const only = new RegExp(process.env['ONLY'] ?? '');
@@ -76,7 +77,7 @@ function testsOf(suite: string): readonly string[] {
 }
 
 async function run(fullName: string, programs: string, logPath: string) {
-  const [suite = '', name] = fullName.split('/');
+  const [suite = '', name = ''] = fullName.split('/');
   await using log = await open(logPath, 'w');
   await using data = await mkdtempDisposable(join(tmpdir(), 'upstream-'));
   // Some listed tests wait for ever for a line of etcd's log.
@@ -90,7 +91,5 @@ async function run(fullName: string, programs: string, logPath: string) {
   });
   await once(child, 'exit');
   // The exit code also fails a test that passes, but does not wait for its server's end.
-  const text = readFileSync(logPath, 'utf8');
-  if (text.includes(`--- PASS: ${name} `)) return 'passed';
-  return text.includes(`--- SKIP: ${name} `) ? 'skipped' : 'failed';
+  return outcomeOf(name, readFileSync(logPath, 'utf8'));
 }
