@@ -273,8 +273,14 @@ export const limits = Object.freeze({
    * the other threads are for the disk.
    */
   passwordHashesMax: 2,
-  /** Passwords queued for hashing; further requests are rejected. */
-  passwordHashesQueuedMax: 256,
+  /**
+   * Passwords queued for a check, each counted once for every KiB that it begins; further requests
+   * are rejected. It holds a crowd that logs in together while the first check runs.
+   */
+  passwordHashesQueuedMax: 4_096,
+  /** Users whose right password needs no second bcrypt, and for how long. */
+  verifiedPasswordsMax: 10_000,
+  verifiedPasswordMs: 5 * 60_000,
   // watches
   /** A response without `fragment` is closed at a revision's end once it has this many bytes. */
   watchResponseBytesSoftMax: 1_048_576,

@@ -4,6 +4,7 @@ import type { AuthStore } from '../auth/auth-store.ts';
 import type { PasswordHasher } from '../auth/password-hasher.ts';
 import { encodeHash } from '../auth/password-hasher.ts';
 import { newTokenPrefix } from '../auth/simple-token.ts';
+import { VerifiedPasswords } from '../auth/verified-passwords.ts';
 import { limits } from '../config/limits.ts';
 import type { Answer, Consensus } from '../consensus/consensus.ts';
 import { EtcdError } from '../errors.ts';
@@ -37,11 +38,19 @@ const loggedNameLengthMax = 256;
 export class AuthService {
   readonly #options: AuthServiceOptions;
   readonly #gate: FairGate;
+  readonly #verified: VerifiedPasswords;
 
   constructor(options: AuthServiceOptions) {
     this.#options = options;
     const { passwordHashesMax: insideMax, passwordHashesQueuedMax: waitingMax } = limits;
     this.#gate = new FairGate('logins', { insideMax, waitingMax }, options.sharing);
+    this.#verified = new VerifiedPasswords({
+      hasher: options.passwords,
+      random: options.random,
+      clock: options.clock,
+      countMax: limits.verifiedPasswordsMax,
+      keptMsMax: limits.verifiedPasswordMs,
+    });
   }
 
   /**
@@ -86,13 +95,19 @@ export class AuthService {
   }
 
   async #hash(password: string, call: ServiceCall): Promise<string> {
-    return encodeHash(await this.#inTurn(call, () => this.#options.passwords.hash(password)));
+    return encodeHash(
+      await this.#inTurn(call, password, () => this.#options.passwords.hash(password)),
+    );
   }
 
-  /** A login queues under its sender, because the name in it is not proven yet. */
-  async #inTurn<T>(call: ServiceCall, work: () => Promise<T>): Promise<T> {
+  /**
+   * A login queues under its sender, because the name in it is not proven yet. The work keeps its
+   * slot even if the call is canceled, and a remembered password needs one too. Otherwise a guesser
+   * could take the lack of a quick answer for a refusal, and go on to the next guess.
+   */
+  async #inTurn<T>(call: ServiceCall, password: string, work: () => Promise<T>): Promise<T> {
     const job = new Job(this.#options.access.clientOf(call), () => 'a password').until(call.signal);
-    const release = await this.#gate.enter(job, 1);
+    const release = await this.#gate.enter(job, 1, 1 + Math.floor(password.length / 1024));
     return await work().finally(release);
   }
 
@@ -115,7 +130,7 @@ export class AuthService {
     if (user.options?.noPassword === true) throw refusal('NoPasswordUser');
     const { revision } = auth;
     if (
-      !(await this.#inTurn(call, () => this.#options.passwords.matches(password, user.password)))
+      !(await this.#inTurn(call, password, () => this.#verified.matches(password, user.password)))
     ) {
       log.info('invalid password', () => ({ 'user-name': name }));
       throw refusal('AuthFailed');

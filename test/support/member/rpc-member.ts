@@ -182,6 +182,8 @@ export type RpcMemberOptions = StateMachineOptions & {
   readonly audit?: CallObserver;
   /** Simple tokens by default. */
   readonly authTokens?: Tokens;
+  /** The cheapest bcrypt by default. */
+  readonly passwords?: Pick<PasswordHasher, 'hash' | 'matches'>;
 };
 
 export class RpcMember {
@@ -322,7 +324,7 @@ export class RpcMember {
     });
   }
 
-  #createServices(config: Config, { authTokens }: RpcMemberOptions): RpcServices {
+  #createServices(config: Config, { authTokens, passwords }: RpcMemberOptions): RpcServices {
     const { consensus, clock, hub } = this;
     return createRpcServices(
       {
@@ -331,7 +333,7 @@ export class RpcMember {
         state: this.#state(),
         auth: {
           tokens: authTokens ?? { kind: 'simple', tokens: stateOptions.tokens },
-          passwords: new PasswordHasher({ cost: 4 }),
+          passwords: passwords ?? new PasswordHasher({ cost: 4 }),
         },
         hub,
         members: () => consensus.members,
