@@ -15,6 +15,8 @@ function setUp(changes: Partial<ConstructorParameters<typeof LeaderTasks>[0]> = 
     expired: [] as bigint[],
     dueCheckpoints: [] as { ID: bigint; remainingTTL: number }[],
     expiredCount: 0,
+    appliedIndex: 0,
+    pauses: [] as boolean[],
     promotions: [] as string[],
   };
   const proposed: InternalRaftRequestInit[] = [];
@@ -24,12 +26,13 @@ function setUp(changes: Partial<ConstructorParameters<typeof LeaderTasks>[0]> = 
     leases: () => ({
       promote: (extendMs) => void world.promotions.push(`promote ${extendMs}`),
       demote: () => void world.promotions.push('demote'),
-      setPaused: () => {},
+      setPaused: (isPaused) => void world.pauses.push(isPaused),
       expired: (_nowMs, limit) => world.expired.splice(0, limit),
       dueCheckpoints: (_nowMs, limit) => world.dueCheckpoints.splice(0, limit),
     }),
     isLeader: () => world.leads,
     isStalled: () => false,
+    appliedIndex: () => world.appliedIndex,
     ensureLeadership: async () => world.confirmsLeadership,
     term: () => world.term,
     proposeAsLeader: async (request) => void proposed.push(request),
@@ -52,6 +55,20 @@ function setUp(changes: Partial<ConstructorParameters<typeof LeaderTasks>[0]> = 
 
 const revoked = (proposed: readonly InternalRaftRequestInit[]) =>
   proposed.flatMap(({ leaseRevoke }) => (leaseRevoke?.ID === undefined ? [] : [leaseRevoke.ID]));
+
+test('a stall pauses the leases, and an entry that is applied between two checks ends the pause', async () => {
+  const { world, pass } = setUp({ isStalled: () => true });
+  await pass(1_000);
+  world.appliedIndex += 1;
+  await pass(1_000);
+  assert.deepEqual(world.pauses, [true, true, false, true]);
+});
+
+test('an idle leader does not pause the leases', async () => {
+  const { world, pass } = setUp();
+  await pass(1_000);
+  assert.deepEqual(world.pauses, [false, false]);
+});
 
 test('the leader revokes all expired leases', async () => {
   const { world, proposed, pass } = setUp();

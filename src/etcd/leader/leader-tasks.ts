@@ -33,6 +33,7 @@ type LeaderDutiesOptions = Leadership & {
   readonly leases: () => ExpiringLeases;
   /** True while entries are not being applied. */
   readonly isStalled: () => boolean;
+  readonly appliedIndex: () => number;
   readonly ensureLeadership: () => Promise<boolean>;
   readonly currentRevision: () => number;
   readonly electionTimeoutMs: number;
@@ -50,6 +51,7 @@ const EXPIRED_PER_STEP_MAX = 500;
 export class LeaderTasks {
   readonly #options: LeaderDutiesOptions;
   readonly #stops: (() => void)[] = [];
+  #appliedIndex = 0;
   #checkingLeases = false;
   #tellingLeases = false;
 
@@ -58,10 +60,9 @@ export class LeaderTasks {
   }
 
   start(): void {
-    const { clock, leases, isStalled } = this.#options;
+    const { clock } = this.#options;
     const step = (): void => {
-      // A renewal may need the log, for a login or a checkpoint, so a stall costs no lease time.
-      leases().setPaused(isStalled(), clock.monotonicMs());
+      this.#pauseLeasesIfStalled();
       void this.#revokeExpired();
       void this.#checkpointLeases();
     };
@@ -86,6 +87,17 @@ export class LeaderTasks {
 
   leadershipEnded(): void {
     this.#options.leases().demote();
+  }
+
+  /**
+   * A renewal may need the log, for a login or a checkpoint, so a stall pauses the leases. Any
+   * progress ends the pause, or slow syncs that follow each other closely would count as one hang.
+   */
+  #pauseLeasesIfStalled(): void {
+    const { clock, leases, isStalled, appliedIndex } = this.#options;
+    const hasProgressed = appliedIndex() !== this.#appliedIndex;
+    this.#appliedIndex = appliedIndex();
+    leases().setPaused(isStalled() && !hasProgressed, clock.monotonicMs());
   }
 
   /**

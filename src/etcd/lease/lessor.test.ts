@@ -53,6 +53,33 @@ void test('a pause costs a lease no time, and revives none that has expired', ()
   assert.deepEqual(lessor.expired(105_000, 10, 7000), [3n]);
 });
 
+function pause(lessor: Lessor, startMs: number, endMs: number): void {
+  lessor.setPaused(true, startMs);
+  lessor.setPaused(false, endMs);
+}
+
+void test('pauses do not add up: a lease gains only the longest one', () => {
+  const { lessor } = setUp([10]);
+  lessor.promote(0, 0);
+  pause(lessor, 500, 1_500);
+  pause(lessor, 2_000, 4_000);
+  for (let atMs = 4_500; atMs < 11_000; atMs += 1_500) pause(lessor, atMs, atMs + 1_000);
+  assert.deepEqual(lessor.expired(11_999, 10, 7000), []);
+  assert.deepEqual(lessor.expired(12_000, 10, 7000), [1n]);
+});
+
+void test('a pause from before the last renewal does not extend a lease, and a later one does', () => {
+  const { lessor } = setUp([10, 10]);
+  lessor.promote(0, 0);
+  pause(lessor, 1_000, 61_000);
+  assert.equal(lessor.renew(1n, 62_000), 10);
+  pause(lessor, 63_000, 66_000);
+  assert.deepEqual(
+    lessor.list(66_000).map(({ expiryMs }) => expiryMs),
+    [75_000, 70_000],
+  );
+});
+
 void test('a new primary gives every lease its whole time and the extension', () => {
   const { lessor } = setUp([5, 10]);
   lessor.promote(1_000, 100_000);
@@ -180,7 +207,7 @@ void test('a revoked lease is gone, also after a restart', () => {
   assert.throws(() => write((txn) => lessor.revoke(txn, 1n)), /not found/);
   const restarted = backend.read((txn) => Lessor.load(txn, 2));
   assert.deepEqual(
-    restarted.list().map(({ id }) => [id, restarted.status(id, 0)?.ttlSeconds]),
+    restarted.list(0).map(({ id }) => [id, restarted.status(id, 0)?.ttlSeconds]),
     [[2n, 6]],
   );
 });
@@ -198,7 +225,7 @@ void test('leases are listed by remaining time', () => {
   lessor.promote(0, 0);
   assert.deepEqual(
     lessor
-      .list()
+      .list(0)
       .sort(byExpiry)
       .map(({ id }) => id),
     [2n, 3n, 1n],

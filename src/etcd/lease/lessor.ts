@@ -6,6 +6,7 @@ import { limits } from '../config/limits.ts';
 import { EtcdError } from '../errors.ts';
 import { decodeLease, encodeLease } from '../proto/generated/leasepb.ts';
 import { ExpiryHeap } from './expiry-heap.ts';
+import { Pauses } from './pauses.ts';
 
 export type LeaseStatus = {
   readonly id: bigint;
@@ -19,7 +20,9 @@ type Lease = {
   readonly ttlSeconds: number;
   /** The checkpointed remaining TTL. If it is 0, a new primary grants the full TTL. */
   checkpointSeconds: number;
-  /** In lease time, like all times here; Infinity while demoted. */
+  /** When its TTL last started: at the grant, a renewal or the promotion. */
+  renewedMs: number;
+  /** Without the extension for a pause; Infinity while demoted. */
   expiryMs: number;
   /** When `expired` next reports the lease: at its expiry, or later for a retry. */
   noticeMs: number;
@@ -86,10 +89,8 @@ export class Lessor {
   readonly #heap = new ExpiryHeap();
   readonly #checkpoints: LeaseCheckpoints;
   readonly #checkpointHeap = new ExpiryHeap();
+  readonly #pauses = new Pauses();
   #isPrimary = false;
-  #pausedSinceMs: number | undefined;
-  /** The sum of all earlier pauses. */
-  #pausedMs = 0;
 
   private constructor(
     minTtlSeconds: number,
@@ -131,25 +132,27 @@ export class Lessor {
   }
 
   /** undefined when unknown. */
-  status(id: bigint, clockMs: number): LeaseStatus | undefined {
-    const nowMs = this.#leaseTime(clockMs);
+  status(id: bigint, nowMs: number): LeaseStatus | undefined {
     const lease = this.#leases.get(id);
     return lease && this.#statusOf(lease, nowMs);
   }
 
   /** All leases as they are now, in no order. */
-  list(): LeaseExpiry[] {
-    return Array.from(this.#leases.values(), ({ id, expiryMs }) => ({ id, expiryMs }));
+  list(nowMs: number): LeaseExpiry[] {
+    return Array.from(this.#leases.values(), (lease) => ({
+      id: lease.id,
+      expiryMs: this.#expiryOf(lease, nowMs),
+    }));
   }
 
   /** Resets each expiry to the checkpointed or full TTL plus `extendMs`, spreading large sets. */
-  promote(extendMs: number, clockMs: number): void {
-    const nowMs = this.#leaseTime(clockMs);
+  promote(extendMs: number, nowMs: number): void {
     this.#isPrimary = true;
     this.#heap.clear();
     this.#checkpointHeap.clear();
     const leases = [...this.#leases.values()];
     for (const lease of leases) {
+      lease.renewedMs = nowMs;
       lease.expiryMs = nowMs + secondsLeft(lease) * 1000 + extendMs;
       lease.heapMs = Number.POSITIVE_INFINITY;
       lease.checkpointMs = Number.POSITIVE_INFINITY;
@@ -171,15 +174,17 @@ export class Lessor {
     }
   }
 
-  /** While paused, no lease loses any of its remaining time, and none is reported as expired. */
-  setPaused(isPaused: boolean, clockMs: number): void {
-    this.#pausedMs += clockMs - (this.#pausedSinceMs ?? clockMs);
-    this.#pausedSinceMs = isPaused ? clockMs : undefined;
+  /**
+   * A lease is extended by the longest pause since its last renewal, so it outlasts a hang of any
+   * length. The sum of the pauses would keep a dead client's lease for as long as a disk is slow.
+   * While paused, no lease is reported as expired.
+   */
+  setPaused(isPaused: boolean, nowMs: number): void {
+    this.#pauses.set(isPaused, nowMs);
   }
 
-  /** The monotonic clock without the pauses. */
-  #leaseTime(clockMs: number): number {
-    return (this.#pausedSinceMs ?? clockMs) - this.#pausedMs;
+  #expiryOf(lease: Lease, nowMs: number): number {
+    return lease.expiryMs + this.#pauses.longestMs(lease.renewedMs, nowMs);
   }
 
   /**
@@ -187,15 +192,15 @@ export class Lessor {
    * revocation. Returns 'checkpointed' if other members hold a shorter remaining TTL, which must be
    * cleared through the log first.
    */
-  renew(id: bigint, clockMs: number): RenewResult {
-    const nowMs = this.#leaseTime(clockMs);
+  renew(id: bigint, nowMs: number): RenewResult {
     if (!this.#isPrimary) return 'not-primary';
     const lease = this.#leases.get(id);
     if (lease === undefined) return 'unknown';
-    if (lease.expiryMs <= nowMs) return 'expired';
+    if (this.#expiryOf(lease, nowMs) <= nowMs) return 'expired';
     const sendsCheckpoints = this.#checkpoints.intervalMs !== undefined;
     if (sendsCheckpoints && lease.checkpointSeconds > 0) return 'checkpointed';
     lease.checkpointSeconds = 0;
+    lease.renewedMs = nowMs;
     lease.expiryMs = nowMs + lease.ttlSeconds * 1000;
     this.#schedule(lease, lease.expiryMs);
     this.counts.renewed += 1;
@@ -203,9 +208,8 @@ export class Lessor {
   }
 
   /** Returns up to `limit` expired leases. Each is reported again only after `retryMs`. */
-  expired(clockMs: number, limit: number, retryMs: number): readonly bigint[] {
-    const nowMs = this.#leaseTime(clockMs);
-    if (this.#pausedSinceMs !== undefined) return [];
+  expired(nowMs: number, limit: number, retryMs: number): readonly bigint[] {
+    if (this.#pauses.isPaused) return [];
     const ids: bigint[] = [];
     while (ids.length < limit) {
       const next = this.#heap.peek();
@@ -214,8 +218,9 @@ export class Lessor {
       const lease = this.#leases.get(next.id);
       if (lease === undefined || lease.heapMs !== next.atMs) continue;
       lease.heapMs = Number.POSITIVE_INFINITY;
-      if (lease.noticeMs > nowMs) {
-        this.#schedule(lease, lease.noticeMs);
+      const dueMs = Math.max(lease.noticeMs, this.#expiryOf(lease, nowMs));
+      if (dueMs > nowMs) {
+        this.#schedule(lease, dueMs);
         continue;
       }
       ids.push(lease.id);
@@ -229,8 +234,7 @@ export class Lessor {
    * interval later, even if the proposal fails, unless an applied checkpoint shows that it expires
    * before then.
    */
-  dueCheckpoints(clockMs: number, limit: number): readonly DueCheckpoint[] {
-    const nowMs = this.#leaseTime(clockMs);
+  dueCheckpoints(nowMs: number, limit: number): readonly DueCheckpoint[] {
     const due: DueCheckpoint[] = [];
     while (due.length < limit) {
       const next = this.#checkpointHeap.peek();
@@ -239,8 +243,8 @@ export class Lessor {
       const lease = this.#leases.get(next.id);
       if (lease === undefined || lease.checkpointMs !== next.atMs) continue;
       lease.checkpointMs = Number.POSITIVE_INFINITY;
-      if (lease.expiryMs <= nowMs) continue;
-      const remainingTTL = Math.ceil((lease.expiryMs - nowMs) / 1000);
+      const remainingTTL = Math.ceil((this.#expiryOf(lease, nowMs) - nowMs) / 1000);
+      if (remainingTTL <= 0) continue;
       if (remainingTTL < lease.ttlSeconds) due.push({ ID: lease.id, remainingTTL });
       this.#planCheckpoint(lease, nowMs);
     }
@@ -250,8 +254,7 @@ export class Lessor {
   // The methods below are called only by the applier.
 
   /** Throws LeaseNotFound (id 0), LeaseTTLTooLarge or LeaseExist; returns the effective TTL. */
-  grant(txn: WriteTxn, id: bigint, ttlSeconds: number, clockMs: number): number {
-    const nowMs = this.#leaseTime(clockMs);
+  grant(txn: WriteTxn, id: bigint, ttlSeconds: number, nowMs: number): number {
     if (id === 0n) throw new EtcdError('LeaseNotFound');
     if (ttlSeconds > limits.leaseTtlSecondsMax) throw new EtcdError('LeaseTTLTooLarge');
     if (this.#leases.has(id)) throw new EtcdError('LeaseExist');
@@ -260,6 +263,7 @@ export class Lessor {
     this.counts.granted += 1;
     this.#granted(lease.ttlSeconds);
     if (this.#isPrimary) {
+      lease.renewedMs = nowMs;
       lease.expiryMs = nowMs + lease.ttlSeconds * 1000;
       this.#schedule(lease, lease.expiryMs);
       this.#planCheckpoint(lease, nowMs);
@@ -278,8 +282,7 @@ export class Lessor {
    * Records the remaining TTL for the next primary; 0 means the full TTL. Unknown leases are
    * ignored.
    */
-  checkpoint(txn: WriteTxn, told: DueCheckpoint, isStored: boolean, clockMs: number): void {
-    const nowMs = this.#leaseTime(clockMs);
+  checkpoint(txn: WriteTxn, told: DueCheckpoint, isStored: boolean, nowMs: number): void {
     const lease = this.#leases.get(told.ID);
     if (lease === undefined) return;
     lease.checkpointSeconds = told.remainingTTL;
@@ -314,7 +317,7 @@ export class Lessor {
   #add(id: bigint, ttlSeconds: number, checkpointSeconds: number): Lease {
     const never = Number.POSITIVE_INFINITY;
     const times = { expiryMs: never, noticeMs: never, heapMs: never, checkpointMs: never };
-    const lease = { id, ttlSeconds, checkpointSeconds, ...times };
+    const lease = { id, ttlSeconds, checkpointSeconds, renewedMs: 0, ...times };
     this.#leases.set(id, lease);
     return lease;
   }
@@ -326,7 +329,7 @@ export class Lessor {
 
   #statusOf(lease: Lease, nowMs: number): LeaseStatus {
     const remainingSeconds = this.#isPrimary
-      ? Math.trunc((lease.expiryMs - nowMs) / 1000)
+      ? Math.trunc((this.#expiryOf(lease, nowMs) - nowMs) / 1000)
       : lease.ttlSeconds;
     return { id: lease.id, ttlSeconds: lease.ttlSeconds, remainingSeconds };
   }

@@ -49,6 +49,7 @@ function createLeaderDuties(member: OpenedMember, replicatedLog: ReplicatedLog):
     log: log.child('leader'),
     leases: () => state.current.lessor,
     isStalled: () => replicatedLog.loop.isStalled,
+    appliedIndex: () => state.current.applier.appliedIndex,
     ensureLeadership: () => replicatedLog.loop.ensureLeadership(),
     currentRevision: () => state.current.store.currentRevision,
     electionTimeoutMs: config.electionTimeoutMs,

@@ -42,7 +42,7 @@ export interface LeaseView {
     id: bigint,
     nowMs: number,
   ): { readonly ttlSeconds: number; readonly remainingSeconds: number } | undefined;
-  list(): LeaseExpiry[];
+  list(nowMs: number): LeaseExpiry[];
   renew(id: bigint, nowMs: number): RenewResult;
 }
 
@@ -182,13 +182,13 @@ export class LeaseService {
 
   /** The leases this member knows, least remaining time first; not linearizable, as in etcd. */
   async leases(_request: LeaseLeasesRequest, call: ServiceCall): Promise<Answer> {
-    const { lessor, currentRevision, access, sharing } = this.#options;
+    const { lessor, currentRevision, access, sharing, clock } = this.#options;
     const { scheduler, memory } = sharing;
     const asking = access.isEnabled ? await access.asking(call) : undefined;
     const job = new Job(access.clientOf(call), () => 'LeaseLeases').until(call.signal);
     const build = await memory.build(job, lessor().size * listedLeaseBytes);
     const list = (budget: Budget): Steps<Answer> =>
-      listLeases(lessor().list(), currentRevision(), asking, budget);
+      listLeases(lessor().list(clock.monotonicMs()), currentRevision(), asking, budget);
     return await scheduler.steps(job, list).finally(() => build.release());
   }
 
