@@ -14,6 +14,7 @@ export type EntryFields = {
   modRevision: number;
   version: number;
   valueStart: number;
+  /** The lease follows, if the key has one. */
   valueEnd: number;
 };
 
@@ -85,6 +86,7 @@ function readRest(bytes: Buffer, fields: EntryFields): void {
         return;
       }
       default:
+        fields.valueStart = fields.valueEnd = scratchReader.at - 1;
         return;
     }
   }

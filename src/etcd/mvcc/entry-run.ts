@@ -2,7 +2,7 @@ import { emptyBytes } from '../../base/bytes.ts';
 import { copyBytes } from '../../base/cursor.ts';
 import { cutChunk } from '../../base/lent-buffers.ts';
 import { bytesFieldSize, numberFieldSize, VarintReader, writeFieldHead } from '../proto/fields.ts';
-import { writeKeyValue } from './key-value.ts';
+import { leaseFieldSize, writeKeyValue } from './key-value.ts';
 
 /*
  * Entries of a list as they go to the client, back to back in key order:
@@ -172,10 +172,10 @@ export abstract class EntryWriter {
   }
 
   /** Appends a key in the `keys_only` form. */
-  addKey(key: Uint8Array, created: number, modified: number, version: number): void {
+  addKey(key: Uint8Array, created: number, modified: number, version: number, lease: bigint): void {
     const numbers = numberFieldSize(created) + numberFieldSize(modified) + numberFieldSize(version);
-    const at = this.#open(bytesFieldSize(key.length) + numbers);
-    writeKeyValue(this.target, at, key, created, modified, version, emptyBytes, 0n);
+    const at = this.#open(bytesFieldSize(key.length) + numbers + leaseFieldSize(lease));
+    writeKeyValue(this.target, at, key, created, modified, version, emptyBytes, lease);
   }
 
   /** Sets `target`, and returns where in it the next entry goes. */

@@ -169,6 +169,8 @@ export class IndexHead {
   tombstone = false;
   createRevision = 0;
   version = 0;
+  /** Where the lease id is in the record's bytes, or 0. Most scans do not pay for decoding it. */
+  #leaseAt = 0;
 
   /** The record begins at `start`. */
   read(bytes: Uint8Array, start = 0): void {
@@ -179,6 +181,12 @@ export class IndexHead {
     this.tombstone = (flags & flag.tombstone) !== 0;
     this.createRevision = this.main - scratchReader.next();
     this.version = scratchReader.next();
+    this.#leaseAt = (flags & flag.lease) === 0 ? 0 : scratchReader.at;
+  }
+
+  /** `bytes` must be those that were read last. */
+  leaseIn(bytes: Uint8Array): bigint {
+    return this.#leaseAt === 0 ? 0n : readLeaseId(bytes, this.#leaseAt);
   }
 }
 

@@ -1,6 +1,6 @@
 import { emptyBytes } from '../../base/bytes.ts';
 import { VarintReader, writeBytesField, writeNumberField } from '../proto/fields.ts';
-import { writeLeaseVarint } from './lease-bytes.ts';
+import { leaseVarintSize, writeLeaseVarint } from './lease-bytes.ts';
 
 /*
  * mvccpb.KeyValue, byte for byte as etcd stores and sends it: fields ascending, zero fields absent.
@@ -42,6 +42,10 @@ export function writeKeyValue(
   return writeLeaseVarint(target, at + 1, lease);
 }
 
+export function leaseFieldSize(lease: bigint): number {
+  return lease === 0n ? 0 : 1 + leaseVarintSize(lease);
+}
+
 /** Writes a tombstone's message as it is stored. */
 export function writeKeyOnly(target: Uint8Array, start: number, key: Uint8Array): number {
   return key.length === 0 ? start : writeBytesField(target, start, keyTag, key);
@@ -54,25 +58,23 @@ export function deletedKeyValue(key: Uint8Array, modRevision: number): Uint8Arra
   return bytes.subarray(0, writeNumberField(bytes, at, modTag, modRevision));
 }
 
-/** The KeyValue of a `keys_only` range. etcd 3.7 builds it from the index, so it has no lease. */
+/** The KeyValue of a `keys_only` range. It has the lease, as up to etcd 3.6. */
 export function keyOnlyKeyValue(
   key: Uint8Array,
   createRevision: number,
   modRevision: number,
   version: number,
+  lease: bigint,
 ): Uint8Array {
   const bytes = Buffer.allocUnsafe(key.length + keyValueOverheadBytesMax);
-  const end = writeKeyValue(bytes, 0, key, createRevision, modRevision, version, emptyBytes, 0n);
+  const end = writeKeyValue(bytes, 0, key, createRevision, modRevision, version, emptyBytes, lease);
   return bytes.subarray(0, end);
 }
 
 /** The same message without its value. */
 export function withoutValue(keyValue: Uint8Array): Uint8Array {
-  const fields = parseKeyValue(keyValue);
-  const bytes = Buffer.allocUnsafe(fields.key.length + keyValueOverheadBytesMax);
-  const { key, createRevision, modRevision, version, lease } = fields;
-  const end = writeKeyValue(bytes, 0, key, createRevision, modRevision, version, emptyBytes, lease);
-  return bytes.subarray(0, end);
+  const { key, createRevision, modRevision, version, lease } = parseKeyValue(keyValue);
+  return keyOnlyKeyValue(key, createRevision, modRevision, version, lease);
 }
 
 export type KeyValueFields = {

@@ -27,6 +27,11 @@ export function writeLeaseId(target: Uint8Array, start: number, lease: bigint): 
   return start + 8;
 }
 
+export function leaseVarintSize(lease: bigint): number {
+  if (lease !== known) know(lease);
+  return knownVarintBytes;
+}
+
 export function writeLeaseVarint(target: Uint8Array, start: number, lease: bigint): number {
   if (lease !== known) know(lease);
   for (let i = 0; i < knownVarintBytes; i++) target[start + i] = knownVarint[i] as number;

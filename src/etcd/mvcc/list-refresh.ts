@@ -1,6 +1,7 @@
 import { compareBytes } from '../../base/bytes.ts';
 import { entriesIn } from './entry-fields.ts';
 import { type EntryChange, type EntryRun, entryOf, RunBuilder } from './entry-run.ts';
+import { parseKeyValue } from './key-value.ts';
 import type { EntryForm, ListBlock } from './list-block.ts';
 import { liveKeyValue } from './live-version.ts';
 import type { ReadPoint } from './read-point.ts';
@@ -38,8 +39,9 @@ function keysOf(full: EntryRun): EntryRun {
   scratchBuilder.reset();
   for (const entry of entriesIn([full.bytes])) {
     const key = entry.bytes.subarray(entry.keyStart, entry.keyEnd);
-    const { createRevision, modRevision, version } = entry;
-    scratchBuilder.addKey(key, createRevision, modRevision, version);
+    const { createRevision, modRevision, version, message, valueEnd, end } = entry;
+    const lease = valueEnd === end ? 0n : parseKeyValue(entry.bytes.subarray(message, end)).lease;
+    scratchBuilder.addKey(key, createRevision, modRevision, version, lease);
   }
   return scratchBuilder.take();
 }

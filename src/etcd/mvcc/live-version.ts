@@ -4,7 +4,7 @@ import { ValueRef } from '../backend/value-ref.ts';
 import type { EntryWriter } from './entry-run.ts';
 import { keyValueOf, keyValueOffset } from './history-record.ts';
 import { IndexHead } from './index-record.ts';
-import { keyOnlyKeyValue, parseKeyValue } from './key-value.ts';
+import { keyOnlyKeyValue, withoutValue } from './key-value.ts';
 import type { EntryForm } from './list-block.ts';
 import { historyKeyBytes, writeHistoryKey } from './revision.ts';
 import { versionAt } from './version-walk.ts';
@@ -34,8 +34,8 @@ function missing(main: number, sub: number): Error {
 
 /**
  * Returns a key's KeyValue at a revision, given its index record, or undefined if the key did not
- * exist then. The `keys_only` form has no lease, as in etcd. The result may be a view of a
- * scratch buffer: copy it before the next call to the backend.
+ * exist then. The result may be a view of a scratch buffer: copy it before the next call to the
+ * backend.
  */
 export function liveKeyValue(
   txn: ReadTxn,
@@ -48,16 +48,15 @@ export function liveKeyValue(
   const { main, sub, createRevision, version } = scratchHead;
   if (main <= revision) {
     if (scratchHead.tombstone) return undefined;
-    if (form === 'keys') return keyOnlyKeyValue(key, createRevision, main, version);
+    if (form === 'keys')
+      return keyOnlyKeyValue(key, createRevision, main, version, scratchHead.leaseIn(record));
     findKeyValue(txn, main, sub, scratchPlace);
     return scratchPlace.view();
   }
   const older = versionAt(txn, record, revision);
   if (older === undefined || older.tombstone) return undefined;
   const keyValue = readKeyValue(txn, older.main, older.sub);
-  if (form === 'full') return keyValue;
-  const fields = parseKeyValue(keyValue);
-  return keyOnlyKeyValue(key, fields.createRevision, older.main, fields.version);
+  return form === 'full' ? keyValue : withoutValue(keyValue);
 }
 
 /**
@@ -81,7 +80,7 @@ export function addLiveEntry(
   }
   if (tombstone) return false;
   if (form === 'keys') {
-    out.addKey(key, createRevision, main, version);
+    out.addKey(key, createRevision, main, version, scratchHead.leaseIn(record));
   } else {
     findKeyValue(txn, main, sub, scratchScanPlace);
     out.add(scratchScanPlace.bytes, scratchScanPlace.start, scratchScanPlace.end);

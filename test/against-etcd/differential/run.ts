@@ -9,6 +9,7 @@ import type {
   WatchRequestInit,
 } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { comparable, firstDifference } from './comparable.ts';
+import { withoutKeysOnlyLeases } from './keys-only.ts';
 import { type Actor, type Operation, type Program, resolve, symbol } from './operation.ts';
 import { QueueRun } from './queue-run.ts';
 import { askStream } from './streams.ts';
@@ -183,7 +184,8 @@ export class Run {
           (twin, token) => twin.askBytes(path, bytes, token),
           operation,
         );
-        this.#assertEqual(pair.map(withoutParserWords) as unknown as Pair<unknown>);
+        const answers = withoutKeysOnlyLeases(bytes, pair.map(withoutParserWords));
+        this.#assertEqual(answers as unknown as Pair<unknown>);
         this.#twins.revision = Math.max(this.#twins.revision, revisionOf(pair[0]));
         break;
       }
@@ -191,7 +193,9 @@ export class Run {
         const { path, way } = operation;
         const ask = (twin: Twin, token: string | undefined, i: 0 | 1): Promise<unknown> =>
           askStream(twin, way, path, [this.#resolve(operation.request, i)], token);
-        this.#assertEqual(await this.#both(ask, operation));
+        this.#assertEqual(
+          withoutKeysOnlyLeases(operation.request, await this.#both(ask, operation)),
+        );
         break;
       }
       case 'keep-alive': {
@@ -327,7 +331,7 @@ export class Run {
       if (revision === this.#compacted && !isStable) return { header };
       return areHashesComparable ? answer : { ...hashed, hash: 'any' };
     }
-    return { ok: withoutTies(path, request, answer.ok) };
+    return { ok: withoutTies(path, request, withoutKeysOnlyLeases(request, answer.ok)) };
   }
 
   async #compareBody(route: string, body: string, operation: Operation): Promise<void> {
@@ -335,7 +339,8 @@ export class Run {
       async (twin, token) => twin.jsonAnswer(await twin.post(route, body, token)),
       operation,
     );
-    this.#assertEqual(pair.map(withoutParserWords) as unknown as Pair<unknown>);
+    const answers = withoutKeysOnlyLeases(body, pair.map(withoutParserWords));
+    this.#assertEqual(answers as unknown as Pair<unknown>);
     const [theirs] = pair;
     this.#twins.revision = Math.max(this.#twins.revision, revisionOf(theirs));
   }

@@ -172,10 +172,9 @@ export class KvModel {
     found = sorted(request, found);
     const more = limit > 0 && found.length > limit;
     if (more) found = found.slice(0, limit);
-    const keepsLease = request.sortTarget === 4;
     const kvs = found.map((version) => {
       const kv = shown(version);
-      return request.keysOnly ? { ...kv, value: '', lease: keepsLease ? kv.lease : 0n } : kv;
+      return request.keysOnly ? { ...kv, value: '' } : kv;
     });
     return { kvs, count, more };
   }
