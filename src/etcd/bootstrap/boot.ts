@@ -16,7 +16,7 @@ import type { Boot } from './boot-state.ts';
 import type { DataDir } from './data-dir.ts';
 import { emptyRevision } from './first-revision.ts';
 import { hasSeenNoLeader } from './first-start-check.ts';
-import { forceNewCluster } from './force-new-cluster.ts';
+import { forceNewCluster, refuseRemoved } from './force-new-cluster.ts';
 import { withDiscoveredCluster, withDnsCluster } from './initial-members.ts';
 import { checkFirstStart, checkVersions, joinIdentity, peerQueries } from './join-cluster.ts';
 import { newLogMetadata } from './log-identity.ts';
@@ -36,6 +36,8 @@ export type BootOptions = {
   readonly state: StatePosition;
   /** The metadata of the log that the state was built from. */
   readonly logIdentity?: Uint8Array | undefined;
+  /** Whether the state has applied that member's removal. */
+  readonly isRemoved?: (id: bigint) => boolean;
   /** Used to query existing members. */
   readonly dialer: PeerDialer;
   readonly clock: Clock;
@@ -51,6 +53,7 @@ export async function boot(options: BootOptions): Promise<Boot> {
     const booted = await restart(options);
     if (!options.config.forceNewCluster)
       return { ...booted, hasSeenNoLeader: hasSeenNoLeader(booted) };
+    await refuseRemoved(booted, options.isRemoved?.(booted.memberId) === true);
     return await forceNewCluster(booted, options.state.confState, log);
   }
   if (options.state.index > 0) {

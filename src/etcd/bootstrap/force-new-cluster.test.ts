@@ -42,8 +42,9 @@ const { memberId: self, members } = newClusterIdentity(configOf());
 const others = members.map(({ id }) => id).filter((id) => id !== self);
 const empty: StatePosition = { index: 0, term: 0, confState: noConfState };
 
-function start(disk: Disk, force: boolean, state = empty): Promise<Boot> {
+function start(disk: Disk, force: boolean, state = empty, removed = 0n): Promise<Boot> {
   return boot({
+    isRemoved: (id) => id === removed,
     config: force ? configOf('--force-new-cluster') : configOf(),
     dir: new DataDir('/data', ''),
     disk,
@@ -134,6 +135,19 @@ test('a power loss at any operation leaves the old cluster or the new one, nothi
     }
   }
   assert.deepEqual([...outcomes].toSorted(), ['new', 'old']);
+});
+
+test('a removed member is refused before its log changes, but not for the removal of another', async () => {
+  const disk = await usedDisk();
+  const refusal = /was removed from its cluster, so it cannot force a new one/;
+  await assert.rejects(start(disk, true, empty, self), refusal);
+  const { wal } = await start(disk, false);
+  const data = encodeConfChange({ type: ConfChangeType.ConfChangeRemoveNode, nodeId: self });
+  await wal.append([{ type: EntryType.EntryConfChange, term: 3, index: 9, data }], undefined, true);
+  await wal.close();
+  await assert.rejects(start(disk, true), refusal);
+  assert.deepEqual(changesOf(await start(disk, false)), ['remove self']);
+  assert.deepEqual(changesOf(await start(await usedDisk(), true, empty, others[0])), removals);
 });
 
 test('a member whose removal is logged but not applied is not removed again', async () => {

@@ -47,6 +47,23 @@ export async function forceNewCluster(boot: Boot, applied: ConfState, log: Log):
   return { ...boot, hardState, entries: [...entries, ...added] };
 }
 
+/**
+ * Closes the log and throws if this member's removal is applied or logged. Its id can never be
+ * added again, so removing the others would leave a cluster without members.
+ */
+export async function refuseRemoved(boot: Boot, isApplied: boolean): Promise<void> {
+  const removesSelf = ({ type, data }: Entry): boolean => {
+    const change = type === EntryType.EntryConfChange ? decodeConfChange(data) : undefined;
+    return change?.type === ConfChangeType.ConfChangeRemoveNode && change.nodeId === boot.memberId;
+  };
+  if (!isApplied && !boot.entries.some(removesSelf)) return;
+  await boot.wal.close();
+  throw new Error(
+    `member ${formatId(boot.memberId)} was removed from its cluster, so it cannot force a new one: ` +
+      'use another member, or save this data with "etcd-ts db export" and restore that snapshot',
+  );
+}
+
 type Kind = 'voter' | 'learner';
 
 /** The members after `entries`, by id. Rejected changes count too: removing twice is harmless. */

@@ -80,6 +80,7 @@ export async function openMember(
     clock,
     log: log.child('boot'),
     logIdentity: state.current.backend.read(readLogIdentity),
+    isRemoved: (id: bigint) => state.current.membership.isRemoved(id),
     walOptions: {
       clock,
       segmentBytes: environment.limits.walSegmentBytes,
