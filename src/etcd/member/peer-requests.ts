@@ -1,8 +1,8 @@
 import type { Clock } from '../../base/clock.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
 import type { Consensus } from '../consensus/consensus.ts';
-import { EtcdError } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
+import { LeaderUrls } from '../peer/leader-urls.ts';
 import {
   leaseTimeToLiveOnLeader,
   promoteOnLeader,
@@ -27,42 +27,30 @@ type PeerRequestParts = {
 };
 
 export function peerRequests(parts: PeerRequestParts): PeerRequests {
+  const { config, consensus, members, peers, dialer, clock } = parts;
+  const timeoutMs = requestTimeoutMs(config);
+  // As long as etcd waits for a connection with its default timers.
+  const patienceMs = 2 * config.electionTimeoutMs;
+  const urls = (): readonly string[] =>
+    members().find(({ id }) => id === consensus.leader)?.peerUrls ?? [];
+  const leader = new LeaderUrls({ urls, timeoutMs, clock });
   return {
     connectedForMs: (id) => {
-      const sinceMs = parts.peers.activeSinceMs(id);
-      return sinceMs === undefined ? undefined : parts.clock.monotonicMs() - sinceMs;
+      const sinceMs = peers.activeSinceMs(id);
+      return sinceMs === undefined ? undefined : clock.monotonicMs() - sinceMs;
     },
     renewAtLeader: (id, signal) =>
-      atLeader(parts, signal, (url, bounded) => renewLeaseOnLeader(url, id, bounded, parts.dialer)),
-    timeToLiveAtLeader: (id, keys, signal) =>
-      atLeader(parts, signal, (url, bounded) =>
-        leaseTimeToLiveOnLeader(url, id, keys, bounded, parts.dialer),
+      leader.ask(patienceMs, signal, (url, bounded) =>
+        renewLeaseOnLeader(url, id, bounded, dialer),
       ),
+    timeToLiveAtLeader: (id, keys, signal) =>
+      leader.ask(patienceMs, signal, (url, bounded) =>
+        leaseTimeToLiveOnLeader(url, id, keys, bounded, dialer),
+      ),
+    // A slow promotion gets all the time, because a repeated one is refused.
     promoteAtLeader: (id, token, signal) =>
-      atLeader(parts, signal, (url, bounded) =>
-        promoteOnLeader(url, id, token, bounded, parts.dialer),
+      leader.ask(timeoutMs, signal, (url, bounded) =>
+        promoteOnLeader(url, id, token, bounded, dialer),
       ),
   };
-}
-
-/** Tries the leader's peer URLs in turn. */
-async function atLeader<T>(
-  parts: PeerRequestParts,
-  signal: AbortSignal | undefined,
-  ask: (url: string, signal: AbortSignal) => Promise<T>,
-): Promise<T> {
-  const { leader } = parts.consensus.status();
-  const urls = parts.members().find(({ id }) => id === leader)?.peerUrls ?? [];
-  let failure: unknown = new EtcdError('NoLeader');
-  for (const url of urls) {
-    const timeout = parts.clock.timeout(requestTimeoutMs(parts.config));
-    const bounded = signal === undefined ? timeout : AbortSignal.any([signal, timeout]);
-    try {
-      return await ask(url, bounded);
-    } catch (error) {
-      if (error instanceof EtcdError) throw error;
-      failure = error;
-    }
-  }
-  throw failure;
 }
