@@ -3,13 +3,13 @@ import type { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply } from 'fastify';
 import { sizeOf } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { yieldToLoop } from '../../../base/end-of-turn.ts';
+import { whenAllIsRead, yieldToLoop } from '../../../base/end-of-turn.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Client } from '../../calls/client.ts';
 import { limits } from '../../config/limits.ts';
 import { Code } from '../../errors.ts';
 import type { MethodDescriptor } from '../../proto/descriptor.ts';
-import { services } from '../../proto/generated/descriptors.ts';
+import { methods, services } from '../../proto/generated/descriptors.ts';
 import { unrefusableJob } from '../../sharing/job.ts';
 import type { Sharing } from '../../sharing/sharing.ts';
 import type { Call } from '../../transport/rpc.ts';
@@ -51,6 +51,11 @@ export type GatewayOptions = {
 
 /** The allowed ratio of JSON size to message size, which covers base64, names and punctuation. */
 const jsonGrowth = 2;
+
+/** An abandoned one of these could replace what its client has since written elsewhere. */
+const writePaths: ReadonlySet<string> = new Set(
+  [methods.KV.Put, methods.KV.DeleteRange, methods.KV.Txn].map(({ path }) => path),
+);
 
 const notFound: Status = { code: Code.notFound, message: 'Not Found' };
 const wrongMethod: Status = { code: Code.unimplemented, message: 'Method Not Allowed' };
@@ -111,6 +116,7 @@ async function answerUnary(
     call = new GatewayCall(exchange, options.clock);
     options.calls.enter(call, 'unary');
     const message = await readOne(options, method, exchange, call);
+    if (writePaths.has(method.path)) await assertConnected(exchange);
     call.assertWanted();
     const parts = await call.untilAborted(callInParts(rpc, message, call));
     const bytes = sizeOf(parts);
@@ -136,6 +142,15 @@ async function answerUnary(
   } finally {
     call?.close();
   }
+}
+
+/**
+ * After a pause of the member, the end of a connection may wait right behind its request. Node
+ * reads it only in the next turn, by which the write would have been proposed.
+ */
+async function assertConnected({ request: { socket } }: Exchange): Promise<void> {
+  await new Promise<void>(whenAllIsRead);
+  if (!socket.readable) throw callCanceled;
 }
 
 function writerFor(
