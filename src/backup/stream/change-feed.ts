@@ -1,12 +1,14 @@
 import type { Clock } from '../../base/clock.ts';
-import { hasEtcdError, received } from '../../client/call-error.ts';
+import { CallError, hasEtcdError, received } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import type { WatchStream } from '../../client/watcher.ts';
+import { Code } from '../../etcd/errors.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import type { WatchResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
 import type { Event } from '../../etcd/proto/generated/mvccpb.ts';
 import { currentRevision } from '../source.ts';
 import { changeLine, type ReceivedChange } from './changes-file.ts';
+import { inBatches } from './in-batches.ts';
 import { ClusterReplaced } from './member-choice.ts';
 
 /** All changes of one revision; each revision follows the one before. */
@@ -70,8 +72,12 @@ const callMsMin = 10_000;
 const lateMsMin = 10_000;
 /** If the clock goes back by less, the feed's time only stands still for that long. */
 const stepBackMsMax = 1_000;
+/** Bounds the wait for a silent watch: about ten minutes with the default. */
+const doublingsMax = 6;
 const pauseMsFirst = 50;
 const pauseMsMax = 2_000;
+/** Responses are read ahead by about this much, while earlier ones are checked or stored. */
+const batchBytesMax = 1024 * 1024;
 const allKeys = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
 /**
@@ -83,6 +89,11 @@ export class ChangeFeed {
   readonly #options: FeedOptions;
   #position: Position;
   #lastMs: number;
+  /**
+   * The watches that were given up as silent since the feed last caught up. Each doubles the next
+   * one's time, because a large response shows no progress until all of it has arrived.
+   */
+  #silences = 0;
 
   /** `fromMs` is the earliest time that the feed may report. */
   constructor(position: Position, fromMs: number, options: FeedOptions) {
@@ -119,6 +130,8 @@ export class ChangeFeed {
   async *#follow(connection: Connection): AsyncGenerator<FeedNews, void> {
     const { revision } = this.#position;
     const { clock, askMs, frozenMs } = this.#options;
+    // Go etcd takes quadratic time to cut a response into fragments.
+    const fragment = await isEtcdTs(connection, Math.max(callMsMin, frozenMs));
     const stream = await connection.stream(
       methods.Watch.Watch,
       Date.now() + Math.max(callMsMin, frozenMs),
@@ -126,6 +139,7 @@ export class ChangeFeed {
     const progress = new Progress(connection, stream, {
       clock,
       frozenMs,
+      silentMsMax: Math.max(callMsMin, frozenMs) * 2 ** Math.min(this.#silences, doublingsMax),
       nowMs: () => this.#nowMs(),
     });
     const cancel = (): void => stream.cancel();
@@ -133,7 +147,7 @@ export class ChangeFeed {
     if (this.#options.stop.aborted) cancel(); // While it connected.
     const stopAsking = clock.every(askMs, () => void progress.ask());
     try {
-      const from = { ...allKeys, startRevision: revision, fragment: true, progressNotify: true };
+      const from = { ...allKeys, startRevision: revision, fragment, progressNotify: true };
       stream.write({ createRequest: from });
       void progress.ask();
       for await (const news of this.#read(connection, received(stream), progress)) {
@@ -145,6 +159,7 @@ export class ChangeFeed {
     } catch (error) {
       throw progress.failure ?? error;
     } finally {
+      if (progress.isSilent) this.#silences += 1;
       stopAsking();
       this.#options.stop.removeEventListener('abort', cancel);
       cancel();
@@ -156,23 +171,14 @@ export class ChangeFeed {
     responses: AsyncIterable<WatchResponse>,
     progress: Progress,
   ): AsyncGenerator<FeedNews, void> {
-    let met: Meeting | undefined;
     let isOverlapOpen = true;
     let events: Event[] = [];
-    for await (const response of responses) {
-      // Only now is it certain that the process which answers is the one that serves the watch.
-      met ??= {
-        atMs: this.#nowMs(),
-        revision: await this.#options.recognise(connection, this.revision),
-        dropsDeletions: await dropsDeletions(connection),
-      };
+    for await (const { response, met } of this.#verified(connection, responses)) {
       progress.moved();
       assertGoesOn(response);
       for (const event of response.events) events.push(event);
       if (response.created || response.fragment) continue;
       const atMs = this.#nowMs();
-      const first = events[0]?.kv?.modRevision ?? 0;
-      if (met.dropsDeletions && first > this.revision) await assertWhole(connection, first);
       for (const changes of byRevision(events, atMs)) {
         const revision = changes[0]?.modRevision ?? 0;
         if (isOverlapOpen) yield* this.#overlap(revision === this.revision ? changes : [], atMs);
@@ -189,7 +195,28 @@ export class ChangeFeed {
       const completeMs = isOverlapOpen ? undefined : progress.completeAt(this.revision);
       if (completeMs === undefined) continue;
       this.#position = { ...this.#position, completeMs };
+      this.#silences = 0;
       yield { kind: 'complete', atMs: completeMs };
+    }
+  }
+
+  /** Passes responses on once they are known to be of this history, and to lack no deletions. */
+  async *#verified(
+    connection: Connection,
+    responses: AsyncIterable<WatchResponse>,
+  ): AsyncGenerator<{ response: WatchResponse; met: Meeting }, void> {
+    let met: Meeting | undefined;
+    for await (const batch of inBatches(responses, bytesOf, batchBytesMax)) {
+      // Only now is it certain that the process which answers is the one that serves the watch.
+      met ??= {
+        atMs: this.#nowMs(),
+        revision: await this.#options.recognise(connection, this.revision),
+        dropsDeletions: await dropsDeletions(connection),
+      };
+      // The check costs a round trip, and that of the oldest response covers the later ones.
+      const first = batch.map(firstRevisionOf).find((revision) => revision > this.revision);
+      if (met.dropsDeletions && first !== undefined) await assertWhole(connection, first);
+      for (const response of batch) yield { response, met };
     }
   }
 
@@ -242,6 +269,30 @@ type Meeting = {
   readonly dropsDeletions: boolean;
 };
 
+/** Only etcd-ts knows this method. It may refuse the caller, who need not be root. */
+async function isEtcdTs(connection: Connection, answerMs: number): Promise<boolean> {
+  try {
+    await connection.call(methods.Data.Origin, {}, Date.now() + answerMs);
+    return true;
+  } catch (error) {
+    if (!(error instanceof CallError) || error.isUnanswered) throw error;
+    return error.code !== Code.unimplemented;
+  }
+}
+
+function firstRevisionOf({ events }: WatchResponse): number {
+  return events[0]?.kv?.modRevision ?? 0;
+}
+
+/** About what a response takes in memory. */
+function bytesOf({ events }: WatchResponse): number {
+  const objectBytes = 200;
+  let bytes = objectBytes;
+  for (const { kv } of events)
+    bytes += objectBytes + (kv?.key.length ?? 0) + (kv?.value.length ?? 0);
+  return bytes;
+}
+
 /** Before 3.5.18, a watch that is behind misses the deletions at the compacted revision. */
 async function dropsDeletions(connection: Connection): Promise<boolean> {
   const { version } = await connection.call(methods.Maintenance.Status, {}, Date.now() + callMsMin);
@@ -258,7 +309,10 @@ async function assertWhole(connection: Connection, revision: number): Promise<vo
   });
 }
 
-type Times = Pick<FeedOptions, 'clock' | 'frozenMs'> & { readonly nowMs: () => number };
+type Times = Pick<FeedOptions, 'clock' | 'frozenMs'> & {
+  readonly silentMsMax: number;
+  readonly nowMs: () => number;
+};
 
 /** Tracks the cluster's linearizable revision, and whether the watch keeps up with it. */
 class Progress {
@@ -270,6 +324,8 @@ class Progress {
   #isAsking = false;
   /** True while the feed waits for its consumer rather than for the member. */
   isWaiting = false;
+  /** True once the watch has been given up because nothing came. */
+  isSilent = false;
   failure: Error | undefined;
 
   constructor(connection: Connection, stream: WatchStream, times: Times) {
@@ -288,13 +344,12 @@ class Progress {
     if (this.#isAsking) return;
     this.#isAsking = true;
     try {
-      const { clock, frozenMs, nowMs } = this.#times;
+      const { clock, frozenMs, silentMsMax, nowMs } = this.#times;
       const atMs = nowMs();
       const revision = await currentRevision(this.#connection, frozenMs);
       const silentMs = this.isWaiting ? 0 : clock.monotonicMs() - this.#movedMs;
-      const isSilent = silentMs > Math.max(callMsMin, frozenMs);
-      if (this.#asked !== undefined && isSilent)
-        throw new Error('the member has stopped sending changes');
+      this.isSilent = this.#asked !== undefined && silentMs > silentMsMax;
+      if (this.isSilent) throw new Error('the member has stopped sending changes');
       this.#asked ??= { revision, atMs };
       this.#stream.write({ progressRequest: {} });
     } catch (error) {
