@@ -5,10 +5,11 @@ import { globSync, mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { CertificateAuthority } from '../support/network/certificates.ts';
 import { missingPeers, peerProgram } from '../support/processes/peers.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';
+import { until } from '../support/until.ts';
 import { writeConnectionSecret } from './application/connection-secret.ts';
 import { effects, guide } from './application/guide.ts';
 import { Journal } from './application/journal.ts';
@@ -40,9 +41,10 @@ test('each row of the table is a step of a story', () => {
 
 const skip = missingPeers('client-application') || missingCommonClients();
 
-test('each example leaves a dead connection, and keeps its lock and events', {
-  skip,
-}, async (t) => {
+type Example = { readonly journal: Journal; readonly link: Awaited<ReturnType<typeof linkTo>> };
+
+/** Runs `check` on each example once it works. Each has its own link to the same member. */
+async function withExamples(t: TestContext, check: (example: Example) => Promise<void>) {
   installNodeClient();
   using folder = mkdtempDisposableSync(join(tmpdir(), 'guide-'));
   const ca = new CertificateAuthority(folder.path);
@@ -59,30 +61,57 @@ test('each example leaves a dead connection, and keeps its lock and events', {
         .put('beat', '')
         .catch(() => {});
     running.use(setInterval(beat, 100));
-    const link = running.use(await linkTo(member.config.clientPort));
-    const secret = writeConnectionSecret(ca, [link.url], { username: 'root' });
-    const flags = [`-secret=${secret}`, '-watch=beat', '-lease-seconds=30'];
-    const node = [`NODE_PATH=${nodePath}`, process.execPath];
-    const journals = [
-      new Journal('go', peerProgram('client-application'), flags),
-      new Journal('python', commonPython, [sources.python, secret, 'python', 'beat', '30']),
-      new Journal('js', 'env', [...node, sources.js, secret, 'js', 'beat', '30']),
-    ].map((journal) => running.use(journal));
-    await Promise.all(journals.map((journal) => journal.works()));
-    link.silence();
-    await Promise.all(journals.map((journal) => journal.works()));
-    assert.ok(link.connections() >= 2 * journals.length, 'each has connected again');
-    for (const journal of journals) {
-      const { failedCalls: _, ...rest } = journal.harm();
-      assert.deepEqual(rest, { locksLost: 0, watchEnds: [], eventsOutOfStep: 0 }, journal.name);
-    }
+    const run = async (start: (secret: string) => Journal): Promise<void> => {
+      const link = running.use(await linkTo(member.config.clientPort));
+      const secret = writeConnectionSecret(ca, [link.url], { username: 'root' });
+      const journal = running.use(start(secret));
+      await journal.works();
+      await check({ journal, link });
+    };
+    await Promise.all(starters.map(run));
   });
-});
+}
 
-/** After `silence`, the open connections carry nothing, as if their node had died. New ones work. */
+const node = [`NODE_PATH=${nodePath}`, process.execPath];
+const goFlags = ['-watch=beat', '-lease-seconds=30'];
+const starters: readonly ((secret: string) => Journal)[] = [
+  (secret) =>
+    new Journal('go', peerProgram('client-application'), [`-secret=${secret}`, ...goFlags]),
+  (secret) => new Journal('python', commonPython, [sources.python, secret, 'python', 'beat', '30']),
+  (secret) => new Journal('js', 'env', [...node, sources.js, secret, 'js', 'beat', '30']),
+];
+
+test('each example leaves a dead connection, and keeps its lock and events', { skip }, (t) =>
+  withExamples(t, async ({ journal, link }) => {
+    const before = link.connections();
+    link.silence();
+    await journal.works();
+    assert.ok(link.connections() > before, `${journal.name} has connected again`);
+    const { failedCalls: _, ...rest } = journal.harm();
+    assert.deepEqual(rest, { locksLost: 0, watchEnds: [], eventsOutOfStep: 0 }, journal.name);
+  }),
+);
+
+// With gRPC's own back-off, twelve attempts take more than four minutes.
+test('each example keeps trying to connect while there is no endpoint', { skip }, (t) =>
+  withExamples(t, async ({ journal, link }) => {
+    const before = link.connections();
+    link.refuse();
+    await until(`${journal.name} has tried twelve times`, () => link.connections() >= before + 12);
+  }),
+);
+
+/**
+ * After `silence`, the open connections carry nothing, as if their node had died. New ones work.
+ * After `refuse`, all are closed, as by a Service without endpoints.
+ */
 async function linkTo(port: number) {
   const sockets: Socket[] = [];
+  let connections = 0;
+  let isRefusing = false;
   const server = createServer((client) => {
+    connections += 1;
+    if (isRefusing) return void client.destroy();
     const member = connect(port, '127.0.0.1');
     for (const socket of [client, member]) sockets.push(socket.on('error', () => {}));
     client.pipe(member).pipe(client);
@@ -90,7 +119,11 @@ async function linkTo(port: number) {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   return {
     url: `https://localhost:${(server.address() as AddressInfo).port}`,
-    connections: () => sockets.length / 2,
+    connections: () => connections,
+    refuse(): void {
+      isRefusing = true;
+      for (const socket of sockets) socket.destroy();
+    },
     silence(): void {
       for (const socket of sockets) socket.unpipe();
     },

@@ -2,7 +2,8 @@
 //   node application.cjs SECRET NAME WATCHED LEASE_SECONDS
 const { readFileSync } = require('node:fs');
 const { setTimeout: sleep } = require('node:timers/promises');
-const { Etcd3 } = require('etcd3');
+const { ConsecutiveBreaker, circuitBreaker, ExponentialBackoff, handleWhen } = require('cockatiel');
+const { Etcd3, isRecoverableError } = require('etcd3');
 
 function connect(secret) {
   const read = (key) => readFileSync(`${secret}/${key}`);
@@ -13,7 +14,19 @@ function connect(secret) {
       certChain: read('tls.crt'),
       privateKey: read('tls.key'),
     },
-    grpcOptions: { 'grpc.keepalive_time_ms': 10_000, 'grpc.keepalive_timeout_ms': 3_000 },
+    grpcOptions: {
+      'grpc.keepalive_time_ms': 10_000,
+      'grpc.keepalive_timeout_ms': 3_000,
+      'grpc.max_reconnect_backoff_ms': 2_000,
+    },
+    faultHandling: {
+      host: () =>
+        circuitBreaker(handleWhen(isRecoverableError), {
+          halfOpenAfter: 1_000,
+          breaker: new ConsecutiveBreaker(3),
+        }),
+      watchBackoff: new ExponentialBackoff({ maxDelay: 2_000 }),
+    },
     defaultCallOptions: ({ isStream }) => (isStream ? {} : { deadline: Date.now() + 5_000 }),
   });
 }
