@@ -225,16 +225,26 @@ export class LoadingError extends StatusError {
   }
 }
 
+/** Also among the errors of a member's Status. */
+export function outageMessage(outage: string): string {
+  return `etcdserver: this member cannot serve, because ${outage}`;
+}
+
 /** `--drain-when-unhealthy` has refused a call before it had any effect, or has ended a stream. */
 export class OutageError extends StatusError {
   readonly outage: string;
   readonly call: 'refused' | 'ended';
 
   constructor(outage: string, call: 'refused' | 'ended') {
-    super(Code.unavailable, `etcdserver: this member cannot serve, because ${outage}`);
+    super(Code.unavailable, outageMessage(outage));
     this.outage = outage;
     this.call = call;
   }
+}
+
+/** Whether a draining member has refused the call, so that its client may repeat it. */
+export function isRefusal(error: unknown): boolean {
+  return error instanceof OutageError && error.call === 'refused';
 }
 
 /** With Unavailable, this tells etcd's Go client that it may repeat a call, even a write. */

@@ -93,6 +93,53 @@ test("etcd's client renews a lease although every new stream picks the draining 
   });
 });
 
+test('a client that names only a draining member does not spin on its refusals', {
+  skip: missingPeers('etcdctl'),
+}, async (t) => {
+  await withNetwork(t, flags, async (nodes, network) => {
+    const victim = await leaderAmong(nodes);
+    const { clientUrl, endpoint } = victim.member;
+    const seen = await attach(t, victim);
+    network.isolate(victim.port);
+    await until('the member drains', () => seen.watch);
+    // A slow machine only makes the counts smaller.
+    for (const path of ['watch', 'kv/range']) {
+      let refusals = 0;
+      for (const endMs = Date.now() + 1_000; Date.now() < endMs; refusals += 1) {
+        const answer = await fetch(`${clientUrl}/v3/${path}`, {
+          method: 'POST',
+          body: '{"key":"YQ=="}',
+        });
+        assert.match(await answer.text(), /this member cannot serve/);
+      }
+      assert.ok(refusals <= 3, `${path} was refused ${refusals} times`);
+    }
+    const put = [`--endpoints=${endpoint}`, '--command-timeout=3s', 'put', 'key', 'refused'];
+    const { stderr } = await run(peerProgram('etcdctl'), put).then(
+      () => assert.fail('the write was taken'),
+      (error: { stderr: string }) => error,
+    );
+    assert.ok(stderr.split('there is no connection available').length <= 8, stderr);
+  });
+});
+
+test('without a quorum a member keeps its clients, and is not ready', async (t) => {
+  await withNetwork(t, flags, async (nodes) => {
+    const [survivor, ...lost] = nodes as [Node, ...Node[]];
+    const { member } = survivor;
+    const seen = await attach(t, survivor);
+    await Promise.all(lost.map((node) => node.member.kill('SIGKILL')));
+    const get = (path: string) => fetch(`${member.clientUrl}${path}`);
+    await until('the outage has lasted for twice the time before a drain', async () => {
+      const metrics = await (await get('/metrics')).text();
+      return Number(/^etcd_ts_outage_seconds{cause="NoLeader"} (.*)/m.exec(metrics)?.[1]) > 4.5;
+    });
+    const { status, headers } = await get('/readyz');
+    assert.deepEqual([seen, status, headers.get('connection')], [{}, 503, 'keep-alive']);
+    assert.ok((await get('/livez')).ok);
+  });
+});
+
 test('an election dismisses no client', async (t) => {
   await whileInTime(t, () =>
     withNetwork(t, flags, async (nodes) => {

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { type Clock, systemClock } from '../../src/base/clock.ts';
 import { silentLog } from '../../src/base/log.ts';
+import { systemRandom } from '../../src/base/random.ts';
 import { serveObserve } from '../../src/etcd/api/grpc/failover.ts';
 import { ResponseHeader } from '../../src/etcd/api/grpc/response-header.ts';
 import type { Consensus } from '../../src/etcd/consensus/consensus.ts';
@@ -21,6 +22,7 @@ import { FailoverService } from '../../src/etcd/service/failover.ts';
 import type { Call, RpcStream } from '../../src/etcd/transport/rpc.ts';
 import { servedEtcdVersion } from '../../src/version.ts';
 import { type Handler, on } from '../sim/operator/rpc.ts';
+import { alwaysHealthy } from '../support/member/health.ts';
 import { HEARTBEAT_MS, type Listed, type StandInCluster } from './stand-in-cluster.ts';
 
 const { Auth, Cluster, Failover, Health, Maintenance } = methods;
@@ -65,6 +67,7 @@ export class StandInMember {
       get leader() {
         return cluster.leader;
       },
+      health: alwaysHealthy,
       status: () => cluster.statusOf(listed),
       missedPeers: (ms) => cluster.missedBy(listed, ms),
       onChange: (listener) => cluster.onChange(listener),
@@ -78,6 +81,7 @@ export class StandInMember {
     };
     this.#failover = new FailoverService({
       ...{ consensus, clock, heartbeatMs: HEARTBEAT_MS },
+      random: systemRandom,
       drain: new Drain(0, systemClock, silentLog),
       currentRevision: () => store.revision,
       storageWarnings: () => [],

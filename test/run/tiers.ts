@@ -45,7 +45,7 @@ const seeds = [
   'src/etcd/db/{surgery,damage,fill-state}.test.ts',
   'src/{etcd/bootstrap/conversion,operator/kubernetes/resting}.test.ts',
   'test/sim/operator/mistakes/mistakes.test.ts',
-  'test/sim/{first-term,long-entry,slow-link,ride}.test.ts',
+  'test/sim/{first-term,long-entry,slow-link,ride,drain}.test.ts',
 ];
 const canaries = 'test/against-etcd/differential/canaries.test.ts';
 const longIntegration = {

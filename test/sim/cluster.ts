@@ -3,7 +3,7 @@ import { messageWithCauses } from '../../src/base/error-text.ts';
 import type { Log, LogFields } from '../../src/base/log.ts';
 import { DataDir } from '../../src/etcd/bootstrap/data-dir.ts';
 import type { Environment } from '../../src/etcd/member/environment.ts';
-import { memberRpcs, startOutageDrain } from '../../src/etcd/member/ports.ts';
+import { memberRpcs } from '../../src/etcd/member/ports.ts';
 import { RunningMember } from '../../src/etcd/member/running-member.ts';
 import type { LiveState } from '../../src/etcd/state/live-state.ts';
 import type { RpcTable } from '../../src/etcd/transport/rpc.ts';
@@ -203,6 +203,7 @@ export class Node {
     const { world, plan, network } = this.#cluster;
     const { process } = life;
     const host = { url: this.url, process };
+    const dialer = new SimulatedDialer(network, host);
     const disk = this.volume.diskOf(process);
     const slowly = <T>(value: T): Promise<T> => process.sleep(5).then(() => value);
     return {
@@ -225,7 +226,7 @@ export class Node {
       claim: async ({ security: { clients, peers } }) => ({
         dir: dataDir,
         lock: await dataDir.lock(disk),
-        security: { clients, peers, dialer: new SimulatedDialer(network, host) },
+        security: { clients, peers, dialer, clientPortDialer: () => dialer },
         isForced: false,
       }),
       diskWaits: () => () => plan.isDiskBound,
@@ -237,14 +238,13 @@ export class Node {
       peerTransport: (options) => new SimulatedTransport(network, host, options),
       clientPorts: async (parts) => {
         life.state = parts.state;
-        const drain = startOutageDrain(parts, () => (this.dismissals += 1));
+        parts.services.outageDrain?.start(() => (this.dismissals += 1));
         return {
           listenForProbes: async () => {},
           listenForClients: async () => {
             life.rpcs = memberRpcs(parts);
           },
           stop: async () => {
-            drain?.stop();
             life.rpcs = undefined;
             for (const end of life.calls) end();
           },

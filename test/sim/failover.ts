@@ -125,7 +125,7 @@ async function trouble(cluster: Cluster, leader: Node, kind: Trouble): Promise<v
   }
 }
 
-function pause(nodes: readonly Node[], untilMs: number): void {
+export function pause(nodes: readonly Node[], untilMs: number): void {
   for (const { life } of nodes) {
     if (life === undefined) continue;
     life.process.pausedUntilMs = Math.max(life.process.pausedUntilMs, untilMs);

@@ -32,6 +32,8 @@ export class Network {
   readonly listeners = new Map<string, SimulatedTransport>();
   /** Directions that carry nothing, as `FROM>TO`. */
   readonly cuts = new Set<string>();
+  /** The peer URLs of the members that cannot reach the others' client ports, which `cuts` spare. */
+  readonly isolated = new Set<string>();
   /** The share of raft's messages that is lost, and as many come late or twice. */
   loss = 0;
   /** Each message takes up to this much longer. */
@@ -87,6 +89,11 @@ export class Network {
         from.process.later(0, resolve);
       }),
     );
+  }
+
+  carryOnClientPort(from: string, to: Host, arrive: () => void): void {
+    if (this.isolated.has(from) || this.isolated.has(to.url)) return;
+    to.process.later(this.world.between(0.5, 1.5) * this.#delayMs, arrive);
   }
 
   /** Runs `arrive` in the other process after all that was sent to it before, unless it is cut off. */
@@ -283,7 +290,10 @@ class Inflow {
   }
 }
 
-/** Carries a request to the peer's real handler, with as much of Node's HTTP as both ends use. */
+/**
+ * Carries a request to the peer's real handler, with as much of Node's HTTP as both ends use. That
+ * handler also stands in for the client port, where members ask only what both ports answer.
+ */
 export class SimulatedDialer extends PeerDialer {
   readonly #network: Network;
   readonly #host: Host;
@@ -300,8 +310,13 @@ export class SimulatedDialer extends PeerDialer {
     const sent = new EventEmitter();
     const fail = (error: unknown): void => void sent.emit('error', error);
     const abort = (): void => fail(options.signal?.reason);
+    const peerUrl = url.replace(':2379', ':2380');
+    const carry = (from: string, to: Host, arrive: () => void): void => {
+      if (url === peerUrl) network.carry(from, to, arrive);
+      else network.carryOnClientPort(from, to, arrive);
+    };
     const end = (body: Uint8Array = new Uint8Array()): void => {
-      const peer = network.listener(url);
+      const peer = network.listener(peerUrl);
       if (peer === undefined || options.signal?.aborted === true) {
         host.process.later(1, () => fail(new Error(`connect ECONNREFUSED ${url}`)));
         return;
@@ -309,13 +324,13 @@ export class SimulatedDialer extends PeerDialer {
       options.signal?.addEventListener('abort', abort);
       const request = { method: options.method, url: path, ...messageOf(options.headers, body) };
       const response = responseTo((answer) =>
-        network.carry(url, host, () => {
+        carry(peerUrl, host, () => {
           options.signal?.removeEventListener('abort', abort);
           sent.emit('response', answer);
         }),
       );
-      network.carry(host.url, peer.host, () => {
-        if (network.listener(url) !== peer) return;
+      carry(host.url, peer.host, () => {
+        if (network.listener(peerUrl) !== peer) return;
         handlePeerRequest(request as IncomingMessage, response, peer.options as never);
       });
     };

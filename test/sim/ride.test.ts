@@ -7,12 +7,13 @@ import { testSeed } from '../support/seed.ts';
 import { Client } from './client.ts';
 import { Cluster, type Node } from './cluster.ts';
 import { drawCalmPlan } from './failover.ts';
-import { rideEvents, simulate } from './ride.ts';
+import { type RideEventName, simulate } from './ride.ts';
+import { rideEvents } from './ride-events.ts';
 import { World } from './world.ts';
 
 const first = testSeed() % 10 ** 8;
 
-for (const event of rideEvents) {
+for (const event of Object.keys(rideEvents) as RideEventName[]) {
   test(`applications keep their leases when ${event}`, async () => {
     for (let seed = first; seed < first + rounds(2); seed += 1) {
       assert.equal((await simulate(seed, event)).violation, undefined, `seed ${seed}`);

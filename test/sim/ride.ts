@@ -1,95 +1,75 @@
 /**
  * A run that applications judge. Each stays on one member until that sends it away, while one event
- * hits a calm cluster. It must keep its lease, by its own clock and by the cluster's.
+ * hits a calm cluster, in some runs twice. It must keep its lease, by its own clock and by the
+ * cluster's, wherever it would on etcd.
  */
 import { utf8Bytes } from '../../src/base/bytes.ts';
 import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
 import { Client } from './client.ts';
 import { Cluster, type Node } from './cluster.ts';
 import { drawCalmPlan } from './failover.ts';
-import { cut } from './faults.ts';
+import { type RideEvent, rideEvents } from './ride-events.ts';
 import { World } from './world.ts';
 
-const { KV, Lease, Maintenance } = methods;
+const { KV, Lease } = methods;
 
-export const rideEvents = [
-  "the leader's disk hangs",
-  "a follower's disk hangs",
-  'all disks hang',
-  'the leader is cut off',
-  'a follower is cut off',
-  'leadership moves over slow links',
-] as const;
+export type RideEventName = keyof typeof rideEvents;
 
-type RideEvent = (typeof rideEvents)[number];
-
-const ttlSeconds = 7;
-const eventMs = 12_000;
 const stallMsMax = 5_000;
+/** The time after a fault in which the cluster must become whole again. */
+const recoveryMs = 8_000;
 /** The pause of etcd's Go client before it opens another stream for renewals. */
 const renewalRetryMs = 500;
 
-export async function simulate(seed: number, chosen?: RideEvent): Promise<World> {
+export async function simulate(seed: number, chosen?: RideEventName): Promise<World> {
   const world = new World(seed);
   await world.run(async () => {
-    const event = chosen ?? world.pick(rideEvents);
+    const name = chosen ?? world.pick(Object.keys(rideEvents) as RideEventName[]);
     const cluster = new Cluster(world, drawCalmPlan(world, []));
     while (!cluster.nodes.every(({ life }) => life?.rpcs)) await world.sleep(500);
-    const leader = cluster.leader() as Node;
-    const followers = cluster.nodes.filter((node) => node !== leader);
-    const target = event.includes('follower') ? world.pick(followers) : leader;
-    const hasVictim = event !== 'all disks hang' && event !== 'leadership moves over slow links';
-    const healthy = cluster.nodes.filter((node) => !hasVictim || node !== target);
-    for (const node of cluster.nodes) node.dismissals = 0;
-    const beginMs = world.nowMs + world.between(500, 3_000);
-    const ride = { cluster, healthy, endMs: beginMs + eventMs + 2_000 };
-    const running = cluster.nodes.flatMap((node, i) => [
-      holdLease(ride, node, BigInt(i + 1)),
-      write(ride, node, event !== 'all disks hang'),
-    ]);
-    await world.sleep(beginMs - world.nowMs);
-    world.tell('fault', event, { member: target.name });
-    await Promise.all([inject(cluster, event, target), ...running]);
-    cluster.oracle.catchUp();
-    if (cluster.oracle.leaseEndsMs.size > 0) world.violate('a renewed lease was revoked');
-    const needless = healthy.find(({ dismissals }) => dismissals > 0);
-    if (needless !== undefined) world.violate(`${needless.name} has dismissed its clients`);
+    const times = world.chance(0.3) ? 2 : 1;
+    for (let time = 1; time <= times; time += 1) await rideOnce(cluster, name, time);
   });
   return world;
 }
 
-async function inject(cluster: Cluster, event: RideEvent, target: Node): Promise<void> {
-  const { world, plan, nodes, network } = cluster;
-  switch (event) {
-    case "the leader's disk hangs":
-    case "a follower's disk hangs":
-      target.volume.hang(eventMs);
-      await world.sleep(2 * plan.electionMs);
-      if ((cluster.leader() ?? target) === target) world.violate('no other member leads');
-      return;
-    case 'all disks hang':
-      for (const { volume } of nodes) volume.hang(eventMs);
-      return;
-    case 'the leader is cut off':
-    case 'a follower is cut off':
-      world.at(world.nowMs + eventMs, cut(cluster, [target], [...nodes], 'both'));
-      return;
-    case 'leadership moves over slow links':
-      network.jitterMs = 120;
-      for (let moves = 0; moves < 6; moves += 1) {
-        const targetID = world.pick(nodes).life?.member?.id ?? 0n;
-        const from = cluster.leader() ?? target;
-        await new Client(cluster).call(from, Maintenance.MoveLeader, { targetID });
-        await world.sleep(world.between(800, 1_500));
-      }
-  }
-}
-
 type Ride = {
   readonly cluster: Cluster;
+  readonly event: RideEvent;
   readonly healthy: readonly Node[];
-  readonly endMs: number;
+  endMs: number;
 };
+
+async function rideOnce(cluster: Cluster, name: RideEventName, time: number): Promise<void> {
+  const { world, nodes } = cluster;
+  const event: RideEvent = rideEvents[name];
+  const leader = cluster.leader() as Node;
+  const follower = world.pick(nodes.filter((node) => node !== leader));
+  const any = world.pick([leader, follower]);
+  const victim = { leader, follower, any, none: undefined }[event.victim];
+  const healthy = nodes.filter((node) => node !== victim);
+  const ride: Ride = { cluster, event, healthy, endMs: Number.POSITIVE_INFINITY };
+  // An application that stays on the victim loses its lease, as it does on etcd.
+  const homes = event.clients === 'stay' ? healthy : nodes;
+  for (const node of nodes) node.dismissals = 0;
+  const running = homes.flatMap((home, at) => [
+    holdLease(ride, home, BigInt(10 * time + at)),
+    write(ride, home),
+  ]);
+  await world.sleep(world.between(500, 3_000));
+  world.tell('fault', name, { member: victim?.name });
+  world.count(name);
+  await event.inject(cluster, victim ?? leader);
+  ride.endMs = world.nowMs + recoveryMs;
+  await Promise.all([...running, world.sleep(recoveryMs)]);
+  const needless = homes.find((node) => node !== victim && node.dismissals > 0);
+  if (needless !== undefined) world.violate(`${needless.name} has dismissed its clients`);
+  if (event.clients === 'stay' && victim?.dismissals) world.violate('a drain without evidence');
+  for (const node of nodes) {
+    const put = await new Client(cluster).call(node, KV.Put, { key: utf8Bytes('after') });
+    if (put instanceof Error) world.violate(`${node.name} does not serve again: ${put.message}`);
+  }
+}
 
 /** The member that an application reaches through a Service, after it first reached `home`. */
 function connected({ healthy }: Ride, home: Node): Node {
@@ -99,28 +79,32 @@ function connected({ healthy }: Ride, home: Node): Node {
 /** Renews after a third of the TTL, and gives up after a TTL without an answer, as Go's client. */
 async function holdLease(ride: Ride, home: Node, ID: bigint): Promise<void> {
   const { world } = ride.cluster;
+  const ttlMs = 1_000 * ride.event.ttlSeconds;
   const client = new Client(ride.cluster);
-  await client.call(home, Lease.LeaseGrant, { ID, TTL: ttlSeconds });
-  let deadlineMs = world.nowMs + 1_000 * ttlSeconds;
-  while (world.nowMs < ride.endMs) {
+  await client.call(home, Lease.LeaseGrant, { ID, TTL: ride.event.ttlSeconds });
+  for (let deadlineMs = world.nowMs + ttlMs, isLast = false; !isLast; ) {
     const stream = await client.stream(connected(ride, home), Lease.LeaseKeepAlive, { ID });
     const answer = await stream.next(Math.max(0, deadlineMs - world.nowMs) + 1);
     stream.close();
     if (answer?.TTL === 0 || world.nowMs > deadlineMs) {
       return world.violate(`the application of ${home.name} has lost its lease`);
     }
-    if (answer !== undefined) deadlineMs = world.nowMs + 1_000 * ttlSeconds;
-    await world.sleep(answer === undefined ? renewalRetryMs : (1_000 * ttlSeconds) / 3);
+    if (answer !== undefined) deadlineMs = world.nowMs + ttlMs;
+    // The last renewal comes after the fault, and shows that the cluster still has the lease.
+    isLast = answer !== undefined && world.nowMs >= ride.endMs;
+    if (!isLast) await world.sleep(answer === undefined ? renewalRetryMs : ttlMs / 3);
   }
 }
 
-async function write(ride: Ride, home: Node, hasQuorum: boolean): Promise<void> {
+async function write(ride: Ride, home: Node): Promise<void> {
   const { world } = ride.cluster;
+  const { hasQuorum, clients } = ride.event;
+  const isBounded = hasQuorum && (clients === 'move' || ride.healthy.includes(home));
   const client = new Client(ride.cluster, 'root', stallMsMax);
   for (let writtenMs = world.nowMs; world.nowMs < ride.endMs; ) {
     const node = connected(ride, home);
     const put = await client.call(node, KV.Put, { key: utf8Bytes(home.name) });
-    if (hasQuorum && world.nowMs - writtenMs > stallMsMax) {
+    if (isBounded && world.nowMs - writtenMs > stallMsMax) {
       return world.violate(`the application of ${home.name} stalls`);
     }
     if (!(put instanceof Error)) writtenMs = world.nowMs;

@@ -106,6 +106,8 @@ const targets: {
   ForgetLeader: ({ leaderId }) => member({ ID: leaderId }),
   Drain: nothing,
   Observe: 'read',
+  // It changes nothing in the cluster, and the drain that it may cause has a log line.
+  ReportServing: 'read',
 };
 
 /** Undefined for a call that is not logged. */

@@ -29,7 +29,7 @@ export const availabilityFlags: readonly Flag[] = [
     'drain-when-unhealthy',
     'bool',
     'false',
-    'Send clients to other members after two election timeouts without a leader or a working disk.',
+    'Send clients away after two election timeouts without a leader or disk, if another member serves.',
   ),
   features(
     'read-threads',

@@ -1,3 +1,4 @@
+import type { OutageCause } from '../../base/outage.ts';
 import type { DecodedRequest } from '../apply/applier.ts';
 import type { OutageError } from '../errors.ts';
 import type { Member } from '../membership/member.ts';
@@ -32,8 +33,27 @@ export type ConsensusStatus = {
   readonly millisSinceLeaderHeard: number;
 };
 
-/** Why a member has been unable to serve for longer than an election takes. */
-export type Outage = 'it has no leader' | 'its log does not sync' | 'it applies no entries';
+/** A member has been unable to serve for longer than an election takes. */
+export type Outage = {
+  readonly cause: OutageCause;
+  readonly forMs: number;
+  /** False if only writes fail, because the member has applied all that a quorum has committed. */
+  readonly blocksReads: boolean;
+};
+
+/** The member's diagnosis of itself; see member-health.ts. */
+export interface Health {
+  /** Undefined while the member can serve. */
+  readonly outage: Outage | undefined;
+  /** True during an outage, and once trouble that may become one has lasted an election timeout. */
+  readonly isInDoubt: boolean;
+  /** True if entries are not being applied, for whatever reason. */
+  readonly isStalled: boolean;
+  /** True for a moment after the start or the last leader's message: one is probably on its way. */
+  readonly expectsLeader: boolean;
+  /** Grows while a quorum commits entries that this member cannot sync or acknowledge. */
+  readonly missedCommits: number;
+}
 
 export type ForgetLeaderRequest = {
   readonly leaderId: bigint;
@@ -55,12 +75,10 @@ export interface Consensus {
   /** Cheap accessors for the status fields that every request needs. */
   readonly term: number;
   readonly leader: bigint;
-  /** True for a moment after the start or the last leader's message: one is probably on its way. */
-  readonly expectsLeader: boolean;
   readonly isLearner: boolean;
   /** True if every acknowledged write is applied here, so a read needs no barrier. */
   readonly canReadNow: boolean;
-  readonly outage: Outage | undefined;
+  readonly health: Health;
   /** While this is set, it is thrown at every request that needs the leader or the log. */
   readonly refusal: OutageError | undefined;
   /** Sets or clears `refusal`. Waiting requests fail too, with a timeout if they may take effect. */

@@ -25,17 +25,17 @@ import type {
   ConsensusStatus,
   ForgetLeaderOutcome,
   ForgetLeaderRequest,
-  Outage,
 } from './consensus.ts';
 import { encodeAnonymous, encodeEntry } from './entry-encoding.ts';
+import { HandOver } from './hand-over.ts';
 import { LeaderFailureDetector } from './leader-failure-detector.ts';
 import { LeaderLease } from './leader-lease.ts';
+import { MemberHealth } from './member-health.ts';
 import { ProposalQueue } from './proposal-queue.ts';
 import type { Proposal, Proposals } from './proposals.ts';
 import type { ReadIndexOptions } from './read-barrier.ts';
 import { ReadIndex } from './read-barrier.ts';
 import type { SnapshotExchange } from './snapshot-exchange.ts';
-import { StallDetector } from './stall-detector.ts';
 import { exceedsApplyBacklog } from './too-many-requests.ts';
 
 /** What the loop applies committed entries to; `ApplyPipeline` in a member. */
@@ -106,6 +106,7 @@ export class ConsensusLoop implements Consensus {
   /** For metrics: the number of late ticks while leading. */
   lateHeartbeats = 0;
   refusal: OutageError | undefined;
+  readonly health: MemberHealth;
   readonly failureDetector: LeaderFailureDetector | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #queue: ProposalQueue;
@@ -126,7 +127,7 @@ export class ConsensusLoop implements Consensus {
   #appending: Promise<void> | undefined;
   /** The last long entry. The state is neither replaced nor closed before it ends. */
   #applying: Promise<unknown> | undefined;
-  readonly #stalls: StallDetector;
+  readonly #handOver: HandOver;
   #stopTicks: (() => void) | undefined;
   #stopped = false;
   #refusing = false;
@@ -139,7 +140,8 @@ export class ConsensusLoop implements Consensus {
     const nowMs = options.clock.monotonicMs();
     this.#leaderHeardMs = nowMs;
     this.#leaderLease = new LeaderLease(nowMs, options.heartbeatMs, options.electionTimeoutMs);
-    this.#stalls = new StallDetector(options);
+    this.health = new MemberHealth(options);
+    this.#handOver = new HandOver(options, this.health);
     this.#queue = new ProposalQueue(options);
     this.failureDetector =
       options.fastFailover &&
@@ -225,7 +227,7 @@ export class ConsensusLoop implements Consensus {
     this.#handIn(() => {
       const isTaken = this.#options.raft.step(message) === 'accepted';
       this.failureDetector?.heard(message);
-      this.#stalls.heard(message);
+      this.health.heard(message);
       if (!isTaken && message.type === MessageType.MsgProp) this.#queue.hold(message);
     });
   }
@@ -271,18 +273,6 @@ export class ConsensusLoop implements Consensus {
   get isLearner(): boolean {
     this.#isLearner ??= this.#options.owner.isLearner();
     return this.#isLearner;
-  }
-
-  get expectsLeader(): boolean {
-    return this.#stalls.expectsLeader;
-  }
-
-  get isStalled(): boolean {
-    return this.#stalls.isStalled;
-  }
-
-  get outage(): Outage | undefined {
-    return this.#stalls.outage;
   }
 
   get canReadNow(): boolean {
@@ -460,14 +450,15 @@ export class ConsensusLoop implements Consensus {
   #tick(): void {
     const nowMs = this.#options.clock.monotonicMs();
     const isQuorumHeard = this.#options.raft.takeQuorumHeard();
-    if (isQuorumHeard) this.#stalls.leaderHeard();
+    if (isQuorumHeard) this.health.leaderHeard();
     const isLate = this.#leaderLease.ticked(nowMs, isQuorumHeard);
     if (isLate && this.#options.raft.role === 'leader') this.lateHeartbeats += 1;
     this.failureDetector?.tick(nowMs);
     for (const rounds of this.#rounds) rounds.tick();
     this.#options.proposals.expire(this.#leaderSinceMs, this.#options.electionTimeoutMs);
     this.#queue.refresh();
-    this.#run(() => this.#stalls.tick());
+    this.#run(() => this.health.tick());
+    this.#run(() => this.#handOver.tick());
     this.#run(() => this.#options.raft.tick());
     this.#drive();
   }
@@ -662,7 +653,7 @@ export class ConsensusLoop implements Consensus {
       this.#leaderSinceMs = this.#options.clock.monotonicMs();
       this.#leaderHeardMs = this.#leaderSinceMs;
       this.#answeredMs.clear();
-      this.#stalls.leaderHeard();
+      this.health.leaderHeard();
       this.#leaderLease.elected(this.#leaderSinceMs);
       // etcd fails the waiting reads here; asking the new leader is as safe and spares the retry.
       for (const rounds of this.#rounds) rounds.askAgain();

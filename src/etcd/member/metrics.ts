@@ -1,4 +1,5 @@
 import type { Log } from '../../base/log.ts';
+import { outageReasons } from '../../base/outage.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import type { Endings } from '../calls/endings.ts';
 import type { Config } from '../config/config.ts';
@@ -89,6 +90,10 @@ function sampleServer(
   server.hasLeader.set(status.leader === 0n ? 0 : 1);
   server.isLeader.set(status.role === 'leader' ? 1 : 0);
   server.isLearner.set(status.isLearner ? 1 : 0);
+  const { outage } = loop.health;
+  for (const cause of Object.keys(outageReasons)) {
+    server.outageSeconds.set({ cause }, outage?.cause === cause ? outage.forMs / 1_000 : 0);
+  }
   server.proposalsCommitted.set(status.commitIndex);
   server.logLastIndex.set(status.lastIndex);
   server.logLastTerm.set(status.lastTerm);

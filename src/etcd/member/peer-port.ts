@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { servedEtcdVersion } from '../../version.ts';
+import type { RpcServices } from '../api/grpc/rpcs.ts';
 import { type VersionSource, versionJson } from '../api/http/version.ts';
 import type { Boot } from '../bootstrap/boot-state.ts';
 import { readFirstRevision } from '../bootstrap/first-revision.ts';
@@ -22,8 +23,6 @@ import {
 } from '../proto/generated/etcdserverpb.ts';
 import type { Message } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
-import type { ClusterService } from '../service/cluster.ts';
-import type { LeaseService } from '../service/lease.ts';
 import type { LiveState } from '../state/live-state.ts';
 import type { OpenedMember } from './open-member.ts';
 import { peerListeners } from './security.ts';
@@ -34,7 +33,7 @@ interface PortOwner {
   readonly gate: StartupGate;
   readonly version: VersionSource;
   readonly replicatedLog: ReplicatedLog;
-  readonly services: { readonly cluster: ClusterService; readonly lease: LeaseService };
+  readonly services: Pick<RpcServices, 'cluster' | 'lease' | 'outageDrain'>;
   removed(): void;
 }
 
@@ -145,7 +144,7 @@ class MemberPeerHandlers implements PeerHandlers {
    */
   async renewLease(id: bigint): Promise<number> {
     const isExcused = (): boolean =>
-      this.#loop.isStalled || this.#state.current.backend.longWrite !== undefined;
+      this.#loop.health.isStalled || this.#state.current.backend.longWrite !== undefined;
     await this.#appliedWhatIsCommitted(isExcused).catch(() => {});
     this.#assertLeads();
     return await this.#owner.services.lease.renew(id);
@@ -163,6 +162,10 @@ class MemberPeerHandlers implements PeerHandlers {
   async downgradeEnabled(): Promise<boolean> {
     await this.#loop.readBarrier();
     return this.#state.current.membership.downgrade.enabled;
+  }
+
+  servingJson(): Promise<string> | undefined {
+    return this.#owner.services.outageDrain?.servingJson();
   }
 
   removedByPeers(): void {

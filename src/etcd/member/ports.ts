@@ -1,6 +1,7 @@
 import { utf8Bytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { outageReasons } from '../../base/outage.ts';
 import { rpcTable } from '../api/grpc/rpcs.ts';
 import type { HealthSource } from '../api/http/health.ts';
 import { HttpServer } from '../api/http/server.ts';
@@ -15,7 +16,6 @@ import type { Consensus } from '../consensus/consensus.ts';
 import type { EtcdMetrics } from '../metrics/etcd-metrics.ts';
 import { decodeRangeRequest, encodeRangeRequest } from '../proto/generated/etcdserverpb.ts';
 import { formatId } from '../proto/ids.ts';
-import { OutageDrain } from '../service/outage-drain.ts';
 import type { LiveState } from '../state/live-state.ts';
 import { fileDescriptors } from '../state/state-meter.ts';
 import type { VolumeGuard } from '../storage/volume-guard.ts';
@@ -44,7 +44,7 @@ export type MemberPortsParts = {
 /** Builds the client ports: gRPC and the JSON gateway over one RPC table, health and metrics. */
 export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPorts> {
   const { config, consensus, metrics, clock } = parts;
-  const { access, page } = parts.services;
+  const { access, page, outageDrain } = parts.services;
   const { sharing } = parts.state.current.store;
   const log = parts.log.child('api');
   const telemetry = await openTelemetry(parts);
@@ -52,9 +52,8 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
   const metered = memberRpcs(parts, audit);
   const rpcs = telemetry === undefined ? metered : telemetry.traced(metered);
   const receiveBytesMax = config.requestBytesMax + limits.requestOverheadBytes;
-  const drain = startOutageDrain(parts, () => grpc.dismissClients('unhealthy'));
   const common = {
-    health: healthSource(parts, drain),
+    health: healthSource(parts),
     healthObserver: metrics,
     healthTimeoutMs: requestTimeoutMs(config),
     readyzTimeoutMs: config.readyzTimeoutMs,
@@ -74,6 +73,7 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
     log,
   });
   parts.services.failover.drain.dismissClients = () => grpc.dismissClients('draining');
+  outageDrain?.start(() => grpc.dismissClients('unhealthy'));
   page.open();
   return new ClientPorts({
     clientUrls: config.listenClientUrls,
@@ -86,7 +86,6 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
     connections: new ConnectionLimit(clientConnectionsMax(fileDescriptors()?.limit), sharing, log),
     log,
     stopped: async () => {
-      drain?.stop();
       page.close();
       await audit?.close();
       await telemetry?.stop();
@@ -100,6 +99,7 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
         sharing,
         clientOf: (call) => access.clientOf(call),
         version: parts.version,
+        servingJson: outageDrain && (() => outageDrain.servingJson()),
         servesGateway: config.http.servesGateway,
         isAuthEnabled: () => access.isEnabled,
         page: { source: page, access },
@@ -109,15 +109,6 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
     }),
     metricsHttp: new HttpServer({ ...common, client: undefined }),
   });
-}
-
-export function startOutageDrain(
-  { config, consensus, clock, log }: MemberPortsParts,
-  dismissClients: () => void,
-): OutageDrain | undefined {
-  if (!config.drainsWhenUnhealthy) return undefined;
-  const heartbeatMs = config.heartbeatIntervalMs;
-  return new OutageDrain({ consensus, dismissClients, heartbeatMs, clock, log });
 }
 
 /** Every method of a member, counted and timed. */
@@ -214,7 +205,7 @@ const healthRange = decodeRangeRequest(
 );
 
 /** What the health endpoints see of a member. */
-function healthSource(parts: MemberPortsParts, drain: OutageDrain | undefined): HealthSource {
+function healthSource(parts: MemberPortsParts): HealthSource {
   const { config, consensus, state, timing } = parts;
   /** The read is timed like any other Range. */
   const read = async (ready: () => Promise<void> | undefined): Promise<void> => {
@@ -246,7 +237,12 @@ function healthSource(parts: MemberPortsParts, drain: OutageDrain | undefined): 
     isLearner: () => consensus.status().isLearner,
     isLeaving: () =>
       config.shutdownDelayMs > 0 && (parts.isStopping() || parts.services.failover.drain.isUnready),
-    outage: () => drain?.outage,
+    isDraining: () => consensus.refusal !== undefined,
+    // If all disks hang, all members stay ready for the reads that they can still serve.
+    outage: () => {
+      const outage = parts.services.outageDrain?.outage;
+      return outage?.blocksReads === true ? outageReasons[outage.cause] : undefined;
+    },
     appliedIndex: () => consensus.status().appliedIndex,
     hasLeader: () => consensus.status().leader !== 0n,
     alarms: () =>

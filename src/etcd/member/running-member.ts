@@ -123,6 +123,7 @@ export class RunningMember implements Participant {
       hub,
       peers,
       dialer: opened.security.dialer,
+      clientPortDialer: opened.security.clientPortDialer,
       members: () => replicatedLog.members(),
       version: this.version,
       compactionDone: (revision) => replicatedLog.compactionDone(revision),
@@ -243,6 +244,9 @@ export class RunningMember implements Participant {
     this.#backgroundTasks.stop();
     if (this.#volume !== undefined) await this.#volume.stop();
     await storage.stop();
+    this.services.outageDrain?.stop();
+    this.services.abandonedKeys?.stop();
+    this.#hub.notifyLastProgress();
     await this.#ports?.stop();
     this.#hub.close(new EtcdError('Stopped'));
     await this.replicatedLog.stop();

@@ -25,6 +25,8 @@ export type MemberSecurity = {
   readonly clients: TlsSettings;
   readonly peers: TlsSettings;
   readonly dialer: PeerDialer;
+  /** For the client ports of other members. Only a member in trouble needs it, so it is made then. */
+  readonly clientPortDialer: () => PeerDialer;
 };
 
 /**
@@ -62,7 +64,17 @@ export async function openSecurity(config: Config, log: Log): Promise<MemberSecu
   const localAddress = config.gates.SetMemberLocalAddr
     ? findLocalAddress(config.initialAdvertisePeerUrls, peerLog)
     : undefined;
-  return { clients, peers, dialer: new PeerDialer({ tls: peers, log: peerLog, localAddress }) };
+  // No flag names the CA of the servers' certificates. The request has no secret, and a forged
+  // answer can only drain a member that does not serve anyway, so the server is not verified.
+  const unverified = { ...clients, trustedCaFile: '', isSelfSigned: true };
+  let forClientPorts: PeerDialer | undefined;
+  return {
+    clients,
+    peers,
+    dialer: new PeerDialer({ tls: peers, log: peerLog, localAddress }),
+    clientPortDialer: () =>
+      (forClientPorts ??= new PeerDialer({ tls: unverified, log: peerLog, localAddress })),
+  };
 }
 
 function hasSecuredClients(config: Config): boolean {

@@ -17,11 +17,11 @@ import type { Member } from '../membership/member.ts';
 import type { EtcdMetrics } from '../metrics/etcd-metrics.ts';
 import type { MvccStore } from '../mvcc/store.ts';
 import { MemberPage } from '../page/member-page.ts';
-import type { PeerDialer } from '../peer/peer-dialer.ts';
 import type { PeerTransport } from '../peer/transport.ts';
 import { AlarmType } from '../proto/generated/etcdserverpb.ts';
 import { encodeOriginResponse } from '../proto/generated/etcdtspb.ts';
-import { Access } from '../service/access.ts';
+import { AbandonedKeys } from '../service/abandoned-keys.ts';
+import { Access, asRoot } from '../service/access.ts';
 import { AuthService } from '../service/auth.ts';
 import { ClusterService } from '../service/cluster.ts';
 import { ConnectedClients } from '../service/connected-clients.ts';
@@ -32,6 +32,7 @@ import { FailoverService } from '../service/failover.ts';
 import { KvService, type KvServiceOptions } from '../service/kv.ts';
 import { LeaseService } from '../service/lease.ts';
 import { MaintenanceService, type SnapshotSource } from '../service/maintenance.ts';
+import { OutageDrain } from '../service/outage-drain.ts';
 import { ServingStatus } from '../service/serving-status.ts';
 import { SpaceGuard } from '../service/space-guard.ts';
 import { WatchService } from '../service/watch.ts';
@@ -45,7 +46,9 @@ import type { Contention } from '../top/contention.ts';
 import { TopService } from '../top/top.ts';
 import { WatchHub } from '../watch/watch-hub.ts';
 import type { MemberAuth } from './auth.ts';
+import { OtherVoters } from './other-voters.ts';
 import { type PeerRequests, peerRequests } from './peer-requests.ts';
+import type { MemberSecurity } from './security.ts';
 
 /** The part of the live state that services use. */
 type ServedState = Pick<LiveState, 'hash' | 'defragment' | 'loading'> & {
@@ -74,11 +77,11 @@ type ServiceParts = {
   readonly contention: Contention;
 };
 
-type MemberParts = ServiceParts & {
-  readonly state: LiveState;
-  readonly peers: PeerTransport;
-  readonly dialer: PeerDialer;
-};
+type MemberParts = ServiceParts &
+  Pick<MemberSecurity, 'dialer' | 'clientPortDialer'> & {
+    readonly state: LiveState;
+    readonly peers: PeerTransport;
+  };
 
 export type MemberServices = RpcServices & { readonly page: MemberPage };
 
@@ -87,11 +90,41 @@ export function createServices(parts: MemberParts): MemberServices {
   const peers = peerRequests(parts);
   const { quotaShownBytes } = parts.config;
   const page = new MemberPage({ ...parts, connectedForMs: peers.connectedForMs, quotaShownBytes });
-  return { ...createRpcServices(parts, peers), page };
+  const drains = parts.config.drainsWhenUnhealthy ? createDrainServices(parts) : {};
+  return { ...createRpcServices(parts, peers, drains), page };
+}
+
+type DrainServices = Pick<RpcServices, 'outageDrain' | 'abandonedKeys'>;
+
+function createDrainServices(parts: MemberParts): DrainServices {
+  const { config, consensus, state, hub, clock, log } = parts;
+  const voters = new OtherVoters(parts);
+  return {
+    outageDrain: new OutageDrain({
+      consensus,
+      askVoters: (onServing) => void voters.ask(onServing),
+      notifyWatchers: () => hub.notifyLastProgress(),
+      heartbeatMs: config.heartbeatIntervalMs,
+      electionTimeoutMs: config.electionTimeoutMs,
+      clock,
+      log,
+    }),
+    abandonedKeys: new AbandonedKeys({
+      consensus,
+      proposeAsRoot: (request) => consensus.propose(asRoot(state.current.auth, request)),
+      doAllVotersDrain: voters.doAllAnswer,
+      clock,
+      log,
+    }),
+  };
 }
 
 /** Wires the services to the log and the current state. Their unit tests run this wiring too. */
-export function createRpcServices(parts: ServiceParts, peers: PeerRequests): RpcServices {
+export function createRpcServices(
+  parts: ServiceParts,
+  peers: PeerRequests,
+  drains: DrainServices = {},
+): RpcServices {
   const { config, consensus, state, hub, clock } = parts;
   const { quotaBytes } = config;
   const currentRevision = (): number => state.current.store.currentRevision;
@@ -117,6 +150,7 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
     compactionDone: parts.compactionDone,
   };
   return {
+    ...drains,
     kv: new KvService({ ...kv, timing: parts.timing }),
     kvPages: new KvService({ ...kv, timing: pageTiming(parts.timing) }),
     watch: new WatchService(hub, access),
@@ -138,17 +172,7 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
       openSnapshot: (client, signal) => state.openDatabase('client', client, signal),
     }),
     downgrade: createDowngradeService(parts),
-    failover: new FailoverService({
-      consensus,
-      currentRevision,
-      storageWarnings: parts.storageWarnings,
-      volume: parts.volume,
-      stateSummary: () => stateSummary(parts),
-      clients: () => clients.summary(),
-      clock,
-      heartbeatMs: config.heartbeatIntervalMs,
-      drain: new Drain(config.shutdownDelayMs, clock, parts.log),
-    }),
+    failover: createFailoverService(parts, clients, drains),
     origin: () => ({ body: encodeOriginResponse(parts.origin), revision: currentRevision() }),
     top: createTopService(parts),
     auth: createAuthService(parts, access),
@@ -156,6 +180,27 @@ export function createRpcServices(parts: ServiceParts, peers: PeerRequests): Rpc
     clients,
     serving,
   };
+}
+
+function createFailoverService(
+  parts: ServiceParts,
+  clients: ConnectedClients,
+  { outageDrain }: DrainServices,
+): FailoverService {
+  const { config, consensus, state, clock } = parts;
+  return new FailoverService({
+    consensus,
+    currentRevision: () => state.current.store.currentRevision,
+    storageWarnings: parts.storageWarnings,
+    volume: parts.volume,
+    stateSummary: () => stateSummary(parts),
+    clients: () => clients.summary(),
+    clock,
+    random: parts.secretRandom,
+    heartbeatMs: config.heartbeatIntervalMs,
+    drain: new Drain(config.shutdownDelayMs, clock, parts.log),
+    outageDrain,
+  });
 }
 
 /** Sizes count in twentieths of the quota, so that ordinary writes change nothing. */

@@ -64,6 +64,11 @@ function leadershipMetrics(make: Instruments) {
     hasLeader: make.gauge('etcd_server_has_leader', '1 while this member knows a leader.'),
     isLeader: make.gauge('etcd_server_is_leader', '1 while this member leads.'),
     isLearner: make.gauge('etcd_server_is_learner', '1 while this member is a learner.'),
+    outageSeconds: make.gauge(
+      'etcd_ts_outage_seconds',
+      'How long this member has been unable to serve, by cause; 0 for every other cause.',
+      ['cause'],
+    ),
     leaderChanges: make.counter(
       'etcd_server_leader_changes_seen_total',
       'Leader changes seen by this member.',

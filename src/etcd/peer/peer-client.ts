@@ -73,6 +73,28 @@ export async function fetchVersion(
   };
 }
 
+/** The body of `GET /serving`, an extension that a member answers on its peer and client ports. */
+export type ServingAnswer = {
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+  readonly isServing: boolean;
+};
+
+export async function fetchServing(
+  url: string,
+  signal: AbortSignal,
+  dialer: PeerDialer,
+): Promise<ServingAnswer> {
+  const answer = await exchange(dialer, 'GET', url, '/serving', signal);
+  if (answer.status !== 200) throw unexpected('health', url, answer);
+  const json = parseBigJson(utf8Text(answer.body)) as Partial<Record<string, unknown>>;
+  const { clusterId, memberId, isServing } = json;
+  if (typeof clusterId !== 'bigint' || typeof memberId !== 'bigint') {
+    throw unexpected('health', url, answer);
+  }
+  return { clusterId, memberId, isServing: isServing === true };
+}
+
 export async function fetchDowngradeEnabled(
   url: string,
   signal: AbortSignal,

@@ -21,6 +21,7 @@ const endpoints: ReadonlyMap<string, Endpoint> = new Map<string, Endpoint>([
   ['/members/hashkv', serveHashKv],
   ['/version', serveVersion],
   ['/downgrade/enabled', serveDowngradeEnabled],
+  ['/serving', serveServing],
   ['/leases', serveLeaseRenewal],
   ['/leases/internal', serveLeaseTimeToLive],
 ]);
@@ -73,6 +74,17 @@ function serveProbe(
 ): void {
   const now = new Date(context.clock.wallMs()).toISOString();
   sendResponse(response, 200, 'text/plain; charset=utf-8', `{"OK":true,"Now":"${now}"}\n`);
+}
+
+async function serveServing(
+  request: IncomingMessage,
+  response: ServerResponse,
+  context: PeerEndpointContext,
+): Promise<void> {
+  if (request.method !== 'GET') return sendMethodNotAllowed(response, 'GET');
+  const json = await context.handlers.servingJson();
+  if (json === undefined) sendNotFound(response);
+  else sendResponse(response, 200, 'application/json', json);
 }
 
 async function serveDowngradeEnabled(

@@ -27,6 +27,7 @@ export function stepLeader(core: Core, m: Message): StepResult {
       if (progress === undefined) return 'accepted';
       progress.recentActive = true;
       progress.isHeard = true;
+      progress.silentTicks = 0;
       if (m.type === MessageType.MsgHeartbeatResp) heardHeartbeat(core, m, progress);
       else if (m.reject) appendRefused(core, m, progress);
       else appendAccepted(core, m, progress);
@@ -44,6 +45,7 @@ export function stepLeader(core: Core, m: Message): StepResult {
 export function tickLeader(core: Core): void {
   core.heartbeatElapsed += 1;
   core.electionElapsed += 1;
+  for (const progress of core.tracker.progress.values()) progress.silentTicks += 1;
   if (core.electionElapsed >= core.config.electionTicks) {
     core.electionElapsed = 0;
     if (core.config.checkQuorum) checkQuorum(core);

@@ -94,8 +94,9 @@ export function sentIndexOf({ id: self, log, tracker }: Core): number {
 
 /**
  * The commit index is capped by what the follower is known to have: it must not commit an entry of
- * its own that the leader has not compared yet. `index`, which etcd neither sets nor reads here,
- * tells followers which entries no member can need from them.
+ * its own that the leader has not compared yet. etcd neither sets nor reads two more fields here:
+ * `index` tells followers which entries no member can need from them, and `reject` tells one that
+ * its answers have not arrived for an election timeout.
  */
 export function broadcastHeartbeats(core: Core): void {
   const context = core.readOnly.heartbeatContext();
@@ -108,6 +109,7 @@ export function broadcastHeartbeats(core: Core): void {
       to: id,
       commit,
       index,
+      reject: progress.silentTicks >= core.config.electionTicks,
       rejectHint: core.suspicionTimeoutMs,
       ...(context === undefined ? {} : { context }),
     });

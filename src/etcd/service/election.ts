@@ -17,12 +17,14 @@ import type {
   ResignRequest,
   ResignResponseInit,
 } from '../proto/generated/v3electionpb.ts';
+import type { AbandonedKeys } from './abandoned-keys.ts';
 import type { LocalClient } from './local-client.ts';
 import {
   createdAt,
   keyOfSession,
   oldestUnder,
   prefixOf,
+  rewrite,
   sessionLease,
   waitUntilOldest,
 } from './queue-by-creation.ts';
@@ -33,6 +35,7 @@ type Candidate = Pick<LeaderKey, 'key' | 'rev' | 'lease'>;
 export async function campaign(
   request: CampaignRequest,
   client: LocalClient,
+  abandoned?: AbandonedKeys,
 ): Promise<CampaignResponseInit> {
   const { name, value } = request;
   const lease = await sessionLease(client, request.lease);
@@ -40,19 +43,23 @@ export async function campaign(
   const answer = await client.txn({
     compare: [createdAt(key, 0)],
     success: [{ requestPut: { key, value, lease } }],
-    failure: [{ requestRange: { key } }],
+    // A repeated call shows that the key is in use; see abandoned-keys.ts.
+    failure: [{ requestRange: { key } }, ...(abandoned ? [rewrite(key)] : [])],
   });
   const own = answer.responses[0]?.responseRange?.kvs[0];
   const rev = own?.createRevision ?? answer.header?.revision ?? 0;
   const candidate = { key, rev, lease };
+  let written = answer.header;
   try {
     if (own !== undefined && !equalBytes(own.value, value)) {
-      await proclaimAs(client, candidate, value);
+      written = await proclaimAs(client, candidate, value);
     }
     await waitUntilOldest(client, prefixOf(name), rev - 1);
   } catch (error) {
     // The first error is reported. If resigning fails too, the key expires with its lease.
-    await resignAs(client.detached(), candidate).catch(() => undefined);
+    await resignAs(client.detached(), candidate).catch(() =>
+      abandoned?.add({ key, modRevision: written?.revision ?? 0 }),
+    );
     throw error;
   }
   return { header: answer.header, leader: { name, ...candidate } };

@@ -1,21 +1,29 @@
 import { createHash } from 'node:crypto';
 import type { ClientSummary } from '../../base/client-summary.ts';
 import type { Clock } from '../../base/clock.ts';
+import type { Random } from '../../base/random.ts';
 import { dataFormat } from '../../version.ts';
 import type { Answer, Consensus, ForgetLeaderOutcome } from '../consensus/consensus.ts';
+import { EtcdError } from '../errors.ts';
 import {
   encodeDrainResponse,
   encodeForgetLeaderResponse,
   encodeObserveResponse,
+  encodeReportServingResponse,
   type ForgetLeaderRequest,
   type ObserveRequest,
   type ObserveResponseInit,
   ForgetLeaderResponse_Outcome as Outcome,
+  type ReportServingRequest,
 } from '../proto/generated/etcdtspb.ts';
 import type { Drain } from './drain.ts';
+import type { OutageDrain } from './outage-drain.ts';
 
 export type FailoverServiceOptions = {
-  readonly consensus: Pick<Consensus, 'status' | 'onChange' | 'forgetLeader' | 'missedPeers'>;
+  readonly consensus: Pick<
+    Consensus,
+    'status' | 'onChange' | 'forgetLeader' | 'missedPeers' | 'health'
+  >;
   readonly currentRevision: () => number;
   readonly storageWarnings: () => readonly StorageWarning[];
   readonly volume?: { readonly fullVolumeBytes: number } | undefined;
@@ -24,8 +32,11 @@ export type FailoverServiceOptions = {
   /** The same object for as long as nothing has changed. */
   readonly clients: () => ClientSummary;
   readonly clock: Clock;
+  /** For a token, which must not be guessed. */
+  readonly random: Random;
   readonly heartbeatMs: number;
   readonly drain: Drain;
+  readonly outageDrain?: Pick<OutageDrain, 'operatorReported'> | undefined;
 };
 
 /** A peer is missed after this silence; half of what the operator takes as evidence. */
@@ -49,6 +60,8 @@ type StorageWarning = { readonly name: string; readonly message: string };
  */
 export class FailoverService {
   readonly #options: FailoverServiceOptions;
+  /** Only observers learn it, and they must be root. It is made at the first outage. */
+  #token: string | undefined;
 
   constructor(options: FailoverServiceOptions) {
     this.#options = options;
@@ -61,6 +74,13 @@ export class FailoverService {
   async drained(): Promise<Answer> {
     await this.drain.run();
     return { body: encodeDrainResponse({}), revision: this.#options.currentRevision() };
+  }
+
+  reportServing({ token, memberId }: ReportServingRequest): Answer {
+    const { outageDrain, currentRevision } = this.#options;
+    if (token !== this.#token) throw new EtcdError('PermissionDenied');
+    outageDrain?.operatorReported(memberId);
+    return { body: encodeReportServingResponse({}), revision: currentRevision() };
   }
 
   /**
@@ -87,12 +107,13 @@ export class FailoverService {
   observe({ changesOnly }: ObserveRequest, report: (answer: Answer) => void): () => void {
     const { consensus, currentRevision, clock, heartbeatMs } = this.#options;
     const missed = () => consensus.missedPeers(MISSED_HEARTBEATS * heartbeatMs);
-    let told = { peers: '', stateHash: 0 };
+    const trouble = () => [consensus.health.outage?.cause, ...missed()].join();
+    let told = { trouble: '', stateHash: 0 };
     // A report of a new leader repeats the last summary, and does not wait for a fresh one.
     let clients = changesOnly ? this.#options.clients() : undefined;
     const send = (stateHash = told.stateHash): void => {
       const peers = changesOnly ? missed() : [];
-      told = { peers: peers.join(), stateHash };
+      told = { trouble: trouble(), stateHash };
       const more = { heartbeatMillis: heartbeatMs, missedPeers: peers.length, stateHash, clients };
       const body = encodeObserveResponse({ ...this.#observed(), ...(changesOnly && more) });
       report({ body, revision: currentRevision() });
@@ -100,7 +121,7 @@ export class FailoverService {
     const stops = [
       consensus.onChange(() => send()),
       clock.every(heartbeatMs, () => {
-        if (!changesOnly || missed().join() !== told.peers) send();
+        if (!changesOnly || trouble() !== told.trouble) send();
       }),
     ];
     const checkState = (): void => {
@@ -143,6 +164,17 @@ export class FailoverService {
       storageWarnings: this.#options.storageWarnings(),
       fullVolumeBytes: this.#options.volume?.fullVolumeBytes,
       dataFormat,
+      outage: this.#outage(),
     };
+  }
+
+  #outage(): ObserveResponseInit['outage'] {
+    const { consensus, outageDrain, random } = this.#options;
+    const { outage } = consensus.health;
+    if (outage === undefined) return undefined;
+    if (outageDrain !== undefined) {
+      this.#token ??= Array.from({ length: 4 }, () => random.below(2 ** 32).toString(16)).join('-');
+    }
+    return { cause: outage.cause, seconds: Math.floor(outage.forMs / 1_000), token: this.#token };
   }
 }

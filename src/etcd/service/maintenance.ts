@@ -1,10 +1,18 @@
 import { createHash } from 'node:crypto';
 import { emptyBytes } from '../../base/bytes.ts';
 import { messageOf } from '../../base/error-text.ts';
+import { outageReasons } from '../../base/outage.ts';
 import type { Client } from '../calls/client.ts';
 import { limits } from '../config/limits.ts';
 import type { Answer, Consensus } from '../consensus/consensus.ts';
-import { Code, EtcdError, etcdMessage, loadingMessage, StatusError } from '../errors.ts';
+import {
+  Code,
+  EtcdError,
+  etcdMessage,
+  loadingMessage,
+  outageMessage,
+  StatusError,
+} from '../errors.ts';
 import type { Member } from '../membership/member.ts';
 import type { Downgrade } from '../membership/membership.ts';
 import type { HashKvAnswer } from '../mvcc/store.ts';
@@ -170,7 +178,11 @@ export class MaintenanceService {
 
   #errors(leader: bigint): string[] {
     const errors = leader === 0n ? [etcdMessage('NoLeader')] : [];
+    const { outage } = this.#options.consensus.health;
     if (this.#options.store().isLoading) errors.push(loadingMessage);
+    // etcd's own error says enough about a member without a leader.
+    if (errors.length === 0 && outage !== undefined)
+      errors.push(outageMessage(outageReasons[outage.cause]));
     for (const { memberID, alarm } of this.#options.alarms()) {
       // Go's text format omits a zero field.
       const raisedBy = memberID === 0n ? '' : `memberID:${memberID} `;

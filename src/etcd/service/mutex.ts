@@ -7,12 +7,14 @@ import type {
   UnlockRequest,
   UnlockResponseInit,
 } from '../proto/generated/v3lockpb.ts';
+import type { AbandonedKeys } from './abandoned-keys.ts';
 import type { LocalClient } from './local-client.ts';
 import {
   createdAt,
   keyOfSession,
   oldestUnder,
   prefixOf,
+  rewrite,
   sessionLease,
   waitUntilOldest,
 } from './queue-by-creation.ts';
@@ -22,11 +24,16 @@ import {
  * call with the same name and lease reuses its place in the queue. Leaves the queue if the call
  * ends first.
  */
-export async function lock(request: LockRequest, client: LocalClient): Promise<LockResponseInit> {
+export async function lock(
+  request: LockRequest,
+  client: LocalClient,
+  abandoned?: AbandonedKeys,
+): Promise<LockResponseInit> {
   const lease = await sessionLease(client, request.lease);
   const key = keyOfSession(request.name, lease);
   const prefix = prefixOf(request.name);
-  const { header, createRevision, oldest } = await takePlace(client, key, lease, prefix);
+  const place = await takePlace(client, { key, lease, prefix }, abandoned !== undefined);
+  const { header, createRevision, oldest } = place;
   if (oldest === undefined || oldest === createRevision) return { header, key };
   try {
     await waitUntilOldest(client, prefix, createRevision - 1);
@@ -37,7 +44,7 @@ export async function lock(request: LockRequest, client: LocalClient): Promise<L
     await client
       .detached()
       .deleteKey(key)
-      .catch(() => undefined);
+      .catch(() => abandoned?.add({ key, modRevision: header?.revision ?? 0 }));
     throw error;
   }
   throw new StatusError(Code.unknown, 'mutex: session is expired');
@@ -57,17 +64,17 @@ type Place = {
   readonly oldest: number | undefined;
 };
 
+/** With `writesAgain`, a repeated call shows that the key is in use; see abandoned-keys.ts. */
 async function takePlace(
   client: LocalClient,
-  key: Uint8Array,
-  lease: bigint,
-  prefix: Uint8Array,
+  { key, lease, prefix }: { key: Uint8Array; lease: bigint; prefix: Uint8Array },
+  writesAgain: boolean,
 ): Promise<Place> {
   const holder = { requestRange: oldestUnder(prefix) };
   const answer = await client.txn({
     compare: [createdAt(key, 0)],
     success: [{ requestPut: { key, value: emptyBytes, lease } }, holder],
-    failure: [{ requestRange: { key } }, holder],
+    failure: [{ requestRange: { key } }, holder, ...(writesAgain ? [rewrite(key)] : [])],
   });
   const own = answer.responses[0]?.responseRange?.kvs[0];
   return {

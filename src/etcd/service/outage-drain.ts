@@ -1,13 +1,19 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { outageReasons } from '../../base/outage.ts';
 import type { Consensus, Outage } from '../consensus/consensus.ts';
 import { OutageError } from '../errors.ts';
+import { formatId, stringifyBigJson } from '../proto/ids.ts';
+import { ServingEvidence } from './serving-evidence.ts';
 
-type OutageDrainOptions = {
-  readonly consensus: Pick<Consensus, 'outage' | 'isLearner' | 'refusal' | 'refuse' | 'onChange'>;
-  /** Asks the connected clients to reconnect. */
-  readonly dismissClients: () => void;
+export type OutageDrainOptions = {
+  readonly consensus: Consensus;
+  /** Asks the other voters whether they serve, and calls back with the id of each that does. */
+  readonly askVoters: (onServing: (id: bigint) => void) => void;
+  /** Tells the watchers that asked for progress how far they have come. */
+  readonly notifyWatchers: () => void;
   readonly heartbeatMs: number;
+  readonly electionTimeoutMs: number;
   readonly clock: Clock;
   readonly log: Log;
 };
@@ -24,23 +30,36 @@ const UNREADY_HEARTBEATS = 2;
 const REPEAT = { soonMs: 1_000, soonTimes: 5, laterMs: 5_000 };
 
 /**
- * `--drain-when-unhealthy`: sends clients elsewhere while this member has an outage. The ports stay
- * open, and calls that need no quorum are served throughout.
+ * `--drain-when-unhealthy`: sends clients elsewhere while this member has an outage and there is
+ * evidence that another member serves. Without that they would find nothing better, and reconnecting
+ * costs them their streams and a login, so they stay, as on etcd. The ports stay open, and calls
+ * that need no quorum are served throughout.
  */
 export class OutageDrain {
   readonly #options: OutageDrainOptions;
-  readonly #stops: readonly (() => void)[];
+  readonly #evidence: ServingEvidence;
+  #stops: readonly (() => void)[] = [];
+  #dismissClients = (): void => {};
+  #missedCommits = 0;
+  #askAtMs = 0;
+  #clients: 'served' | 'kept' | 'drained' = 'served';
   #heartbeats = 0;
   #dismissals = 0;
   #dismissAtMs = 0;
 
   constructor(options: OutageDrainOptions) {
-    const { consensus, clock, heartbeatMs } = options;
     this.#options = options;
+    this.#evidence = new ServingEvidence(options.clock, options.electionTimeoutMs);
+  }
+
+  /** `dismissClients` asks the connected clients to reconnect. */
+  start(dismissClients: () => void): void {
+    const { consensus, clock, heartbeatMs } = this.#options;
+    this.#dismissClients = dismissClients;
     this.#stops = [
       clock.every(heartbeatMs, () => this.#tick()),
       consensus.onChange(() => {
-        if (this.outage === undefined) this.#resume();
+        if (this.outage === undefined) this.#endOutage();
       }),
     ];
   }
@@ -51,33 +70,85 @@ export class OutageDrain {
 
   /** A learner has no clients to send away, and does not hear of elections. */
   get outage(): Outage | undefined {
-    const { outage } = this.#options.consensus;
-    return outage === undefined || this.#options.consensus.isLearner ? undefined : outage;
+    const { consensus } = this.#options;
+    return consensus.isLearner ? undefined : consensus.health.outage;
+  }
+
+  /** The operator has just had a linearizable answer from another member. */
+  operatorReported(id: bigint): void {
+    this.#evidence.add(`the operator has an answer from member ${formatId(id)}`);
+  }
+
+  /** The answer to another member's `GET /serving`: a quorum confirms a read, and no write hangs. */
+  async servingJson(): Promise<string> {
+    const { consensus } = this.#options;
+    const { clusterId, memberId, health } = consensus;
+    const isServing =
+      !health.isInDoubt &&
+      (await consensus.readBarrier().then(
+        () => !health.isStalled && !consensus.isLearner,
+        () => false,
+      ));
+    return stringifyBigJson({ clusterId, memberId, isServing });
   }
 
   #tick(): void {
-    const { consensus, dismissClients, clock, log } = this.#options;
+    this.#gatherEvidence();
     const { outage } = this;
-    if (outage === undefined) return this.#resume();
+    const evidence = this.#evidence.weigh(this.#clients === 'drained');
+    if (outage === undefined) return this.#endOutage();
     this.#heartbeats += 1;
+    if (this.#heartbeats <= UNREADY_HEARTBEATS) return;
+    if (evidence === undefined) this.#keepClients(outageReasons[outage.cause]);
+    else this.#drain(outageReasons[outage.cause], evidence);
+  }
+
+  /** This begins before the outage does, so that it delays no drain. */
+  #gatherEvidence(): void {
+    const { consensus, askVoters, clock, electionTimeoutMs } = this.#options;
+    const { isInDoubt, missedCommits } = consensus.health;
+    if (missedCommits !== this.#missedCommits) this.#evidence.add('a quorum commits without it');
+    this.#missedCommits = missedCommits;
+    if (!isInDoubt || consensus.isLearner) return this.#evidence.clear();
     const nowMs = clock.monotonicMs();
-    if (this.#heartbeats <= UNREADY_HEARTBEATS || nowMs < this.#dismissAtMs) return;
-    if (this.#dismissals === 0) log.warn('draining clients: this member cannot serve', { outage });
+    if (nowMs < this.#askAtMs) return;
+    this.#askAtMs = nowMs + electionTimeoutMs / 3;
+    askVoters((id) => this.#evidence.add(`member ${formatId(id)} answers that it serves`));
+  }
+
+  #drain(outage: string, evidence: string): void {
+    const { consensus, notifyWatchers, clock, log } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (this.#clients !== 'drained') {
+      log.warn('draining clients: this member cannot serve', { outage, evidence });
+      this.#clients = 'drained';
+      this.#dismissals = 0;
+      notifyWatchers();
+    } else if (nowMs < this.#dismissAtMs) return;
     this.#dismissals += 1;
     const isEarly = this.#dismissals <= REPEAT.soonTimes;
     this.#dismissAtMs = nowMs + (isEarly ? REPEAT.soonMs : REPEAT.laterMs);
     // The GOAWAY goes first, so that the retries of the refused calls take a new connection.
-    dismissClients();
+    this.#dismissClients();
     if (consensus.refusal?.outage !== outage) consensus.refuse(new OutageError(outage, 'refused'));
   }
 
-  #resume(): void {
-    const { consensus, log } = this.#options;
+  #keepClients(outage: string): void {
+    if (this.#clients === 'kept') return;
+    this.#options.log.warn('keeping clients: no other member is known to serve', { outage });
+    this.#stopRefusing('kept');
+  }
+
+  #endOutage(): void {
     this.#heartbeats = 0;
-    if (this.#dismissals === 0) return;
-    this.#dismissals = 0;
-    this.#dismissAtMs = 0;
-    consensus.refuse(undefined);
-    log.info('serving clients again');
+    if (this.#clients === 'served') return;
+    this.#stopRefusing('served');
+    this.#options.log.info('serving clients again');
+  }
+
+  #stopRefusing(clients: 'served' | 'kept'): void {
+    const { consensus } = this.#options;
+    this.#clients = clients;
+    if (consensus.refusal !== undefined) consensus.refuse(undefined);
   }
 }

@@ -46,6 +46,11 @@ export function createdAt(key: Uint8Array, createRevision: number) {
   };
 }
 
+/** Gives an existing key a new mod revision, and changes nothing else. */
+export function rewrite(key: Uint8Array) {
+  return { requestPut: { key, ignoreValue: true, ignoreLease: true } };
+}
+
 /** The oldest key under the prefix. */
 export function oldestUnder(prefix: Uint8Array) {
   return {

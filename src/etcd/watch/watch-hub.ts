@@ -184,6 +184,10 @@ export class WatchHub {
   }
 
   /** Ends all streams with the error. */
+  notifyLastProgress(): void {
+    for (const stream of this.#streams) stream.notifyLastProgress();
+  }
+
   close(error: Error): void {
     for (const stream of [...this.#streams]) stream.fail(error);
   }

@@ -175,9 +175,24 @@ export class WatchStream {
       if (!watcher.options.progressNotify) continue;
       const wasActive = watcher.wasActive;
       watcher.wasActive = false;
-      if (wasActive || !this.#takesMore() || !this.#hub.isUpToDate(watcher)) continue;
-      this.#send(this.#hub.revision, emptyBytes, encodeWatchResponse({ watchId: watcher.id }));
+      if (!wasActive) this.#notifyProgress(watcher);
     }
+  }
+
+  /**
+   * Called before the member ends the stream. Its client resumes after the last revision that it
+   * was told, which for a quiet watch may be compacted. Only watchers that asked for progress get
+   * this report, because many programs fail on a response without events.
+   */
+  notifyLastProgress(): void {
+    for (const watcher of this.#watchers.values()) {
+      if (watcher.options.progressNotify) this.#notifyProgress(watcher);
+    }
+  }
+
+  #notifyProgress(watcher: Watcher): void {
+    if (!this.#takesMore() || !this.#hub.isUpToDate(watcher)) return;
+    this.#send(this.#hub.revision, emptyBytes, encodeWatchResponse({ watchId: watcher.id }));
   }
 
   /** Cancels a watcher whose history was compacted. etcd sends revision 0 in this header. */

@@ -34,7 +34,7 @@ const others = [
   /^Lease\.Lease(Grant|Revoke|TimeToLive|Leases)$/,
   /^Maintenance\.(Alarm|Status|Defragment|MoveLeader|Downgrade)$/,
   /^(Lock\.Unlock|Election\.(Proclaim|Leader|Resign))$/,
-  /^(Health\.(Check|List)|Failover\.(ForgetLeader|Drain))$/,
+  /^(Health\.(Check|List)|Failover\.(ForgetLeader|ReportServing|Drain))$/,
 ];
 
 export type LongCall = { readonly method: MethodDescriptor; readonly request: object };

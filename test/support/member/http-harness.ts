@@ -26,6 +26,7 @@ const healthy: HealthSource = {
   isLearner: () => false,
   hasLeader: () => true,
   isLeaving: () => false,
+  isDraining: () => false,
   outage: () => undefined,
   appliedIndex: () => 0,
   alarms: () => [],

@@ -50,6 +50,7 @@ import { statusOf } from '../../../src/etcd/transport/status.ts';
 import { WatchHub } from '../../../src/etcd/watch/watch-hub.ts';
 import { ManualClock, turns } from '../manual-clock.ts';
 import { MemoryBackend } from '../storage/memory-backend.ts';
+import { alwaysHealthy } from './health.ts';
 import { configOf } from './parsed-command.ts';
 import { StateMachine, type StateMachineOptions, stateOptions } from './state-machine.ts';
 
@@ -74,9 +75,8 @@ export class FakeConsensus implements Consensus {
   readonly listeners = new Set<() => void>();
   missed: readonly bigint[] = [];
   barriers = 0;
-  outage: Consensus['outage'];
+  health = alwaysHealthy;
   refusal: Consensus['refusal'];
-  expectsLeader = false;
   canReadNow = false;
   leads = true;
   /** Whether leadership must be confirmed by a quorum first. */

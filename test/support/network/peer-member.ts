@@ -93,6 +93,7 @@ export async function startPeerMember(
       renewLease: refuse,
       leaseTimeToLive: refuse,
       downgradeEnabled: async () => false,
+      servingJson: () => undefined,
       removedByPeers: () => {
         member.removedByPeers += 1;
       },

@@ -182,6 +182,9 @@ export class LoopCluster {
   /** Called for every message that a member sends. */
   onSend: (from: bigint, message: Message) => void = () => {};
 
+  /** The network loses the messages for which this is true. */
+  loses: (message: Message) => boolean = () => false;
+
   /** Without `logs` the members' logs are in memory. */
   constructor(size: number, logs: readonly KeptLog[] = [], { hasFastFailover = false } = {}) {
     this.#hasFastFailover = hasFastFailover;
@@ -246,7 +249,7 @@ export class LoopCluster {
     for (const message of messages) this.onSend(from, message);
     if (this.#cut.has(from)) return;
     for (const message of messages) {
-      if (message.to === 0n || this.#cut.has(message.to)) continue;
+      if (message.to === 0n || this.#cut.has(message.to) || this.loses(message)) continue;
       setImmediate(() => this.of(message.to).loop.step(message));
     }
   }

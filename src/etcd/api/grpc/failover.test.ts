@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import * as failoverpb from '../../proto/generated/etcdtspb.ts';
 
 test('observing reports at once, on every change and on every heartbeat, until it is over', async () => {
@@ -76,4 +77,37 @@ test('ForgetLeader returns its outcome and the current leader', async () => {
   const { header: _header, ...rest } = answer;
   const outcome = failoverpb.ForgetLeaderResponse_Outcome.NO_LONGER_SO;
   assert.deepEqual(rest, { outcome, campaigning: false, leaderId: 12n, term: 9 });
+});
+
+test('an outage is reported when it begins, changes its cause and ends, also in Status', async () => {
+  const member = new RpcMember();
+  const stream = member.open('/etcdts.v1.Failover/Observe');
+  stream.onMessage(failoverpb.encodeObserveRequest({ changesOnly: true }));
+  stream.written.length = 0;
+  const cannotServe = 'etcdserver: this member cannot serve, because';
+  for (const [cause, errors] of [
+    ['LogStalled', [`${cannotServe} its log does not sync`]],
+    ['Unheard', [`${cannotServe} its leader does not hear it`]],
+    [undefined, []],
+  ] as const) {
+    const outage = cause && { cause, forMs: 2_900, blocksReads: true };
+    member.consensus.health = { ...member.consensus.health, outage };
+    member.clock.advance(4_000);
+    const reports = stream.written.splice(0).map(failoverpb.decodeObserveResponse);
+    const expected = cause && { cause, seconds: 2, token: '' };
+    assert.deepEqual(
+      reports.map((report) => report.outage),
+      [expected],
+    );
+    assert.deepEqual((await member.ask(methods.Maintenance.Status, {})).errors, errors);
+  }
+});
+
+test("a member without a leader has only etcd's error in its Status", async () => {
+  const member = new RpcMember();
+  const outage = { cause: 'NoLeader', forMs: 9_000, blocksReads: true } as const;
+  member.consensus.health = { ...member.consensus.health, outage };
+  member.consensus.become({ leader: 0n });
+  const { errors } = await member.ask(methods.Maintenance.Status, {});
+  assert.deepEqual(errors, ['etcdserver: no leader']);
 });

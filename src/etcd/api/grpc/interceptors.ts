@@ -241,7 +241,7 @@ export class Interceptors {
     if (call.isInner !== true) this.#options.countRequest(type, version);
     const { consensus } = this.#options;
     // etcd's client gives a watch up on this error, so a leadership transfer must not cause it.
-    if (requiresLeader(call) && consensus.leader === 0n && !consensus.expectsLeader) {
+    if (requiresLeader(call) && consensus.leader === 0n && !consensus.health.expectsLeader) {
       if (consensus.refusal !== undefined && keepsLeases.test(path)) throw consensus.refusal;
       throw new EtcdError('NoLeader');
     }

@@ -87,6 +87,7 @@ type HandledOrRefused = {
   HealthCheckRequest: 'service';
   ObserveRequest: 'changesOnly';
   ForgetLeaderRequest: 'leaderId' | 'term' | 'campaign';
+  ReportServingRequest: 'token' | 'memberId';
   TrafficRequest: 'prefix' | 'depth' | 'windowSeconds';
   SpaceRequest: 'prefix' | 'depth' | 'fresh';
 };

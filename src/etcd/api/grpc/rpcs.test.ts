@@ -272,7 +272,7 @@ test('a call that needs a leader is refused without one, but not during a transf
   const refused = await member.call(path, status, () => 'served', needLeader);
   assert.equal(refused, '14 etcdserver: no leader');
   assert.equal(member.open('/etcdserverpb.Watch/Watch', needLeader).ending, refused);
-  member.consensus.expectsLeader = true;
+  member.consensus.health = { ...member.consensus.health, expectsLeader: true };
   assert.equal(await member.call(path, status, () => 'served', needLeader), 'served');
   assert.equal(member.open('/etcdserverpb.Watch/Watch', needLeader).ending, undefined);
 });

@@ -17,6 +17,7 @@ import {
   encodeResignResponse,
 } from '../../proto/generated/v3electionpb.ts';
 import { encodeLockResponse, encodeUnlockResponse } from '../../proto/generated/v3lockpb.ts';
+import type { AbandonedKeys } from '../../service/abandoned-keys.ts';
 import type { Access } from '../../service/access.ts';
 import type { AuthService } from '../../service/auth.ts';
 import type { ClusterService } from '../../service/cluster.ts';
@@ -28,6 +29,7 @@ import type { KvService } from '../../service/kv.ts';
 import type { LeaseService } from '../../service/lease.ts';
 import type { MaintenanceService } from '../../service/maintenance.ts';
 import { lock, unlock } from '../../service/mutex.ts';
+import type { OutageDrain } from '../../service/outage-drain.ts';
 import type { ServingStatus } from '../../service/serving-status.ts';
 import type { WatchService } from '../../service/watch.ts';
 import type { TopService } from '../../top/top.ts';
@@ -58,6 +60,9 @@ export type RpcServices = {
   readonly access: Access;
   readonly clients: ConnectedClients;
   readonly serving: ServingStatus;
+  /** These two are set with `--drain-when-unhealthy`. */
+  readonly outageDrain?: OutageDrain;
+  readonly abandonedKeys?: AbandonedKeys;
 };
 
 type RpcOptions = InterceptorOptions & {
@@ -85,8 +90,8 @@ export function rpcTable(services: RpcServices, options: RpcOptions): RpcTable {
     Cluster: clusterRows(services),
     Maintenance: maintenanceRows(services, observed),
     Auth: authRows(services),
-    Lock: lockRows(table),
-    Election: electionRows(table),
+    Lock: lockRows(services, table),
+    Election: electionRows(services, table),
     Health: healthRows(services),
     Failover: failoverRows(services, header),
     Data: { Origin: { rights: 'root', onLearner: () => true, serve: services.origin } },
@@ -280,14 +285,14 @@ function authRows({ auth, access, clients }: RpcServices): Rows['Auth'] {
 }
 
 /** Locks and elections are clients of this same table, acting with the caller's identity. */
-function lockRows(table: RpcTable): Rows['Lock'] {
+function lockRows({ abandonedKeys }: RpcServices, table: RpcTable): Rows['Lock'] {
   const client = (call: Call) => new InProcessClient(table, call);
   return {
     Lock: {
       rights: 'per-key',
       // The name is copied so that a long wait does not pin the connection's read buffer.
       serve: ({ name, lease }, call) =>
-        lock({ name: name.slice(), lease }, client(call)).then(encodeLockResponse),
+        lock({ name: name.slice(), lease }, client(call), abandonedKeys).then(encodeLockResponse),
     },
     Unlock: {
       rights: 'per-key',
@@ -296,14 +301,14 @@ function lockRows(table: RpcTable): Rows['Lock'] {
   };
 }
 
-function electionRows(table: RpcTable): Rows['Election'] {
+function electionRows({ abandonedKeys }: RpcServices, table: RpcTable): Rows['Election'] {
   const client = (call: Call) => new InProcessClient(table, call);
   return {
     Campaign: {
       rights: 'per-key',
       serve: ({ name, value, lease }, call) => {
         const copy = { name: name.slice(), value: value.slice(), lease };
-        return campaign(copy, client(call)).then(encodeCampaignResponse);
+        return campaign(copy, client(call), abandonedKeys).then(encodeCampaignResponse);
       },
     },
     Proclaim: {
@@ -354,6 +359,8 @@ function failoverRows({ failover }: RpcServices, header: ResponseHeader): Rows['
       onLearner: () => true,
       serve: (request, call, stream) => serveObserve(request, stream, call, header, failover),
     },
+    // A member that is cut off can check no new token, so the stream's own one stands in for it.
+    ReportServing: { rights: 'anyone', serve: (request) => failover.reportServing(request) },
     Drain: { rights: 'root', serve: () => failover.drained() },
   };
 }

@@ -7,7 +7,7 @@ import { whenAllIsRead, yieldToLoop } from '../../../base/end-of-turn.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Client } from '../../calls/client.ts';
 import { limits } from '../../config/limits.ts';
-import { Code } from '../../errors.ts';
+import { Code, isRefusal } from '../../errors.ts';
 import type { MethodDescriptor } from '../../proto/descriptor.ts';
 import { methods, services } from '../../proto/generated/descriptors.ts';
 import { unrefusableJob } from '../../sharing/job.ts';
@@ -37,6 +37,12 @@ import { JsonWriter } from './json-writer.ts';
 import type { OpenCalls } from './open-calls.ts';
 import { messageFromJson, messageToJson, parseJson } from './protojson.ts';
 import { WebSockets } from './web-sockets.ts';
+
+/**
+ * A draining member waits this long before it refuses a call. Patroni, for one, starts over at once
+ * when its watch ends, and would spin if it names only this member.
+ */
+const REFUSAL_DELAY_MS = 500;
 
 export type GatewayOptions = {
   readonly rpcs: RpcTable;
@@ -136,6 +142,7 @@ async function answerUnary(
     const status = statusOf(error);
     logIfUnexpected(options.log, method, status);
     options.sharing.endings.callFailed(error, method.path, call?.remoteAddress);
+    if (isRefusal(error)) await options.clock.after(REFUSAL_DELAY_MS);
     if (response === undefined) sendStatus(exchange, status);
     // The client must not mistake what it has got for a complete response.
     else response.destroy();
@@ -209,7 +216,8 @@ function openStream(
   try {
     rpc.open(stream, call);
   } catch (error) {
-    call.abort(error);
+    if (isRefusal(error)) void options.clock.after(REFUSAL_DELAY_MS).then(() => call.abort(error));
+    else call.abort(error);
   }
   return stream;
 }

@@ -17,9 +17,11 @@ export interface HealthSource {
   checkWritable(): Promise<void>;
   isLearner(): boolean;
   hasLeader(): boolean;
-  /** True during `--shutdown-delay`, and during a drain. */
+  /** True during `--shutdown-delay`, and before a removal. */
   isLeaving(): boolean;
-  /** With `--drain-when-unhealthy`, why the member cannot serve. */
+  /** True while `--drain-when-unhealthy` sends clients to other members. */
+  isDraining(): boolean;
+  /** With `--drain-when-unhealthy`, why a linearizable read would only time out. */
   outage(): string | undefined;
   appliedIndex(): number;
   /** The alarms of the whole cluster. */

@@ -62,9 +62,8 @@ export async function createHttpApp(
         dropLateBody(request, response, options);
         if (response.socket === null) closeWithConnection(response, request.socket);
         // The client's next request then takes a new connection, which leads to another member.
-        if (options.health.isLeaving() || options.health.outage() !== undefined) {
-          response.shouldKeepAlive = false;
-        }
+        const { health } = options;
+        if (health.isLeaving() || health.isDraining()) response.shouldKeepAlive = false;
         handler(request, response);
       });
       return server;
@@ -114,6 +113,12 @@ function registerRoutes(app: FastifyInstance, options: HttpServerOptions, calls:
   const { client, clock, log } = options;
   registerVersion(app, client.version);
   registerDebugVars(app, client.debug);
+  const { servingJson } = client;
+  if (servingJson !== undefined) {
+    app.get('/serving', async (_, reply) =>
+      reply.type('application/json').send(await servingJson()),
+    );
+  }
   if (client.servesProfiles) {
     registerProfiles(app, { clock, commandLine: client.debug.commandLine });
   }

@@ -42,6 +42,8 @@ export type ClientSide = {
   readonly sharing: Sharing;
   readonly clientOf: (call: Call) => Client;
   readonly version: VersionSource;
+  /** The answer to another member's `GET /serving`; undefined without `--drain-when-unhealthy`. */
+  readonly servingJson?: (() => Promise<string>) | undefined;
   readonly servesGateway: boolean;
   readonly isAuthEnabled: () => boolean;
   readonly servesProfiles: boolean;

@@ -1,7 +1,7 @@
 // Made by tools/gen-proto.ts from proto/. Do not edit.
 import type { EnumDescriptor, MessageDescriptor, ServiceDescriptor } from '../descriptor.ts';
 import { decodeAlarmRequest, decodeAlarmResponse, decodeAuthDisableRequest, decodeAuthDisableResponse, decodeAuthEnableRequest, decodeAuthEnableResponse, decodeAuthRoleAddRequest, decodeAuthRoleAddResponse, decodeAuthRoleDeleteRequest, decodeAuthRoleDeleteResponse, decodeAuthRoleGetRequest, decodeAuthRoleGetResponse, decodeAuthRoleGrantPermissionRequest, decodeAuthRoleGrantPermissionResponse, decodeAuthRoleListRequest, decodeAuthRoleListResponse, decodeAuthRoleRevokePermissionRequest, decodeAuthRoleRevokePermissionResponse, decodeAuthStatusRequest, decodeAuthStatusResponse, decodeAuthUserAddRequest, decodeAuthUserAddResponse, decodeAuthUserChangePasswordRequest, decodeAuthUserChangePasswordResponse, decodeAuthUserDeleteRequest, decodeAuthUserDeleteResponse, decodeAuthUserGetRequest, decodeAuthUserGetResponse, decodeAuthUserGrantRoleRequest, decodeAuthUserGrantRoleResponse, decodeAuthUserListRequest, decodeAuthUserListResponse, decodeAuthUserRevokeRoleRequest, decodeAuthUserRevokeRoleResponse, decodeAuthenticateRequest, decodeAuthenticateResponse, decodeCompactionRequest, decodeCompactionResponse, decodeDefragmentRequest, decodeDefragmentResponse, decodeDeleteRangeRequest, decodeDeleteRangeResponse, decodeDowngradeRequest, decodeDowngradeResponse, decodeHashKVRequest, decodeHashKVResponse, decodeHashRequest, decodeHashResponse, decodeLeaseGrantRequest, decodeLeaseGrantResponse, decodeLeaseKeepAliveRequest, decodeLeaseKeepAliveResponse, decodeLeaseLeasesRequest, decodeLeaseLeasesResponse, decodeLeaseRevokeRequest, decodeLeaseRevokeResponse, decodeLeaseTimeToLiveRequest, decodeLeaseTimeToLiveResponse, decodeMemberAddRequest, decodeMemberAddResponse, decodeMemberListRequest, decodeMemberListResponse, decodeMemberPromoteRequest, decodeMemberPromoteResponse, decodeMemberRemoveRequest, decodeMemberRemoveResponse, decodeMemberUpdateRequest, decodeMemberUpdateResponse, decodeMoveLeaderRequest, decodeMoveLeaderResponse, decodePutRequest, decodePutResponse, decodeRangeRequest, decodeRangeResponse, decodeRangeStreamResponse, decodeSnapshotRequest, decodeSnapshotResponse, decodeStatusRequest, decodeStatusResponse, decodeTxnRequest, decodeTxnResponse, decodeWatchRequest, decodeWatchResponse, encodeAlarmRequest, encodeAuthDisableRequest, encodeAuthEnableRequest, encodeAuthRoleAddRequest, encodeAuthRoleDeleteRequest, encodeAuthRoleGetRequest, encodeAuthRoleGrantPermissionRequest, encodeAuthRoleListRequest, encodeAuthRoleRevokePermissionRequest, encodeAuthStatusRequest, encodeAuthUserAddRequest, encodeAuthUserChangePasswordRequest, encodeAuthUserDeleteRequest, encodeAuthUserGetRequest, encodeAuthUserGrantRoleRequest, encodeAuthUserListRequest, encodeAuthUserRevokeRoleRequest, encodeAuthenticateRequest, encodeCompactionRequest, encodeDefragmentRequest, encodeDeleteRangeRequest, encodeDowngradeRequest, encodeHashKVRequest, encodeHashRequest, encodeLeaseGrantRequest, encodeLeaseKeepAliveRequest, encodeLeaseLeasesRequest, encodeLeaseRevokeRequest, encodeLeaseTimeToLiveRequest, encodeMemberAddRequest, encodeMemberListRequest, encodeMemberPromoteRequest, encodeMemberRemoveRequest, encodeMemberUpdateRequest, encodeMoveLeaderRequest, encodePutRequest, encodeRangeRequest, encodeSnapshotRequest, encodeStatusRequest, encodeTxnRequest, encodeWatchRequest } from './etcdserverpb.ts';
-import { decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, decodeSpaceRequest, decodeSpaceResponse, decodeTrafficRequest, decodeTrafficResponse, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest, encodeSpaceRequest, encodeTrafficRequest } from './etcdtspb.ts';
+import { decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, decodeReportServingRequest, decodeReportServingResponse, decodeSpaceRequest, decodeSpaceResponse, decodeTrafficRequest, decodeTrafficResponse, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest, encodeReportServingRequest, encodeSpaceRequest, encodeTrafficRequest } from './etcdtspb.ts';
 import { decodeHealthCheckRequest, decodeHealthCheckResponse, decodeHealthListRequest, decodeHealthListResponse, encodeHealthCheckRequest, encodeHealthListRequest } from './healthpb.ts';
 import { decodeCampaignRequest, decodeCampaignResponse, decodeLeaderRequest, decodeLeaderResponse, decodeProclaimRequest, decodeProclaimResponse, decodeResignRequest, decodeResignResponse, encodeCampaignRequest, encodeLeaderRequest, encodeProclaimRequest, encodeResignRequest } from './v3electionpb.ts';
 import { decodeLockRequest, decodeLockResponse, decodeUnlockRequest, decodeUnlockResponse, encodeLockRequest, encodeUnlockRequest } from './v3lockpb.ts';
@@ -484,6 +484,13 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'fragment', jsonName: 'fragment', number: 7, type: 'bool', repeated: false },
     { name: 'events', jsonName: 'events', number: 11, type: 'message', repeated: true, typeName: 'mvccpb.Event' },
   ],
+  'etcdts.v1.ReportServingRequest': [
+    { name: 'token', jsonName: 'token', number: 1, type: 'string', repeated: false },
+    { name: 'member_id', jsonName: 'memberId', number: 2, type: 'uint64', repeated: false, big: true },
+  ],
+  'etcdts.v1.ReportServingResponse': [
+    { name: 'header', jsonName: 'header', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.ResponseHeader' },
+  ],
   'etcdts.v1.DrainRequest': [],
   'etcdts.v1.DrainResponse': [
     { name: 'header', jsonName: 'header', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.ResponseHeader' },
@@ -509,6 +516,12 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'state_hash', jsonName: 'stateHash', number: 15, type: 'uint32', repeated: false },
     { name: 'clients', jsonName: 'clients', number: 16, type: 'message', repeated: false, typeName: 'etcdts.v1.ClientSummary' },
     { name: 'full_volume_bytes', jsonName: 'fullVolumeBytes', number: 17, type: 'uint64', repeated: false },
+    { name: 'outage', jsonName: 'outage', number: 18, type: 'message', repeated: false, typeName: 'etcdts.v1.Outage' },
+  ],
+  'etcdts.v1.Outage': [
+    { name: 'cause', jsonName: 'cause', number: 1, type: 'string', repeated: false },
+    { name: 'seconds', jsonName: 'seconds', number: 2, type: 'uint32', repeated: false },
+    { name: 'token', jsonName: 'token', number: 3, type: 'string', repeated: false },
   ],
   'etcdts.v1.ClientSummary': [
     { name: 'groups', jsonName: 'groups', number: 1, type: 'message', repeated: true, typeName: 'etcdts.v1.ClientGroup' },
@@ -1322,6 +1335,17 @@ export const methods = {
       encodeRequest: encodeForgetLeaderRequest,
       decodeRequest: decodeForgetLeaderRequest,
       decodeResponse: decodeForgetLeaderResponse,
+    },
+    ReportServing: {
+      name: 'ReportServing',
+      path: '/etcdts.v1.Failover/ReportServing',
+      kind: 'unary',
+      request: 'etcdts.v1.ReportServingRequest',
+      response: 'etcdts.v1.ReportServingResponse',
+      routes: [],
+      encodeRequest: encodeReportServingRequest,
+      decodeRequest: decodeReportServingRequest,
+      decodeResponse: decodeReportServingResponse,
     },
     Drain: {
       name: 'Drain',

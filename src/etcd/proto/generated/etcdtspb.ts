@@ -12,6 +12,107 @@ export const ForgetLeaderResponse_Outcome = {
 } as const;
 export type ForgetLeaderResponse_Outcome = number;
 
+export interface ReportServingRequest {
+  /** From the receiver's Outage. It stands in for a login, which needs a quorum. */
+  readonly token: string;
+  /** The member that has just answered a linearizable call. */
+  readonly memberId: bigint;
+}
+export type ReportServingRequestInit = {
+  readonly token?: string | undefined;
+  readonly memberId?: bigint | undefined;
+};
+
+export function encodeReportServingRequest(m: ReportServingRequestInit): Uint8Array {
+  return encodeWith(writeReportServingRequest, m);
+}
+export function decodeReportServingRequest(bytes: Uint8Array): ReportServingRequest {
+  return readReportServingRequest(new Reader(bytes), undefined);
+}
+
+function newReportServingRequest(): Draft<ReportServingRequest> {
+  return {
+    token: '',
+    memberId: 0n,
+  };
+}
+
+export function readReportServingRequest(r: Reader, into: ReportServingRequest | undefined): ReportServingRequest {
+  const m = (into as Draft<ReportServingRequest> | undefined) ?? newReportServingRequest();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.token = r.string();
+        break;
+      }
+      case 16: {
+        m.memberId = r.uint64Big();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeReportServingRequest(w: Writer, m: ReportServingRequestInit): void {
+  if (m.memberId !== undefined && m.memberId !== 0n) {
+    w.big(m.memberId); w.byte(16);
+  }
+  if (m.token !== undefined && m.token !== '') {
+    w.string(m.token); w.byte(10);
+  }
+}
+
+export interface ReportServingResponse {
+  readonly header: ResponseHeader | undefined;
+}
+export type ReportServingResponseInit = {
+  readonly header?: ResponseHeaderInit | undefined;
+};
+
+export function encodeReportServingResponse(m: ReportServingResponseInit): Uint8Array {
+  return encodeWith(writeReportServingResponse, m);
+}
+export function decodeReportServingResponse(bytes: Uint8Array): ReportServingResponse {
+  return readReportServingResponse(new Reader(bytes), undefined);
+}
+
+function newReportServingResponse(): Draft<ReportServingResponse> {
+  return {
+    header: undefined,
+  };
+}
+
+export function readReportServingResponse(r: Reader, into: ReportServingResponse | undefined): ReportServingResponse {
+  const m = (into as Draft<ReportServingResponse> | undefined) ?? newReportServingResponse();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.header = readResponseHeader(r, m.header);
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeReportServingResponse(w: Writer, m: ReportServingResponseInit): void {
+  if (m.header !== undefined) {
+    const end = w.size();
+    writeResponseHeader(w, m.header);
+    w.uint(w.size() - end);
+    w.byte(10);
+  }
+}
+
 export type DrainRequest = object;
 export type DrainRequestInit = object;
 
@@ -158,6 +259,8 @@ export interface ObserveResponse {
   readonly clients: ClientSummary | undefined;
   /** The size of the data directory's file system while it is nearly full, and otherwise 0. It is also set without changes_only. Absent from 0.6.0 and earlier. */
   readonly fullVolumeBytes: number;
+  /** Set while the member cannot serve, also without changes_only. Absent from 0.7.0 and earlier. */
+  readonly outage: Outage | undefined;
 }
 export type ObserveResponseInit = {
   readonly header?: ResponseHeaderInit | undefined;
@@ -177,6 +280,7 @@ export type ObserveResponseInit = {
   readonly stateHash?: number | undefined;
   readonly clients?: ClientSummaryInit | undefined;
   readonly fullVolumeBytes?: number | undefined;
+  readonly outage?: OutageInit | undefined;
 };
 
 export function encodeObserveResponse(m: ObserveResponseInit): Uint8Array {
@@ -205,6 +309,7 @@ function newObserveResponse(): Draft<ObserveResponse> {
     stateHash: 0,
     clients: undefined,
     fullVolumeBytes: 0,
+    outage: undefined,
   };
 }
 
@@ -287,6 +392,12 @@ export function readObserveResponse(r: Reader, into: ObserveResponse | undefined
         m.fullVolumeBytes = r.uint64Clamped();
         break;
       }
+      case 146: {
+        const outer = r.enter();
+        m.outage = readOutage(r, m.outage);
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -295,6 +406,12 @@ export function readObserveResponse(r: Reader, into: ObserveResponse | undefined
 }
 
 export function writeObserveResponse(w: Writer, m: ObserveResponseInit): void {
+  if (m.outage !== undefined) {
+    const end = w.size();
+    writeOutage(w, m.outage);
+    w.uint(w.size() - end);
+    w.byte(1); w.byte(146);
+  }
   if (m.fullVolumeBytes !== undefined && m.fullVolumeBytes !== 0) {
     w.uint(m.fullVolumeBytes); w.byte(1); w.byte(136);
   }
@@ -357,6 +474,71 @@ export function writeObserveResponse(w: Writer, m: ObserveResponseInit): void {
     writeResponseHeader(w, m.header);
     w.uint(w.size() - end);
     w.byte(10);
+  }
+}
+
+export interface Outage {
+  /** NoLeader, Unheard, LogStalled, ApplyStalled or CommitStalled. */
+  readonly cause: string;
+  /** How long the member has been unable to serve. */
+  readonly seconds: number;
+  /** For ReportServing; empty if the member does not drain. */
+  readonly token: string;
+}
+export type OutageInit = {
+  readonly cause?: string | undefined;
+  readonly seconds?: number | undefined;
+  readonly token?: string | undefined;
+};
+
+export function encodeOutage(m: OutageInit): Uint8Array {
+  return encodeWith(writeOutage, m);
+}
+export function decodeOutage(bytes: Uint8Array): Outage {
+  return readOutage(new Reader(bytes), undefined);
+}
+
+function newOutage(): Draft<Outage> {
+  return {
+    cause: '',
+    seconds: 0,
+    token: '',
+  };
+}
+
+export function readOutage(r: Reader, into: Outage | undefined): Outage {
+  const m = (into as Draft<Outage> | undefined) ?? newOutage();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.cause = r.string();
+        break;
+      }
+      case 16: {
+        m.seconds = r.uint32();
+        break;
+      }
+      case 26: {
+        m.token = r.string();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeOutage(w: Writer, m: OutageInit): void {
+  if (m.token !== undefined && m.token !== '') {
+    w.string(m.token); w.byte(26);
+  }
+  if (m.seconds !== undefined && m.seconds !== 0) {
+    w.uint(m.seconds); w.byte(16);
+  }
+  if (m.cause !== undefined && m.cause !== '') {
+    w.string(m.cause); w.byte(10);
   }
 }
 

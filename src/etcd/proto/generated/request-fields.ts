@@ -96,6 +96,8 @@ export type RequestField =
   | 'RangeRequest.serializable'
   | 'RangeRequest.sortOrder'
   | 'RangeRequest.sortTarget'
+  | 'ReportServingRequest.memberId'
+  | 'ReportServingRequest.token'
   | 'RequestOp.requestDeleteRange'
   | 'RequestOp.requestPut'
   | 'RequestOp.requestRange'

@@ -33,6 +33,8 @@ export class Progress {
   wasActive = false;
   /** True if heard since `Tracker.takeQuorumHeard` last found a quorum. */
   isHeard = false;
+  /** The leader's ticks since the member last answered. */
+  silentTicks = 0;
   /** Set after a probe and while the window is full; a heartbeat answer clears it. */
   isPaused = false;
   /**

@@ -18,9 +18,9 @@ import { OutputBlocks } from '../http2/output.ts';
 import type { Http2Application, Http2Stream, StreamReader } from '../http2/stream.ts';
 import type { Rpc } from '../rpc.ts';
 import { isUnexpectedError, type Status, statusOf } from '../status.ts';
+import { ClientDiversion } from './client-diversion.ts';
 import { Deadlines } from './deadlines.ts';
 import type { CallOwner, WaitingCall } from './open-call.ts';
-import { RenewalDiversion } from './renewal-diversion.ts';
 import { headersTooLarge, type RequestHead, RequestHeads } from './request-head.ts';
 import { StreamExchange } from './stream-exchange.ts';
 import { UnaryExchange } from './unary-exchange.ts';
@@ -50,7 +50,7 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
   readonly #keepalive: Keepalive;
   readonly #heads: RequestHeads;
   readonly #deadlines: Deadlines;
-  readonly #renewals: RenewalDiversion;
+  readonly #diversion: ClientDiversion;
   readonly #blocks = new OutputBlocks();
   readonly #connections = new Set<Connection>();
   /** Pending calls. A call that is answered synchronously is never added. */
@@ -70,14 +70,14 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
     this.#keepalive = options.keepalive ?? usualKeepalive;
     this.#heads = new RequestHeads(options.rpcs);
     this.#deadlines = new Deadlines(options.clock);
-    this.#renewals = new RenewalDiversion(options.clock);
+    this.#diversion = new ClientDiversion(options.clock);
   }
 
   accept(socket: Duplex, { others, certificateSubject }: AcceptOptions = {}): void {
     const isPlain = others === undefined && certificateSubject === undefined;
     const owner = isPlain ? this : new OwnerOfNamed(this, certificateSubject);
     const application = isPlain ? this : this.#servingMore(owner, others);
-    this.#renewals.accept(socket, () => connection.drain('unhealthy'));
+    this.#diversion.accept(socket, () => connection.drain('unhealthy'));
     const connection: Connection = new Http2Connection(socket, {
       application,
       concurrentStreamsMax: this.#concurrentStreamsMax,
@@ -181,7 +181,7 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
   answerTo(error: unknown, rpc: Rpc, remote: string | undefined): Status {
     const status = statusOf(error);
     this.#sharing.endings.callFailed(error, rpc.path, remote);
-    this.#renewals.callFailed(error, rpc.path, remote);
+    this.#diversion.callFailed(error, remote);
     if (isUnexpectedError(status)) {
       this.#log.warn('a call failed unexpectedly', { path: rpc.path, error });
     }

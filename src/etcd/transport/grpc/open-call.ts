@@ -1,6 +1,6 @@
 import type { Link } from '../../../base/chain.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { notSentMessage, OutageError } from '../../errors.ts';
+import { isRefusal, notSentMessage } from '../../errors.ts';
 import { ErrorCode } from '../http2/errors.ts';
 import type { Http2Stream } from '../http2/stream.ts';
 import type { Call, Cancelable, Rpc } from '../rpc.ts';
@@ -103,8 +103,7 @@ export class OpenCall implements Call {
  * member again. etcd's Go client, known by its metadata, has a status on which it keeps trying.
  */
 export function sendStatus(stream: Http2Stream, call: Call, status: Status, error: unknown): void {
-  const isRefused = error instanceof OutageError && error.call === 'refused';
-  if (!isRefused) return stream.sendHeaders(trailersOnly(status), true);
+  if (!isRefusal(error)) return stream.sendHeaders(trailersOnly(status), true);
   if (call.metadata('client-api-version') === undefined) stream.reset(ErrorCode.refusedStream);
   else stream.sendHeaders(trailersOnly({ code: status.code, message: notSentMessage }), true);
 }

@@ -1,4 +1,5 @@
 import type { ClientSummary } from '../../../base/client-summary.ts';
+import type { OutageCause } from '../../../base/outage.ts';
 
 /** The Failover.Observe stream to one member. */
 export type ObservedStream = {
@@ -32,6 +33,8 @@ export type FailoverReport = {
   readonly clients?: ClientSummary;
   /** The size of the member's file system, if it is nearly full. 0.6.0 and earlier never say. */
   readonly fullVolumeBytes?: number;
+  /** Why the member cannot serve. 0.7.0 and earlier never say. */
+  readonly outage?: OutageCause;
   /** When the report was last known to hold; same clock as `nowMs`. */
   readonly receivedMs: number;
 };

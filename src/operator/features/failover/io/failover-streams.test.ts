@@ -36,6 +36,7 @@ function setUp() {
       };
     },
     ping: () => Promise.resolve(true),
+    read: () => Promise.reject(new Error('no call is expected')),
   });
   const onChange = (): void => void (changes.count += 1);
   const streams = new FailoverStreams(clock, connect, { onChange, onTick: () => {} });

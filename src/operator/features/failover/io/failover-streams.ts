@@ -1,11 +1,13 @@
 import type { Clock } from '../../../../base/clock.ts';
 import { whenAllIsRead } from '../../../../base/end-of-turn.ts';
+import { isOutageCause } from '../../../../base/outage.ts';
 import { plainRandom } from '../../../../base/random.ts';
 import type { ObserveResponse } from '../../../../etcd/proto/generated/etcdtspb.ts';
 import type { FailoverReport, ObservedStream } from '../../../core/observed/failover.ts';
 import type { MemberClient } from '../../../member-client/member-client.ts';
 import { isAccessDenied, isAuthRefusal } from '../../../member-client/user-tokens.ts';
 import { RunningTime, TICK_MS } from './running-time.ts';
+import { ServingReports } from './serving-reports.ts';
 
 /** One instance of a member's process, and its address. */
 export type StreamTarget = {
@@ -14,7 +16,7 @@ export type StreamTarget = {
   readonly endpoint: string;
 };
 
-export type ObservableMember = Pick<MemberClient, 'observe' | 'ping'>;
+export type ObservableMember = Pick<MemberClient, 'observe' | 'ping' | 'read'>;
 
 export type StreamListeners = {
   /** Something that a pass or a failover could depend on has changed. */
@@ -64,6 +66,7 @@ export class FailoverStreams {
   readonly #listeners: StreamListeners;
   readonly #streams = new Map<string, Stream>();
   readonly #running: RunningTime;
+  readonly #servingReports: ServingReports;
   /** Everything that arrived before this running time has been read. */
   #caughtUpMs = 0;
   /** The running time until which every tick is passed on. */
@@ -78,6 +81,11 @@ export class FailoverStreams {
   ) {
     this.#clock = clock;
     this.#running = new RunningTime(clock);
+    this.#servingReports = new ServingReports(clock, () =>
+      [...this.#streams.values()].flatMap(({ member, state, last }) =>
+        state.kind === 'connected' && last !== undefined ? { member, last } : [],
+      ),
+    );
     this.#connect = connect;
     this.#listeners = listeners;
   }
@@ -116,7 +124,8 @@ export class FailoverStreams {
   /** Whether every member has a leader, misses no peer, and will report when that changes. */
   get isStable(): boolean {
     return [...this.#streams.values()].every(
-      (one) => reportsChanges(one) && !one.isPinged && !missesLeaderOrPeer(one.last),
+      (one) =>
+        reportsChanges(one) && !one.isPinged && !missesLeaderOrPeer(one.last) && !one.last?.outage,
     );
   }
 
@@ -154,6 +163,7 @@ export class FailoverStreams {
     const leaderSilenceMs = hasLeaderContact
       ? 0
       : last.millisSinceLeader + receivedMs - stream.receivedMs;
+    const outage = last.outage?.cause ?? '';
     return {
       memberId: last.header?.memberId ?? 0n,
       leader: last.leaderId,
@@ -165,6 +175,7 @@ export class FailoverStreams {
       dataFormat: last.dataFormat,
       ...(last.fullVolumeBytes > 0 && { fullVolumeBytes: last.fullVolumeBytes }),
       ...(last.clients && { clients: last.clients }),
+      ...(isOutageCause(outage) && { outage }),
       receivedMs,
     };
   }
@@ -238,7 +249,9 @@ export class FailoverStreams {
     }
     if (missesLeaderOrPeer(report) || reportsHeartbeats(stream)) this.#alert(stream);
     const facts = ['leaderId', 'term', 'stateHash'] as const;
-    if (facts.some((fact) => before?.[fact] !== report[fact])) this.#listeners.onChange();
+    const isNews = facts.some((fact) => before?.[fact] !== report[fact]);
+    if (isNews || before?.outage?.cause !== report.outage?.cause) this.#listeners.onChange();
+    if (report.outage !== undefined) this.#servingReports.wake();
   }
 
   #ended(stream: Stream, error: Error): void {

@@ -81,6 +81,7 @@ class Watched {
         this.#listeners[at] = onReport;
         return () => {};
       },
+      read: () => Promise.reject(new Error('no call is expected')),
       ping: () =>
         new Promise<boolean>((resolve) => {
           this.pings += 1;

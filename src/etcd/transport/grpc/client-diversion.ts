@@ -1,19 +1,19 @@
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../../../base/clock.ts';
-import { OutageError } from '../../errors.ts';
+import { isRefusal } from '../../errors.ts';
 import { socketAddresses } from '../socket-addresses.ts';
 
 /** etcd's client waits half a second after a failed renewal, and may then have to log in. */
 const HOLD_MS = 1_000;
 
 /**
- * Makes a client's next lease renewal go to another member, after a draining one has refused it.
+ * Makes a client's next call go to another member, after a draining one has refused a call.
  *
- * etcd's client never repeats that stream at once, and its other calls can bring its round robin
- * back to this member before every attempt. It skips only a member to which it is still connecting.
- * So its connection is dismissed, and the next one gets no answer until the attempt has been made.
+ * gRPC skips only a member to which it is still connecting. So the client's connection is dismissed,
+ * and its next one gets no answer for a while. A client that names several members then uses the
+ * others, and one that names only this member waits instead of spinning on refusals.
  */
-export class RenewalDiversion {
+export class ClientDiversion {
   readonly #clock: Clock;
   /** Dismisses the connection from an address and port. */
   readonly #dismissals = new Map<string, () => void>();
@@ -36,10 +36,9 @@ export class RenewalDiversion {
     void hold.then(() => socket.uncork());
   }
 
-  callFailed(error: unknown, path: string, remote = ''): void {
-    const isRefused = error instanceof OutageError && error.call === 'refused';
+  callFailed(error: unknown, remote = ''): void {
     const dismiss = this.#dismissals.get(remote);
-    if (!isRefused || !path.endsWith('/LeaseKeepAlive') || dismiss === undefined) return;
+    if (!isRefusal(error) || dismiss === undefined) return;
     this.#dismissals.delete(remote);
     const host = hostOf(remote);
     const hold = this.#clock.after(HOLD_MS).then(() => {

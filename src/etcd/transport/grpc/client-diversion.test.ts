@@ -4,14 +4,13 @@ import { test } from 'node:test';
 import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
 import { EtcdError, OutageError } from '../../errors.ts';
 import { inheritAddresses } from '../socket-addresses.ts';
-import { RenewalDiversion } from './renewal-diversion.ts';
+import { ClientDiversion } from './client-diversion.ts';
 
-const renewal = '/etcdserverpb.Lease/LeaseKeepAlive';
 const refusal = new OutageError('it has no leader', 'refused');
 
-test('only a refused renewal holds connections, only of its host, and only for a second', async () => {
+test('only a refusal holds connections, only of its host, and only for a second', async () => {
   const clock = new ManualClock();
-  const diversion = new RenewalDiversion(clock);
+  const diversion = new ClientDiversion(clock);
   const dismissed: string[] = [];
   const connect = (remote: string): PassThrough => {
     const socket = new PassThrough();
@@ -24,16 +23,16 @@ test('only a refused renewal holds connections, only of its host, and only for a
     return turns(1);
   };
   connect('[::1]:1');
-  diversion.callFailed(refusal, '/etcdserverpb.KV/Put', '[::1]:1');
-  diversion.callFailed(new EtcdError('NoLeader'), renewal, '[::1]:1');
+  diversion.callFailed(new OutageError('it has no leader', 'ended'), '[::1]:1');
+  diversion.callFailed(new EtcdError('NoLeader'), '[::1]:1');
   assert.deepEqual([dismissed, connect('[::1]:2').writableCorked], [[], 0]);
 
-  diversion.callFailed(refusal, renewal, '[::1]:1');
+  diversion.callFailed(refusal, '[::1]:1');
   const held = connect('[::1]:3');
   await pass(999);
   assert.deepEqual([held.writableCorked, connect('[::2]:1').writableCorked], [1, 0]);
 
-  diversion.callFailed(refusal, renewal, '[::1]:2');
+  diversion.callFailed(refusal, '[::1]:2');
   await pass(1);
   assert.deepEqual([held.writableCorked, connect('[::1]:4').writableCorked], [0, 1]);
   await pass(1_000);

@@ -1,18 +1,15 @@
-import type { Log } from '../../base/log.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
-import { formatId } from '../proto/ids.ts';
 import { isFromLeader, isVoteType } from '../raft/message.ts';
 import type { Raft } from '../raft/raft.ts';
-import type { Outage } from './consensus.ts';
+import type { Health, Outage } from './consensus.ts';
 
-type StallParts = {
+type HealthParts = {
   readonly memberId: bigint;
   readonly raft: Raft;
   readonly machine: { readonly appliedIndex: number; readonly slices?: number };
   readonly heartbeatMs: number;
   readonly electionTimeoutMs: number;
   readonly requestTimeoutMs: number;
-  readonly log: Log;
 };
 
 /** What a leader has seen of another voter's log. */
@@ -28,21 +25,26 @@ const USUAL_STALL_SHARE = 0.05;
 const STALL_FACTOR = 4;
 
 /**
- * Notices when this member makes no progress, and makes a leader hand over if the others do.
- * Heartbeats do not wait for the disk, so no follower would campaign against such a leader.
+ * Says whether this member can serve, why not, and since when. It only reads raft and the applied
+ * index, and it says nothing about the other members: they may be no better off.
  *
  * All times are counted in ticks, so that a pause of the whole process does not count.
  */
-export class StallDetector {
-  readonly #parts: StallParts;
+export class MemberHealth implements Health {
+  missedCommits = 0;
+  readonly #parts: HealthParts;
   #progress = 0;
   #lastIndex = 0;
+  #stableIndex = 0;
+  #quorumCommit = 0;
   /** The highest commit index that a leader has named. Raft's own stops at the end of its log. */
   #heardCommit = 0;
   /** How long entries have waited without any being applied. */
   #waitingMs = 0;
   /** The part of that time in which a quorum had committed some of them. */
   #behindMs = 0;
+  /** How long entries have waited without any reaching this member's disk. */
+  #unsyncedMs = 0;
   /**
    * How long commits, or the log of each follower, have recently stalled beyond the usual. This
    * member's log then gets more time: where all disks are saturated, no member does better.
@@ -52,14 +54,38 @@ export class StallDetector {
   /** How long no leader was heard or, on the leader, no quorum. */
   #leaderlessMs = 0;
   #isVoting = false;
-  /** The attempts to hand over in this stall. */
-  #transfers = 0;
+  /** Whether the last heartbeat said that the leader has not heard this member for a timeout. */
+  #isUnheard = false;
+  #unheardMs = 0;
 
-  constructor(parts: StallParts) {
+  constructor(parts: HealthParts) {
     this.#parts = parts;
   }
 
-  /** True if entries are not being applied, for whatever reason. */
+  get outage(): Outage | undefined {
+    const { electionTimeoutMs, requestTimeoutMs } = this.#parts;
+    const elections = this.#isVoting ? VOTING_ELECTIONS : OUTAGE_ELECTIONS;
+    if (this.#leaderlessMs >= elections * electionTimeoutMs) {
+      return { cause: 'NoLeader', forMs: this.#leaderlessMs, blocksReads: true };
+    }
+    if (this.#unheardMs >= OUTAGE_ELECTIONS * electionTimeoutMs) {
+      return { cause: 'Unheard', forMs: this.#unheardMs, blocksReads: true };
+    }
+    if (this.#behindMs >= this.patienceMs(OUTAGE_ELECTIONS)) {
+      const cause = this.awaitsLog ? 'LogStalled' : 'ApplyStalled';
+      return { cause, forMs: Math.max(this.#behindMs, this.#waitingMs), blocksReads: true };
+    }
+    // No quorum is ahead, so this member has all that is committed. Its writes time out.
+    if (this.#waitingMs < requestTimeoutMs) return undefined;
+    const cause = this.#unsyncedMs >= requestTimeoutMs / 2 ? 'LogStalled' : 'CommitStalled';
+    return { cause, forMs: this.#waitingMs, blocksReads: false };
+  }
+
+  get isInDoubt(): boolean {
+    const longestMs = Math.max(this.#leaderlessMs, this.#unheardMs, this.#behindMs);
+    return longestMs >= this.#parts.electionTimeoutMs || this.outage !== undefined;
+  }
+
   get isStalled(): boolean {
     return this.#waitingMs >= this.#parts.electionTimeoutMs / 2;
   }
@@ -68,23 +94,38 @@ export class StallDetector {
     return this.#leaderlessMs < this.#parts.electionTimeoutMs / 2;
   }
 
-  /** A stall of all logs, or of the only voter, is no outage: no other member would do better. */
-  get outage(): Outage | undefined {
-    const { raft, electionTimeoutMs } = this.#parts;
-    const elections = this.#isVoting ? VOTING_ELECTIONS : OUTAGE_ELECTIONS;
-    if (this.#leaderlessMs >= elections * electionTimeoutMs) return 'it has no leader';
-    if (this.#behindMs < this.#patienceMs(OUTAGE_ELECTIONS)) return undefined;
-    if (raft.confState().voters.length === 1) return undefined;
-    return this.#awaitsLog() ? 'its log does not sync' : 'it applies no entries';
+  /** How long committed entries have waited without any being applied. */
+  get behindMs(): number {
+    return this.#behindMs;
+  }
+
+  /** Only entries that are on this member's own disk are applied. */
+  get awaitsLog(): boolean {
+    const { raft, machine } = this.#parts;
+    return raft.stableIndex === machine.appliedIndex && raft.lastIndex > raft.stableIndex;
+  }
+
+  /**
+   * How long this member may be behind. If the log stalls, a quorum of the others has synced what
+   * this member has not. If the store stalls, theirs may be as busy, so it gets longer.
+   */
+  patienceMs(elections: number): number {
+    const { electionTimeoutMs, requestTimeoutMs } = this.#parts;
+    if (!this.awaitsLog) return requestTimeoutMs;
+    return Math.min(
+      elections * electionTimeoutMs + STALL_FACTOR * this.#quorumStallMs,
+      requestTimeoutMs,
+    );
   }
 
   /** Called after raft has stepped the message. */
-  heard({ type, from, commit }: Message): void {
+  heard({ type, from, commit, reject }: Message): void {
     if (isVoteType(type)) this.#isVoting = true;
     const follower = this.#followers.get(from);
     if (follower !== undefined) follower.hasAnswered = true;
     if (from !== this.#parts.raft.lead || !isFromLeader(type)) return;
     this.leaderHeard();
+    if (type === MessageType.MsgHeartbeat) this.#isUnheard = reject;
     if (type === MessageType.MsgApp) this.#heardCommit = Math.max(this.#heardCommit, commit);
   }
 
@@ -95,21 +136,35 @@ export class StallDetector {
   }
 
   tick(): void {
+    const { raft, heartbeatMs, electionTimeoutMs } = this.#parts;
+    this.#leaderlessMs += heartbeatMs;
+    if (raft.role !== 'follower') this.#isUnheard = false;
+    // The leader has waited for one timeout before it says so.
+    const unheardMs = Math.max(this.#unheardMs + heartbeatMs, electionTimeoutMs);
+    this.#unheardMs = this.#isUnheard ? unheardMs : 0;
+    this.#watchEntries();
+  }
+
+  #watchEntries(): void {
     const { raft, machine, heartbeatMs } = this.#parts;
     const { appliedIndex, slices = 0 } = machine;
+    const quorumCommit = Math.max(raft.commitIndex, this.#heardCommit);
     const isStill = appliedIndex + slices === this.#progress;
-    const isBehind = Math.max(raft.commitIndex, this.#heardCommit) > appliedIndex;
+    const isBehind = quorumCommit > appliedIndex;
+    const isUnsynced = raft.stableIndex === this.#stableIndex && raft.lastIndex > raft.stableIndex;
     const awaitsQuorum = isStill && !isBehind && this.#lastIndex > appliedIndex && raft.lead !== 0n;
     this.#quorumStallMs = this.#stallAfterTick(this.#quorumStallMs, awaitsQuorum);
     if (raft.role === 'leader') this.#watchFollowers();
     else this.#followers.clear();
+    const isLeftOut = (isStill && this.awaitsLog) || this.#isUnheard;
+    if (isLeftOut && quorumCommit > this.#quorumCommit) this.missedCommits += 1;
+    this.#quorumCommit = quorumCommit;
     this.#progress = appliedIndex + slices;
     this.#lastIndex = raft.lastIndex;
-    this.#leaderlessMs += heartbeatMs;
+    this.#stableIndex = raft.stableIndex;
     this.#waitingMs = isStill && raft.lastIndex > appliedIndex ? this.#waitingMs + heartbeatMs : 0;
     this.#behindMs = isStill && isBehind ? this.#behindMs + heartbeatMs : 0;
-    if (this.#behindMs === 0) this.#transfers = 0;
-    else if (raft.role === 'leader') this.#handOverIfDue();
+    this.#unsyncedMs = isUnsynced ? this.#unsyncedMs + heartbeatMs : 0;
   }
 
   #stallAfterTick(stallMs: number, isStalled: boolean): number {
@@ -134,46 +189,5 @@ export class StallDetector {
     }
     this.#followers = followers;
     this.#quorumStallMs = Math.max(this.#quorumStallMs, leastMs ?? 0);
-  }
-
-  /** Only entries that are on this member's own disk are applied. */
-  #awaitsLog(): boolean {
-    const { raft, machine } = this.#parts;
-    return raft.stableIndex === machine.appliedIndex && raft.lastIndex > raft.stableIndex;
-  }
-
-  /**
-   * If the log stalls, a quorum of the others has synced what this member has not. If the store
-   * stalls, theirs may be as busy, so it gets longer.
-   */
-  #patienceMs(elections: number): number {
-    const { electionTimeoutMs, requestTimeoutMs } = this.#parts;
-    if (!this.#awaitsLog()) return requestTimeoutMs;
-    return Math.min(
-      elections * electionTimeoutMs + STALL_FACTOR * this.#quorumStallMs,
-      requestTimeoutMs,
-    );
-  }
-
-  /**
-   * A transfer holds all writes for up to an election timeout, so attempts leave a gap. They take
-   * turns, because a voter may decline.
-   */
-  #handOverIfDue(): void {
-    const { raft, machine, memberId, electionTimeoutMs, log } = this.#parts;
-    if (this.#behindMs < this.#patienceMs(1) + 2 * this.#transfers * electionTimeoutMs) return;
-    const matchOf = (id: bigint): number => raft.progressOf(id)?.match ?? 0;
-    const ahead = raft
-      .confState()
-      .voters.filter((id) => id !== memberId && matchOf(id) >= raft.commitIndex);
-    const target = ahead[this.#transfers % ahead.length];
-    if (target === undefined) return;
-    this.#transfers += 1;
-    log.warn('applying entries has stalled; transferring leadership', {
-      'waiting-for': this.#awaitsLog() ? 'log' : 'store',
-      'applied-index': machine.appliedIndex,
-      to: formatId(target),
-    });
-    raft.transferLeader(target);
   }
 }

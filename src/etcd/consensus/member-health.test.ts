@@ -3,6 +3,11 @@ import { type TestContext, test } from 'node:test';
 import { LoopCluster } from '../../../test/support/raft/loop-cluster.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 
+function put(cluster: LoopCluster): void {
+  const { loop } = cluster.of(1n);
+  loop.propose({ put: { key: utf8Bytes('a') } }).catch(() => {});
+}
+
 /** Member 1 leads. The logs of the `hanging` members stop before a write. */
 async function clusterOf(t: TestContext, size: number, ...hanging: bigint[]) {
   const cluster = new LoopCluster(size);
@@ -14,11 +19,8 @@ async function clusterOf(t: TestContext, size: number, ...hanging: bigint[]) {
     release();
     return cluster.stop();
   });
-  cluster
-    .of(1n)
-    .loop.propose({ put: { key: utf8Bytes('a') } })
-    .catch(() => {});
-  const outages = () => cluster.members.map(({ loop }) => loop.outage);
+  put(cluster);
+  const outages = () => cluster.members.map(({ loop }) => loop.health.outage?.cause);
   return { cluster, release, outages, leader: () => cluster.of(2n).loop.leader };
 }
 
@@ -32,7 +34,7 @@ test('a leader whose log hangs hands over within two election timeouts', async (
   assert.equal(leader(), 2n);
   assert.deepEqual(outages(), none);
   await cluster.beats(8);
-  assert.deepEqual(outages(), ['its log does not sync', undefined, undefined]);
+  assert.deepEqual(outages(), ['LogStalled', undefined, undefined]);
   release();
   await cluster.beats(2);
   assert.deepEqual(outages(), none);
@@ -45,18 +47,108 @@ test('it tries the next voter if the first declines', async (t) => {
   assert.equal(leader(), 3n);
 });
 
-for (const hanging of [
-  [1n, 2n],
-  [1n, 2n, 3n],
-]) {
-  test(`it keeps leading if ${hanging.length} of three logs hang`, async (t) => {
-    const { cluster, outages, leader } = await clusterOf(t, 3, ...hanging);
-    await cluster.beats(100);
-    assert.equal(leader(), 1n);
-    assert.equal(cluster.of(1n).loop.isStalled, true);
+test('it passes over a voter that lacks committed entries', async (t) => {
+  const { cluster, leader } = await clusterOf(t, 5, 1n, 2n);
+  await cluster.beats(14);
+  assert.equal(leader(), 3n);
+});
+
+test('its second stall gets no more time than its first', async (t) => {
+  const { cluster, release, leader } = await clusterOf(t, 3, 1n);
+  await cluster.beats(14);
+  release();
+  await cluster.beats(2);
+  const handedBack = cluster.of(2n).loop.transferLeadership(1n);
+  await cluster.beats(2);
+  await handedBack;
+  using _ = { [Symbol.dispose]: cluster.of(1n).wal.hold() };
+  put(cluster);
+  await cluster.beats(14);
+  assert.equal(leader(), 2n);
+});
+
+for (const [hanging, causes] of [
+  [
+    [2n, 3n],
+    ['CommitStalled', 'LogStalled', 'LogStalled'],
+  ],
+  [
+    [1n, 2n],
+    ['LogStalled', 'LogStalled', 'CommitStalled'],
+  ],
+  [
+    [1n, 2n, 3n],
+    ['LogStalled', 'LogStalled', 'LogStalled'],
+  ],
+] as const) {
+  test(`the leader stays if the logs of ${hanging.join(', ')} hang, and writes have an outage`, async (t) => {
+    const { cluster, release, outages, leader } = await clusterOf(t, 3, ...hanging);
+    await cluster.beats(68);
+    assert.equal(cluster.of(1n).loop.health.isStalled, true);
+    assert.deepEqual(outages(), none);
+    await cluster.beats(32);
+    assert.deepEqual([leader(), outages()], [1n, causes]);
+    for (const { loop } of cluster.members) {
+      assert.deepEqual([loop.health.outage?.blocksReads, loop.health.missedCommits], [false, 0]);
+    }
+    release();
+    await cluster.beats(3);
     assert.deepEqual(outages(), none);
   });
 }
+
+test('a follower whose log hangs says for how long, and counts the commits that go on', async (t) => {
+  const { cluster } = await clusterOf(t, 3, 3n);
+  const { health } = cluster.of(3n).loop;
+  await cluster.beats(9);
+  assert.equal(health.isInDoubt, false);
+  await cluster.beats(3);
+  assert.deepEqual([health.isInDoubt, health.outage, health.missedCommits], [true, undefined, 1]);
+  await cluster.beats(88);
+  assert.deepEqual(health.outage, { cause: 'LogStalled', forMs: 9_900, blocksReads: true });
+  assert.equal(health.missedCommits, 1);
+  put(cluster);
+  await cluster.beats(3);
+  assert.equal(health.missedCommits, 2);
+});
+
+test('commits show nothing about the others if the store stalls, as theirs may too', async (t) => {
+  const { cluster, outages } = await clusterOf(t, 3);
+  await cluster.beats(2);
+  for (const member of cluster.members) member.room = new Promise(() => {});
+  for (let beat = 0; beat < 75; beat += 1) {
+    put(cluster);
+    await cluster.beats(1);
+  }
+  assert.deepEqual(outages(), ['ApplyStalled', 'ApplyStalled', 'ApplyStalled']);
+  for (const { loop } of cluster.members) assert.equal(loop.health.missedCommits, 0);
+});
+
+test('a follower that gets no entries knows from the commit index that it is behind', async (t) => {
+  const { cluster, outages } = await clusterOf(t, 3);
+  await cluster.beats(2);
+  cluster.loses = ({ to, entries }) => to === 3n && entries.length > 0;
+  put(cluster);
+  await cluster.beats(75);
+  assert.deepEqual(outages(), [undefined, undefined, 'ApplyStalled']);
+});
+
+test('a follower that hears its leader and is not heard has an outage', async (t) => {
+  const { cluster, outages } = await clusterOf(t, 3);
+  await cluster.beats(2);
+  for (const [beats, expected] of [
+    [18, undefined],
+    [22, 'Unheard'],
+    [18, undefined],
+  ] as const) {
+    cluster.loses = ({ from }) => from === 3n;
+    await cluster.beats(beats);
+    assert.deepEqual(outages(), [undefined, undefined, expected]);
+    cluster.loses = () => false;
+    await cluster.beats(3);
+    assert.deepEqual([outages(), cluster.of(3n).loop.health.isInDoubt], [none, false]);
+  }
+});
 
 for (const [when, slow, calmBeats, beats] of [
   ['the request timeout while all disks are saturated', [1n, 2n, 3n], 0, 70],
@@ -67,8 +159,7 @@ for (const [when, slow, calmBeats, beats] of [
     const { cluster, outages, leader } = await clusterOf(t, 3);
     const stall = (ids: readonly bigint[]) => {
       const releases = ids.map((id) => cluster.of(id).wal.hold());
-      const { loop } = cluster.of(1n);
-      loop.propose({ put: { key: utf8Bytes('a') } }).catch(() => {});
+      put(cluster);
       return { [Symbol.dispose]: () => releases.forEach((one) => one()) };
     };
     for (let round = 0; round < 30; round += 1) {
@@ -93,20 +184,19 @@ for (const [when, fault, followers, beats] of [
 ] as const) {
   test(`a leader's log gets ${when}`, async (t) => {
     const { cluster, leader } = await clusterOf(t, 3);
-    const { loop, wal } = cluster.of(1n);
-    const put = () => void loop.propose({ put: { key: utf8Bytes('a') } }).catch(() => {});
+    const { wal } = cluster.of(1n);
     const [rounds, faultBeats] = fault === 'cut' ? [1, 180] : [30, 6];
     for (const id of Array.from({ length: rounds }, () => followers).flat()) {
       await cluster.beats(2);
       const release = fault === 'stall' ? cluster.of(id).wal.hold() : () => cluster.heal();
       if (fault === 'cut') cluster.cut(id);
-      put();
+      put(cluster);
       await cluster.beats(faultBeats);
       release();
     }
     await cluster.beats(2);
     using _ = { [Symbol.dispose]: wal.hold() };
-    put();
+    put(cluster);
     await cluster.beats(beats - 1);
     assert.equal(leader(), 1n);
     await cluster.beats(5);
@@ -120,18 +210,17 @@ for (const [claim, stalls, beats, expected] of [
 ] as const) {
   test(claim, async (t) => {
     const { cluster, leader } = await clusterOf(t, 3);
-    const { loop, wal } = cluster.of(1n);
-    const put = () => void loop.propose({ put: { key: utf8Bytes('a') } }).catch(() => {});
+    const { wal } = cluster.of(1n);
     await cluster.beats(2);
     for (let count = 0; count < stalls; count += 1) {
       const releases = cluster.members.map((member) => member.wal.hold());
-      put();
+      put(cluster);
       await cluster.beats(3);
       for (const release of releases) release();
       await cluster.beats(7);
     }
     using _ = { [Symbol.dispose]: wal.hold() };
-    put();
+    put(cluster);
     await cluster.beats(beats);
     assert.equal(leader(), expected);
   });
@@ -145,7 +234,7 @@ test('a leader whose store stalls gets the request timeout', async (t) => {
   assert.deepEqual(outages(), none);
   await cluster.beats(6);
   assert.equal(leader(), 2n);
-  assert.deepEqual(outages(), ['it applies no entries', undefined, undefined]);
+  assert.deepEqual(outages(), ['ApplyStalled', undefined, undefined]);
 });
 
 for (const [role, id] of [
@@ -158,9 +247,9 @@ for (const [role, id] of [
     cluster.cut(id);
     for (let beat = 1; beat <= 60; beat += 1) {
       await cluster.beats(1);
-      for (const { loop } of cluster.others(id)) assert.equal(loop.outage, undefined);
-      if (beat < 20) assert.equal(cluster.of(id).loop.outage, undefined);
-      if (beat > 20) assert.equal(cluster.of(id).loop.outage, 'it has no leader');
+      for (const { loop } of cluster.others(id)) assert.equal(loop.health.outage?.cause, undefined);
+      if (beat < 20) assert.equal(cluster.of(id).loop.health.outage?.cause, undefined);
+      if (beat > 20) assert.equal(cluster.of(id).loop.health.outage?.cause, 'NoLeader');
     }
     cluster.heal();
     await cluster.beats(3);
@@ -171,7 +260,7 @@ for (const [role, id] of [
 test('a leader is expected for half an election timeout after the start or the last', async (t) => {
   const cluster = new LoopCluster(3);
   t.after(() => cluster.stop());
-  const expects = () => cluster.members.map(({ loop }) => loop.expectsLeader);
+  const expects = () => cluster.members.map(({ loop }) => loop.health.expectsLeader);
   assert.deepEqual(expects(), [true, true, true]);
   await cluster.beats(5);
   assert.deepEqual(expects(), [false, false, false]);
@@ -189,7 +278,7 @@ test('a minority that keeps voting has an outage after five election timeouts', 
   await cluster.beats(2);
   for (const id of [1n, 2n, 3n]) cluster.cut(id);
   await cluster.beats(49);
-  assert.equal(cluster.of(4n).loop.outage, undefined);
+  assert.equal(cluster.of(4n).loop.health.outage?.cause, undefined);
   await cluster.beats(1);
-  assert.equal(cluster.of(4n).loop.outage, 'it has no leader');
+  assert.equal(cluster.of(4n).loop.health.outage?.cause, 'NoLeader');
 });

@@ -1,0 +1,103 @@
+import { latin1Text } from '../../base/bytes.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { Consensus } from '../consensus/consensus.ts';
+import {
+  Compare_CompareResult,
+  Compare_CompareTarget,
+  type InternalRaftRequestInit,
+} from '../proto/generated/etcdserverpb.ts';
+
+export type AbandonedKeysOptions = {
+  readonly consensus: Pick<Consensus, 'refusal' | 'health'>;
+  /** The caller's token may have expired by then. It wrote the key, so it had the right. */
+  readonly proposeAsRoot: (request: InternalRaftRequestInit) => Promise<unknown>;
+  /** Whether every other voter answers that it has `--drain-when-unhealthy` too. */
+  readonly doAllVotersDrain: () => Promise<boolean>;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+/** A key of a lock or an election, as a call has last written it. */
+export type QueuedKey = { readonly key: Uint8Array; readonly modRevision: number };
+
+/** Keys beyond this size are left to their leases. */
+const KEY_BYTES_MAX = 4 * 1024 * 1024;
+/** Covers a key's entry in the map. */
+const ENTRY_BYTES = 200;
+/** The pause between attempts doubles while the member serves and they fail: for 17 minutes. */
+const RETRY = { firstMs: 250, timesMax: 12 };
+
+/**
+ * Deletes the keys of the Lock and Campaign calls that ended during a drain, once this member serves
+ * again. Their clients renew their leases elsewhere, so each key would block its queue for good.
+ *
+ * A client may have repeated its call on another member, and may hold the lock by now. A member
+ * with `--drain-when-unhealthy` therefore writes the key again for a repeated call, and a key is
+ * deleted only if it is unchanged and all voters do so. A restart forgets the keys; each still ends
+ * with its lease.
+ */
+export class AbandonedKeys {
+  readonly #options: AbandonedKeysOptions;
+  readonly #keys = new Map<string, QueuedKey>();
+  readonly #stopping = new AbortController();
+  #bytes = 0;
+  #isWorking = false;
+
+  constructor(options: AbandonedKeysOptions) {
+    this.#options = options;
+  }
+
+  /** Called when a call has failed to delete its key. Outside a drain it stays, as in etcd. */
+  add(queued: QueuedKey): void {
+    if (this.#options.consensus.refusal === undefined) return;
+    const name = latin1Text(queued.key);
+    this.#forget(name);
+    if (this.#bytes + name.length + ENTRY_BYTES > KEY_BYTES_MAX) return;
+    this.#bytes += name.length + ENTRY_BYTES;
+    this.#keys.set(name, queued);
+    if (!this.#isWorking) this.#work().catch(() => {});
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+  }
+
+  #forget(name: string): void {
+    if (this.#keys.delete(name)) this.#bytes -= name.length + ENTRY_BYTES;
+  }
+
+  /** Rejects when the member stops. */
+  async #work(): Promise<void> {
+    const { consensus, clock, log } = this.#options;
+    this.#isWorking = true;
+    for (let failures = 0; this.#keys.size > 0; ) {
+      await clock.after(RETRY.firstMs * 2 ** failures, this.#stopping.signal);
+      if (consensus.health.isInDoubt) continue;
+      try {
+        await this.#deleteAll();
+      } catch (error) {
+        failures += 1;
+        if (failures < RETRY.timesMax) continue;
+        const fields = { keys: this.#keys.size, error };
+        log.warn('failed to delete the keys of lock and election calls that a drain ended', fields);
+        for (const name of this.#keys.keys()) this.#forget(name);
+      }
+    }
+    this.#isWorking = false;
+  }
+
+  async #deleteAll(): Promise<void> {
+    const { doAllVotersDrain, proposeAsRoot } = this.#options;
+    if (!(await doAllVotersDrain())) {
+      throw new Error('a voter does not answer, is older, or lacks --drain-when-unhealthy');
+    }
+    for (const [name, queued] of this.#keys) {
+      const { key, modRevision } = queued;
+      const { MOD: target } = Compare_CompareTarget;
+      const compare = [{ key, target, result: Compare_CompareResult.EQUAL, modRevision }];
+      await proposeAsRoot({ txn: { compare, success: [{ requestDeleteRange: { key } }] } });
+      if (this.#keys.get(name) === queued) this.#forget(name);
+    }
+  }
+}

@@ -1,0 +1,42 @@
+import type { Clock } from '../../base/clock.ts';
+
+/** The times below are in election timeouts. */
+const SPAN = 0.75;
+/** A drain begins only on fresh evidence. It then outlasts a few lost or late answers. */
+const EXPIRY = { toBegin: 1, toContinue: 3 };
+
+/**
+ * What a member that cannot serve has learned about the others. One piece of evidence is not
+ * enough: when a quorum returns, the others may serve a moment before this member does, and a
+ * paused member answers old questions all at once. So the pieces must span most of an election
+ * timeout.
+ */
+export class ServingEvidence {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #electionTimeoutMs: number;
+  #run: { readonly firstMs: number; readonly lastMs: number; readonly source: string } | undefined;
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>, electionTimeoutMs: number) {
+    this.#clock = clock;
+    this.#electionTimeoutMs = electionTimeoutMs;
+  }
+
+  /** `source` says for the log how it is known that another member serves right now. */
+  add(source: string): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.#run = { firstMs: this.#run?.firstMs ?? nowMs, lastMs: nowMs, source };
+  }
+
+  clear(): void {
+    this.#run = undefined;
+  }
+
+  /** Drops expired evidence. Returns the latest source if the rest is enough for a drain. */
+  weigh(isDraining: boolean): string | undefined {
+    if (this.#run === undefined) return undefined;
+    const { firstMs, lastMs, source } = this.#run;
+    const expiryMs = EXPIRY[isDraining ? 'toContinue' : 'toBegin'] * this.#electionTimeoutMs;
+    if (this.#clock.monotonicMs() - lastMs > expiryMs) this.#run = undefined;
+    return this.#run && lastMs - firstMs >= SPAN * this.#electionTimeoutMs ? source : undefined;
+  }
+}

@@ -1,0 +1,65 @@
+import type { Clock } from '../../../../base/clock.ts';
+import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
+import type { ObserveResponse } from '../../../../etcd/proto/generated/etcdtspb.ts';
+import type { MemberClient } from '../../../member-client/member-client.ts';
+
+/** A member whose stream is open, with its last report. */
+type Reporting = { readonly member: Pick<MemberClient, 'read'>; readonly last: ObserveResponse };
+
+/** A member needs several reports within its election timeout, which has five heartbeats or more. */
+const PAUSE = { heartbeats: 3, msMin: 100, msMax: 10_000 };
+
+/**
+ * Tells a member that is cut off from the others that one of them serves, so that it drains its
+ * clients. It cannot tell such a cut from a lost quorum. A member whose disk hangs needs no help,
+ * because it can ask the others.
+ */
+export class ServingReports {
+  readonly #clock: Clock;
+  readonly #reporting: () => readonly Reporting[];
+  #isRunning = false;
+
+  constructor(clock: Clock, reporting: () => readonly Reporting[]) {
+    this.#clock = clock;
+    this.#reporting = reporting;
+  }
+
+  /** Called when a member reports an outage. The reports end with the last such outage or stream. */
+  wake(): void {
+    if (!this.#isRunning) void this.#run();
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    for (;;) {
+      const all = this.#reporting();
+      const cutOff = all.filter(({ last }) => isCutOff(last));
+      if (cutOff[0] === undefined) break;
+      // A failed call is no evidence, and the member's own evidence expires.
+      await report(all, cutOff).catch(() => {});
+      const pauseMs = PAUSE.heartbeats * cutOff[0].last.heartbeatMillis;
+      await this.#clock.after(Math.min(Math.max(pauseMs, PAUSE.msMin), PAUSE.msMax));
+    }
+    this.#isRunning = false;
+  }
+}
+
+function isCutOff({ outage, isLearner }: ObserveResponse): boolean {
+  if (outage === undefined || outage.token === '' || isLearner) return false;
+  return outage.cause === 'NoLeader' || outage.cause === 'Unheard';
+}
+
+/** A report holds until the next, also that of a dead leader. So the leader must prove its quorum. */
+async function report(all: readonly Reporting[], cutOff: readonly Reporting[]): Promise<void> {
+  const [leader] = all
+    .filter(({ last }) => last.role === 'leader' && last.outage === undefined)
+    .sort((a, b) => b.last.term - a.last.term);
+  if (leader === undefined) return;
+  await leader.member.read(methods.Cluster.MemberList, { linearizable: true });
+  const memberId = leader.last.leaderId;
+  await Promise.all(
+    cutOff.map(({ member, last }) =>
+      member.read(methods.Failover.ReportServing, { token: last.outage?.token ?? '', memberId }),
+    ),
+  );
+}
