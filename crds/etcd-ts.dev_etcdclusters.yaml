@@ -4467,7 +4467,7 @@ spec:
                       cause:
                         type: string
                         description: What keeps it from being healthy, if that is known. One of Node, Volume, Data, Crash,
-                          Hang, Memory, Image, Admission, Scheduling, Pod, Network.
+                          Hang, Memory, Image, Admission, Scheduling, Pod, Network, Disk.
                       since:
                         type: string
                         description: Since when it has been in that state. A crash loop counts as one.

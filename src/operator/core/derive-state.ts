@@ -62,6 +62,7 @@ export function stateOf(seen: StepInput): ClusterState {
       : old?.loss;
     const nodeProblem = nodeProblemOf(input, facts);
     const unreachable = whyNoReport(view, observed.nodes && instance?.nodeName);
+    const streamed = openStreamReportOf(observed, instance);
     const member = Object.assign(facts, {
       name,
       identity,
@@ -69,7 +70,8 @@ export function stateOf(seen: StepInput): ClusterState {
       loss,
       nodeProblem,
       isRemoved: list !== undefined && listed === undefined,
-      logEnd: logEndOf(observed, instance) ?? report?.logEnd,
+      logEnd: streamed ? { term: streamed.lastTerm, index: streamed.lastIndex } : report?.logEnd,
+      outage: streamed?.outage,
       fullVolumeBytes: fullVolumeBytesOf(observed, instance),
       isLeader: listed !== undefined && leaderId !== 0n && listed.id === leaderId,
       isLearner: listed?.isLearner ?? report?.isLearner ?? false,
@@ -120,12 +122,10 @@ function fullVolumeBytesOf({ streams }: Observed, instance: ObservedInstance | u
   return streams.find(({ instanceUid }) => instanceUid === instance?.uid)?.last?.fullVolumeBytes;
 }
 
-function logEndOf({ streams }: Observed, instance: ObservedInstance | undefined) {
-  const stream = streams.find(
+function openStreamReportOf({ streams }: Observed, instance: ObservedInstance | undefined) {
+  return streams.find(
     ({ instanceUid, state }) => instanceUid === instance?.uid && state.kind === 'connected',
-  );
-  const last = stream?.last;
-  return last && { term: last.lastTerm, index: last.lastIndex };
+  )?.last;
 }
 
 function whyNoReport(view: MemberView | undefined, node: string | undefined): string {

@@ -1,3 +1,4 @@
+import { type OutageCause, outageReasons } from '../../base/outage.ts';
 import { shortened } from '../../base/shortened.ts';
 import { reconcileLimits } from './limits.ts';
 import type { ObservedVolume } from './observed/storage.ts';
@@ -135,6 +136,7 @@ type Trouble = {
   readonly loss: string | undefined;
   readonly old?: object | undefined;
   readonly unreachable: string;
+  readonly outage?: OutageCause | undefined;
   readonly nodeProblem: { readonly why: string } | undefined;
 };
 
@@ -149,7 +151,7 @@ type Around = Readonly<
  * operator does to one member requires that all others are healthy in this sense.
  */
 export function healthOf(facts: MemberFacts & Trouble, around: Around): Health {
-  const { listed, instance, report, workload } = facts;
+  const { listed, instance, report, workload, outage } = facts;
   const cause = facts.loss ?? facts.nodeProblem?.why;
   if (cause !== undefined) return unhealthy(cause);
   const obstacle = instance?.isBeingDeleted === false ? notRunningReason(instance) : undefined;
@@ -172,13 +174,24 @@ export function healthOf(facts: MemberFacts & Trouble, around: Around): Health {
     return unhealthy('waits for its restart');
   }
   if (obstacle !== undefined) return unhealthy(obstacle);
+  if (report?.isLoading === true) return unhealthy('is loading a snapshot');
+  // The checks below say more about a member without a leader.
+  if (outage && outage !== 'NoLeader') {
+    return unhealthy(`cannot serve, because ${outageReasons[outage]}: check ${suspects[outage]}`);
+  }
   if (report === undefined) return unhealthy(facts.unreachable);
-  if (report.isLoading === true) return unhealthy('is loading a snapshot');
   if (!listed.isLearner && !instance.isReady && !isWronglyAlarmed(report)) {
     return unhealthy(instance.heldBy ?? whyUnready(instance, report, around));
   }
   return reportHealth(around, report, listed);
 }
+
+const suspects = {
+  Unheard: 'the network between the peer ports, in both directions',
+  LogStalled: 'its disk',
+  ApplyStalled: 'its disk and its log',
+  CommitStalled: "the other members' disks",
+};
 
 /** A member that has just started has no leader either, and that needs no advice. */
 function whyUnready({ container }: ObservedInstance, report: MemberReport, around: Around): string {

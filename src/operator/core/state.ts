@@ -1,3 +1,4 @@
+import type { OutageCause } from '../../base/outage.ts';
 import type { Suggestion } from '../api/cluster/remedies.ts';
 import type { MemberStatus } from '../api/etcd-cluster.ts';
 import { type EtcdCluster, reconcileAnnotation } from '../api/etcd-cluster.ts';
@@ -87,6 +88,8 @@ export type AssessedMember = MemberFacts & {
   readonly logEnd: LogEnd | undefined;
   /** The size of its file system, if its pod last reported that as nearly full. */
   readonly fullVolumeBytes?: number | undefined;
+  /** Why it cannot serve, by its own diagnosis. */
+  readonly outage?: OutageCause | undefined;
   readonly unreachable: string;
   readonly isLeader: boolean;
   readonly isLearner: boolean;

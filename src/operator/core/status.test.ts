@@ -127,6 +127,29 @@ for (const [what, options, expected] of phases) {
   });
 }
 
+const cannotServe = 'cannot serve, because';
+for (const [outage, options, cause, reason] of [
+  ['LogStalled', {}, 'Disk', `${cannotServe} its log does not sync: check its disk`],
+  ['LogStalled', { report: false }, 'Disk', `${cannotServe} its log does not sync: check its disk`],
+  ['LogStalled', { report: { isLoading: true } }, undefined, 'is loading a snapshot'],
+  ['NoLeader', { report: { leader: 0n } }, undefined, 'knows no leader'],
+  [
+    'Unheard',
+    {},
+    undefined,
+    `${cannotServe} its leader does not hear it: check the network between the peer ports, in both directions`,
+  ],
+] as const) {
+  test(`a member with the outage ${outage} and ${JSON.stringify(Object.keys(options))} says: ${reason}`, () => {
+    const members = { ...healthy3, 'main-2': options };
+    const streams = [streamOf('main-2', 3n, 1n, { outage })];
+    const status = statusFor(three, members, { streams });
+    const member = status.members.find(({ name }) => name === 'main-2');
+    assert.deepEqual([member?.isHealthy, member?.cause, member?.reason], [false, cause, reason]);
+    assert.equal(condition(status, 'Degraded'), 'True MembersUnhealthy');
+  });
+}
+
 const imageMissing = {
   instance: {
     isReady: false,

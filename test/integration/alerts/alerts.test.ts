@@ -21,6 +21,7 @@ type Row = readonly [claim: string, minute: number, given: Given, firing: Firing
 const runbookUrl = 'https://example.com/runbook';
 const noPods = { 0: 'gone', 1: 'gone', 2: 'gone' } as const;
 const leaderless = { etcd_server_has_leader: always(0), etcd_server_is_leader: always(0) };
+const hangs = (values: string) => ({ 'etcd_ts_outage_seconds{cause="LogStalled"}': values });
 const unavailable = (reason: string) => ({
   ...condition('Available', 'True', 'Any', ''),
   ...condition('Available', 'False', reason),
@@ -135,6 +136,9 @@ const rows: readonly Row[] = [
     { members: { 1: leaderless } },
     { ...atRisk('2 of 3'), ...noLeader },
   ],
+  ['one of three has a hanging disk', 6, { members: { 1: hangs(always(9)) } }, atRisk('2 of 3')],
+  ['all disks hang', 3, { all: hangs(always(9)) }, lost],
+  ['a disk that hangs for a minute is quiet', 7, { all: hangs('0 0 9 0 0 0 0 0') }, {}],
   ['a learner is no voter', 6, { voters: 2 }, atRisk('2 of 3')],
   ['a learner needs no leader', 6, { voters: 2, members: { 2: leaderless } }, atRisk('2 of 3')],
   ['three that grow to five are not at risk', 10, { size: 5, voters: 3 }, {}],

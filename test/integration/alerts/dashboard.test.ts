@@ -13,6 +13,7 @@ const { panels } = dashboard(cluster, cluster.spec.monitoring ?? assert.fail());
 const queries = panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
 
 const leaderless = { etcd_server_has_leader: always(0), etcd_server_is_leader: always(0) };
+const hangs = { 'etcd_ts_outage_seconds{cause="LogStalled"}': always(9) };
 const noPods = { 0: 'gone', 1: 'gone', 2: 'gone' } as const;
 /** The pod of this member ends after five minutes. */
 const ended = (ordinal: number) => ({
@@ -39,6 +40,13 @@ const rows: readonly (readonly [
     'main-1: alarm NOSPACE',
   ],
   ['a voter without a pod', { members: { 2: ended(2) } }, 'accepted', 'main-2: does not answer'],
+  ['a hanging disk', { members: { 1: hangs } }, 'accepted', 'main-1: cannot serve'],
+  [
+    'disks that all hang',
+    { all: hangs },
+    'time out: no member can serve',
+    ...[0, 1, 2].map((ordinal) => `main-${ordinal}: cannot serve`),
+  ],
   ['a removed member', { size: 4, voters: 3, members: { 3: ended(3) } }, 'accepted', 'none'],
   [
     'a lost quorum without an operator',

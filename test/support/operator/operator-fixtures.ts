@@ -1,4 +1,5 @@
 /** Builds complete EtcdClusters and observations from a test's overrides. */
+import type { OutageCause } from '../../../src/base/outage.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { parseEtcdCluster } from '../../../src/operator/api/parse.ts';
 import type {
@@ -255,6 +256,7 @@ export function streamOf(
     readonly lastIndex?: number;
     readonly storageWarnings?: readonly StorageWarning[];
     readonly dataFormat?: number;
+    readonly outage?: OutageCause;
   } = {},
 ): ObservedStream {
   return {
@@ -264,6 +266,7 @@ export function streamOf(
     last: {
       memberId: id,
       leader,
+      ...(more.outage && { outage: more.outage }),
       term: more.term ?? 2,
       lastTerm: more.lastTerm ?? 2,
       lastIndex: more.lastIndex ?? 100,

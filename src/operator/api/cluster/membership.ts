@@ -38,7 +38,7 @@ const member = reported('', {
   ).optional(),
   cause: openEnum('What keeps it from being healthy, if that is known.', [
     ...(['Node', 'Volume', 'Data', 'Crash', 'Hang', 'Memory', 'Image'] as const),
-    ...(['Admission', 'Scheduling', 'Pod', 'Network'] as const),
+    ...(['Admission', 'Scheduling', 'Pod', 'Network', 'Disk'] as const),
   ]).optional(),
   since: time('Since when it has been in that state. A crash loop counts as one.').optional(),
   lastTransitionTime: time('When its phase last changed.'),

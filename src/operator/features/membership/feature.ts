@@ -116,7 +116,7 @@ function memberStatus(input: PlanInput, member: MemberState, now: string): Membe
     ...(zone && { zone }),
     reason: unhealthyReason(member),
     state: liveness.state,
-    ...(liveness.cause && { cause: liveness.cause }),
+    ...causeOf(member),
     since: isoSeconds(liveness.sinceMs),
     lastTransitionTime: isSame ? before.lastTransitionTime : now,
     ...(promotedTime && { promotedTime }),
@@ -174,4 +174,11 @@ function identityStatus({ tls }: ClusterState, { identity, listed }: MemberState
   const isSecured = listed?.peerUrls.includes(securedUrl(peerUrl)) ?? tls.joinsSecured;
   const clientURL = tls.servesSecured ? securedUrl(clientUrl) : clientUrl;
   return { peerURL: isSecured ? securedUrl(peerUrl) : peerUrl, clientURL, workload };
+}
+
+/** `Disk` is for people only: a disk may recover, so the operator treats the member as unready. */
+function causeOf({ liveness, outage, report }: MemberState): Pick<MemberStatus, 'cause'> {
+  const hangs = outage === 'LogStalled' && report?.isLoading !== true;
+  const cause = hangs && (liveness.cause ?? 'Network') === 'Network' ? 'Disk' : liveness.cause;
+  return cause === undefined ? {} : { cause };
 }

@@ -31,6 +31,7 @@ export function seriesOf(cluster: EtcdCluster) {
     `max(${series} or (last_over_time(${series}[10m]) unless on () ${anyCondition}))`;
   const following = `${member('etcd_server_has_leader')} == 1`;
   const voting = `${member('etcd_server_is_learner')} == 0`;
+  const outages = `${member('etcd_ts_outage_seconds')} > 0`;
   return {
     member,
     operator,
@@ -43,8 +44,10 @@ export function seriesOf(cluster: EtcdCluster) {
       ),
     timestamp: (which: Exclude<keyof typeof clusterMetricNames, 'condition' | 'clientAtRisk'>) =>
       bridged(operator(clusterMetricNames[which])),
-    /** Voters that follow a leader or lead; no value if there are none. */
-    healthyVoters: `count(max by (member) (${following} and ${voting}))`,
+    /** The members that cannot serve, by cause. Those of 0.7.0 and earlier never say. */
+    outages,
+    /** Voters that follow a leader or lead, and report no outage; no value if there are none. */
+    healthyVoters: `count(max by (member) (${following} and ${voting}) unless on (member) ${outages})`,
     /** No value if the quota is off. */
     quota: `min(${member('etcd_server_quota_backend_bytes')} > 0)`,
     /** What counts against the quota. */

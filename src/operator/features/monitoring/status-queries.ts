@@ -15,8 +15,9 @@ function firstOf(...verdicts: readonly string[]): string {
 }
 
 /** Whether the cluster takes writes, and why not. */
-export function writeStatusQuery({ member, operator, healthyVoters }: Series): string {
+export function writeStatusQuery({ member, operator, healthyVoters, outages }: Series): string {
   const alarms = `max by (alarm_type) (${member('etcd_debugging_server_alarms')})`;
+  const hasLeader = member('etcd_server_has_leader');
   const available = (status: string) => {
     const matchers = ['type="Available"', `status="${status}"`];
     return `max by (reason) (${operator(clusterMetricNames.condition, ...matchers)})`;
@@ -24,15 +25,20 @@ export function writeStatusQuery({ member, operator, healthyVoters }: Series): s
   return firstOf(
     saying('refused: alarm $1', 0, alarms, 'alarm_type'),
     saying('accepted', 1, healthyVoters),
-    saying('refused: no leader', 0, `count(${member('etcd_server_has_leader')})`),
+    saying(
+      'time out: no member can serve',
+      0,
+      `count(${outages} and on (member) ${hasLeader} == 1)`,
+    ),
+    saying('refused: no leader', 0, `count(${hasLeader})`),
     saying('refused: $1', 0, available('False'), 'reason'),
     saying('accepted, says the operator', 1, available('True')),
     saying('no member answers', 0, 'vector(0)'),
   );
 }
 
-/** Each member that is down, has no leader or has raised an alarm. */
-export function memberStatusQuery({ member }: Series): string {
+/** Each member that is down, has no leader or another outage, or has raised an alarm. */
+export function memberStatusQuery({ member, outages }: Series): string {
   const [id, hasLeader] = [member('etcd_server_id'), member('etcd_server_has_leader')];
   // A member without a pod is no target. Its name is in its past, and the others list its ID.
   const voters = `last_over_time(${id}[1d]) and on (server_id) ${member('etcd_ts_voter')}`;
@@ -50,6 +56,12 @@ export function memberStatusQuery({ member }: Series): string {
   const troubles = [
     saying('$1: does not answer', 0, down, 'member'),
     saying('$1: no leader', 0, `max by (member) (${hasLeader}) == 0`, 'member'),
+    saying(
+      '$1: cannot serve',
+      0,
+      `max by (member) (${outages} and on (member) ${hasLeader} == 1)`,
+      'member',
+    ),
     ...['NOSPACE', 'CORRUPT'].map(alarmed),
   ];
   return firstOf(
