@@ -19,11 +19,11 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/tools
-      # `lab`, `apiserver` and `e2e-disks` need the lab, and the lab needs cgroup v1, which these machines lack.
+      # `lab`, `apiserver`, `e2e-disks` and `e2e-outages` need the lab, and the lab needs cgroup v1, which these machines lack.
       - id: list
         shell: bash
         run: |
-          suites=$(.ci/run ${TIER:+"$TIER"} --list | grep -v '^ ' | grep -vxE 'lab|apiserver|e2e-disks' | jq -Rnc '[inputs]')
+          suites=$(.ci/run ${TIER:+"$TIER"} --list | grep -v '^ ' | grep -vxE 'lab|apiserver|e2e-disks|e2e-outages' | jq -Rnc '[inputs]')
           echo "suites=$suites" >>"$GITHUB_OUTPUT"
 
   suite:

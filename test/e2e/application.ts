@@ -26,6 +26,8 @@ export function kubectlEtcd({ namespace }: TestedCluster, ...args: readonly stri
 }
 
 export class Application {
+  /** A second application in a namespace needs another one. */
+  podPrefix = 'app';
   readonly #cluster: TestedCluster;
   readonly #flags: readonly string[];
   /** One for each pod that it has had. */
@@ -57,7 +59,7 @@ export class Application {
   /** Starts a pod with that user's Secret and then deletes the previous one, as a Deployment does. */
   async rollOut(user: string): Promise<void> {
     const previous = this.#journals.at(-1);
-    const name = `app-${this.#journals.length + 1}`;
+    const name = `${this.podPrefix}-${this.#journals.length + 1}`;
     const here = ['-n', this.#cluster.namespace];
     const ready = ['--for=condition=Ready', '--timeout=5m'];
     await kubectl('wait', ...here, `etcduser/${user}`, ...ready);

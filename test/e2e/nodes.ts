@@ -89,6 +89,10 @@ export class ClusterNode {
 export async function signalContainer(pod: V1Pod, signal: 'KILL' | 'STOP' | 'CONT'): Promise<void> {
   const id = pod.status?.containerStatuses?.[0]?.containerID?.replace(/^.*:\/\//, '');
   if (id === undefined) throw new Error(`${pod.metadata?.name} has no container`);
+  await onNodeOf(pod, ...ctr, 'tasks', 'kill', `--signal=SIG${signal}`, id);
+}
+
+export async function onNodeOf(pod: V1Pod, ...args: readonly string[]): Promise<void> {
   const [program = '', ...shell] = script ? [script, pod.spec?.nodeName ?? '', 'exec'] : nodeShell;
-  await command(program, ...shell, ...ctr, 'tasks', 'kill', `--signal=SIG${signal}`, id);
+  await command(program, ...shell, ...args);
 }

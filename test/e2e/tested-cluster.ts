@@ -262,7 +262,7 @@ function using<T>(client: EtcdClient, body: (client: EtcdClient) => Promise<T>):
   return body(client).finally(() => client.close());
 }
 
-function isReady({ metadata, status }: V1Pod): boolean {
+export function isReady({ metadata, status }: V1Pod): boolean {
   const ready = status?.conditions?.find(({ type }) => type === 'Ready');
   return metadata?.deletionTimestamp === undefined && ready?.status === 'True';
 }

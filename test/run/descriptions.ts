@@ -134,6 +134,8 @@ export const longDescriptions: Descriptions = {
     dashboard's queries. It has neither the Prometheus operator nor Grafana.`,
   'e2e-losses': `Losses on a real Kubernetes. It prints how long each recovery takes, with and
     without the operator.`,
+  'e2e-outages': `In the lab, an application keeps its lock while its member is cut off or has a
+    hanging disk, which the status names. After 100 s without a quorum it writes again within 5 s.`,
   'e2e-disks': 'In the lab, full disks grow, XFS online and ext4 offline, and keep every key.',
   lab: "The lab's own volumes, policies and faults behave as in docs/internals/lab.md",
   apiserver: 'A real kube-apiserver keeps its data in etcd-ts.',

@@ -330,6 +330,11 @@ export const longSuites: readonly Suite[] = [
     env: { K8S_LAB: 'test/e2e/lab' },
     missing: missingLabDisks,
   },
+  {
+    ...e2e('e2e-outages', ['application-outages'], 'lab', ...withPeers),
+    env: { K8S_LAB: 'test/e2e/lab' },
+    missing: missingLabDisks,
+  },
   e2e('e2e-tenant', ['tenant']),
   e2e('e2e-runbooks', ['runbooks']),
   e2e('e2e-webhook', ['webhook']),
