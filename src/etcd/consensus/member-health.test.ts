@@ -81,7 +81,7 @@ for (const [hanging, causes] of [
     ['LogStalled', 'LogStalled', 'LogStalled'],
   ],
 ] as const) {
-  test(`the leader stays if the logs of ${hanging.join(', ')} hang, and writes have an outage`, async (t) => {
+  test(`if logs ${hanging.join(', ')} hang, the leader stays and only writes fail`, async (t) => {
     const { cluster, release, outages, leader } = await clusterOf(t, 3, ...hanging);
     await cluster.beats(68);
     assert.equal(cluster.of(1n).loop.health.isStalled, true);

@@ -29,7 +29,7 @@ const ENTRY_BYTES = 200;
 const RETRY = { firstMs: 250, timesMax: 12 };
 
 /**
- * Deletes the keys of the Lock and Campaign calls that ended during a drain, once this member serves
+ * Deletes the keys of the Lock and Campaign calls that a drain has ended, once this member serves
  * again. Their clients renew their leases elsewhere, so each key would block its queue for good.
  *
  * A client may have repeated its call on another member, and may hold the lock by now. A member

@@ -31,8 +31,8 @@ const REPEAT = { soonMs: 1_000, soonTimes: 5, laterMs: 5_000 };
 
 /**
  * `--drain-when-unhealthy`: sends clients elsewhere while this member has an outage and there is
- * evidence that another member serves. Without that they would find nothing better, and reconnecting
- * costs them their streams and a login, so they stay, as on etcd. The ports stay open, and calls
+ * evidence that another member serves. Otherwise they stay, as on etcd: they would find nothing
+ * better, and reconnecting costs them their streams and a login. The ports stay open, and calls
  * that need no quorum are served throughout.
  */
 export class OutageDrain {
@@ -79,7 +79,7 @@ export class OutageDrain {
     this.#evidence.add(`the operator has an answer from member ${formatId(id)}`);
   }
 
-  /** The answer to another member's `GET /serving`: a quorum confirms a read, and no write hangs. */
+  /** Answers `GET /serving`. A member serves if a quorum confirms a read, and no write hangs. */
   async servingJson(): Promise<string> {
     const { consensus } = this.#options;
     const { clusterId, memberId, health } = consensus;

@@ -29,7 +29,8 @@ export function describeMessage(m: Message): string {
   if (m.type === MessageType.MsgHeartbeat) parts.push(`replicated=${m.index}`);
   else if (m.logTerm !== 0 || m.index !== 0) parts.push(`log=${m.logTerm}/${m.index}`);
   if (m.commit !== 0) parts.push(`commit=${m.commit}`);
-  if (m.reject) parts.push(`rejected hint=${m.rejectHint}`);
+  if (m.reject && m.type === MessageType.MsgHeartbeat) parts.push('unheard');
+  else if (m.reject) parts.push(`rejected hint=${m.rejectHint}`);
   if (m.context.length > 0) parts.push(`context=${describeContext(m.context)}`);
   const metadata = m.snapshot?.metadata;
   if (metadata !== undefined) {

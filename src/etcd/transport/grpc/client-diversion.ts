@@ -9,9 +9,9 @@ const HOLD_MS = 1_000;
 /**
  * Makes a client's next call go to another member, after a draining one has refused a call.
  *
- * gRPC skips only a member to which it is still connecting. So the client's connection is dismissed,
- * and its next one gets no answer for a while. A client that names several members then uses the
- * others, and one that names only this member waits instead of spinning on refusals.
+ * gRPC skips only a member to which it is still connecting. So the client's connection is
+ * dismissed, and its next one gets no answer for a while. A client that names several members then
+ * uses the others, and one that names only this member waits instead of spinning on refusals.
  */
 export class ClientDiversion {
   readonly #clock: Clock;
