@@ -21,7 +21,7 @@ export type RideCase = Load & {
 };
 
 const always: readonly Expectation[] = [
-  ['writers', 'everywhere', 'get every event once'],
+  ['writers', 'everywhere', 'skip and repeat no event'],
   ['JSON clients', 'everywhere', 'do not spin'],
   ['dead clients', 'everywhere', 'have their lease end in time'],
 ];
@@ -41,8 +41,8 @@ function stay(place: Expectation[1]): readonly Expectation[] {
   return [
     ['Go writers behind the Service', place, 'keep their watch streams'],
     ['JSON clients', place, 'keep their watch streams'],
-    ['quiet watches', place, 'keep their watch streams', 'get every event once'],
-    ['quiet watches with progress_notify', place, 'get every event once'],
+    ['quiet watches', place, 'keep their watch streams', 'get their event'],
+    ['quiet watches with progress_notify', place, 'get their event'],
     ['waiting locks', place, 'get their lock', 'keep their leases'],
   ];
 }
@@ -52,13 +52,13 @@ const oneMemberFails: readonly Expectation[] = [
   ...allGoOn,
   ...allKeepLeases,
   ...stay('on the others'),
-  ['watches that require a leader', 'everywhere', 'get every event once', 'wait less than 5 s'],
+  ['watches that require a leader', 'everywhere', 'skip and repeat no event', 'wait less than 5 s'],
 ];
 
 /** The victim tells the watchers that asked for it how far they are, before it sends them away. */
 const oneMemberDrains: readonly Expectation[] = [
   ...oneMemberFails,
-  ['quiet watches with progress_notify', 'on the victim', 'get every event once'],
+  ['quiet watches with progress_notify', 'on the victim', 'get their event'],
 ];
 
 const nobodyDrains: readonly Expectation[] = [
@@ -66,7 +66,7 @@ const nobodyDrains: readonly Expectation[] = [
   ...allKeepLeases,
   ...stay('everywhere'),
   ['crowds', 'everywhere', 'do not log in again'],
-  ['watches that require a leader', 'everywhere', 'get every event once'],
+  ['watches that require a leader', 'everywhere', 'skip and repeat no event'],
 ];
 
 const handOvers = {

@@ -39,11 +39,9 @@ const checks = {
   'lose their leases': ({ locksLost }) => locksLost === 0 && 'lost none',
   'do not log in again': ({ logins }) => logins > 0 && `logged in ${logins} times`,
   'keep their watch streams': ({ watchStreamsMs: { length } }) => length > 0 && `opened ${length}`,
-  'get every event once': ({ watchEnds, eventsOutOfStep, events }) => {
-    if (watchEnds.length > 0) return tally(watchEnds);
-    if (eventsOutOfStep > 0) return `missed or repeated ${eventsOutOfStep}`;
-    return events === 0 && 'got none';
-  },
+  'skip and repeat no event': ({ watchEnds, eventsOutOfStep }) =>
+    watchEnds.length > 0 ? tally(watchEnds) : eventsOutOfStep > 0 && `${eventsOutOfStep} times`,
+  'get their event': ({ events, watchEnds }) => events === 0 && (watchEnds[0] ?? 'still waits'),
   'end as compacted': (outcome) => lacksEnd(outcome, 'required revision has been compacted'),
   'are told "no leader"': (outcome) => lacksEnd(outcome, 'no leader'),
   'get their lock': ({ hasLocked, watchEnds }) => !hasLocked && (watchEnds[0] ?? 'still waits'),

@@ -9,7 +9,7 @@ export type Trial = { readonly outcomes: readonly Outcome[]; readonly failures: 
 /** It has the trials of each server. */
 export type Row = { readonly title: string; readonly byServer: readonly (readonly Trial[])[] };
 
-/** A wait that exceeds the call's timeout by less than this was ended by that timeout. */
+/** A wait that exceeds a multiple of the call's timeout by less than this was ended by it. */
 const afterTimeoutMs = 500;
 
 const columns: Readonly<Record<string, (trials: readonly Trial[]) => string | number>> = {
@@ -54,6 +54,6 @@ function longestWaitMs(outcomes: readonly Outcome[]): number {
 /** A wait as long as the fault or the client's timeout measures the test, and not the server. */
 function formatWait(ms: number): string {
   if (ms === Infinity) return rideWords.never;
-  const isTimeout = ms >= callTimeoutMs && ms < callTimeoutMs + afterTimeoutMs;
+  const isTimeout = ms >= callTimeoutMs && ms % callTimeoutMs < afterTimeoutMs;
   return isTimeout ? rideWords.timeout : (ms / 1_000).toFixed(2);
 }

@@ -20,7 +20,7 @@ export type Outcome = Harm & {
   readonly kind: Kind;
   readonly name: string;
   readonly home: Role | undefined;
-  /** The longest time without a write or an event; Infinity if none came after the fault. */
+  /** The longest time without a write or an event; Infinity if the trial's end cut it short. */
   readonly waitMs: number;
   /** Its rate of writes after `reactionMs`, as a share of that before the fault. */
   readonly rateKept: number;
@@ -34,18 +34,15 @@ export type Outcome = Harm & {
 
 /** The time in which applications are to be served again. */
 export const reactionMs = 5_000;
-/** Calls that were under way still succeed this long after a fault's start. */
-const underWayMs = 500;
 
 export function outcomeOf({ kind, home, journal }: Application, seen: Observations): Outcome {
   const { calmFromMs, faultMs, waitsFromMs, endMs, goneKeys, deadLeaseMs } = seen;
   const { name } = journal;
   const harm = journal.harm(faultMs);
   const gone = goneKeys.filter((key) => key.startsWith(`${keys.locks}${name}/`));
-  const waitMs = Math.max(
-    journal.longestStallMs(waitsFromMs, endMs),
-    journal.longestSilenceMs(waitsFromMs, endMs),
-  );
+  const waitMsSince = (fromMs: number): number =>
+    Math.max(journal.longestStallMs(fromMs, endMs), journal.longestSilenceMs(fromMs, endMs));
+  const isStuck = waitMsSince(endMs - reactionMs) === reactionMs;
   return {
     kind,
     name,
@@ -53,7 +50,7 @@ export function outcomeOf({ kind, home, journal }: Application, seen: Observatio
     ...harm,
     // The application may not have noticed yet.
     locksLost: Math.max(harm.locksLost, gone.length),
-    waitMs: waitMs > endMs - waitsFromMs - underWayMs ? Infinity : waitMs,
+    waitMs: isStuck ? Infinity : waitMsSince(waitsFromMs),
     rateKept:
       journal.writesPerSecond(waitsFromMs + reactionMs, endMs) /
       journal.writesPerSecond(calmFromMs, faultMs),
