@@ -34,6 +34,8 @@ export class Network {
   readonly cuts = new Set<string>();
   /** The peer URLs of the members that cannot reach the others' client ports, which `cuts` spare. */
   readonly isolated = new Set<string>();
+  /** While this is set, it collects what the cuts drop, for TCP to send again. */
+  unacknowledged: (() => void)[] | undefined;
   /** The share of raft's messages that is lost, and as many come late or twice. */
   loss = 0;
   /** Each message takes up to this much longer. */
@@ -100,7 +102,10 @@ export class Network {
   carry(from: string, to: Host, arrive: () => void, queuedMs = 0): void {
     const { world } = this;
     const link = `${from}>${to.url}`;
-    if (this.cuts.has(link)) return;
+    if (this.cuts.has(link)) {
+      this.unacknowledged?.push(() => this.carry(from, to, arrive));
+      return;
+    }
     const jitterMs = this.jitterMs > 0 ? world.between(0, this.jitterMs) : 0;
     const soonestMs = world.nowMs + world.between(0.5, 1.5) * this.#delayMs + jitterMs + queuedMs;
     const arrivalMs = Math.max(soonestMs, (this.#lastArrivalMs.get(link) ?? 0) + 0.001);

@@ -13,10 +13,10 @@ export type RideEvent = {
   /** The one member that is hit. No other member may ever dismiss its clients. */
   readonly victim: 'leader' | 'follower' | 'any' | 'none';
   /**
-   * `move`: the victim's applications reach another member, and all write on within five seconds.
-   * `stay`: no member dismisses its clients. `may-move`: the victim does if a fault lasts.
+   * `move`: the victim's applications reach another member if need be, and write on within five
+   * seconds. `stay`: no member dismisses its clients.
    */
-  readonly clients: 'move' | 'stay' | 'may-move';
+  readonly clients: 'move' | 'stay';
   /** Whether the members that are not hit take every write. */
   readonly hasQuorum: boolean;
   /** Well clear of the time for which renewals can fail. */
@@ -47,13 +47,7 @@ export const rideEvents = {
     inject: (cluster, victim) => observed(cluster, () => isolate(cluster, victim)),
   },
   'a member reaches no other': { ...oneFails, victim: 'any', clients: 'stay', inject: isolate },
-  "a member's links flap": {
-    ...oneFails,
-    victim: 'any',
-    clients: 'may-move',
-    ttlSeconds: 30,
-    inject: flap,
-  },
+  "a member's links flap": { ...oneFails, victim: 'any', inject: flap },
   'leadership moves over slow links': { ...allFail, hasQuorum: true, ttlSeconds: 7, inject: move },
   'all disks hang': {
     ...allFail,
@@ -99,12 +93,16 @@ async function isolate(cluster: Cluster, victim: Node): Promise<void> {
   cluster.network.isolated.delete(victim.url);
 }
 
+/** Each cut is too short to end a connection, so it only delays what is sent. */
 async function flap(cluster: Cluster, victim: Node): Promise<void> {
-  const { world, nodes } = cluster;
+  const { world, nodes, network } = cluster;
   for (const endMs = world.nowMs + faultMs; world.nowMs < endMs; ) {
     const mend = cut(cluster, [victim], [...nodes], world.pick(['both', 'both', 'out']));
+    network.unacknowledged = [];
     await world.sleep(world.between(200, 3_500));
     mend();
+    for (const sendAgain of network.unacknowledged) sendAgain();
+    network.unacknowledged = undefined;
     await world.sleep(world.between(200, 2_000));
   }
 }

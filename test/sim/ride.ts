@@ -98,13 +98,12 @@ async function holdLease(ride: Ride, home: Node, ID: bigint): Promise<void> {
 
 async function write(ride: Ride, home: Node): Promise<void> {
   const { world } = ride.cluster;
-  const { hasQuorum, clients } = ride.event;
-  const isBounded = hasQuorum && (clients === 'move' || ride.healthy.includes(home));
+  const { hasQuorum } = ride.event;
   const client = new Client(ride.cluster, 'root', stallMsMax);
   for (let writtenMs = world.nowMs; world.nowMs < ride.endMs; ) {
     const node = connected(ride, home);
     const put = await client.call(node, KV.Put, { key: utf8Bytes(home.name) });
-    if (isBounded && world.nowMs - writtenMs > stallMsMax) {
+    if (hasQuorum && world.nowMs - writtenMs > stallMsMax) {
       return world.violate(`the application of ${home.name} stalls`);
     }
     if (!(put instanceof Error)) writtenMs = world.nowMs;
