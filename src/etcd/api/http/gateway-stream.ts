@@ -1,5 +1,7 @@
 import { concatBytes, sizeOf } from '../../../base/bytes.ts';
+import type { Clock } from '../../../base/clock.ts';
 import { limits } from '../../config/limits.ts';
+import { isRefusal } from '../../errors.ts';
 import type { MethodDescriptor } from '../../proto/descriptor.ts';
 import type { RpcStream } from '../../transport/rpc.ts';
 import { type Status, statusOf } from '../../transport/status.ts';
@@ -8,6 +10,12 @@ import { httpStatusOf, statusJson } from './http-status.ts';
 import { jsonChunks } from './json-chunks.ts';
 import type { JsonWriter } from './json-writer.ts';
 import { messageToJson } from './protojson.ts';
+
+/**
+ * A draining member waits this long before it refuses a call. Patroni, for one, starts over at once
+ * when its watch ends, and would spin if it names only this member.
+ */
+export const REFUSAL_DELAY_MS = 500;
 
 export const streamHeaders = {
   'content-type': 'application/json',
@@ -30,6 +38,7 @@ export class GatewayStream implements RpcStream {
   readonly #response: GatewayResponse;
   readonly #writer: JsonWriter;
   readonly #method: MethodDescriptor;
+  readonly #clock: Clock;
   readonly #over: (status: Status | undefined, error?: unknown) => void;
   #isOver = false;
   /** False for WebSockets and HTTP/1.0. */
@@ -39,11 +48,13 @@ export class GatewayStream implements RpcStream {
     response: GatewayResponse,
     writer: JsonWriter,
     method: MethodDescriptor,
+    clock: Clock,
     over: (status: Status | undefined, error?: unknown) => void,
   ) {
     this.#response = response;
     this.#writer = writer;
     this.#method = method;
+    this.#clock = clock;
     this.#over = over;
   }
 
@@ -97,6 +108,12 @@ export class GatewayStream implements RpcStream {
   fail(error: unknown): void {
     const status = statusOf(error);
     if (!this.#finish(status, error)) return;
+    if (isRefusal(error))
+      void this.#clock.after(REFUSAL_DELAY_MS).then(() => this.#endWith(status));
+    else this.#endWith(status);
+  }
+
+  #endWith(status: Status): void {
     this.#begin(httpStatusOf(status.code));
     const line = `{"error":${statusJson(status)}}\n`;
     void this.#writer.end(this.#isChunked ? httpChunk(line) + lastHttpChunk : line);

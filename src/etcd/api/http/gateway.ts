@@ -29,7 +29,7 @@ import {
 } from '../../transport/status.ts';
 import { GatewayCall } from './gateway-call.ts';
 import { type Exchange, type GatewayResponse, httpExchange } from './gateway-exchange.ts';
-import { GatewayStream, streamHeaders } from './gateway-stream.ts';
+import { GatewayStream, REFUSAL_DELAY_MS, streamHeaders } from './gateway-stream.ts';
 import { httpStatusOf, statusJson } from './http-status.ts';
 import { jsonChunks } from './json-chunks.ts';
 import { JsonReader } from './json-reader.ts';
@@ -37,12 +37,6 @@ import { JsonWriter } from './json-writer.ts';
 import type { OpenCalls } from './open-calls.ts';
 import { messageFromJson, messageToJson, parseJson } from './protojson.ts';
 import { WebSockets } from './web-sockets.ts';
-
-/**
- * A draining member waits this long before it refuses a call. Patroni, for one, starts over at once
- * when its watch ends, and would spin if it names only this member.
- */
-const REFUSAL_DELAY_MS = 500;
 
 export type GatewayOptions = {
   readonly rpcs: RpcTable;
@@ -203,7 +197,7 @@ function openStream(
   response: GatewayResponse,
 ): GatewayStream {
   const writer = writerFor(options, method, call, response);
-  const stream = new GatewayStream(response, writer, method, (status, error) => {
+  const stream = new GatewayStream(response, writer, method, options.clock, (status, error) => {
     options.sharing.endings.callFailed(error, method.path, call.remoteAddress);
     if (status !== undefined) logIfUnexpected(options.log, method, status);
     call.close();
@@ -216,8 +210,7 @@ function openStream(
   try {
     rpc.open(stream, call);
   } catch (error) {
-    if (isRefusal(error)) void options.clock.after(REFUSAL_DELAY_MS).then(() => call.abort(error));
-    else call.abort(error);
+    call.abort(error);
   }
   return stream;
 }
