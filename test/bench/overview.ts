@@ -49,7 +49,7 @@ export const rideColumns = {
   locks: 'locks lost',
 };
 
-/** What `make ride` prints for a wait that only the client's timeout or the trial's end has ended. */
+/** What `make ride` prints for a wait that lasted until the client's timeout or the trial's end. */
 export const rideWords = { timeout: 'timeout', never: 'never' };
 const unmeasuredWaits = new Map([
   [rideWords.timeout, { seconds: 5, text: 'a write times out at 5 s' }],

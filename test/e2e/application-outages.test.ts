@@ -48,11 +48,11 @@ async function cutOff(some: readonly V1Pod[], port?: number): Promise<AsyncDispo
   return { [Symbol.asyncDispose]: () => onEachNode('delete table inet outage') };
 }
 
-/** The check of the file system keeps a wrong path from freezing the machine's own. */
+/** It takes only a loop device of this pod, so it cannot freeze the machine's own file system. */
 async function freezeDisk(pod: V1Pod): Promise<AsyncDisposable> {
-  const mount = `/var/lib/kubelet/pods/${pod.metadata?.uid}/volumes/kubernetes.io~csi/*/mount`;
-  const isLoop = `findmnt -no SOURCE --mountpoint ${mount} | grep -q ^/dev/loop`;
-  const run = (flag: string) => onNodeOf(pod, 'sh', '-c', `${isLoop} && fsfreeze ${flag} ${mount}`);
+  const isItsDisk = `^/dev/loop.* .*/pods/${pod.metadata?.uid}/volumes/kubernetes.io~csi/`;
+  const mount = `findmnt -rno SOURCE,TARGET | grep -m1 '${isItsDisk}' | cut -d' ' -f2`;
+  const run = (flag: string) => onNodeOf(pod, 'sh', '-c', `fsfreeze ${flag} "$(${mount})"`);
   await run('--freeze');
   return { [Symbol.asyncDispose]: () => run('--unfreeze') };
 }

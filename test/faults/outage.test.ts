@@ -49,7 +49,8 @@ test('a member that is cut off sends its clients away, and serves what needs no 
     assert.equal(await client.get('key', true), 'before');
     assert.ok((await client.snapshot()).length > 0);
 
-    const refused = { code: status.UNAVAILABLE, details: /refused/ };
+    // grpc-js has two wordings for REFUSED_STREAM.
+    const refused = { code: status.UNAVAILABLE, details: /refused by server|REFUSED_STREAM/ };
     await assert.rejects(client.put('key', 'refused'), refused);
     await assert.rejects(client.get('key'), refused);
     const body = JSON.stringify({ key: btoa('key'), value: btoa('refused') });

@@ -230,8 +230,9 @@ export const loads: readonly Load[] = [
     hasUsers: true,
     testScale: 0.5,
     prepare: async (site) => {
+      // Only a wrong password costs a bcrypt every time.
       return crowd(site, 10, 10, (connection) =>
-        connection.call(Auth.Authenticate, { name: 'careless', password }),
+        connection.call(Auth.Authenticate, { name: 'careless', password: 'outdated' }),
       );
     },
   },

@@ -1,4 +1,4 @@
-/** The table of `make ride`. Its figures are the writers', and medians where a case has several trials. */
+/** The table of `make ride`: the writers' figures, as medians where a case has several trials. */
 import { rideColumns, rideWords } from '../overview.ts';
 import { formatTable } from '../report.ts';
 import { callTimeoutMs, type Kind } from './applications.ts';
