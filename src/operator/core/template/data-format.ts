@@ -44,7 +44,7 @@ function releaseOf({ settings }: PlanInput, image: string): number | undefined {
 /** Whether the tag shows a release whose quorum recovery uses revisions again. */
 export function recoversWithoutBump(input: PlanInput, image: string): boolean {
   if (input.settings.ignoresImages || image === input.settings.defaultImage) return false;
-  return (releaseOf(input, image) ?? Infinity) < release(0, 8);
+  return (releaseOf(input, image) ?? Infinity) < release(0, 7);
 }
 
 /**

@@ -33,6 +33,13 @@ test('an old image is named before the recovery, and clients are told to restart
   assert.match(await recover(), /An image before 0\.7\.0.*was not bumped.*restart all clients/);
 });
 
+test('0.7.0 is the first image that gets no such warning', async () => {
+  const { recover } = await formed({ image: 'registry.example/etcd-ts:v0.7.0' });
+  const said = await recover();
+  assert.match(said, /The revision was bumped/);
+  assert.doesNotMatch(said, /An image before/);
+});
+
 test('an image that is set without a quorum is the one that recovers', async () => {
   const { world, recover } = await formed({ image });
   const said = await recover(() => world.change({ image: 'registry.example/etcd-ts:v0.99.0' }));
