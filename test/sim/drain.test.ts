@@ -43,10 +43,12 @@ async function queued({ client, leader }: Scene): Promise<readonly string[]> {
 
 for (const [method, join] of Object.entries(queues)) {
   /** Lease 1 holds, and lease 2 waits at the follower until a drain ends its call. */
-  const abandon = async (scene: Scene): Promise<() => void> => {
+  const abandon = async (scene: Scene, before = () => {}): Promise<() => void> => {
     const { cluster, client, leader, follower } = scene;
     for (const ID of [1n, 2n]) await client.call(leader, Lease.LeaseGrant, { ID, TTL: 9_000 });
     await join(scene, leader, 1n);
+    before();
+    await cluster.world.sleep(500);
     const waiting = join(scene, follower, 2n);
     await cluster.world.sleep(500);
     const mend = cut(cluster, [follower], [...cluster.nodes], 'both');
@@ -63,18 +65,22 @@ for (const [method, join] of Object.entries(queues)) {
       assert.deepEqual(await queued(scene), ['job/1']);
     }));
 
-  test(`a ${method} call that is repeated on another member keeps its key`, () =>
-    inCluster(async (scene) => {
-      const { cluster, client, leader } = scene;
-      const mend = await abandon(scene);
-      const repeated = join(scene, leader, 2n);
-      await cluster.world.sleep(500);
-      await client.call(leader, Lease.LeaseRevoke, { ID: 1n });
-      assert.ok(!((await repeated) instanceof Error));
-      mend();
-      await cluster.world.sleep(10_000);
-      assert.deepEqual(await queued(scene), ['job/2']);
-    }));
+  for (const when of ['earlier', 'later']) {
+    test(`the clean-up spares a key that ${when} ${method} calls with its lease use`, () =>
+      inCluster(async (scene) => {
+        const { cluster, client, leader } = scene;
+        let other: Promise<unknown> | undefined;
+        const callToo = (): void => void (other = join(scene, leader, 2n));
+        const mend = await abandon(scene, when === 'earlier' ? callToo : undefined);
+        if (when === 'later') callToo();
+        await cluster.world.sleep(500);
+        await client.call(leader, Lease.LeaseRevoke, { ID: 1n });
+        assert.ok(!((await other) instanceof Error));
+        mend();
+        await cluster.world.sleep(10_000);
+        assert.deepEqual(await queued(scene), ['job/2']);
+      }));
+  }
 
   test(`the key of a ${method} call waits for a voter that may not write repeated ones`, () =>
     inCluster(async (scene) => {

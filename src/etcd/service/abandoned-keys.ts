@@ -18,8 +18,8 @@ export type AbandonedKeysOptions = {
   readonly log: Log;
 };
 
-/** A key of a lock or an election, as a call has last written it. */
-export type QueuedKey = { readonly key: Uint8Array; readonly modRevision: number };
+/** A key of a lock or an election. */
+export type QueuedKey = { readonly key: Uint8Array; readonly createRevision: number };
 
 /** Keys beyond this size are left to their leases. */
 const KEY_BYTES_MAX = 4 * 1024 * 1024;
@@ -32,10 +32,10 @@ const RETRY = { firstMs: 250, timesMax: 12 };
  * Deletes the keys of the Lock and Campaign calls that a drain has ended, once this member serves
  * again. Their clients renew their leases elsewhere, so each key would block its queue for good.
  *
- * A client may have repeated its call on another member, and may hold the lock by now. A member
- * with `--drain-when-unhealthy` therefore writes the key again for a repeated call, and a key is
- * deleted only if it is unchanged and all voters do so. A restart forgets the keys; each still ends
- * with its lease.
+ * Another call with the same lease, earlier or later, may hold the lock by now. A member with
+ * `--drain-when-unhealthy` therefore writes the key again for each further call, and a key is
+ * deleted only if it was written once and all voters have that flag. A restart forgets the keys;
+ * each still ends with its lease.
  */
 export class AbandonedKeys {
   readonly #options: AbandonedKeysOptions;
@@ -75,7 +75,9 @@ export class AbandonedKeys {
       await clock.after(RETRY.firstMs * 2 ** failures, this.#stopping.signal);
       if (consensus.health.isInDoubt) continue;
       try {
+        const keys = this.#keys.size;
         await this.#deleteAll();
+        log.info('cleaned up after lock and election calls that a drain ended', { keys });
       } catch (error) {
         failures += 1;
         if (failures < RETRY.timesMax) continue;
@@ -93,7 +95,7 @@ export class AbandonedKeys {
       throw new Error('a voter does not answer, is older, or lacks --drain-when-unhealthy');
     }
     for (const [name, queued] of this.#keys) {
-      const { key, modRevision } = queued;
+      const { key, createRevision: modRevision } = queued;
       const { MOD: target } = Compare_CompareTarget;
       const compare = [{ key, target, result: Compare_CompareResult.EQUAL, modRevision }];
       await proposeAsRoot({ txn: { compare, success: [{ requestDeleteRange: { key } }] } });

@@ -49,16 +49,15 @@ export async function campaign(
   const own = answer.responses[0]?.responseRange?.kvs[0];
   const rev = own?.createRevision ?? answer.header?.revision ?? 0;
   const candidate = { key, rev, lease };
-  let written = answer.header;
   try {
     if (own !== undefined && !equalBytes(own.value, value)) {
-      written = await proclaimAs(client, candidate, value);
+      await proclaimAs(client, candidate, value);
     }
     await waitUntilOldest(client, prefixOf(name), rev - 1);
   } catch (error) {
     // The first error is reported. If resigning fails too, the key expires with its lease.
     await resignAs(client.detached(), candidate).catch(() =>
-      abandoned?.add({ key, modRevision: written?.revision ?? 0 }),
+      abandoned?.add({ key, createRevision: rev }),
     );
     throw error;
   }

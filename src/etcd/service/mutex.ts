@@ -44,7 +44,7 @@ export async function lock(
     await client
       .detached()
       .deleteKey(key)
-      .catch(() => abandoned?.add({ key, modRevision: header?.revision ?? 0 }));
+      .catch(() => abandoned?.add({ key, createRevision }));
     throw error;
   }
   throw new StatusError(Code.unknown, 'mutex: session is expired');
