@@ -120,7 +120,7 @@ test('a client that names only a draining member does not spin on its refusals',
       () => assert.fail('the write was taken'),
       (error: { stderr: string }) => error,
     );
-    assert.ok(stderr.split('there is no connection available').length <= 8, stderr);
+    assert.ok(stderr.split('there is no connection available').length <= 12, stderr);
   });
 });
 

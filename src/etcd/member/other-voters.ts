@@ -17,6 +17,7 @@ export class OtherVoters {
   readonly #parts: OtherVotersParts;
   /** The URLs whose answers are pending. Each gets one question at a time. */
   readonly #pending = new Set<string>();
+  #toClientPorts: PeerDialer | undefined;
 
   constructor(parts: OtherVotersParts) {
     this.#parts = parts;
@@ -35,7 +36,7 @@ export class OtherVoters {
     await Promise.all(
       this.#voters().flatMap(({ peerUrls, clientUrls }) => [
         ...peerUrls.map((url) => askAt(url, () => dialer)),
-        ...clientUrls.map((url) => askAt(url, clientPortDialer)),
+        ...clientUrls.map((url) => askAt(url, () => (this.#toClientPorts ??= clientPortDialer()))),
       ]),
     );
   };
@@ -47,6 +48,10 @@ export class OtherVoters {
     const answers = await Promise.all(urls.map((url) => this.#answerAt(url, () => dialer)));
     return voters.every(({ id }) => answers.some((answer) => answer?.memberId === id));
   };
+
+  close(): void {
+    this.#toClientPorts?.close();
+  }
 
   #voters(): readonly Member[] {
     const { members, consensus } = this.#parts;

@@ -25,7 +25,7 @@ export type MemberSecurity = {
   readonly clients: TlsSettings;
   readonly peers: TlsSettings;
   readonly dialer: PeerDialer;
-  /** For the client ports of other members. Only a member in trouble needs it, so it is made then. */
+  /** Makes a dialer for the client ports of other members. Only a member in trouble needs one. */
   readonly clientPortDialer: () => PeerDialer;
 };
 
@@ -67,13 +67,11 @@ export async function openSecurity(config: Config, log: Log): Promise<MemberSecu
   // No flag names the CA of the servers' certificates. The request has no secret, and a forged
   // answer can only drain a member that does not serve anyway, so the server is not verified.
   const unverified = { ...clients, trustedCaFile: '', isSelfSigned: true };
-  let forClientPorts: PeerDialer | undefined;
   return {
     clients,
     peers,
     dialer: new PeerDialer({ tls: peers, log: peerLog, localAddress }),
-    clientPortDialer: () =>
-      (forClientPorts ??= new PeerDialer({ tls: unverified, log: peerLog, localAddress })),
+    clientPortDialer: () => new PeerDialer({ tls: unverified, log: peerLog, localAddress }),
   };
 }
 

@@ -103,6 +103,7 @@ function createDrainServices(parts: MemberParts): DrainServices {
     outageDrain: new OutageDrain({
       consensus,
       askVoters: (onServing) => void voters.ask(onServing),
+      stopAsking: () => voters.close(),
       notifyWatchers: () => hub.notifyLastProgress(),
       heartbeatMs: config.heartbeatIntervalMs,
       electionTimeoutMs: config.electionTimeoutMs,

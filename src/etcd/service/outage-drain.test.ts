@@ -21,6 +21,7 @@ async function setUp(t: TestContext, size = 3) {
       seen.questions += 1;
       if (others.serve) onServing(1n);
     },
+    stopAsking: () => {},
     notifyWatchers: () => {
       assert.equal(loop.refusal, undefined, 'the watches are still open');
       seen.notifications += 1;

@@ -10,6 +10,7 @@ export type OutageDrainOptions = {
   readonly consensus: Consensus;
   /** Asks the other voters whether they serve, and calls back with the id of each that does. */
   readonly askVoters: (onServing: (id: bigint) => void) => void;
+  readonly stopAsking: () => void;
   /** Tells the watchers that asked for progress how far they have come. */
   readonly notifyWatchers: () => void;
   readonly heartbeatMs: number;
@@ -66,6 +67,7 @@ export class OutageDrain {
 
   stop(): void {
     for (const stop of this.#stops) stop();
+    this.#options.stopAsking();
   }
 
   /** A learner has no clients to send away, and does not hear of elections. */

@@ -3,8 +3,11 @@ import type { Clock } from '../../../base/clock.ts';
 import { isRefusal } from '../../errors.ts';
 import { socketAddresses } from '../socket-addresses.ts';
 
-/** etcd's client waits half a second after a failed renewal, and may then have to log in. */
-const HOLD_MS = 1_000;
+/**
+ * etcd's client waits half a second after a failed renewal, and may then have to log in. Other
+ * holds are shorter, because they also delay a probe over HTTP/2 from the client's address.
+ */
+const HOLD_MS = { renewal: 1_000, other: 400 };
 
 /**
  * Makes a client's next call go to another member, after a draining one has refused a call.
@@ -17,8 +20,8 @@ export class ClientDiversion {
   readonly #clock: Clock;
   /** Dismisses the connection from an address and port. */
   readonly #dismissals = new Map<string, () => void>();
-  /** The hosts whose new connections are held, each with the timer of its last refusal. */
-  readonly #held = new Map<string, Promise<void>>();
+  /** The hosts whose new connections are held, each with the time at which that ends. */
+  readonly #heldUntilMs = new Map<string, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -30,22 +33,27 @@ export class ClientDiversion {
     if (remote === undefined || socket.destroyed) return;
     this.#dismissals.set(remote, dismiss);
     socket.once('close', () => this.#dismissals.delete(remote));
-    const hold = this.#held.get(hostOf(remote));
-    if (hold === undefined) return;
+    const untilMs = this.#heldUntilMs.get(hostOf(remote));
+    if (untilMs === undefined) return;
     socket.cork();
-    void hold.then(() => socket.uncork());
+    void this.#clock.after(untilMs - this.#clock.monotonicMs()).then(() => socket.uncork());
   }
 
-  callFailed(error: unknown, remote = ''): void {
+  callFailed(error: unknown, path: string, remote = ''): void {
     const dismiss = this.#dismissals.get(remote);
     if (!isRefusal(error) || dismiss === undefined) return;
     this.#dismissals.delete(remote);
-    const host = hostOf(remote);
-    const hold = this.#clock.after(HOLD_MS).then(() => {
-      if (this.#held.get(host) === hold) this.#held.delete(host);
-    });
-    this.#held.set(host, hold);
+    this.#hold(hostOf(remote), HOLD_MS[path.endsWith('/LeaseKeepAlive') ? 'renewal' : 'other']);
     dismiss();
+  }
+
+  #hold(host: string, ms: number): void {
+    const untilMs = this.#clock.monotonicMs() + ms;
+    if (untilMs <= (this.#heldUntilMs.get(host) ?? 0)) return;
+    this.#heldUntilMs.set(host, untilMs);
+    void this.#clock.after(ms).then(() => {
+      if (this.#heldUntilMs.get(host) === untilMs) this.#heldUntilMs.delete(host);
+    });
   }
 }
 

@@ -181,7 +181,7 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
   answerTo(error: unknown, rpc: Rpc, remote: string | undefined): Status {
     const status = statusOf(error);
     this.#sharing.endings.callFailed(error, rpc.path, remote);
-    this.#diversion.callFailed(error, remote);
+    this.#diversion.callFailed(error, rpc.path, remote);
     if (isUnexpectedError(status)) {
       this.#log.warn('a call failed unexpectedly', { path: rpc.path, error });
     }

@@ -26,7 +26,8 @@ export function logFailedDial(socket: TLSSocket, to: string, refusals: RefusalLo
     if (isSecured) tell(hungUp);
   });
   socket.once('error', (error: NodeJS.ErrnoException) => {
-    if (beforeTls.has(error.syscall)) return;
+    // A request that this side has given up says nothing about TLS.
+    if (beforeTls.has(error.syscall) || error.code === 'ABORT_ERR') return;
     tell(isSecured && error.code === 'ECONNRESET' ? hungUp : reasonOf(error));
   });
 }
