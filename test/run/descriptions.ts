@@ -79,7 +79,8 @@ export const longDescriptions: Descriptions = {
   clients: `Go's client library, with its concurrency, namespace, ordering, mirror and leasing
     packages, on three members that are killed and restarted. Large values and catch-ups through
     etcd3gw, npm's etcd3 (both installed into .cache) and etcd's grpc-proxy. The examples of
-    docs/guides/applications.md outlast a dead connection, and keep trying to connect.`,
+    docs/guides/applications.md outlast a dead connection, and keep trying to connect.
+    1,000 clients of one user log in at once.`,
   'call-ends': `Every long or streaming method, over every transport, for a client that cancels,
     closes, resets or vanishes. Afterwards open calls, watchers, lock waiters, read transactions and
     the memory account are back at their base. A new method fails it until calls.ts lists it.`,
