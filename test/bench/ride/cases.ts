@@ -117,7 +117,25 @@ export const cases: Readonly<Record<string, RideCase>> = {
     victim: 'follower',
     ...drain,
   },
-  flapping: { title: 'four cuts of 1 to 3 s', fault: faults.flap, ...drain },
+  flapping: {
+    title: 'four cuts of 1 to 3 s',
+    fault: faults.flap,
+    seconds: faultSeconds,
+    // TCP doubles its pause between retransmissions, so a connection can miss a whole calm spell.
+    // The victim's clients then wait for two cuts in a row, on any server.
+    expects: [
+      ...always,
+      ...allKeepLeases,
+      ...stay('on the others'),
+      ['writers', 'everywhere', 'resume'],
+      ['writers behind the Service', 'on the others', 'wait less than 5 s'],
+      ['JSON clients behind the Service', 'on the others', 'wait less than 5 s'],
+      ['JSON clients behind the Service', 'on the victim', 'resume'],
+      ['watches that require a leader', 'everywhere', 'skip and repeat no event', 'resume'],
+      ['watches that require a leader', 'on the others', 'wait less than 5 s'],
+      ['quiet watches with progress_notify', 'on the victim', 'get their event'],
+    ],
+  },
   'isolated-operator': {
     title: 'all ports cut, operator',
     fault: faults.cutFromAllPorts,

@@ -34,6 +34,7 @@ const places = {
 const checks = {
   'wait less than 5 s': ({ waitMs }) =>
     waitMs >= reactionMs && (waitMs === Infinity ? 'never resumed' : `waited ${waitMs} ms`),
+  resume: ({ waitMs }) => waitMs === Infinity && 'never resumed',
   'have no call fail': ({ failedCalls }) => failedCalls.length > 0 && tally(failedCalls),
   'keep their leases': ({ locksLost }) => locksLost > 0 && `lost ${locksLost}`,
   'lose their leases': ({ locksLost }) => locksLost === 0 && 'lost none',
