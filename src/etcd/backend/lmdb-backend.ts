@@ -10,6 +10,7 @@ import { limits } from '../config/limits.ts';
 import { leadsTo, movedError } from '../io/anchored-disk.ts';
 import { type Disk, type FileIdentity, withPath } from '../io/disk.ts';
 import { unsyncedDisk } from '../io/unsynced-disk.ts';
+import { blockBytes } from '../io/volume-space.ts';
 import {
   type Bucket,
   buckets,
@@ -614,8 +615,8 @@ function openRoot(path: string, needs: OpenNeeds): RootDatabase<Uint8Array, Uint
 /** Adds context to lmdb's numeric errors, which say only "I/O error" for a full or broken disk. */
 function maybeWriteFailure(dir: string, cause: unknown): Error | undefined {
   if (typeof (cause as { code?: unknown }).code !== 'number') return undefined;
-  const { bavail, bsize } = statfsSync(dir);
-  const room = `the disk has ${bavail * bsize} bytes free`;
+  const stats = statfsSync(dir);
+  const room = `the disk has ${stats.bavail * blockBytes(stats)} bytes free`;
   return new Error(`cannot write to ${dir}/${dataName}, ${room}`, { cause });
 }
 

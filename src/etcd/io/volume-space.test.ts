@@ -10,3 +10,8 @@ test('reserved blocks count as free only for root on ext4', () => {
   assert.equal(spaceFor(ext4, false).freeBytes, 0);
   assert.equal(spaceFor(btrfs, true).freeBytes, 0);
 });
+
+test('blocks count in their fragment size, not in the size of a transfer', () => {
+  const virtiofs = { type: 0, bsize: 2 ** 20, frsize: 4_096, blocks: 512, bfree: 256, bavail: 256 };
+  assert.deepEqual(spaceFor(virtiofs, false), { freeBytes: 2 ** 20, totalBytes: 2 ** 21 });
+});

@@ -20,16 +20,18 @@ export async function volumeSpace(dir: string): Promise<VolumeSpace> {
 
 /** Root can also use ext4's reserved blocks. Elsewhere, `bfree` may count unusable ones. */
 export function spaceFor(
-  {
-    type,
-    bsize,
-    blocks,
-    bfree,
-    bavail,
-  }: Pick<StatsFs, 'type' | 'bsize' | 'blocks' | 'bfree' | 'bavail'>,
+  stats: BlockSizes & Pick<StatsFs, 'type' | 'blocks' | 'bfree' | 'bavail'>,
   isRoot: boolean,
 ): VolumeSpace {
+  const { type, blocks, bfree, bavail } = stats;
   const kept = Math.min(Math.ceil(extKept.share * blocks), extKept.blocksMax);
   const free = isRoot && type === extType ? Math.max(bavail, bfree - kept) : bavail;
-  return { freeBytes: free * bsize, totalBytes: blocks * bsize };
+  return { freeBytes: free * blockBytes(stats), totalBytes: blocks * blockBytes(stats) };
+}
+
+type BlockSizes = { readonly bsize: number; readonly frsize?: number };
+
+/** Blocks count in `frsize`, which older Node.js lacks. On virtiofs, `bsize` is far larger. */
+export function blockBytes({ bsize, frsize }: BlockSizes): number {
+  return frsize || bsize;
 }
