@@ -1,7 +1,7 @@
 import { concatBytes, sizeOf } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { limits } from '../../config/limits.ts';
-import { isRefusal } from '../../errors.ts';
+import { isRefusal, OutageError } from '../../errors.ts';
 import type { MethodDescriptor } from '../../proto/descriptor.ts';
 import type { RpcStream } from '../../transport/rpc.ts';
 import { type Status, statusOf } from '../../transport/status.ts';
@@ -108,14 +108,16 @@ export class GatewayStream implements RpcStream {
   fail(error: unknown): void {
     const status = statusOf(error);
     if (!this.#finish(status, error)) return;
-    if (isRefusal(error))
-      void this.#clock.after(REFUSAL_DELAY_MS).then(() => this.#endWith(status));
-    else this.#endWith(status);
+    // Without these two fields, APISIX throws instead of trying its next endpoint.
+    const http = { http_code: 503, http_status: 'Service Unavailable' };
+    const json = statusJson(status, error instanceof OutageError ? http : {});
+    const end = (): void => this.#endWith(status, `{"error":${json}}\n`);
+    if (isRefusal(error)) void this.#clock.after(REFUSAL_DELAY_MS).then(end);
+    else end();
   }
 
-  #endWith(status: Status): void {
+  #endWith(status: Status, line: string): void {
     this.#begin(httpStatusOf(status.code));
-    const line = `{"error":${statusJson(status)}}\n`;
     void this.#writer.end(this.#isChunked ? httpChunk(line) + lastHttpChunk : line);
   }
 

@@ -13,13 +13,13 @@ import {
 } from '../../../../test/support/member/http-harness.ts';
 import { HttpChunks } from '../../../../test/support/network/http-chunks.ts';
 import { until } from '../../../../test/support/until.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError, OutageError } from '../../errors.ts';
 import {
   decodePutRequest,
   encodePutResponse,
   encodeSnapshotResponse,
 } from '../../proto/generated/etcdserverpb.ts';
-import { type Rpc } from '../../transport/rpc.ts';
+import type { Rpc, StreamRpc } from '../../transport/rpc.ts';
 
 test('a unary method answers JSON to JSON', async () => {
   const rpc = put((request) => {
@@ -233,6 +233,21 @@ test('an error of a stream is its last line, and its status when it is the first
     assert.deepEqual([later.status, later.body], [200, `{"result":{"created":true}}\n${error}`]);
     const malformed = await ask(`${url}/v3/watch`, post('{"create_request":5}'));
     assert.equal(malformed.status, 400);
+  });
+});
+
+test('the end of a stream by a drain also has the HTTP status, which APISIX reads', async () => {
+  const rpc: StreamRpc = {
+    kind: 'bidi-stream',
+    path: watch().path,
+    open: (stream) => stream.fail(new OutageError('it has no leader', 'ended')),
+  };
+  await withServer({ rpcs: [rpc] }, async ({ url }) => {
+    const { body } = await ask(`${url}/v3/watch`, post('{"create_request":{}}'));
+    assert.match(
+      body,
+      /^{"error":{"code":14,.*,"http_code":503,"http_status":"Service Unavailable"}}/,
+    );
   });
 });
 

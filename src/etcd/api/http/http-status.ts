@@ -25,6 +25,6 @@ export function httpStatusOf(code: number): number {
   return httpStatuses[code] ?? 500;
 }
 
-export function statusJson({ code, message }: Status): string {
-  return JSON.stringify({ code, message });
+export function statusJson({ code, message }: Status, more: object = {}): string {
+  return JSON.stringify({ code, message, ...more });
 }
