@@ -17,17 +17,25 @@ export class VolumeAffinities {
   readonly #clock: Clock;
   #known: ReadonlyMap<string, readonly V1NodeSelectorTerm[]> = new Map();
   #readMs = -Infinity;
+  /** The volumes of the last read, whether or not it succeeded. */
+  #asked = new Set<string | undefined>();
 
   constructor(client: ApiVerbs<'get'>, clock: Clock) {
     this.#client = client;
     this.#clock = clock;
   }
 
-  /** A failed read keeps the cached terms, if any. */
+  /**
+   * A newly bound volume is read at once, or it would count as reachable from every node. A failed
+   * read keeps the cached terms, if any.
+   */
   async read(
     claims: readonly V1PersistentVolumeClaim[],
   ): Promise<ReadonlyMap<string, readonly V1NodeSelectorTerm[]>> {
-    if (this.#clock.monotonicMs() - this.#readMs < FRESH_MS) return this.#known;
+    const names = claims.map(({ spec }) => spec?.volumeName);
+    const isFresh = this.#clock.monotonicMs() - this.#readMs < FRESH_MS;
+    if (isFresh && names.every((name) => !name || this.#asked.has(name))) return this.#known;
+    this.#asked = new Set(names);
     this.#readMs = this.#clock.monotonicMs();
     const readOne = async ({ metadata, spec }: V1PersistentVolumeClaim) => {
       const [uid, name] = [metadata?.uid ?? '', spec?.volumeName];

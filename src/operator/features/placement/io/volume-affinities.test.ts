@@ -1,0 +1,38 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ManualClock } from '../../../../../test/support/manual-clock.ts';
+import type { ApiVerbs } from '../../../kubernetes-client/kubernetes-client.ts';
+import { VolumeAffinities } from './volume-affinities.ts';
+
+const terms = [{ matchFields: [{ key: 'metadata.name', operator: 'In', values: ['node1'] }] }];
+const pending = { metadata: { uid: 'claim' }, spec: {} };
+const bound = { ...pending, spec: { volumeName: 'pv' } };
+
+function setUp(answer: () => Promise<unknown>) {
+  const calls = { count: 0 };
+  const get = () => {
+    calls.count += 1;
+    return answer();
+  };
+  const clock = new ManualClock();
+  return { calls, clock, affinities: new VolumeAffinities({ get } as ApiVerbs<'get'>, clock) };
+}
+
+test('a claim that has just been bound is read at once, and then only every ten seconds', async () => {
+  const volume = { spec: { nodeAffinity: { required: { nodeSelectorTerms: terms } } } };
+  const { affinities, calls, clock } = setUp(() => Promise.resolve(volume));
+  assert.deepEqual([...(await affinities.read([pending]))], []);
+  assert.deepEqual([...(await affinities.read([bound]))], [['claim', terms]]);
+  clock.advance(9_999);
+  await affinities.read([bound]);
+  assert.equal(calls.count, 1);
+  clock.advance(1);
+  await affinities.read([bound]);
+  assert.equal(calls.count, 2);
+});
+
+test('a volume that cannot be read is not asked for in every pass', async () => {
+  const { affinities, calls } = setUp(() => Promise.reject(new Error('forbidden')));
+  for (let pass = 0; pass < 3; pass += 1) await affinities.read([bound]);
+  assert.equal(calls.count, 1);
+});
