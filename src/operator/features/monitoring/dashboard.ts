@@ -244,11 +244,6 @@ function resourceCharts(series: Series): readonly Panel[] {
         limit: `min(${member('etcd_ts_memory_limit_bytes')} > 0)`,
       },
     ],
-    [
-      'Longest event loop delay',
-      's',
-      { '{{member}}': `max by (member) (${stalls})` },
-      { description: 'It includes the sampling interval, so an idle member shows about 10 ms.' },
-    ],
+    ['Longest event loop delay', 's', { '{{member}}': `max by (member) (${stalls})` }],
   ];
 }
