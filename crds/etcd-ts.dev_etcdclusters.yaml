@@ -4801,6 +4801,20 @@ spec:
                     warning:
                       type: string
                       description: Set if the restore point may be earlier than the requested one.
+                    later:
+                      type: object
+                      description: The destination's last history, if an earlier one was restored.
+                      properties:
+                        history:
+                          type: string
+                          description: Its ID.
+                        clusterID:
+                          type: string
+                          description: ID of its cluster, in hexadecimal.
+                        revision:
+                          type: integer
+                          description: Its last stored revision at the time of the restore.
+                          format: int64
                     revision:
                       type: integer
                       description: The revision that was restored.

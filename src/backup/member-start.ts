@@ -52,6 +52,10 @@ export type RestoreResult = {
   /** Known only when the snapshot alone was restored. */
   readonly keys?: number;
   readonly warning?: string | undefined;
+  /** The destination's last history, if the newest data of an earlier one was restored. */
+  readonly later?:
+    | { readonly history: string; readonly clusterID: string; readonly revision: number }
+    | undefined;
   /** The new cluster's id, in hexadecimal. */
   readonly clusterId: string;
 };

@@ -79,11 +79,13 @@ async function runRestore(call: Call): Promise<void> {
       throw refusalFor(call, error);
     });
     const { savedAt, keys, hasNoFigures } = plan.backup.metadata;
+    const { later } = choice;
     writeResult(call, {
       ...{ backup: store.location + snapshotFile(plan.backup), savedAt, clusterId },
       ...{ history: choice.history.id, revision: choice.revision },
       ...(wanted.point.kind === 'snapshot' && !hasNoFigures && { keys }),
       warning: choice.warnings.join('; ') || undefined,
+      later: later && { history: later.id, clusterID: later.clusterId, revision: later.end },
     });
   });
 }

@@ -44,6 +44,7 @@ import { deleteExpiredVolume, rebuildFailed } from './features/recovery/rebuild-
 import { recoverQuorum } from './features/recovery/recover-quorum.ts';
 import { ambiguousRestore } from './features/restore/choose-history.ts';
 import { restore } from './features/restore/feature.ts';
+import { laterHistory } from './features/restore/later-history.ts';
 import { restoreInPlace } from './features/restore/restore-in-place.ts';
 import { keepExpiringVolumes, revisionDrop } from './features/restore/revision-drop.ts';
 import { skippedRestore } from './features/restore/skipped-restore.ts';
@@ -88,7 +89,16 @@ export const operatorParts: Parts = {
   features: [
     ...[membership, rollout, upgrades, failover, placement, storage, volumeMoves],
     ...[tls, users, backup, recovery, restore, revisionDrop, maintenance, fencing, hibernation],
-    ...[network, unreachablePeers, monitoring, takeover, memoryLimits, skippedRestore, clients],
+    ...[
+      network,
+      unreachablePeers,
+      monitoring,
+      takeover,
+      memoryLimits,
+      skippedRestore,
+      laterHistory,
+      clients,
+    ],
     // This one sums up what the others have said.
     readiness,
   ],

@@ -36,6 +36,8 @@ export type Choice = {
   /** Best first, and never empty. All of them lead to the same data. */
   readonly plans: readonly RestorePlan[];
   readonly warnings: readonly string[];
+  /** Set if the newest data was asked for, but of a history that is not the destination's last. */
+  readonly later?: History;
 };
 
 type Scope = {
@@ -78,7 +80,18 @@ export async function select(work: Work, catalog: Catalog, wanted: Wanted): Prom
     for (const warning of warnings) work.say(`Warning: ${warning}`);
     throw error;
   }
-  return { ...choice, warnings: [...choice.warnings, ...warnings] };
+  const later = laterHistory(catalog.histories, choice.history, wanted);
+  if (later === undefined) return { ...choice, warnings: [...choice.warnings, ...warnings] };
+  const warning =
+    `history ${later.id} of cluster ${later.clusterId} is later, up to its revision ${later.end}: ` +
+    command(work, later, '--latest');
+  return { ...choice, later, warnings: [warning, ...choice.warnings, ...warnings] };
+}
+
+/** It looks at all histories, because a choice that was right once may have been kept too long. */
+function laterHistory(all: readonly History[], chosen: History, { point, name }: Wanted) {
+  const wantsNewest = point.kind === 'latest' || (point.kind === 'snapshot' && name === undefined);
+  return wantsNewest ? all.findLast(({ id, end }) => id > chosen.id && end > 1) : undefined;
 }
 
 async function selectIn(scope: Scope, { point, name }: Wanted): Promise<Choice> {

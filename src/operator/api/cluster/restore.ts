@@ -248,6 +248,11 @@ export const restoreFields = {
       warning: text(
         'Set if the restore point may be earlier than the requested one.',
       ).exactOptional(),
+      later: reported("The destination's last history, if an earlier one was restored.", {
+        history: text('Its ID.'),
+        clusterID: text('ID of its cluster, in hexadecimal.'),
+        revision: integer('Its last stored revision at the time of the restore.'),
+      }).exactOptional(),
       revision: integer('The revision that was restored.').exactOptional(),
       keys: integer('How many keys were restored.').exactOptional(),
       clusterID: text('ID of the restored cluster, in hexadecimal.'),

@@ -41,6 +41,12 @@ const restoreResult = z
     warning: z.string(),
     revision: z.int(),
     keys: z.int(),
+    // These go into a command.
+    later: z.object({
+      history: z.string().regex(/^[0-9a-f]{8}$/),
+      clusterID: z.string().regex(/^[0-9a-f]{1,16}$/),
+      revision: z.int(),
+    }),
   })
   .partial();
 

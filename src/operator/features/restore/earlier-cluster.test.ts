@@ -95,3 +95,47 @@ test('a bootstrap.restore that was done is no warning', async () => {
   });
   assert.equal(skipped(), '');
 });
+
+/** A cluster that was rebuilt from history 0001aaaa, although 0002bbbb had continued that. */
+async function rebuilt(restore: object) {
+  // The simulation restores only backups that have a name.
+  const cluster = await formed({ size: 1, bootstrap: { restore: { destination, name: 'good' } } });
+  const { world, change } = cluster;
+  const status = world.cluster.status ?? assert.fail();
+  const later = { history: '0002bbbb', clusterID: 'c0ffee', revision: 77 };
+  const restored = { clusterID: status.clusterID, history: '0001aaaa', later };
+  world.cluster = { ...world.cluster, status: { ...status, restored } };
+  await change({ bootstrap: { restore } });
+  const warning = () =>
+    world.cluster.status?.warnings.find((one) => one.includes('old data')) ?? '';
+  return { ...cluster, warning };
+}
+
+const pinned = { destination, latest: true, history: '0001aaaa' };
+
+test('a rebuild from an earlier history is a warning until the cluster is restored again', async () => {
+  const { world, replace, restore, warning } = await rebuilt(pinned);
+  assert.match(warning(), /history 0001aaaa, but .* 0002bbbb of cluster c0ffee, up to revision 77/);
+  assert.deepEqual(JSON.parse(/--type=json -p '(.*)'$/.exec(warning())?.[1] ?? ''), [
+    { op: 'copy', from: '/spec/bootstrap/restore', path: '/spec/restore' },
+    { op: 'add', path: '/spec/restore/replaces', value: world.cluster.status?.clusterID },
+    { op: 'add', path: '/spec/restore/history', value: '0002bbbb' },
+    { op: 'add', path: '/spec/restore/clusterID', value: 'c0ffee' },
+  ]);
+  await replace();
+  assert.notEqual(warning(), '', 'it outlasts the member that was restored');
+  await restore();
+  assert.equal(warning(), '');
+  assert.equal(world.events.filter((one) => one === 'LaterHistory').length, 1);
+});
+
+test('that warning also ends when the manifest no longer names the history', async () => {
+  const { change, warning } = await rebuilt(pinned);
+  await change({ bootstrap: { restore: { destination, latest: true } } });
+  assert.equal(warning(), '');
+});
+
+test('a manifest that asks for one snapshot gets no such warning', async () => {
+  const { warning } = await rebuilt({ destination, name: 'good' });
+  assert.equal(warning(), '');
+});

@@ -1,0 +1,41 @@
+import { persistentWarning } from '../../core/persistent-warning.ts';
+import type { Feature, PlanInput } from '../../core/step.ts';
+
+/**
+ * A manifest that names a history stays in Git. The next rebuild from it goes back to that history,
+ * and leaves out all that was written since. The cluster is healthy, so only a warning shows that.
+ */
+export const laterHistory: Feature = {
+  report: (input, _, { clusterID }) => {
+    const report = persistentWarning(input, 'LaterHistory', warningOf(input, clusterID));
+    return input.cluster.spec.restore?.replaces === clusterID ? { ...report, events: [] } : report;
+  },
+};
+
+function warningOf({ cluster, settings }: PlanInput, replaces: string): string | undefined {
+  const { spec, status } = cluster;
+  const source = spec.bootstrap?.restore;
+  const { clusterID, history, later } = status?.restored ?? {};
+  if (later === undefined || clusterID !== replaces || source?.point?.latest !== true) {
+    return undefined;
+  }
+  const namesBackup = source.name !== undefined || 'backupRef' in source.place;
+  const pins = [
+    source.point.history !== undefined && 'history',
+    source.point.clusterID !== undefined && 'clusterID',
+    namesBackup && "the backup's name",
+  ].filter((pin) => pin !== false);
+  if (pins.length === 0) return undefined;
+  const what =
+    `this cluster may have old data: it was restored from history ${history}, but the destination ` +
+    `has the later history ${later.history} of cluster ${later.clusterID}, up to revision ${later.revision}`;
+  // The command would overwrite a restore that is already asked for.
+  if (spec.restore?.replaces === replaces) return what;
+  const keep = `To keep this data, remove ${pins.join(' and ')} from spec.bootstrap.restore`;
+  const fields = { replaces, history: later.history, clusterID: later.clusterID };
+  // A copy of the source would still name the backup of the earlier history.
+  const way = namesBackup
+    ? `set spec.restore to the destination, latest and ${JSON.stringify(fields)}`
+    : settings.advice.restoreBootstrapSource(cluster, fields);
+  return `${what}. ${keep}. To replace it with the later data, and lose what was written here: ${way}`;
+}
