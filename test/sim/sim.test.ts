@@ -43,7 +43,7 @@ describe('whole members under one seed', { concurrency: 2 }, () => {
     ['early-acknowledgement', 42, /gets snapshot after snapshot|has not caught up/],
     ['whole-entries', 15, /read of .* and the log gives|keys off/],
     ['proposal-terms', 1, /repeats a request/],
-    ['suspicion-timeout', 2, /a needless election/],
+    ['suspicion-timeout', 125, /a needless election/],
     ['best-candidate', 7, /no write within|split the vote/],
   ] as const) {
     test(`the simulation finds the fault that comes back without ${repair}`, async () => {
