@@ -3823,6 +3823,20 @@ spec:
                         - ClusterIP
                         - NodePort
                         - LoadBalancer
+                    nodePort:
+                      type: integer
+                      description: "The port on the nodes, from the API server's range (usually 30000 to 32767). Default:
+                        Kubernetes picks one."
+                      format: int32
+                      minimum: 1
+                      maximum: 65535
+                    externalTrafficPolicy:
+                      type: string
+                      description: "Default: Cluster. Local keeps an outside client's address, and only nodes with a ready
+                        member answer."
+                      enum:
+                        - Cluster
+                        - Local
                     loadBalancerClass:
                       type: string
                       description: The implementation of the load balancer.
@@ -3862,6 +3876,9 @@ spec:
                     - rule: (has(self.type) && self.type == 'LoadBalancer') || !(has(self.loadBalancerClass) ||
                         has(self.loadBalancerSourceRanges))
                       message: "loadBalancerClass and loadBalancerSourceRanges need type: LoadBalancer"
+                    - rule: (has(self.type) && self.type != 'ClusterIP') || !(has(self.nodePort) ||
+                        has(self.externalTrafficPolicy))
+                      message: "nodePort and externalTrafficPolicy need type: NodePort or LoadBalancer"
                 networkPolicy:
                   type: object
                   description: NetworkPolicies that admit only members, backup pods, the operator and those listed

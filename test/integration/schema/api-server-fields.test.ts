@@ -2,17 +2,21 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { after, before, type TestContext, test } from 'node:test';
 import {
   KubeConfig,
   type KubernetesObject,
   type V1PersistentVolumeClaim,
+  type V1Service,
 } from '@kubernetes/client-node';
 import { apiVersion } from '../../../src/operator/api/etcd-cluster.ts';
 import { volumeNamed } from '../../../src/operator/core/action.ts';
+import { isRefusal } from '../../../src/operator/features/admission/io/refused-writes.ts';
+import { clientService } from '../../../src/operator/features/membership/services.ts';
 import { KubernetesActions } from '../../../src/operator/kubernetes/kubernetes-actions.ts';
 import { readVolume } from '../../../src/operator/kubernetes/read-objects.ts';
 import { KubernetesClient } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
+import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
 import { memberVolumePlan } from '../../../src/operator/resources/claim.ts';
 import { type LoneApiServer, startLoneApiServer } from '../../support/operator/lone-api-server.ts';
 import { clusterOf } from '../../support/operator/operator-fixtures.ts';
@@ -35,6 +39,18 @@ function helm(words: string): void {
   const { url, token, caFile } = server;
   const access = `--kubeconfig=/dev/null --kube-apiserver=${url} --kube-token=${token} --kube-ca-file=${caFile}`;
   server.shell(`helm ${access} -n default ${words}`);
+}
+
+function connect(t: TestContext): KubernetesClient {
+  const config = new KubeConfig();
+  const caData = readFileSync(server.caFile, 'base64');
+  config.loadFromClusterAndUser(
+    { name: 'lone', server: server.url, caData, skipTLSVerify: false },
+    { name: 'admin', token: server.token },
+  );
+  const client = new KubernetesClient(config);
+  t.after(() => client.close());
+  return client;
 }
 
 async function createNamespace(name: string): Promise<void> {
@@ -95,14 +111,7 @@ test('a protected cluster does not hold up a namespace that is already terminati
 });
 
 test('a bound claim changes its VolumeAttributesClass in place', async (t) => {
-  const config = new KubeConfig();
-  const caData = readFileSync(server.caFile, 'base64');
-  config.loadFromClusterAndUser(
-    { name: 'lone', server: server.url, caData, skipTLSVerify: false },
-    { name: 'admin', token: server.token },
-  );
-  const client = new KubernetesClient(config);
-  t.after(() => client.close());
+  const client = connect(t);
   await createNamespace('db');
   let claim: V1PersistentVolumeClaim | undefined;
   const actions = new KubernetesActions(client, {
@@ -141,6 +150,35 @@ test('a bound claim changes its VolumeAttributesClass in place', async (t) => {
   assert.equal(observed().modification, 'Infeasible: too many IOPS');
   report({ currentVolumeAttributesClassName: 'gold' });
   assert.equal(observed().modification, undefined);
+});
+
+test('a node port and a traffic policy can be set and removed, and a taken port is refused', async (t) => {
+  const client = connect(t);
+  const apply = async (name: string, service: object) => {
+    const wanted = clientService(clusterOf({ service }));
+    const metadata = { name, namespace: 'default' };
+    const { spec } = await client.apply<V1Service>(resources.service, { ...wanted, metadata });
+    return [spec?.ports?.[0]?.nodePort, spec?.externalTrafficPolicy];
+  };
+  for (const type of ['NodePort', 'LoadBalancer']) {
+    const pinned = { type, nodePort: 30_079, externalTrafficPolicy: 'Local' };
+    await apply('first', { type });
+    assert.deepEqual(await apply('first', pinned), [30_079, 'Local']);
+    await assert.rejects(apply('second', pinned), isRefusal);
+    await assert.rejects(apply('first', { type, nodePort: 2_379 }), isRefusal);
+    assert.deepEqual(await apply('first', { type }), [30_079, 'Cluster']);
+    await apply('first', pinned);
+    assert.deepEqual(await apply('first', {}), [undefined, undefined]);
+  }
+  for (const service of [
+    { nodePort: 30_079 },
+    { type: 'ClusterIP', externalTrafficPolicy: 'Local' },
+  ]) {
+    const cluster = { apiVersion, kind: 'EtcdCluster', metadata: { name: 'a' }, spec: { service } };
+    const message = /need type: NodePort or LoadBalancer/;
+    assert.match((await server.send('POST', clustersIn('default'), cluster)).text, message);
+    assert.throws(() => clusterOf({ service }), message);
+  }
 });
 
 test('the policies hold up neither another release, nor a namespace once the CRD is gone', async () => {

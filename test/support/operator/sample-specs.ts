@@ -106,6 +106,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
       service: {
         ...{ type: 'LoadBalancer', loadBalancerClass: 'own', ...podMetadata },
         loadBalancerSourceRanges: ['192.0.2.0/24'],
+        ...{ nodePort: 32_379, externalTrafficPolicy: 'Local' },
       },
     },
     { networkPolicy: { enabled: true, clients: [{}], metrics: [{}] } },

@@ -1,13 +1,22 @@
 import * as z from 'zod';
 import { fields, kubernetesObject, labelSelector } from '../kubernetes-types.ts';
 import { metadataFields } from '../pod-fields.ts';
-import { checked, choice, flag, list, object, shortText } from '../schema.ts';
+import { checked, choice, flag, integer, list, object, shortText } from '../schema.ts';
 
 const service = checked(
   object('The client Service.', {
     type: choice(
       'Default: ClusterIP. The server certificate covers the addresses of a load balancer.',
       ['ClusterIP', 'NodePort', 'LoadBalancer'],
+    ).exactOptional(),
+    nodePort: integer(
+      "The port on the nodes, from the API server's range (usually 30000 to 32767). Default: Kubernetes picks one.",
+      { minimum: 1, maximum: 65_535 },
+      32,
+    ).exactOptional(),
+    externalTrafficPolicy: choice(
+      "Default: Cluster. Local keeps an outside client's address, and only nodes with a ready member answer.",
+      ['Cluster', 'Local'],
     ).exactOptional(),
     loadBalancerClass: shortText('The implementation of the load balancer.').exactOptional(),
     loadBalancerSourceRanges: list(
@@ -27,6 +36,14 @@ const service = checked(
         holds: (self) =>
           self.type === 'LoadBalancer' ||
           !(self.loadBalancerClass ?? self.loadBalancerSourceRanges),
+      },
+      {
+        rule:
+          "(has(self.type) && self.type != 'ClusterIP') || " +
+          '!(has(self.nodePort) || has(self.externalTrafficPolicy))',
+        message: 'nodePort and externalTrafficPolicy need type: NodePort or LoadBalancer',
+        holds: ({ type = 'ClusterIP', nodePort, externalTrafficPolicy }) =>
+          type !== 'ClusterIP' || !(nodePort ?? externalTrafficPolicy),
       },
     ],
   },

@@ -51,7 +51,8 @@ function hasBudget({ observed }: PlanInput): boolean {
  */
 export function clientService(cluster: EtcdCluster, hasFormed = true): V1Service {
   const isClosed = isInMemory(cluster) && !hasFormed;
-  const { labels: _, annotations, ...exposure } = cluster.spec.service ?? {};
+  const { labels: _, annotations, nodePort, ...exposure } = cluster.spec.service ?? {};
+  const port = { name: 'client', port: ports.client, targetPort: 'client', protocol: 'TCP' };
   return {
     apiVersion: 'v1',
     kind: 'Service',
@@ -65,7 +66,7 @@ export function clientService(cluster: EtcdCluster, hasFormed = true): V1Service
       // On a dual-stack cluster, members are reachable over IPv4 and IPv6.
       ipFamilyPolicy: 'PreferDualStack',
       selector: isClosed ? memberSelector(cluster, 'none') : memberPodSelector(cluster),
-      ports: [{ name: 'client', port: ports.client, targetPort: 'client', protocol: 'TCP' }],
+      ports: [{ ...port, ...(nodePort && { nodePort }) }],
     },
   };
 }

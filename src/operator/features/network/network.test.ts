@@ -6,9 +6,12 @@ import {
   inputOf,
   observedOf,
   podSettings,
+  startMs,
 } from '../../../../test/support/operator/operator-fixtures.ts';
 import { doing, formed, run, settled } from '../../../../test/support/operator/reconcile-rows.ts';
+import { conditionIn } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { describeAction } from '../../core/action.ts';
 import { readObject } from '../../core/apply-objects.ts';
 import { reconcile } from '../../reconcile.ts';
 import { clientService } from '../membership/services.ts';
@@ -151,6 +154,19 @@ test('an annotation that a controller rewrites stays, and a changed type does no
     doingWith({ spec: Object.assign({}, spec, { type: 'ClusterIP' }) }),
     'apply-object Service main',
   );
+});
+
+test('a node port that is taken shows in the status', () => {
+  const cluster = clusterOf({ size: 1, service: { type: 'NodePort', nodePort: 30_079 } }, formed);
+  const objects = settled(clusterOf({ size: 1 }), 1);
+  const [apply] = run(cluster, member, { objects }).actions;
+  assert.ok(apply?.kind === 'apply-object');
+  assert.match(JSON.stringify(apply.object), /"port":2379,.*"nodePort":30079/);
+  const why = 'provided port is already allocated';
+  const refusedWrites = [{ what: describeAction(apply), why, atMs: startMs }];
+  const { status } = run(cluster, member, { objects, refusedWrites });
+  const { reason, message } = conditionIn(status, 'Stalled') ?? {};
+  assert.deepEqual([reason, message?.includes(why)], ['WriteRefused', true]);
 });
 
 test('a load balancer before an open cluster is a warning', () => {
