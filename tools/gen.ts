@@ -15,6 +15,7 @@ const generated = [
   'docs/guides/network-policies.md',
   'docs/reference/fields/*',
   'docs/reference/server-flags.md',
+  'docs/reference/conditions.md',
   'docs/reference/endings.md',
   'docs/reference/permissions.md',
   'docs/reference/openapi.json',

@@ -41,18 +41,3 @@ for (const folder of folders) {
     );
   });
 }
-
-test('docs/reference/conditions.md has every reason that a step gives', () => {
-  const source = ['core', 'core/operations', ...folders.map((name) => `features/${name}`)]
-    .map(sourceOf)
-    .join('\n');
-  const reasons = [...source.matchAll(/\b(?:act|waitFor|blockedBy|fail)\(\s*'(\w+)'/g)].map(
-    ([, reason]) => reason,
-  );
-  assert.ok(reasons.length > 20);
-  const manual = read('docs/reference/conditions.md');
-  assert.deepEqual(
-    [...new Set(reasons)].filter((reason) => !manual.includes(`\`${reason}\``)),
-    [],
-  );
-});

@@ -1,15 +1,24 @@
 import { formatRemedy, type Remedy, type Suggestion } from './cluster/remedies.ts';
 import type { Condition, EtcdClusterStatus } from './etcd-cluster.ts';
+import type { Reason } from './reasons.ts';
 import { kstatusTypes } from './resource.ts';
 
 /** The conditions of all five resources. */
 
 export type Cause = {
-  readonly reason: string;
+  readonly reason: Reason;
   readonly message: string;
   /** Those of an EtcdCluster's outcomes and conditions become `status.remedies`. */
   readonly remedies?: readonly Remedy[] | undefined;
 };
+
+/**
+ * Accepts a reason that another program chose. The manual names both open lists: why a backup's pod
+ * is pending, and the members' storage warnings.
+ */
+export function foreignReason(reason: string): Reason {
+  return reason as Reason;
+}
 
 /** Adds remedies to an outcome or a condition, both as data and at the end of its message. */
 export function withRemedies<T extends Cause>(
@@ -21,7 +30,7 @@ export function withRemedies<T extends Cause>(
 }
 
 export function remediesFor(
-  { reason, message }: Cause,
+  { reason, message }: { readonly reason: Remedy['cause']; readonly message: string },
   ...suggestions: readonly Suggestion[]
 ): readonly Remedy[] {
   return suggestions.map((suggestion) => ({ cause: reason, problem: message, ...suggestion }));
@@ -72,7 +81,7 @@ export function isoSeconds(ms: number): string {
 /** The conditions with this reason, with a feature's more specific message. */
 export function withMessage(
   status: EtcdClusterStatus,
-  reason: string,
+  reason: Reason,
   message: string,
   remedies?: readonly Remedy[],
 ): readonly BareCondition[] {

@@ -1,6 +1,7 @@
 /** What the five resources have in common. */
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type * as z from 'zod';
+import type { Reason } from './reasons.ts';
 import {
   choice,
   integer,
@@ -49,13 +50,18 @@ export function jobNameRule(lengthMax: number): Rule<never> {
 /** The conditions that Helm, Flux and other users of kstatus read. */
 export const kstatusTypes = ['Ready', 'Reconciling', 'Stalled'] as const;
 
+/** Any text parses, because another release of the operator may have written it. */
+export function reasonText(description: string) {
+  return text(description) as unknown as z.ZodType<Reason, Reason>;
+}
+
 /** The fields that every status has. */
 export function commonStatus<const T extends string>(conditionTypes: readonly T[]) {
   const observedGeneration = integer('The metadata.generation that this was computed from.');
   const condition = reported('', {
     type: openEnum('What the condition is about.', conditionTypes),
     status: choice('Whether the condition holds.', ['True', 'False', 'Unknown']),
-    reason: text('The cause in one CamelCase word, for programs.'),
+    reason: reasonText('The cause in one CamelCase word, for programs.'),
     message: text('The cause and the remedy, for people.'),
     observedGeneration,
     lastTransitionTime: time('When the status last changed.'),

@@ -174,7 +174,7 @@ test('an obstacle that should pass is Stalled after ten minutes, with its remedy
     message: 'wait',
     isPassing: true,
     ifOverdue: [{ action: 'Act', command: 'now' }],
-  };
+  } as const;
   let status = blockedStatus(clusterOf({}), obstacle, startMs);
   const told = [599_000, 600_000, 601_000].map((ms) => {
     status = blockedStatus({ ...clusterOf({}), status }, obstacle, startMs + ms);

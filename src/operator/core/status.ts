@@ -109,7 +109,7 @@ export function blockedStatus(
   const { reason, lastTransitionTime = '' } = conditionIn(status, 'Progressing') ?? {};
   const waitedMs = reason === obstacle.reason ? nowMs - Date.parse(lastTransitionTime) : 0;
   const isLate = obstacle.isPassing && waitedMs >= reconcileLimits.phaseMsMax;
-  const cause = isLate
+  const cause: Cause = isLate
     ? { ...withRemedies(obstacle, ...(obstacle.ifOverdue ?? [])), reason: 'DeadlineExceeded' }
     : obstacle;
   const kstatus = kstatusConditions(

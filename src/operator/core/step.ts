@@ -1,6 +1,7 @@
 import type { Remedy } from '../api/cluster/remedies.ts';
 import type { BareCondition, Cause } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
+import type { Reason } from '../api/reasons.ts';
 import type { Action } from './action.ts';
 import { describeAction } from './action.ts';
 import { formedClusterId } from './active-restore.ts';
@@ -79,7 +80,7 @@ export type StepOutcome = Decision | Wait;
 
 export type Decision =
   | { readonly then: 'continue' }
-  | { readonly then: 'act'; readonly reason: string; readonly actions: readonly Action[] }
+  | { readonly then: 'act'; readonly reason: Reason; readonly actions: readonly Action[] }
   | Failure;
 
 /** Blocked until a user changes something. Every pass still tries `retries`. */
@@ -94,13 +95,13 @@ export type ChoreOutcome = Decision | (Wait & { readonly untilMs: number });
 export const proceed: Decision = { then: 'continue' };
 
 /** Proceeds if there are no actions. */
-export function act(reason: string, actions: readonly Action[]): Decision {
+export function act(reason: Reason, actions: readonly Action[]): Decision {
   return actions.length === 0 ? proceed : { then: 'act', reason, actions };
 }
 
 /** The operation waits for its own step, and stays active until its deadline. */
 export function waitFor(
-  reason: string,
+  reason: Reason,
   message: string,
   ms: number = reconcileLimits.settleWaitMs,
 ): Wait {
@@ -108,7 +109,7 @@ export function waitFor(
 }
 
 /** The operation waits for something that another one may have to fix, and lets that one run. */
-export function blockedBy(reason: string, message: string): Wait {
+export function blockedBy(reason: Reason, message: string): Wait {
   return { ...waitFor(reason, message), isBlocked: true };
 }
 
@@ -123,7 +124,7 @@ export function pauseUntil(
 }
 
 /** The message says what to change in the spec. For any other remedy, wrap it in `withRemedies`. */
-export function fail(reason: string, message: string, retries?: readonly Action[]): Failure {
+export function fail(reason: Reason, message: string, retries?: readonly Action[]): Failure {
   return { then: 'fail', reason, message, ...(retries && { retries }) };
 }
 

@@ -25,7 +25,7 @@ function named(name: string, status: Partial<EtcdClusterStatus>): EtcdCluster {
 }
 
 const condition = (type: Condition['type'], status: Condition['status'], message: string) =>
-  ({ type, status, reason: 'Why', message }) as Condition;
+  ({ type, status, reason: 'QuorumLost', message }) as Condition;
 
 test('clusters in trouble come first', () => {
   const phases = ['Healthy', 'Degraded', 'QuorumLost', 'Healthy'] as const;

@@ -6,6 +6,7 @@ import { openApiDocument } from '../../../src/etcd/api/http/openapi.ts';
 import { flagTable } from '../../../src/etcd/config/flag-table.ts';
 import { EtcdMetrics } from '../../../src/etcd/metrics/etcd-metrics.ts';
 import { services } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { type ReasonTable, reasonTables } from '../../../src/operator/api/reasons.ts';
 import { repositoryRoot } from '../processes/peers.ts';
 import { programs } from './shown-commands.ts';
 
@@ -25,7 +26,11 @@ export const releasedNamesPath = 'tools/released-names.txt';
 
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
 const find = (pattern: string): string[] => globSync(pattern, { cwd: repositoryRoot });
-const operatorCode = codeOf('src/operator/**/*.ts');
+export const operatorCode = codeOf('src/operator/**/*.ts');
+
+export const conditionReasons = Object.values<ReasonTable>(reasonTables)
+  .flatMap((table) => Object.values(table))
+  .flatMap((group) => Object.keys(group));
 
 export function releasedNames(): readonly string[] {
   return read(releasedNamesPath).split('\n').filter(Boolean);
@@ -51,7 +56,7 @@ export async function publicNames(): Promise<ReadonlySet<string>> {
 
 export async function missingNames(names: readonly string[]): Promise<readonly string[]> {
   const present = await publicNames();
-  // Reasons have no table, so one that has moved into a constant or a condition still counts.
+  // Events have no table, so a reason that has moved into a constant still counts.
   const words = new Set(matches(operatorCode, /'(\w+)'/g).map((word) => `reason ${word}`));
   return names.filter((name) => !present.has(name) && !words.has(name));
 }
@@ -123,8 +128,9 @@ function pathsOf(path: string, schema: Schema): readonly string[] {
 /** Those of conditions and events, with the types and phases that the manual lists beside them. */
 function reasons(): readonly string[] {
   const documented = matches(read('docs/reference/conditions.md'), /`([A-Z]\w+)`/g);
-  const ofKubernetes = ['True', 'False', 'OnDelete', 'CreateContainerConfigError'];
+  const ofKubernetes = ['True', 'False', 'OnDelete', 'ImagePullBackOff'];
   return [
+    ...conditionReasons,
     ...documented.filter(
       (word) => !ofKubernetes.includes(word) && operatorCode.includes(`'${word}'`),
     ),

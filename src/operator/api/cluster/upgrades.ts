@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { reasonText } from '../resource.ts';
 import {
   checked,
   duration,
@@ -77,7 +78,7 @@ const updateStatus = reported('A change of the template that waits, is under way
   members: z.array(changedMember).describe('The members that run the new template.'),
   failure: text('What has failed.').optional(),
   failedMember: text('The member that has failed.').optional(),
-  reason: text('After a failure, the reason of the Stalled condition.').optional(),
+  reason: reasonText('After a failure, the reason of the Stalled condition.').optional(),
   message: text('What it waits for, or what to do.').optional(),
 });
 

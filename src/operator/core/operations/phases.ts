@@ -1,5 +1,6 @@
 /** The phases that operations are made of. Each change of a member passes the gate here. */
 
+import type { Reason } from '../../api/reasons.ts';
 import type { Action, Permit } from '../action.ts';
 import { event, workloadNamed } from '../action.ts';
 import { reconcileLimits } from '../limits.ts';
@@ -26,7 +27,7 @@ import type { Turn } from './request.ts';
 export function gated(
   input: PlanInput,
   change: Change,
-  reason: string,
+  reason: Reason,
   plan: (permit: Permit) => readonly Action[],
 ): StepOutcome {
   const { state } = input;
@@ -59,7 +60,7 @@ export function stopAll(
 export function planLeaderTransfer(
   state: ClusterState,
   leader: MemberState,
-  reason: string,
+  reason: Reason,
 ): StepOutcome {
   const [target] = voters(state)
     .filter((member) => member !== leader && member.health.isHealthy)
@@ -85,7 +86,7 @@ export function addLearner(
   input: PlanInput,
   name: string,
   peerUrl: string,
-  reason: string,
+  reason: Reason,
 ): StepOutcome {
   const outcome = gated(input, { kind: 'add' }, reason, () => [
     { kind: 'add-learner', memberName: name, peerUrl, via: membersToCall(input.state) },
@@ -98,7 +99,7 @@ export function addLearner(
   return { ...blockedBy(copyWaitReason, message), ms: reconcileLimits.stableWaitMs };
 }
 
-export function promote(input: PlanInput, member: MemberState, reason: string): StepOutcome {
+export function promote(input: PlanInput, member: MemberState, reason: Reason): StepOutcome {
   const { name, listed } = member;
   return gated(input, { kind: 'promote', member }, reason, () => [
     {

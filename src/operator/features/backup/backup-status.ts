@@ -21,11 +21,13 @@ import {
   type BareCondition,
   type Cause,
   conditionIn,
+  foreignReason,
   isoSeconds,
   kstatusConditions,
   stampConditions,
 } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { Reason } from '../../api/reasons.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import { destinationUrl } from '../../resources/destination-access.ts';
 import { containerOf, exitCodeBehindSidecar, resourceKillReason } from './backup-pod.ts';
@@ -205,15 +207,22 @@ function again(pods: readonly V1Pod[], { message }: Failure): string {
 export function podPendingReason(pod: V1Pod): Cause | undefined {
   const scheduled = pod.status?.conditions?.find(({ type }) => type === 'PodScheduled');
   if (scheduled?.status === 'False') {
-    return { reason: scheduled.reason ?? 'Unschedulable', message: scheduled.message ?? '' };
+    const reason = foreignReason(scheduled.reason ?? 'Unschedulable');
+    return { reason, message: scheduled.message ?? '' };
   }
   const sidecar = pod.status?.initContainerStatuses?.find(({ state }) => state?.waiting)?.state;
   const { reason = '', message = '' } = (sidecar ?? containerOf(pod)?.state)?.waiting ?? {};
   const isUsual = reason === '' || reason === 'ContainerCreating' || reason === 'PodInitializing';
-  return isUsual ? undefined : { reason, message: message === '' ? reason : message };
+  return isUsual ? undefined : { reason: foreignReason(reason), message: message || reason };
 }
 
-type End = Cause & { readonly isGood: boolean; readonly time: string | undefined };
+/** The reason and the message are the Job's. */
+type End = {
+  readonly isGood: boolean;
+  readonly reason: string;
+  readonly message: string;
+  readonly time: string | undefined;
+};
 
 /** The work is done when our container has succeeded, even if a sidecar keeps the Job running. */
 export function jobResultOf({ status }: V1Job, pods: readonly V1Pod[]): End | undefined {
@@ -227,7 +236,7 @@ export function jobResultOf({ status }: V1Job, pods: readonly V1Pod[]): End | un
   return { isGood: type === 'Complete', reason, message, time: timeOf(lastTransitionTime) };
 }
 
-const failureReasons: Readonly<Record<BackupStage | 'container', string>> = {
+const failureReasons: Readonly<Record<BackupStage | 'container', Reason>> = {
   settings: 'SettingsRefused',
   cluster: 'ClusterFailed',
   destination: 'DestinationFailed',

@@ -11,6 +11,7 @@ import {
   kstatusConditions,
   stampConditions,
 } from '../../api/conditions.ts';
+import type { Reason } from '../../api/reasons.ts';
 import { streamStatusPort } from '../../resources/names.ts';
 import { containerOf } from './backup-pod.ts';
 import { hasSettingsOf, lastLines, podPendingReason } from './backup-status.ts';
@@ -134,7 +135,7 @@ function lasting(
   return { status: 'False', reason: 'StreamStalled', message: late };
 }
 
-export function stoppedStream(reason: string, message: string): StreamState {
+export function stoppedStream(reason: Reason, message: string): StreamState {
   return { verdict: { status: 'False', reason, message } };
 }
 

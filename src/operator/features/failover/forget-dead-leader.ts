@@ -60,7 +60,7 @@ export function planFailover(input: StepInput): ChoreOutcome {
   const delay = failoverDelayMs(observed.failovers, { leader: leaderId, term }, nowMs);
   if (delay > 0) {
     if (delay > failoverBounds.attemptIntervalMs) return proceed;
-    const cause = { reason: 'FailingOver', message: 'next attempt is due soon' };
+    const cause = { reason: 'FailingOver', message: 'next attempt is due soon' } as const;
     return pauseUntil(input, nowMs + delay, cause) ?? proceed;
   }
   const leaderName = list.find(({ id }) => id === leaderId)?.name ?? '';

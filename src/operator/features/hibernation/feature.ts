@@ -68,7 +68,7 @@ function hibernationReport(input: PlanInput, soFar: EtcdClusterStatus): Report {
   if (haltReasonOf(cluster) !== undefined) return { conditions: [before] };
   if (isHibernating(input) && !isPlanning(cluster)) {
     const isDone = !state.members.some((one) => isRunning(one, nowMs));
-    const cause = isDone
+    const cause: Cause = isDone
       ? {
           reason: 'Hibernated',
           message: 'all members are stopped; set spec.hibernate to false to start them',
@@ -112,7 +112,10 @@ function hibernationReport(input: PlanInput, soFar: EtcdClusterStatus): Report {
     return {};
   const sinceMs = before.status === 'True' ? nowMs : Date.parse(before.lastTransitionTime);
   if (nowMs - sinceMs >= reconcileLimits.startingMs) return {};
-  const cause = { reason: 'Waking', message: 'the members are starting after a hibernation' };
+  const cause: Cause = {
+    reason: 'Waking',
+    message: 'the members are starting after a hibernation',
+  };
   return {
     status: { phase: 'Progressing' },
     conditions: [{ type, status: 'False', ...cause }, ...outage(cause, 'True')],

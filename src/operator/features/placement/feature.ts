@@ -1,5 +1,6 @@
 import { formatRemedy } from '../../api/cluster/remedies.ts';
 import { type BareCondition, isoSeconds, joinSentences } from '../../api/conditions.ts';
+import type { Reason } from '../../api/reasons.ts';
 import { event } from '../../core/action.ts';
 import { planLeaderTransfer } from '../../core/operations/phases.ts';
 import { forMember } from '../../core/operations/remedy.ts';
@@ -102,7 +103,7 @@ function faultTolerant(input: PlanInput): BareCondition | undefined {
 
 function tolerance(
   status: BareCondition['status'],
-  reason: string,
+  reason: Reason,
   message: string,
 ): BareCondition {
   return { type: 'FaultTolerant', status, reason, message };

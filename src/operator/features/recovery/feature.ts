@@ -107,7 +107,7 @@ function lossAdvice(input: PlanInput, loss: QuorumLossStatus): Cause {
   const { survivor, lostMembers, revision, phase, confirmation } = loss;
   const what = `the quorum is permanently lost: the data of ${lostMembers.join(', ')} is gone`;
   const rest = `the data of ${survivor} (revision ${revision})`;
-  const lost = (more: string) => ({ reason: 'QuorumLost', message: `${what}${more}` });
+  const lost = (more: string): Cause => ({ reason: 'QuorumLost', message: `${what}${more}` });
   if (phase === 'Recovering') return lost(`; recovering from ${rest}`);
   if (!mayRestart(cluster, state, survivor)) {
     return withRemedies(lost(`, and ${survivor} loses its own when its pod ends`), {
@@ -139,7 +139,7 @@ function costOf(input: PlanInput, loss: DataLossStatus): Cause {
     `at ${recoveredAt} the cluster was recovered from ${survivor} at revision ` +
     `${revision}; any later write that only ${lostMembers.join(' or ')} had is lost, ` +
     `and there may have been none${kept}. ${clientNotice(input, loss)}`;
-  const cost = { reason: 'QuorumRecovered', message: what };
+  const cost: Cause = { reason: 'QuorumRecovered', message: what };
   const command = settings.advice.annotate(cluster, acceptLossAnnotation, confirmation);
   return loss.isAccepted ? cost : withRemedies(cost, { action: 'To acknowledge this', command });
 }

@@ -1,6 +1,12 @@
 import { shortened } from '../../../base/shortened.ts';
-import { type BareCondition, type Cause, withRemedies } from '../../api/conditions.ts';
+import {
+  type BareCondition,
+  type Cause,
+  foreignReason,
+  withRemedies,
+} from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
+import type { Reason } from '../../api/reasons.ts';
 import type { StorageWarning } from '../../core/observed/failover.ts';
 import { persistentWarning } from '../../core/persistent-warning.ts';
 import { type ClusterState, isInMemory, ownMembers } from '../../core/state.ts';
@@ -51,7 +57,7 @@ export function storageHealthy(input: PlanInput): BareCondition {
   }
   const names = new Set(found.map(({ name }) => name));
   const [first = ''] = names;
-  const reason = names.size === 1 ? camelCase(first) : 'SeveralWarnings';
+  const reason = names.size === 1 ? warningReason(first) : 'SeveralWarnings';
   const message = found
     .map(({ memberName, message: text }) => `${memberName}: ${shortened(text, warningCharsMax)}`)
     .sort()
@@ -70,7 +76,7 @@ function growthTrouble(input: PlanInput): Cause | undefined {
     return why === '' ? [] : [`${name}: ${shortened(why, warningCharsMax)}`];
   });
   if (held.length > 0) {
-    const cause = { reason: 'VolumeCannotGrow', message: held.join('; ') };
+    const cause: Cause = { reason: 'VolumeCannotGrow', message: held.join('; ') };
     return withRemedies(cause, ...offlineExpansion(input));
   }
   if (!isAtLimit) return undefined;
@@ -99,6 +105,8 @@ export function growingVolumes(state: ClusterState): readonly string[] {
 const warningCharsMax = 500;
 
 /** Kubernetes' form of a reason: `slow-disk` is `SlowDisk`. */
-function camelCase(name: string): string {
-  return name.replace(/(?:^|-)([a-z0-9])/g, (_, letter: string) => letter.toUpperCase());
+export function warningReason(name: string): Reason {
+  return foreignReason(
+    name.replace(/(?:^|-)([a-z0-9])/g, (_, letter: string) => letter.toUpperCase()),
+  );
 }

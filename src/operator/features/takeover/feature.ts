@@ -1,6 +1,7 @@
 import type { Phase, Source } from '../../api/cluster/takeover.ts';
 import { type BareCondition, type Cause, isoSeconds, withRemedies } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import type { Reason } from '../../api/reasons.ts';
 import { event } from '../../core/action.ts';
 import { writeBlockingAlarm } from '../../core/alarms.ts';
 import { reconcileLimits } from '../../core/limits.ts';
@@ -77,7 +78,7 @@ function planOldObjects(input: PlanInput): StepOutcome {
 }
 
 /** What the status is about to say takes effect in the next pass. */
-function recording(reason: string, message: string): StepOutcome {
+function recording(reason: Reason, message: string): StepOutcome {
   return waitFor(reason, message, reconcileLimits.recordWaitMs);
 }
 
@@ -130,7 +131,7 @@ export const releaseClusterVersion: Requester = (input) => {
 /** What is wrong, or left to do, where no step can do it. A hold has no deadline, so it fails. */
 function unfinished(
   input: PlanInput,
-  unread: (reason: string, message: string) => StepOutcome = blockedBy,
+  unread: (reason: Reason, message: string) => StepOutcome = blockedBy,
 ): StepOutcome {
   const problem = input.observed.takeover?.problem;
   if (problem !== undefined) return unread('TakingOver', problem);
@@ -236,7 +237,7 @@ function reportPlan(input: PlanInput, outcome: StepOutcome): Report {
   const since = (isConfirmed ? undefined : takeoverOf(cluster)?.since) ?? isoSeconds(nowMs);
   const next =
     plan.obstacles.length === 0 ? [adoptPatchCommand(cluster, { confirm: plan.clusterID })] : [];
-  const cause = 'message' in outcome ? outcome : { reason: 'TakingOver', message: '' };
+  const cause: Cause = 'message' in outcome ? outcome : { reason: 'TakingOver', message: '' };
   return {
     status: {
       ...(!haltReasonOf(cluster) && { phase: 'Creating' }),

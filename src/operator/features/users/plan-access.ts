@@ -1,3 +1,4 @@
+import type { Cause } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import {
   type AccessChange,
@@ -17,7 +18,7 @@ import { UserRecord } from './user-record.ts';
 export type AccessDiff = {
   readonly changes: readonly AccessChange[];
   /** A problem that needs manual action; etcd is left unchanged. */
-  readonly problem: { readonly reason: string; readonly message: string } | undefined;
+  readonly problem: Cause | undefined;
 };
 
 export type AccessPlan = {

@@ -11,6 +11,7 @@ import {
 } from '../../../api/backup/etcd-backup-schedule.ts';
 import { isoSeconds } from '../../../api/conditions.ts';
 import { apiVersion } from '../../../api/etcd-cluster.ts';
+import type { Reason } from '../../../api/reasons.ts';
 import type { SaveBackup } from '../../../core/action.ts';
 import { takeFieldOwnership } from '../../../kubernetes-client/field-ownership.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
@@ -78,7 +79,7 @@ async function keepCronJob(
   const { namespace, name, uid } = schedule.metadata;
   const present = await objects.find<V1CronJob>(resources.cronJob, name);
   const own = isOwnedBy(present, uid) ? present : undefined;
-  const no = (reason: string, message: string) =>
+  const no = (reason: Reason, message: string) =>
     ({ cronJob: own, verdict: { status: 'False', reason, message } }) as const;
   if (present && !own && !isOrphan(present))
     return no('NameTaken', `an unrelated CronJob is already named ${name}`);
