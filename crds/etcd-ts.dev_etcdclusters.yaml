@@ -4255,9 +4255,36 @@ spec:
                     - type
                 warnings:
                   type: array
-                  description: What is ignored or unwise in the spec.
+                  description: Risks and ignored settings, as sentences for people.
                   items:
                     type: string
+                warningDetails:
+                  type: array
+                  description: The same warnings in the same order, for programs.
+                  items:
+                    type: object
+                    properties:
+                      reason:
+                        type: string
+                        description: What it is about, in one word. docs/reference/warnings.md lists them.
+                      message:
+                        type: string
+                        description: What is wrong, for people.
+                      member:
+                        type: string
+                        description: The member that it concerns, if it is one.
+                      remedies:
+                        type: array
+                        description: What a person can do about it. Some of these replace data, so choose with care.
+                        items:
+                          type: object
+                          properties:
+                            action:
+                              type: string
+                              description: What the command is for.
+                            command:
+                              type: string
+                              description: The command to run. Words in capitals are placeholders.
                 operation:
                   type: object
                   description: The active operation; absent when idle.

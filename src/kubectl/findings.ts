@@ -7,11 +7,10 @@ import { conditionIn } from '../operator/api/conditions.ts';
 import { type Condition, reconcileAnnotation } from '../operator/api/etcd-cluster.ts';
 import { statusOfDeclared } from '../operator/api/users/declared-access.ts';
 import { takeoverOf } from '../operator/features/takeover/inherited-spec.ts';
-import { lockOutWarning } from '../operator/features/users/feature.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
 import { type Cluster, kubectlCommand, listForCluster } from './cluster.ts';
 import type { CommandContext } from './command.ts';
-import { type Finding, remedyFindings } from './remedies.ts';
+import { type Finding, remedyFindings, warningFindings } from './remedies.ts';
 
 type Member = {
   readonly name: string;
@@ -68,15 +67,12 @@ export function findingsOf(
       ? [{ what: 'all members are stopped', next: kubectlCommand(call, 'etcd wake', name) }]
       : [
           ...members.flatMap((member) => memberFindings(call, cluster, member)),
-          ...status.warnings
-            .filter((text) => !isAlarmWarning(cluster, text))
-            .filter((text) => !(text === lockOutWarning && isLockedOut(cluster)))
-            .map((what) => ({ what })),
+          ...warningFindings(call, cluster),
           ...(lacksSchedule
             ? [{ what: 'no backups are scheduled: create an EtcdBackupSchedule' }]
             : []),
         ];
-  // Conditions and warnings quote each other, and the remedies.
+  // Conditions quote each other, and the remedies.
   const isReported = (text: string): boolean =>
     findings.some(({ what }) => what.includes(text)) ||
     (status.remedies ?? []).some((remedy) => text.includes(formatRemedy(remedy)));
@@ -141,10 +137,12 @@ function memberFindings(
   // The table of members shows a lost volume, and no look at the pod brings it back.
   const isGone = state === 'Lost' && cause === 'Volume';
   if (reason && !hasRemedy && !isSurvivor && !isGone && !isJoining(cluster, name)) {
-    const trouble = `${name}: ${reason}`;
+    // This warning adds what becomes of the member.
+    const stranded = status.warningDetails?.find(
+      (one) => one.reason === 'MemberStranded' && one.member === name,
+    );
     findings.push({
-      // A warning may add what becomes of the member.
-      what: status.warnings.find((text) => text.startsWith(trouble)) ?? trouble,
+      what: stranded?.message ?? `${name}: ${reason}`,
       next:
         status.fencedMembers?.includes(name) || !pod
           ? undefined
@@ -167,12 +165,6 @@ function isLockedOut({ status }: Cluster): boolean {
 
 function followsFromLockOut({ type, reason }: Condition): boolean {
   return reason === 'AuthenticationOn' || (type === 'TLSReady' && reason === 'Changing');
-}
-
-/** Whether the warning names the alarm that `Available` explains. */
-function isAlarmWarning({ status }: Cluster, text: string): boolean {
-  const [, alarm] = /^member \S+: (alarm \w+)$/.exec(text) ?? [];
-  return alarm !== undefined && conditionIn(status, 'Available')?.message.includes(alarm) === true;
 }
 
 function isForming({ clock }: CommandContext, { status }: Cluster): boolean {

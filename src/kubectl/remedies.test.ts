@@ -161,3 +161,24 @@ test('a hibernated cluster waits for no repair', async () => {
     '  - To start them: kubectl etcd wake main -n db\n    Why: all members are stopped\n',
   );
 });
+
+test('warnings are judged by their reasons, and their commands get the context', async () => {
+  const { world } = await formed();
+  const status = world.cluster.status ?? assert.fail();
+  const full = { status: 'False', reason: 'AlarmNoSpace', message: 'the store is full' } as const;
+  const remedies = [{ action: 'To go back', command: 'kubectl etcd restore main --latest' }];
+  const warningDetails = [
+    { reason: 'AlarmNoSpace', message: 'worded anew' },
+    { reason: 'ForeignObject', message: 'member main-0: alarm NOSPACE' },
+    { reason: 'EarlierBackups', message: 'it began empty', remedies },
+  ];
+  const conditions = status.conditions.map((one) =>
+    one.type === 'Available' ? { ...one, ...full } : one,
+  );
+  const warnings = warningDetails.map(() => 'a sentence');
+  world.cluster = { ...world.cluster, status: { ...status, conditions, warnings, warningDetails } };
+  const screen = await plugin(world, 'status --context=lab');
+  assert.doesNotMatch(screen, /worded anew|a sentence/);
+  assert.match(screen, /- member main-0: alarm NOSPACE/);
+  assert.match(screen, /- To go back: kubectl etcd restore --context\S* ?lab .*\n +Why: it began/);
+});

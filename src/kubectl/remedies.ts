@@ -22,6 +22,27 @@ export function remedyFindings(call: CommandContext, cluster: Cluster): readonly
   });
 }
 
+/** The warnings that no condition or remedy has said. Operators before 0.8 give only sentences. */
+export function warningFindings(call: CommandContext, cluster: Cluster): readonly Finding[] {
+  const { warnings, warningDetails, conditions, remedies: listed = [] } = cluster.status;
+  if (warningDetails === undefined) return warnings.map((what) => ({ what }));
+  return warningDetails.flatMap(({ reason, message, member, remedies = [] }) => {
+    const isExplained = conditions.some(
+      (one) => explained.includes(one.type) && one.status === 'False' && one.reason === reason,
+    );
+    const isListed = remedies.some(({ command }) => listed.some((one) => one.command === command));
+    if (isExplained || isListed) return [];
+    const lines = remedies.map(({ action, command }) => {
+      const remedy = { cause: reason, command, member };
+      return formatRemedy({ action, command: commandOf(call, cluster, remedy) });
+    });
+    return { what: message, next: lines.join('\n') || undefined };
+  });
+}
+
+/** These conditions say more than a warning with the same reason. */
+const explained: readonly string[] = ['Available', 'AuthReady'];
+
 export function findingLines({ what, next }: Finding): readonly string[] {
   const commands = next?.split('\n') ?? [];
   // The steps of a takeover are a script with its own comments, which needs its heading.
@@ -34,7 +55,7 @@ export function findingLines({ what, next }: Finding): readonly string[] {
 function commandOf(
   call: CommandContext,
   { name }: Cluster,
-  { cause, command, member }: RemedyStatus,
+  { cause, command, member }: Pick<RemedyStatus, 'cause' | 'command' | 'member'>,
 ): string {
   if (command.includes(recoverAnnotation)) return kubectlCommand(call, 'etcd recover', name);
   if (command.includes(acceptLossAnnotation))

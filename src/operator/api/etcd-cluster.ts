@@ -28,6 +28,7 @@ import { takeoverFields } from './cluster/takeover.ts';
 import { tlsFields } from './cluster/tls.ts';
 import { upgradesFields } from './cluster/upgrades.ts';
 import { usersFields } from './cluster/users.ts';
+import { warningFields } from './cluster/warnings.ts';
 import {
   ageColumn,
   commonStatus,
@@ -35,10 +36,11 @@ import {
   type ObjectMetadata,
   type Resource,
 } from './resource.ts';
-import { celText, checked, object, openEnum, type Parsed, reported, texts } from './schema.ts';
+import { celText, checked, object, openEnum, type Parsed, reported } from './schema.ts';
 
 /** Each adds fields to `spec` and to `status`. */
 const features = [
+  warningFields,
   operationFields,
   remedyFields,
   membershipFields,
@@ -109,7 +111,6 @@ export const clusterStatus = reported('The observed state of the cluster.', {
   observedGeneration: common.observedGeneration,
   phase: openEnum('A summary of the conditions.', clusterPhases).default('Creating'),
   conditions: common.conditions.default([]),
-  warnings: texts('What is ignored or unwise in the spec.').default([]),
   ...fieldsOf('status'),
 });
 

@@ -1,4 +1,5 @@
 import type { Remedy, Suggestion } from '../api/cluster/remedies.ts';
+import { type Warning, type WarningReason, warn } from '../api/cluster/warnings.ts';
 import {
   type BareCondition,
   type Cause,
@@ -25,6 +26,7 @@ import { reconcileLimits } from './limits.ts';
 import type { ArbiterResult } from './operations/arbiter.ts';
 import { haltReasonOf, hasQuorum, type MemberState, voters } from './state.ts';
 import type { Feature, PlanInput, Report, StepOutcome } from './step.ts';
+import { warningStatus } from './warnings.ts';
 
 /**
  * Computes the whole status in every pass: the core's verdicts, and then each feature's report.
@@ -46,6 +48,7 @@ export function computeStatus(
   const events: Action[] = [...told];
   const ofConditions = new Map<string, readonly Remedy[]>();
   const ofReports = [...known];
+  const warnings: Warning[] = [];
   const add = (report: Report = {}): void => {
     for (const one of report.conditions ?? []) {
       if (one === undefined) continue;
@@ -57,8 +60,8 @@ export function computeStatus(
     if (remedies ?? status.remedies) Object.assign(status, { remedies });
     Object.assign(status, report.status);
     if (report.conditions) Object.assign(status, { conditions: [...conditions.values()] });
-    if (report.warnings)
-      Object.assign(status, { warnings: [...status.warnings, ...report.warnings] });
+    warnings.push(...(report.warnings ?? []));
+    if (report.warnings) Object.assign(status, warningStatus(warnings));
     events.push(...(report.events ?? []));
   };
   add({
@@ -177,13 +180,22 @@ function isStarting({ cluster, nowMs }: PlanInput, member: MemberState): boolean
   return before.isLearner || doing === 'RollingOut';
 }
 
-function warningsOf({ cluster, observed, state }: PlanInput): readonly string[] {
+const alarmReasons: ReadonlyMap<string, WarningReason> = new Map([
+  ['NOSPACE', 'AlarmNoSpace'],
+  ['CORRUPT', 'AlarmCorrupt'],
+]);
+
+function warningsOf({ cluster, observed, state }: PlanInput): readonly Warning[] {
   return [
-    ...cluster.warnings,
-    ...observed.foreignObjects.map(
-      ({ kind, name }) => `${kind} ${name} does not belong to this cluster and is left alone`,
+    ...warn('PassedOver', ...cluster.warnings),
+    ...observed.foreignObjects.flatMap(({ kind, name }) =>
+      warn('ForeignObject', `${kind} ${name} does not belong to this cluster and is left alone`),
     ),
-    ...alarmsOf(state).map(({ memberName, alarm }) => `member ${memberName}: alarm ${alarm}`),
+    ...alarmsOf(state).map(({ memberName: member, alarm }) => ({
+      reason: alarmReasons.get(alarm) ?? 'Alarm',
+      message: `member ${member}: alarm ${alarm}`,
+      member,
+    })),
   ];
 }
 

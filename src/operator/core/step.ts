@@ -1,4 +1,5 @@
 import type { Remedy } from '../api/cluster/remedies.ts';
+import type { Warning } from '../api/cluster/warnings.ts';
 import type { BareCondition, Cause } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { Reason } from '../api/reasons.ts';
@@ -180,7 +181,7 @@ export type Report = {
   readonly status?: Partial<EtcdClusterStatus>;
   /** Each replaces an earlier one of its type. */
   readonly conditions?: readonly (BareCondition | undefined)[];
-  readonly warnings?: readonly string[];
+  readonly warnings?: readonly Warning[];
   /** Those that no condition carries. */
   readonly remedies?: readonly Remedy[];
   /** Events about a state and not an action; each is due once, when the state begins. */

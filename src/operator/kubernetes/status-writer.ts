@@ -33,6 +33,8 @@ export function isWorthWriting(
       ...status,
       // This follows the members' revisions, and the CRDs of earlier releases drop it.
       highestRevision: 0,
+      // They drop these too, which follow the warnings. So only an operator's first write counts them.
+      ...(Number.isFinite(sinceLastWriteMs) && { warningDetails: [] }),
       members: status.members.map((one) => ({ ...one, ...pagesOf(one), ...ignored })),
     });
   return hashOf(stored) !== hashOf(next);

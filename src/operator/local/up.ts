@@ -236,7 +236,11 @@ class Up {
     const refused = outcome.then === 'fail' ? [outcome.message] : [];
     this.#obstacles = [
       ...refused,
-      ...status.warnings.filter((one) => one.startsWith('spec.restore ')),
+      ...(status.warningDetails ?? [])
+        .filter(
+          ({ reason }) => reason === 'RestoreNotStarted' || reason === 'RestoreForOtherCluster',
+        )
+        .map(({ message }) => message),
       ...this.#accessProblems(status),
     ];
     this.#writeStatus('running');

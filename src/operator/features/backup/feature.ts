@@ -1,11 +1,11 @@
 import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { ScheduleCondition } from '../../api/backup/etcd-backup-schedule.ts';
-import { type BareCondition, conditionIn, joinSentences } from '../../api/conditions.ts';
+import { type BareCondition, conditionIn } from '../../api/conditions.ts';
 import type { ClusterBackups, EtcdCluster, SavedBackup } from '../../api/etcd-cluster.ts';
 import type { ObservedBackups } from '../../core/observed/backup.ts';
-import { persistentWarning } from '../../core/persistent-warning.ts';
 import { predecessorCopies } from '../../core/restore-advice.ts';
 import type { Feature, StepInput } from '../../core/step.ts';
+import { persistentWarning } from '../../core/warnings.ts';
 import { backupReasons } from './schedule-status.ts';
 
 export const backup: Feature = {
@@ -20,19 +20,20 @@ export const backup: Feature = {
 };
 
 /** A cluster that was deleted with its volumes and applied again is Healthy, and has no data. */
-function emptyStartWarning({ cluster, observed, settings }: StepInput): string | undefined {
+function emptyStartWarning({ cluster, observed, settings }: StepInput) {
   if (observed.backups === undefined) return undefined;
   const earlier = predecessorCopies(observed.backups, cluster.status?.clusterID ?? '');
   if (earlier.length === 0) return undefined;
   // Revisions are left to the command, which prints them: another cluster may still be writing.
-  const ways = earlier.map(({ history: { clusterID, began }, flags }) => {
+  const remedies = earlier.map(({ history: { clusterID, began }, flags }) => {
     const note = began === 'restored' ? ', which was itself restored' : '';
-    return `To go back to cluster ${clusterID}${note}: ${settings.advice.restore(cluster, flags)}`;
+    const command = settings.advice.restore(cluster, flags);
+    return { action: `To go back to cluster ${clusterID}${note}`, command };
   });
-  const warning =
+  const message =
     "this cluster began empty, but its backup destination has an earlier cluster's data. If that " +
     'is not needed here, back up to another prefix';
-  return joinSentences(warning, ...ways);
+  return { message, remedies };
 }
 
 /**

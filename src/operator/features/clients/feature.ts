@@ -1,6 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { parseCertificate } from '../../../base/x509/certificate.ts';
 import type { ClientAtRisk } from '../../api/cluster/clients.ts';
+import { warn } from '../../api/cluster/warnings.ts';
 import { event } from '../../core/action.ts';
 import { reportedClients } from '../../core/reported-clients.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
@@ -21,7 +22,7 @@ export const clients: Feature = {
     const news = atRisk.filter(({ reason }) => !before.some((one) => one.reason === reason));
     return {
       status: { clientsAtRisk: atRisk },
-      warnings: describeRisks(atRisk),
+      warnings: warn('ClientsAtRisk', ...describeRisks(atRisk)),
       // The CRDs of earlier releases drop the list, but keep the warnings.
       events: describeRisks(news)
         .filter((text) => !warnings.includes(text))

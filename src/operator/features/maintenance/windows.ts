@@ -1,3 +1,4 @@
+import { warn } from '../../api/cluster/warnings.ts';
 import { isoSeconds, withRemedies } from '../../api/conditions.ts';
 import { nextCronMs } from '../../api/cron.ts';
 import { toMs } from '../../api/schema.ts';
@@ -52,5 +53,8 @@ export function waitingReport(
     reason: 'WaitingForWindow',
     message,
   } as const;
-  return { warnings: [message], conditions: outcome.then === 'continue' ? [idle] : [] };
+  return {
+    warnings: warn('WaitingForWindow', message),
+    conditions: outcome.then === 'continue' ? [idle] : [],
+  };
 }

@@ -1,3 +1,4 @@
+import { warn } from '../../api/cluster/warnings.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import type { ClientEndpoints, MemberPhase, MemberStatus } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
@@ -41,10 +42,12 @@ export const membership: Feature = {
         ],
       },
       warnings: [
-        ...even,
+        ...warn('EvenSize', ...even),
         ...members
           .filter(({ identity, old }) => !identity && !old)
-          .map(({ name }) => `member ${name} was not added by the operator and is left alone`),
+          .flatMap(({ name }) =>
+            warn('ForeignMember', `member ${name} was not added by the operator and is left alone`),
+          ),
       ],
       events: [
         ...(isNewGeneration ? even : []).map((text) => event('Warning', 'EvenSize', text)),

@@ -1,3 +1,4 @@
+import { warn } from '../../api/cluster/warnings.ts';
 import { type BareCondition, conditionIn } from '../../api/conditions.ts';
 import { event } from '../../core/action.ts';
 import type { ObservedMonitoring } from '../../core/observed/monitoring.ts';
@@ -21,9 +22,10 @@ export const monitoring: Feature = {
     if (!isEnabled && record === undefined) return {};
     if (settings.operatorNamespace === undefined) {
       return {
-        warnings: [
+        warnings: warn(
+          'MonitoringIgnored',
           "spec.monitoring has no effect outside Kubernetes: scrape /metrics on each member's client URL",
-        ],
+        ),
       };
     }
     const result =

@@ -1,4 +1,5 @@
 import type { V1Service } from '@kubernetes/client-node';
+import { warn } from '../../api/cluster/warnings.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { Observed } from '../../core/observed.ts';
 import type { Feature } from '../../core/step.ts';
@@ -12,7 +13,9 @@ export const network: Feature = {
     const warning =
       `spec.service.type is ${exposure}, and every client that reaches it may read and write all ` +
       'keys: set spec.auth or spec.tls.client.clientCertAuth';
-    return { warnings: exposure === 'ClusterIP' || isProtected ? [] : [warning] };
+    return {
+      warnings: exposure === 'ClusterIP' || isProtected ? [] : warn('UnprotectedService', warning),
+    };
   },
 };
 

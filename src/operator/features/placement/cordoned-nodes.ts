@@ -1,7 +1,6 @@
 /** Moves members off nodes that are about to be drained, or tells a person how to. */
 
-import { formatRemedy } from '../../api/cluster/remedies.ts';
-import { joinSentences } from '../../api/conditions.ts';
+import { type Warning, warn } from '../../api/cluster/warnings.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { isDown } from '../../core/liveness.ts';
 import { isUnschedulable } from '../../core/member-health.ts';
@@ -113,7 +112,9 @@ export const leaveCordonedNodes: Requester = (input) => {
 export function cordonReport(input: PlanInput): Required<Pick<Report, 'warnings' | 'remedies'>> {
   const { cluster, state, settings } = input;
   const obstacle = cluster.spec.placement.moveOffCordonedNodes && obstacleOf(input);
-  const unmet = obstacle ? [`${field} has no effect, because ${obstacle}`] : [];
+  const unmet = obstacle
+    ? warn('CannotLeaveCordonedNodes', `${field} has no effect, because ${obstacle}`)
+    : [];
   if (!meetsPreconditions(input, 'quorum') || movesMembers(input))
     return { warnings: unmet, remedies: [] };
   const leaving = operationsIn(cluster.status).filter(({ kind }) => kind === 'Replace');
@@ -136,8 +137,13 @@ export function cordonReport(input: PlanInput): Required<Pick<Report, 'warnings'
         command: settings.advice.annotate(cluster, replaceAnnotation, next.listed.id.toString(16)),
       })
     : [];
-  const warnings = tied.map((one) =>
-    one === next ? joinSentences(problemOf(one), ...remedies.map(formatRemedy)) : problemOf(one),
+  const warnings = tied.map(
+    (one): Warning => ({
+      reason: 'NodeCordoned',
+      message: problemOf(one),
+      member: one.name,
+      remedies: one === next ? remedies : [],
+    }),
   );
   return { warnings: [...unmet, ...warnings], remedies };
 }

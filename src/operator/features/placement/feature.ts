@@ -1,5 +1,5 @@
-import { formatRemedy } from '../../api/cluster/remedies.ts';
-import { type BareCondition, isoSeconds, joinSentences } from '../../api/conditions.ts';
+import { warn } from '../../api/cluster/warnings.ts';
+import { type BareCondition, isoSeconds } from '../../api/conditions.ts';
 import type { Reason } from '../../api/reasons.ts';
 import { event } from '../../core/action.ts';
 import { planLeaderTransfer } from '../../core/operations/phases.ts';
@@ -38,10 +38,7 @@ export const placement: Feature = {
       if (fate === undefined || one.health.isHealthy) return [];
       const problem = `${withReason(one)}; ${fate.text}`;
       const remedies = fate.remedy ? forMember(one, { ...fate.remedy, problem }) : [];
-      return {
-        remedies,
-        warning: joinSentences(problem, ...remedies.map(formatRemedy)),
-      };
+      return { reason: 'MemberStranded', message: problem, member: one.name, remedies } as const;
     });
     const isRisky =
       verdict?.reason === 'NeedlessMajority' ||
@@ -60,9 +57,14 @@ export const placement: Feature = {
       conditions: [verdict],
       remedies: [...fates.flatMap(({ remedies }) => remedies), ...cordons.remedies],
       warnings: [
-        ...fates.map(({ warning }) => warning),
+        ...fates,
         ...cordons.warnings,
-        ...(isRisky ? [verdict.message] : []),
+        ...(isRisky
+          ? warn(
+              verdict.reason === 'TooFewNodes' ? 'TooFewNodes' : 'NeedlessMajority',
+              verdict.message,
+            )
+          : []),
       ],
       events: isNew ? [event('Normal', 'MovingMember', notice)] : [],
     };

@@ -1,3 +1,4 @@
+import { type Warning, warn } from '../../api/cluster/warnings.ts';
 import type { EtcdClusterStatus, RestoredStatus } from '../../api/etcd-cluster.ts';
 import { clusterStatus } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
@@ -19,7 +20,10 @@ export const restore: Feature = {
         restoring: restoringOf(input),
         ...(restored && { restored }),
       },
-      warnings: [...restoreWarnings(input), ...(obstacle === undefined ? [] : [obstacle])],
+      warnings: [
+        ...restoreWarnings(input),
+        ...(obstacle === undefined ? [] : warn('RestoreNotStarted', obstacle)),
+      ],
       events: restoreNotices(input, outcome),
     };
   },
@@ -51,14 +55,16 @@ function restoredOf({ cluster, observed }: PlanInput): RestoredStatus | undefine
 }
 
 /** Warns about volumes kept from before a restore, and a `spec.restore` for another cluster. */
-function restoreWarnings({ cluster, observed }: PlanInput): readonly string[] {
+function restoreWarnings({ cluster, observed }: PlanInput): readonly Warning[] {
   const removals = Map.groupBy(observed.replacedVolumes ?? [], ({ removal }) => removal);
-  const kept = [...removals].map(([removal, volumes]) => {
+  const kept = [...removals].map(([removal, volumes]): Warning => {
     const names = volumes.map(({ name }) => name).sort();
     const what = volumes.some(({ clusterId }) => clusterId.endsWith('-unused'))
       ? 'unused data (to start on it instead, see docs/guides/recovery.md#a-deleted-namespace)'
       : 'data from before a restore';
-    return `${names.join(', ')}: ${what}, kept until you remove it: ${removal}`;
+    const message = `${names.join(', ')}: ${what}, kept until you remove it`;
+    const remedies = [{ action: 'To delete these volumes', command: removal }];
+    return { reason: 'VolumesKept', message, remedies, text: `${message}: ${removal}` };
   });
   const { restore } = cluster.spec;
   const recorded = cluster.status?.clusterID ?? '';
@@ -67,7 +73,7 @@ function restoreWarnings({ cluster, observed }: PlanInput): readonly string[] {
     return kept;
   }
   const message = `spec.restore is for cluster ${restore.replaces}, and this is ${recorded}: nothing is restored`;
-  return [...kept, message];
+  return [...kept, ...warn('RestoreForOtherCluster', message)];
 }
 
 /** Warns once about a failed trial restore, unless the pass's outcome already reports it. */

@@ -1,5 +1,5 @@
-import { persistentWarning } from '../../core/persistent-warning.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
+import { persistentWarning } from '../../core/warnings.ts';
 
 /**
  * A manifest that names a history stays in Git. The next rebuild from it goes back to that history,
@@ -12,7 +12,7 @@ export const laterHistory: Feature = {
   },
 };
 
-function warningOf({ cluster, settings }: PlanInput, replaces: string): string | undefined {
+function warningOf({ cluster, settings }: PlanInput, replaces: string) {
   const { spec, status } = cluster;
   const source = spec.bootstrap?.restore;
   const { clusterID, history, later } = status?.restored ?? {};
@@ -37,5 +37,6 @@ function warningOf({ cluster, settings }: PlanInput, replaces: string): string |
   const way = namesBackup
     ? `set spec.restore to the destination, latest and ${JSON.stringify(fields)}`
     : settings.advice.restoreBootstrapSource(cluster, fields);
-  return `${what}. ${keep}. To replace it with the later data, and lose what was written here: ${way}`;
+  const action = 'To replace it with the later data, and lose what was written here';
+  return { message: `${what}. ${keep}`, remedies: [{ action, command: way }] };
 }

@@ -5,8 +5,8 @@
 
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
-import { persistentWarning } from '../../core/persistent-warning.ts';
 import { act, chore, type Feature, type PlanInput, proceed } from '../../core/step.ts';
+import { persistentWarning } from '../../core/warnings.ts';
 
 export const revisionDrop: Feature = {
   report: (input, _, soFar) => {

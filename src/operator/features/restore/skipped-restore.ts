@@ -1,6 +1,6 @@
 import { replaysChanges } from '../../api/cluster/restore.ts';
-import { persistentWarning } from '../../core/persistent-warning.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
+import { persistentWarning } from '../../core/warnings.ts';
 
 /**
  * Kept volumes win over `spec.bootstrap.restore`, because they may have later data than any backup.
@@ -13,7 +13,7 @@ export const skippedRestore: Feature = {
   },
 };
 
-function warningOf({ cluster, state, settings }: PlanInput, replaces: string): string | undefined {
+function warningOf({ cluster, state, settings }: PlanInput, replaces: string) {
   const { spec, status } = cluster;
   const source = spec.bootstrap?.restore;
   if (source === undefined || replaces === '' || status?.restored?.clusterID === replaces)
@@ -31,5 +31,6 @@ function warningOf({ cluster, state, settings }: PlanInput, replaces: string): s
   const fields = { replaces, ...(!isNamed && { name: 'BACKUP' }) };
   const backup = isNamed ? 'the backup' : 'a BACKUP from "etcd-ts backup list"';
   const command = settings.advice.restoreBootstrapSource(cluster, fields);
-  return `${what}. To keep it, remove spec.bootstrap. To replace it with ${backup}: ${command}`;
+  const remedies = [{ action: `To replace it with ${backup}`, command }];
+  return { message: `${what}. To keep it, remove spec.bootstrap`, remedies };
 }

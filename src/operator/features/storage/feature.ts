@@ -1,4 +1,5 @@
 import { shortened } from '../../../base/shortened.ts';
+import { warn } from '../../api/cluster/warnings.ts';
 import {
   type BareCondition,
   type Cause,
@@ -8,10 +9,10 @@ import {
 import { bytesOf } from '../../api/quantity.ts';
 import type { Reason } from '../../api/reasons.ts';
 import type { StorageWarning } from '../../core/observed/failover.ts';
-import { persistentWarning } from '../../core/persistent-warning.ts';
 import { type ClusterState, isInMemory, ownMembers } from '../../core/state.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { volumeGrowth } from '../../core/template/volume-growth.ts';
+import { persistentWarning } from '../../core/warnings.ts';
 import { copyLimitWarning } from './copy-limit.ts';
 import { unmodifiedVolumes } from './modify-volumes.ts';
 import { offlineExpansion } from './offline-expansion.ts';
@@ -20,8 +21,8 @@ export const storage: Feature = {
   report: (input) => {
     const copy = persistentWarning(input, 'StoreOutgrowsVolume', copyLimitWarning(input));
     const warnings = [
-      ...growingVolumes(input.state),
-      ...unmodifiedVolumes(input),
+      ...warn('VolumeExpanding', ...growingVolumes(input.state)),
+      ...warn('VolumeNotModified', ...unmodifiedVolumes(input)),
       ...copy.warnings,
     ];
     return { conditions: [storageHealthy(input)], warnings, events: copy.events };

@@ -1,4 +1,5 @@
 import type { Phase, Source } from '../../api/cluster/takeover.ts';
+import { warn } from '../../api/cluster/warnings.ts';
 import { type BareCondition, type Cause, isoSeconds, withRemedies } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import type { Reason } from '../../api/reasons.ts';
@@ -341,7 +342,12 @@ function reportProgress(input: PlanInput, outcome: StepOutcome, soFar: EtcdClust
         ? withoutMembers({ reason: phase, message: `StatefulSet ${source.name} runs the cluster` })
         : (rescue.conditions ?? []),
     remedies: rescue.remedies ?? [],
-    warnings: progress ? [...crowdedNodes(progress), ...ownerWarnings(progress)] : [],
+    warnings: progress
+      ? [
+          ...warn('TakeoverAtRisk', ...crowdedNodes(progress)),
+          ...warn('TakeoverDisturbed', ...ownerWarnings(progress)),
+        ]
+      : [],
     events:
       phase === before.phase
         ? []

@@ -1,13 +1,14 @@
 import type { Remedy } from '../../api/cluster/remedies.ts';
 import { replaceCaAnnotation } from '../../api/cluster/tls.ts';
+import { warn } from '../../api/cluster/warnings.ts';
 import { type BareCondition, conditionIn, isoSeconds } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
 import { isStuckTerminating } from '../../core/member-health.ts';
-import { persistentWarning } from '../../core/persistent-warning.ts';
 import { haltReasonOf } from '../../core/state.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { commonStage, hasCertificates, wantedStage } from '../../core/template/tls-stages.ts';
+import { persistentWarning } from '../../core/warnings.ts';
 import { tlsText } from '../../resources/tls-flags.ts';
 import { clientAuthorities } from './awaited-clients.ts';
 import type { RotationStep } from './rotation.ts';
@@ -28,8 +29,8 @@ export const tls: Feature = {
       conditions: [tlsReady(input)],
       remedies: reconnection(input),
       warnings: [
-        ...(input.observed.tls?.users?.warnings ?? []),
-        ...annotationWarnings(input),
+        ...warn('NoUserCertificate', ...(input.observed.tls?.users?.warnings ?? [])),
+        ...warn('UnknownAuthority', ...annotationWarnings(input)),
         ...plaintext.warnings,
       ],
       events: [

@@ -1,3 +1,4 @@
+import { warn } from '../../api/cluster/warnings.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { event } from '../../core/action.ts';
 import {
@@ -14,7 +15,7 @@ import { describeChange } from './describe-change.ts';
 import { planAccess } from './plan-access.ts';
 import { withPublicReports } from './public-reports.ts';
 
-export const lockOutWarning =
+const lockOutWarning =
   'etcd requires authentication and rejects the operator: members cannot be added, replaced or removed';
 
 export const users: Feature = {
@@ -31,7 +32,7 @@ export const users: Feature = {
         verdict && { type: 'AuthReady', ...verdict },
         isOnlyFault ? { ...verdict, type: 'Degraded', status: 'True' } : undefined,
       ],
-      warnings: isLoginRefused ? [lockOutWarning] : [],
+      warnings: isLoginRefused ? warn('OperatorRefused', lockOutWarning) : [],
     };
   },
 };

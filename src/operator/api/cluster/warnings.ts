@@ -1,0 +1,97 @@
+/** What the status warns of. The table also generates docs/reference/warnings.md. */
+import * as z from 'zod';
+import { reported, text, texts } from '../schema.ts';
+import type { Suggestion } from './remedies.ts';
+
+/** For each subject, its reasons with their meaning. A released reason is never renamed. */
+export const warningSections = {
+  'The manifest': {
+    PassedOver:
+      'A field is ignored, postponed or against a later rule, or the installed CRDs are outdated.',
+    EvenSize: 'An even size survives no more failures than the odd size below it.',
+    MonitoringIgnored: '`spec.monitoring` has no effect with `etcd-ts up`.',
+    WaitingForWindow: 'An update or a move to new volumes waits for a maintenance window.',
+    ForeignObject: 'An object has a name that the cluster needs, but another owner.',
+  },
+  'Members and nodes': {
+    ForeignMember: 'The member list has a member that the operator did not add.',
+    MemberStranded: "A member's node has failed. The message says what becomes of the member.",
+    NodeCordoned: "A member's volume cannot leave a cordoned node, so a drain would strand it.",
+    CannotLeaveCordonedNodes: '`placement.moveOffCordonedNodes` has no effect on this cluster.',
+    NeedlessMajority: 'One node or zone holds a majority, although the members could be spread.',
+    TooFewNodes: 'One node holds a majority, because too few nodes take members.',
+    TakeoverAtRisk: 'During a takeover, the failure of one node would stop the cluster.',
+    TakeoverDisturbed: 'An old member has failed, or the old release was changed or deleted.',
+  },
+  Storage: {
+    AlarmNoSpace: 'A member has raised the alarm NOSPACE, so writes are refused.',
+    AlarmCorrupt: 'A member has raised the alarm CORRUPT, so only reads are served.',
+    Alarm: 'A member has raised an alarm that this operator does not know.',
+    NotCompacted: 'Nothing compacts the history, and the store has used a quarter of its quota.',
+    StoreOutgrowsVolume: 'The store nears the size that a new member can receive on its volume.',
+    VolumeExpanding: 'A volume has not reached its requested size yet.',
+    VolumeNotModified: 'A volume does not have its VolumeAttributesClass yet.',
+    VolumesKept: 'Volumes from before a restore, or with unused data, stay until you delete them.',
+  },
+  'Clients and security': {
+    ClientsAtRisk: 'Connected clients will be cut off. `status.clientsAtRisk` lists them.',
+    UnprotectedService: 'The Service is reachable from outside, and every client may write.',
+    PlaintextAllowed: 'The client port still accepts connections without TLS.',
+    UnknownAuthority: 'The annotation that replaces a CA names none that the cluster knows.',
+    NoUserCertificate: 'A user gets no client certificate, because of a limit on names or users.',
+    OperatorRefused: "etcd rejects the operator's login, so the membership cannot change.",
+  },
+  'Backups and restores': {
+    EarlierBackups: "The cluster began empty, but its destination has an earlier cluster's data.",
+    LaterHistory: 'The cluster was restored from one history, but another has later data.',
+    RestoreSkipped: '`spec.bootstrap.restore` was skipped, because earlier volumes were adopted.',
+    RestoreNotStarted: '`spec.restore` has stopped no member, because its trial has not passed.',
+    RestoreForOtherCluster: '`spec.restore.replaces` names another cluster, so nothing happens.',
+    RevisionWentBack: 'The revision is below one that the cluster had reached: writes are lost.',
+  },
+} as const;
+
+type Sections = typeof warningSections;
+export type WarningReason = { [Title in keyof Sections]: keyof Sections[Title] }[keyof Sections];
+
+export type Warning = {
+  readonly reason: WarningReason;
+  /** The problem alone. Its entry in `status.warnings` goes on with the remedies. */
+  readonly message: string;
+  readonly member?: string;
+  /** They stay out of `status.remedies`, because a healthy cluster needs no action. */
+  readonly remedies?: readonly Suggestion[];
+  /** Replaces the entry in `status.warnings`, where a release has worded that differently. */
+  readonly text?: string;
+};
+
+/** A warning for each message. */
+export function warn(reason: WarningReason, ...messages: readonly string[]): readonly Warning[] {
+  return messages.map((message) => ({ reason, message }));
+}
+
+const detail = reported('', {
+  reason: text('What it is about, in one word. docs/reference/warnings.md lists them.'),
+  message: text('What is wrong, for people.'),
+  member: text('The member that it concerns, if it is one.').exactOptional(),
+  remedies: z
+    .array(
+      reported('', {
+        action: text('What the command is for.'),
+        command: text('The command to run. Words in capitals are placeholders.'),
+      }),
+    )
+    .describe('What a person can do about it. Some of these replace data, so choose with care.')
+    .exactOptional(),
+});
+
+export const warningFields = {
+  spec: {},
+  status: {
+    warnings: texts('Risks and ignored settings, as sentences for people.').default([]),
+    warningDetails: z
+      .array(detail)
+      .describe('The same warnings in the same order, for programs.')
+      .exactOptional(),
+  },
+};
