@@ -6,11 +6,18 @@ export function messageOf(error: unknown): string {
 /** Bounds a chain of causes, which may be circular. */
 const CAUSES_MAX = 8;
 
+/** An error and its causes, the outermost first. */
+export function causesOf(error: unknown): readonly Error[] {
+  const causes: Error[] = [];
+  for (let at = error; at instanceof Error && causes.length < CAUSES_MAX; at = at.cause) {
+    causes.push(at);
+  }
+  return causes;
+}
+
 /** The messages of an error and its causes, joined as Go joins wrapped errors. */
 export function messageWithCauses(error: unknown): string {
-  const messages: string[] = [];
-  for (let at = error; at instanceof Error && messages.length < CAUSES_MAX; at = at.cause) {
-    messages.push(at.message);
-  }
-  return messages.join(': ');
+  return causesOf(error)
+    .map(({ message }) => message)
+    .join(': ');
 }

@@ -14,6 +14,7 @@ import { flagUsage } from './config/usage.ts';
 import { openLogOutputs } from './logging/log-outputs.ts';
 import { notifyReady } from './logging/notify-ready.ts';
 import { systemEnvironment } from './member/environment.ts';
+import { exitFields } from './member/exit-fields.ts';
 import { adaptBitnamiEnvironment, bitnamiFolder, withOwnerAdvice } from './member/image-compat.ts';
 import { awaitRejoined } from './member/joining.ts';
 import { MemoryController } from './member/memory-controller.ts';
@@ -61,7 +62,7 @@ export async function runServer(argv: readonly string[]): Promise<number> {
     log.info('detected default host for advertise', { host: command.defaultHost });
   }
   if (fit.complaint?.kind === 'refuse') {
-    log.error(fit.complaint.message);
+    log.error(fit.complaint.message, exitFields());
     return 1;
   }
   if (fit.complaint !== undefined) log.warn(fit.complaint.message);
@@ -96,7 +97,7 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
   }
   if (start.kind === 'refused') {
     const error = withOwnerAdvice(start.error, process.getuid?.());
-    log.error('failed to start etcd', { error });
+    log.error('failed to start etcd', exitFields(error));
     return start.error instanceof StartRefusal ? start.error.exitCode : 1;
   }
   const { member } = start;
@@ -110,7 +111,7 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
       return await member.stop('hand-over').then(
         () => 0,
         (error: unknown) => {
-          log.error('the member could not stop cleanly', { error });
+          log.error('the member could not stop cleanly', exitFields(error));
           return 1;
         },
       );
@@ -122,7 +123,7 @@ async function serve(config: Config, log: Log, rootPassword?: RootPassword): Pro
       log.error('the member has to stop', { error: ended.error });
       await stopInTime(member, log);
       // Repeat the cause, so that it is the last line after the shutdown's own messages.
-      log.error('the member has ended after a failure', { error: ended.error });
+      log.error('the member has ended after a failure', exitFields(ended.error));
       return 1;
   }
 }
@@ -165,7 +166,11 @@ async function stopInTime(member: RunningMember, log: Log): Promise<void> {
 /** Treats an uncaught exception as a broken invariant: continuing could lose data. */
 function endOnBrokenInvariant(log: Log): void {
   process.on('uncaughtException', (error, origin) => {
-    log.error('the member must exit immediately', { error, origin, stack: error.stack });
+    log.error('the member must exit immediately', {
+      origin,
+      stack: error.stack,
+      ...exitFields(error),
+    });
     process.exit(1);
   });
 }
@@ -182,7 +187,10 @@ function nextSignal(log: Log): Promise<{ kind: 'signal'; name: string }> {
       process.on(name, () => {
         count += 1;
         if (count > 1) {
-          log.warn('received another signal; exiting immediately', { signal: name });
+          log.warn('received another signal; exiting immediately', {
+            signal: name,
+            ...exitFields(),
+          });
           process.exit(1);
         }
         resolve({ kind: 'signal', name });
@@ -212,6 +220,6 @@ function openLog({ log: settings }: Config): Log {
 function refuse(exitCode: 1 | 2, message: string): 1 | 2 {
   const [cause = '', ...help] = message.split('\n');
   if (exitCode === 2) process.stderr.write(`${message}\n${help.length > 0 ? `${cause}\n` : ''}`);
-  else jsonLog('info', process.stderr).warn('failed to verify flags', { error: message });
+  else jsonLog('info', process.stderr).warn('failed to verify flags', exitFields(message));
   return exitCode;
 }

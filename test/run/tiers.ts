@@ -50,7 +50,7 @@ const seeds = [
 const canaries = 'test/against-etcd/differential/canaries.test.ts';
 const longIntegration = {
   up: 'test/integration/{up-restore,up-secured,up-repair,up-losses,up-updates,up-use,up-users,up-clients,operator-users,operator-memory,reset-root}.test.ts',
-  data: 'test/integration/{db,etcdutl,corruption,conversion,identity,downgrade,withdrawn-credentials}.test.ts',
+  data: 'test/integration/{db,etcdutl,corruption,conversion,identity,exit-reasons,downgrade,withdrawn-credentials}.test.ts',
   leases: 'test/integration/lease-checkpoint.test.ts',
   upgrade: 'test/integration/upgrade.test.ts',
 };

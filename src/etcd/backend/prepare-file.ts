@@ -1,6 +1,7 @@
 import { fchmodSync, fstatSync, readSync } from 'node:fs';
 import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
+import { exitError } from '../../base/exit-reason.ts';
 import type { Log } from '../../base/log.ts';
 import type { Disk, DiskFile, FileIdentity } from '../io/disk.ts';
 import {
@@ -75,7 +76,8 @@ async function returnTo(
   const sizeBytes = pageCountOf(metaPages) * pageBytes;
   const foundBytes = await file.size();
   if (foundBytes < sizeBytes && checkpoint.isWhole) {
-    throw new Error(
+    throw exitError(
+      'DamagedData',
       `${dataName} has ${foundBytes} bytes, its checkpoint needs ${sizeBytes}: the file is truncated; ` +
         'bring it back, or remove this member from the cluster and add it again',
     );

@@ -3,8 +3,10 @@
  * It does if both files are still those that the member wrote. A copy of a running member can have
  * a file that lacks the checkpoint's pages, or in which they have been used again.
  */
+
 import { readSync } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
+import { exitError } from '../../base/exit-reason.ts';
 import { withPath } from '../io/disk.ts';
 import { encodeIdentities, readCheckpoint } from './checkpoint-file.ts';
 import { FileTables } from './file-cursor.ts';
@@ -38,7 +40,10 @@ export async function verifyCheckpoint({ dir, disk, log }: StoreFile): Promise<v
     await file.read(found, 0, metaBytes, 0);
     const [savedId, foundId] = [storeIdOf(saved), storeIdOf(found)];
     if (savedId !== undefined && foundId !== undefined && !savedId.equals(foundId)) {
-      throw new Error(`${checkpointPath} belongs to another store: bring its own back, ${remedy}`);
+      throw exitError(
+        'DamagedData',
+        `${checkpointPath} belongs to another store: bring its own back, ${remedy}`,
+      );
     }
     const data = await file.stat({ bigint: true });
     // An older release does not name the files. After a clean stop it is spared the long check.
@@ -52,7 +57,8 @@ export async function verifyCheckpoint({ dir, disk, log }: StoreFile): Promise<v
     if (isWhole === true && data.size < bytes) return;
     log.info('reading the whole store once, because it may be a copy', { dir, bytes });
     await verifyPages(file, found, meta).catch((cause: unknown) => {
-      throw new Error(
+      throw exitError(
+        'DamagedData',
         `${path} does not match its checkpoint. It is damaged, or was copied while its member ` +
           `was running: use a copy of a stopped member, ${remedy}`,
         { cause },

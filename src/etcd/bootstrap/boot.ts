@@ -1,5 +1,6 @@
 import { equalBytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
+import { exitError } from '../../base/exit-reason.ts';
 import type { Log } from '../../base/log.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import { joinProblem, newClusterProblem, resolveUrl } from '../config/bootstrap-checks.ts';
@@ -57,7 +58,8 @@ export async function boot(options: BootOptions): Promise<Boot> {
     return await forceNewCluster(booted, options.state.confState, log);
   }
   if (options.state.index > 0) {
-    throw new Error(
+    throw exitError(
+      'DamagedData',
       `${dir.root} holds state up to log index ${options.state.index} but no log in ${dir.wal}: ` +
         'the log was moved or deleted; bring it back, or remove this member and add it again',
     );
@@ -137,7 +139,8 @@ async function requireOwnLog({ dir, state, logIdentity }: BootOptions, wal: Wal)
   if (state.index === 0 || logIdentity === undefined) return;
   if (equalBytes(logIdentity, wal.metadata)) return;
   await wal.close();
-  throw new Error(
+  throw exitError(
+    'DamagedData',
     `the log in ${dir.wal} belongs to another store than the one in ${dir.state}: start the ` +
       'member with a data directory and a --wal-dir that were made together, or remove this ' +
       'member and add it again',
@@ -211,7 +214,8 @@ async function openLog({ dir, disk, state, log, walOptions }: BootOptions): Prom
   const marker = markers.findLast(({ index }) => index <= state.index) ?? { index: 0, term: 0 };
   const newest = markers.at(-1)?.index ?? 0;
   const explain = (reason: string, cause?: unknown): Error =>
-    new Error(
+    exitError(
+      'DamagedData',
       `the state in ${dir.state} is missing or older than the start of the log: it ends at index ` +
         `${state.index}, the log has a snapshot at ${newest} (${reason}); bring the state back, ` +
         'or remove this member and add it again',

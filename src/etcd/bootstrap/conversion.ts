@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
+import { causesOf } from '../../base/error-text.ts';
 import type { Log } from '../../base/log.ts';
 import { LmdbBackend } from '../backend/lmdb-backend.ts';
 import { withBbolt } from '../db/database.ts';
@@ -148,10 +149,6 @@ function refusal({ root }: DataDir, cause: unknown): Error {
     : '';
   const message = `the data of etcd in ${root} cannot be taken over, and was left as it is${wayOut}`;
   return new Error(message, { cause });
-}
-
-function causesOf(error: unknown): readonly unknown[] {
-  return error instanceof Error ? [error, ...causesOf(error.cause)] : [];
 }
 
 type Converted = { readonly members: number; readonly clusterVersion: string | undefined };

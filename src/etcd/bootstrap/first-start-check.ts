@@ -1,3 +1,4 @@
+import { exitError } from '../../base/exit-reason.ts';
 import type { Member } from '../membership/member.ts';
 import type { FetchedMembers } from '../peer/peer-client.ts';
 import { formatId } from '../proto/ids.ts';
@@ -31,7 +32,7 @@ export function hasSeenNoLeader(
 export function earlierRunRefusal(
   claimed: ClaimedIdentity,
   said: FetchedMembers,
-): string | undefined {
+): Error | undefined {
   const { memberId, members, dataDir } = claimed;
   const self = said.members.find(({ id }) => id === memberId);
   const id = formatId(memberId);
@@ -41,15 +42,15 @@ export function earlierRunRefusal(
       peerUrls.some((url) => ownUrls.includes(url)),
     );
     if (successor === undefined) {
-      return (
+      return new Error(
         `member ${id} was removed from the cluster: to run it again, add it with MemberAdd and ` +
-        `start it with --initial-cluster-state=existing on an empty data directory (not ${dataDir})`
+          `start it with --initial-cluster-state=existing on an empty data directory (not ${dataDir})`,
       );
     }
-    return (
+    return new Error(
       `the running cluster knows ${ownUrls.join(',')} as member ${formatId(successor.id)}, not ` +
-      `as the founding member ${id}: start it with --initial-cluster-state=existing, ` +
-      `with ${dataDir} deleted if it exists`
+        `as the founding member ${id}: start it with --initial-cluster-state=existing, ` +
+        `with ${dataDir} deleted if it exists`,
     );
   }
   if (self.clientUrls.length === 0) return undefined;
@@ -57,23 +58,24 @@ export function earlierRunRefusal(
 }
 
 /** The refusal for a member that has published client URLs and so has served before. */
-export function alreadyBootstrapped(memberId: bigint, dataDir: string): string {
-  return (
+export function alreadyBootstrapped(memberId: bigint, dataDir: string): Error {
+  return exitError(
+    'NoData',
     `member ${formatId(memberId)} has already been bootstrapped, but the data directory ${dataDir} ` +
-    'does not have the log of its earlier run: bring that back, or remove the member from the ' +
-    'cluster, add it again and start it with --initial-cluster-state=existing on an empty directory'
+      'does not have the log of its earlier run: bring that back, or remove the member from the ' +
+      'cluster, add it again and start it with --initial-cluster-state=existing on an empty directory',
   );
 }
 
 /** The refusal for a data directory that belongs to a different cluster than its peers. */
-export function clusterIdMismatch(claimed: ClaimedIdentity, others: readonly bigint[]): string {
+export function clusterIdMismatch(claimed: ClaimedIdentity, others: readonly bigint[]): Error {
   const found = [...new Set(others.map(formatId))].join(', ');
-  return (
+  return new Error(
     `the other members belong to cluster ${found}, this one to ${formatId(claimed.clusterId)} ` +
-    `(data directory ${claimed.dataDir}): start it on the data of that cluster, or correct ` +
-    '--initial-cluster and --initial-cluster-token; to make it a new member there, add it with ' +
-    'MemberAdd and start it with --initial-cluster-state=existing on an empty directory; if it ' +
-    'is the first member of a restored cluster, stop the former members and start it again'
+      `(data directory ${claimed.dataDir}): start it on the data of that cluster, or correct ` +
+      '--initial-cluster and --initial-cluster-token; to make it a new member there, add it with ' +
+      'MemberAdd and start it with --initial-cluster-state=existing on an empty directory; if it ' +
+      'is the first member of a restored cluster, stop the former members and start it again',
   );
 }
 
@@ -81,12 +83,12 @@ export function clusterIdMismatch(claimed: ClaimedIdentity, others: readonly big
 export function firstRevisionMismatch(
   { memberId, dataDir, firstRevision }: ClaimedIdentity,
   theirs: number | undefined,
-): string {
-  return (
+): Error {
+  return new Error(
     `the data directory ${dataDir} does not belong to the data of the other members, which have ` +
-    `the same ids: its cluster began at revision ${firstRevision}, theirs at ${theirs} (a restored ` +
-    `one begins at its snapshot's). To run member ${formatId(memberId)} beside them, restore the ` +
-    'same snapshot for it, or remove it from the cluster, add it again and start it with ' +
-    '--initial-cluster-state=existing; both on an empty directory'
+      `the same ids: its cluster began at revision ${firstRevision}, theirs at ${theirs} (a restored ` +
+      `one begins at its snapshot's). To run member ${formatId(memberId)} beside them, restore the ` +
+      'same snapshot for it, or remove it from the cluster, add it again and start it with ' +
+      '--initial-cluster-state=existing; both on an empty directory',
   );
 }

@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
+import { exitError } from '../../base/exit-reason.ts';
 import type { Log } from '../../base/log.ts';
 import type { Config } from '../config/config.ts';
 import {
@@ -62,19 +63,21 @@ export async function joinIdentity(config: Config, log: Log, ask: PeerQueries): 
   const ownUrls = config.initialCluster.find(({ name }) => name === config.name)?.peerUrls ?? [];
   const self = fetched.members.find(({ peerUrls }) => urlSet(peerUrls) === urlSet(ownUrls));
   if (expected.length !== actual.length) {
-    throw new Error(
+    throw exitError(
+      'NoData',
       `error validating peerURLs: member count is unequal: --initial-cluster names ${expected.length}, ` +
         `the cluster has ${actual.length} (${unequalAdvice(self, expected, actual, config.dataDir)})`,
     );
   }
   const missing = expected.find((urls) => !actual.includes(urls));
   if (missing !== undefined) {
-    throw new Error(
+    throw exitError(
+      'NoData',
       `error validating peerURLs: PeerURLs: no match found for existing member, ${missing} is not in the cluster`,
     );
   }
   if (self === undefined) throw new Error(`the cluster has no member with ${urlSet(ownUrls)}`);
-  if (self.clientUrls.length > 0) throw new Error(alreadyBootstrapped(self.id, config.dataDir));
+  if (self.clientUrls.length > 0) throw alreadyBootstrapped(self.id, config.dataDir);
   const { clusterId, members, firstRevision } = fetched;
   return { memberId: self.id, clusterId, members, firstRevision };
 }
@@ -88,7 +91,7 @@ function unequalAdvice(
 ): string {
   if (self === undefined) return 'add this member with MemberAdd first';
   // A corrected list would only lead to this refusal.
-  if (self.clientUrls.length > 0) return alreadyBootstrapped(self.id, dataDir);
+  if (self.clientUrls.length > 0) return alreadyBootstrapped(self.id, dataDir).message;
   const unknown = expected.filter((urls) => !actual.includes(urls));
   const absent = actual.filter((urls) => !expected.includes(urls));
   const wrong = [
@@ -112,7 +115,7 @@ export async function checkFirstStart(claimed: ClaimedIdentity, ask: PeerQueries
     }),
   );
   for (const answer of await Promise.allSettled(questions)) {
-    if (answer.status === 'fulfilled' && answer.value !== undefined) throw new Error(answer.value);
+    if (answer.status === 'fulfilled' && answer.value !== undefined) throw answer.value;
   }
 }
 
@@ -231,7 +234,8 @@ async function firstAnswer(
     }
   }
   const reasons = failures.length === 0 ? '--initial-cluster names no other member' : failures;
-  throw new Error(
+  throw exitError(
+    'NoPeer',
     'cannot fetch cluster info from peer urls: could not retrieve cluster information from the ' +
       `given URLs (${String(reasons)}): --initial-cluster-state=existing needs a running member`,
   );

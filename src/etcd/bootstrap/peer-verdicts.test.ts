@@ -51,8 +51,9 @@ test('a different first revision is fatal once it leaves the member no quorum', 
   const claimed = { memberId: 1n, clusterId: 7n, members, dataDir: '/data', firstRevision: 1 };
   const hear = (revisions: readonly (number | undefined)[]): readonly (string | undefined)[] => {
     const verdicts = new PeerVerdicts(claimed, false);
-    return revisions.map((firstRevision, at) =>
-      verdicts.heard(BigInt(at + 2), { clusterId: 7n, members, firstRevision }),
+    return revisions.map(
+      (firstRevision, at) =>
+        verdicts.heard(BigInt(at + 2), { clusterId: 7n, members, firstRevision })?.message,
     );
   };
   const [first, second] = hear([57, 57]);

@@ -65,7 +65,7 @@ export class PeerVerdicts {
   }
 
   /** Records an answer. Returns the reason if the member must stop. */
-  heard(peer: bigint, said: PeerReport): string | undefined {
+  heard(peer: bigint, said: PeerReport): Error | undefined {
     if (this.#isForeign(said)) {
       this.#foreign.set(peer, said.clusterId);
       const left = this.#claimed.members.length - 1 - this.#foreign.size;
@@ -88,7 +88,7 @@ export class PeerVerdicts {
     return own !== undefined && firstRevision !== undefined && firstRevision !== own;
   }
 
-  #misfit(said: PeerReport): string {
+  #misfit(said: PeerReport): Error {
     const { clusterId } = this.#claimed;
     const others = [...this.#foreign.values()].filter((id) => id !== clusterId);
     if (others.length > 0) return clusterIdMismatch(this.#claimed, others);
@@ -96,7 +96,7 @@ export class PeerVerdicts {
     return problem ?? firstRevisionMismatch(this.#claimed, said.firstRevision);
   }
 
-  #earlierRun(said: PeerReport): string | undefined {
+  #earlierRun(said: PeerReport): Error | undefined {
     const { memberId, members, dataDir } = this.#claimed;
     const problem = earlierRunRefusal(this.#claimed, said);
     if (problem !== undefined || !this.#hasFormed) return problem;

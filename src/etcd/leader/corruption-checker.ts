@@ -1,3 +1,4 @@
+import { exitError } from '../../base/exit-reason.ts';
 import type { Log } from '../../base/log.ts';
 import { EtcdError } from '../errors.ts';
 import type { HashKvAnswer, HashKvResult } from '../mvcc/store.ts';
@@ -52,7 +53,7 @@ export class CorruptionChecker {
     for (const peer of await this.#options.peerHashes(own.hashRevision)) {
       if (this.#differsAtStart(own, peer)) mismatches += 1;
     }
-    if (mismatches > 0) throw new Error(`${id} found data inconsistency with peers`);
+    if (mismatches > 0) throw exitError('DamagedData', `${id} found data inconsistency with peers`);
     log.info('initial corruption checking passed; no corruption', { 'local-member-id': id });
   }
 

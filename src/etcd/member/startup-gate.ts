@@ -83,7 +83,7 @@ export async function awaitPeerApproval(options: FirstContactOptions): Promise<v
       weigh();
       for (const other of others) {
         void askUntilDone(options, other, verdicts, done.signal, (problem) => {
-          if (problem !== undefined) reject(new Error(problem));
+          if (problem !== undefined) reject(problem);
           else weigh();
         });
       }
@@ -114,7 +114,7 @@ async function askUntilDone(
   other: Member,
   verdicts: PeerVerdicts,
   done: AbortSignal,
-  onAnswer: (problem: string | undefined) => void,
+  onAnswer: (problem: Error | undefined) => void,
 ): Promise<void> {
   let waitMs: number = ASK_AGAIN_MS.first;
   while (!done.aborted) {

@@ -274,7 +274,10 @@ test('a load that can never end says so in the words that the operator acts on',
   const index = await transfer(leader, place.dir);
   await state.install(snapshotAt(index), nothing);
   await state.discard(index);
-  await assert.rejects(state.load(nothing), /or remove this member and add it again/);
+  await assert.rejects(state.load(nothing), {
+    message: /or remove this member and add it again/,
+    exitReason: 'DamagedData',
+  });
   await Promise.all([state.close(), leader.close()]);
 });
 

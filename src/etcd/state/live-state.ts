@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { exitError } from '../../base/exit-reason.ts';
 import { writeApplied } from '../apply/applied-index.ts';
 import type { BucketImport } from '../apply/state-import.ts';
 import type { Backend } from '../backend/backend.ts';
@@ -165,7 +166,8 @@ export class LiveState {
       const advice = isLost
         ? 'bring the file back, or remove this member and add it again'
         : 'if the volume is full, enlarge it: the next start tries again';
-      throw new Error(`cannot load the leader's snapshot ${path}; ${advice}`, { cause });
+      const message = `cannot load the leader's snapshot ${path}; ${advice}`;
+      throw exitError(isLost ? 'DamagedData' : 'Other', message, { cause });
     }
     await disk.removeDir(outline);
     await this.discard(index);

@@ -1,4 +1,5 @@
 import { equalBytes } from '../../base/bytes.ts';
+import type { HasExitReason } from '../../base/exit-reason.ts';
 import type { Disk } from '../io/disk.ts';
 import {
   decodeEntry,
@@ -13,8 +14,9 @@ import type { Segment } from './segment.ts';
 import { type Chunk, SegmentReader } from './segment-reader.ts';
 
 /** The WAL is inconsistent. This is never repaired silently: the operator must know. */
-export class WalCorruptError extends Error {
+export class WalCorruptError extends Error implements HasExitReason {
   override readonly name = 'WalCorruptError';
+  readonly exitReason = 'DamagedData';
   readonly path: string;
   readonly offset: number;
 

@@ -1,3 +1,4 @@
+import { type ExitReason, exitReasonField, exitReasons } from '../../base/exit-reason.ts';
 import { type OutageCause, outageReasons } from '../../base/outage.ts';
 import { shortened } from '../../base/shortened.ts';
 import { reconcileLimits } from './limits.ts';
@@ -23,15 +24,15 @@ export type MemberFacts = {
  */
 export function dataLossOf(facts: MemberFacts, medium: '' | 'Memory'): string | undefined {
   if (isVolumeGone(facts, medium)) return 'its volume is lost';
-  if (endsWith(facts, emptyDiskMessages)) return 'its volume is unexpectedly empty';
-  if (endsWith(facts, damageMessages)) return 'its data cannot be read';
+  if (endsWith(facts, 'NoData')) return 'its volume is unexpectedly empty';
+  if (endsWith(facts, 'DamagedData')) return 'its data cannot be read';
   return facts.report?.store === 'alone' ? 'its hash differs from the majority' : undefined;
 }
 
 /** Whether the volume still exists and holds data, however damaged. */
 export function hasData(facts: MemberFacts): boolean {
   if (facts.volume?.state !== 'bound' || isVolumeGone(facts, '')) return false;
-  return !endsWith(facts, emptyDiskMessages);
+  return !endsWith(facts, 'NoData');
 }
 
 function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean {
@@ -59,19 +60,15 @@ export function isOnTerminatingClaim({ instance, report, volume, workload }: Mem
 }
 
 /**
- * Whether the server repeatedly exits with one of these messages. It refuses to start a known
+ * Whether the server repeatedly exits for this reason. It refuses to start a known
  * member on an empty or unreadable disk. One refusal is not enough, because the file system may be
  * mounted late.
  */
-function endsWith(
-  { workload, instance, report }: MemberFacts,
-  reasons: readonly (string | RegExp)[],
-): boolean {
+function endsWith({ workload, instance, report }: MemberFacts, reason: ExitReason): boolean {
   if (workload === undefined || instance === undefined || report !== undefined) return false;
   if (instance.isBeingDeleted || instance.container.state === 'running') return false;
   if (instance.restartCount < reconcileLimits.emptyStartsMin) return false;
-  const output = withoutRequests(instance.lastOutput);
-  return reasons.some((reason) => output.search(reason) >= 0);
+  return exitReasonOf(instance) === reason;
 }
 
 /**
@@ -80,19 +77,16 @@ function endsWith(
  */
 export function exitsWithoutData({ instance, report }: MemberFacts, nowMs: number): boolean {
   if (instance === undefined || report !== undefined) return false;
-  const { container, restartCount, lastOutput } = instance;
+  const { container, restartCount } = instance;
   if (restartCount < reconcileLimits.emptyStartsMin) return false;
   if (container.state === 'running' && nowMs - container.startedMs >= reconcileLimits.downMsMin)
     return false;
-  const output = withoutRequests(lastOutput);
-  return [aloneMessage, ...emptyDiskMessages, ...damageMessages].some(
-    (message) => output.search(message) >= 0,
-  );
+  return exitReasonOf(instance) !== 'Other';
 }
 
 /** Whether the server, which has no data yet, last exited because no other member answered it. */
-export function foundNoPeer({ isReady, lastOutput }: ObservedInstance): boolean {
-  return !isReady && withoutRequests(lastOutput).includes(aloneMessage);
+export function foundNoPeer(instance: ObservedInstance): boolean {
+  return !instance.isReady && exitReasonOf(instance) === 'NoPeer';
 }
 
 /** The server exits with 0 only when it is told to stop, or learns that it was removed. */
@@ -118,18 +112,33 @@ function withoutRequests(output: string): string {
     .join('\n');
 }
 
-/** etcd's messages that occur only for a data directory without a log. */
-const emptyDiskMessages = ['has already been bootstrapped', 'error validating peerURLs'];
+/** In a JSON or a console line. Quoted text cannot match, because its own quotes are escaped. */
+const exitReasonPattern = new RegExp(`"${exitReasonField}": ?"(\\w+)"`);
 
 /**
- * The server's messages for a damaged log, a state older than its log, a damaged store, and (with
- * InitialCorruptCheck) a store that differs from the others.
+ * Why the server last exited. From 0.8 on it gives a code whenever it exits with 1, and nothing
+ * else in its log counts. A code of a later release counts as `Other`.
  */
-const damageMessages = [
-  /\bwal: \S+ at offset \d+: /,
-  /or remove this member( from the cluster)? and add it again/,
-  /\bMDB_(CORRUPTED|PAGE_NOTFOUND|INVALID)\b/,
-  'found data inconsistency with peers',
+export function exitReasonOf({
+  lastOutput,
+  lastEnd,
+}: Pick<ObservedInstance, 'lastOutput' | 'lastEnd'>): ExitReason {
+  const code = exitReasonPattern.exec(lastOutput)?.[1];
+  if (code !== undefined) return exitReasons.find((known) => known === code) ?? 'Other';
+  // A process that is killed gives no code, whatever its release.
+  if (/exit code (?!1\b)/.test(lastEnd)) return 'Other';
+  const output = withoutRequests(lastOutput);
+  return oldPhrases.find(([, phrases]) => phrases.test(output))?.[0] ?? 'Other';
+}
+
+/** What images up to 0.7 log in place of each code. New failures get a code, and no phrase here. */
+const oldPhrases: readonly (readonly [ExitReason, RegExp])[] = [
+  ['NoData', /has already been bootstrapped|error validating peerURLs/],
+  ['DamagedData', /\bwal: \S+ at offset \d+: /],
+  ['DamagedData', /or remove this member( from the cluster)? and add it again/],
+  ['DamagedData', /\bMDB_(CORRUPTED|PAGE_NOTFOUND|INVALID)\b/],
+  ['DamagedData', /found data inconsistency with peers/],
+  ['NoPeer', /cannot fetch cluster info from peer urls/],
 ];
 
 type Trouble = {
@@ -246,11 +255,8 @@ export function notRunningReason(instance: ObservedInstance): string | undefined
 }
 
 /** Why the process last exited: kubelet's reason, or the process's last log line. */
-export function lastExitReason({
-  lastEnd,
-  lastOutput,
-  restoringSinceMs,
-}: ObservedInstance): string {
+export function lastExitReason(instance: ObservedInstance): string {
+  const { lastEnd, lastOutput, restoringSinceMs } = instance;
   if (restoringSinceMs !== undefined && !lastEnd.startsWith('OOMKilled')) {
     return fullRestoreError(lastOutput) || lastEnd;
   }
@@ -260,7 +266,7 @@ export function lastExitReason({
   const output = withoutRequests(lastOutput);
   if (heapPattern.test(output)) return `out of memory: ${memoryAdvice}`;
   if (output.includes(noSpaceCode)) return `its volume is full (${noSpaceCode}): ${spaceAdvice}`;
-  const said = output.includes(aloneMessage) ? aloneReason : lastSentence(output);
+  const said = exitReasonOf(instance) === 'NoPeer' ? aloneReason : lastSentence(output);
   return said === '' ? lastEnd : said;
 }
 
@@ -294,8 +300,6 @@ export function fullRestoreError(log: string): string {
   return shortened(kept.join('; ').replaceAll(':; ', ': '), 2_048);
 }
 
-/** The server's message when it has no log and cannot reach a member that has one. */
-const aloneMessage = 'cannot fetch cluster info from peer urls';
 const aloneReason = 'it is new or has an empty volume, and waits for a member that has the data';
 
 /** The cause in the server's long refusal. Its advice is for members that are run by hand. */

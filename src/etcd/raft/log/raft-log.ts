@@ -1,4 +1,5 @@
-import { assert } from '../../../base/assert.ts';
+import { assert, broken } from '../../../base/assert.ts';
+import type { HasExitReason } from '../../../base/exit-reason.ts';
 import type { Entry, Snapshot } from '../../proto/generated/raftpb.ts';
 import { EntryPack, EntryPacks } from './entry-pack.ts';
 
@@ -143,12 +144,14 @@ export class RaftLog {
    */
   commitTo(index: number): void {
     if (index <= this.#committed) return;
-    assert(
-      index <= this.lastIndex,
-      `commit ${index} is beyond the last index ${this.lastIndex}: the log has lost entries, ` +
-        'as when a data directory goes back to an older copy. Bring the newer data back, or ' +
-        'remove this member from the cluster and add it again with an empty data directory',
-    );
+    if (index > this.lastIndex) {
+      const error = broken(
+        `commit ${index} is beyond the last index ${this.lastIndex}: the log has lost entries, ` +
+          'as when a data directory goes back to an older copy. Bring the newer data back, or ' +
+          'remove this member from the cluster and add it again with an empty data directory',
+      );
+      throw Object.assign(error, { exitReason: 'DamagedData' } satisfies HasExitReason);
+    }
     this.#committed = index;
   }
 
