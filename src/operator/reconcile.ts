@@ -31,6 +31,7 @@ import {
   resetReplicas,
 } from './features/membership/workloads.ts';
 import { monitoring } from './features/monitoring/feature.ts';
+import { blockedBuckets } from './features/network/blocked-buckets.ts';
 import { ensureNetworkPolicy } from './features/network/network-policy.ts';
 import { network } from './features/network/service.ts';
 import { unreachablePeers } from './features/network/unreachable-peers.ts';
@@ -91,6 +92,7 @@ export const operatorParts: Parts = {
     ...[tls, users, backup, recovery, restore, revisionDrop, maintenance, fencing, hibernation],
     ...[
       network,
+      blockedBuckets,
       unreachablePeers,
       monitoring,
       takeover,

@@ -36,6 +36,8 @@ export const warningSections = {
   'Clients and security': {
     ClientsAtRisk: 'Connected clients will be cut off. `status.clientsAtRisk` lists them.',
     UnprotectedService: 'The Service is reachable from outside, and every client may write.',
+    BucketPortBlocked:
+      "The default egress rule lacks the port of a schedule's or a restore's bucket.",
     PlaintextAllowed: 'The client port still accepts connections without TLS.',
     UnknownAuthority: 'The annotation that replaces a CA names none that the cluster knows.',
     NoUserCertificate: 'A user gets no client certificate, because of a limit on names or users.',

@@ -1,4 +1,5 @@
 import type { V1NetworkPolicy } from '@kubernetes/client-node';
+import type { RestoreSource } from '../../api/cluster/restore.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
 import { activeRestore, isFromBucket, requestedRestore } from '../../core/active-restore.ts';
@@ -69,7 +70,9 @@ export function networkPolicy(
       ? (egress?.[flow.to] ?? [{ ports: rulePorts(flow) }])
       : rule(flow, 'to');
   const isSource = (endpoint: Endpoint): boolean =>
-    endpoint === 'restore' ? pods === 'members' && needsBucket(cluster) : endpoint === pods;
+    endpoint === 'restore'
+      ? pods === 'members' && isFromBucket(pendingRestore(cluster))
+      : endpoint === pods;
   const outgoing = flows.filter(({ from }) => from.some(isSource));
   return {
     apiVersion: 'networking.k8s.io/v1',
@@ -86,8 +89,8 @@ export function networkPolicy(
 }
 
 /** Either kind of restore is over once the status has the restored cluster's id. */
-function needsBucket(cluster: EtcdCluster): boolean {
+export function pendingRestore(cluster: EtcdCluster): RestoreSource | undefined {
   const { spec, status } = cluster;
-  if (!status?.clusterID) return isFromBucket(spec.bootstrap?.restore);
-  return isFromBucket(activeRestore(cluster) ?? requestedRestore(cluster));
+  if (!status?.clusterID) return spec.bootstrap?.restore;
+  return activeRestore(cluster) ?? requestedRestore(cluster);
 }
