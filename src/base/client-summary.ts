@@ -1,10 +1,12 @@
 /** What a member tells the operator about its clients. */
 
 /**
- * The operator, its backups and the kubectl plugin send this user agent. They pick up new addresses
- * and certificates by themselves, so members leave them out.
+ * The operator, its backups, the kubectl plugin and etcdctl in a member's pod send this user agent.
+ * They pick up new addresses and certificates by themselves, so members leave them out.
  */
 export const ownUserAgent = 'etcd-ts-tools';
+/** Sets the user agent of ctl. */
+export const userAgentVariable = 'ETCDTS_USER_AGENT';
 
 /** These keep a summary below the 64 KiB that the operator accepts from a member. */
 export const summaryBounds = Object.freeze({ groupsMax: 48, addressesMax: 8, nameLengthMax: 64 });
@@ -26,6 +28,8 @@ export type ClientGroup = {
   readonly user: string;
   /** Absent if the port asks for none. */
   readonly certificate?: ClientCertificate | undefined;
+  /** Whether they have no login, and no user has their certificate's name. Unknown up to 0.7.0. */
+  readonly lacksUser?: boolean | undefined;
   /** The first few hosts, without ports. */
   readonly addresses: readonly string[];
 };

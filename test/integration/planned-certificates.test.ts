@@ -8,11 +8,12 @@ import { type TestContext, test } from 'node:test';
 import { credentials } from '@grpc/grpc-js';
 import type { ObserveResponse } from '../../src/etcd/proto/generated/etcdtspb.ts';
 import { MemberClient } from '../../src/operator/member-client/member-client.ts';
-import { tlsFlags } from '../../src/operator/resources/tls-flags.ts';
+import { clientEnvironment, tlsFlags } from '../../src/operator/resources/tls-flags.ts';
 import { clientSecretName, serverSecretName } from '../../src/operator/resources/tls-names.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { CertificateWorld } from '../support/operator/certificate-world.ts';
 import { clusterOf } from '../support/operator/operator-fixtures.ts';
+import { repositoryRoot } from '../support/processes/peers.ts';
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
 import { until } from '../support/until.ts';
 
@@ -58,7 +59,8 @@ test('a member’s report holds a rotation, and one restart of the client is eno
       await members.member(0).kill('SIGTERM');
       await members.restart(members.member(0));
       await until('a write', () => client.put('key', 'value').then(() => true));
-      world.clientAuthorities = await reportedAuthorities(world, endpoint);
+      const groups = await reportedGroups(world, endpoint);
+      world.clientAuthorities = groups.map(({ certificate }) => certificate?.authority ?? '');
       assert.equal(world.clientAuthorities.length, 1);
       while (world.pass() !== '');
       world.nowMs += ms;
@@ -81,8 +83,34 @@ test('a member’s report holds a rotation, and one restart of the client is eno
   });
 });
 
-/** The CAs of the member's clients, as the operator learns them. */
-async function reportedAuthorities(world: CertificateWorld, endpoint: string): Promise<string[]> {
+test('a member leaves out the etcdctl of its pod, and reports a certificate without a user', async (t) => {
+  const tls = { peer: {}, client: { clientCertAuth: true, commonName: 'shop' } };
+  const { folder, world } = certificates(t, clusterOf({ tls }));
+  const here = (text = '') => text.replace('/etc/etcd-ts/tls', folder);
+  const flags = tlsFlags(cluster, secured).map(here);
+  await withCluster(t, { size: 1, flags, isSecured: true }, async (members) => {
+    const { endpoint } = members.member(0);
+    const variables = clientEnvironment(secured).map(({ name, value }) => [name, here(value)]);
+    const env = { ...Object.fromEntries(variables), ETCDCTL_ENDPOINTS: `https://${endpoint}` };
+    const inPod = (...words: readonly string[]) =>
+      execFileSync(process.execPath, [join(repositoryRoot, 'src/cli.ts'), 'ctl', ...words], {
+        env,
+      });
+    const lacksUser = async () =>
+      (await reportedGroups(world, endpoint)).map((one) => one.lacksUser);
+    await until('a healthy member', () => inPod('endpoint', 'health'));
+    assert.deepEqual(await lacksUser(), []);
+    const client = connect(world, endpoint);
+    t.after(() => client.close());
+    await client.put('key', 'value');
+    await until('a client without a user', async () => (await lacksUser()).join() === 'true');
+    inPod('user', 'add', 'shop', '--no-password');
+    await until('its user', async () => (await lacksUser()).join() === 'false');
+  });
+});
+
+/** The member's clients, as the operator learns them. */
+async function reportedGroups(world: CertificateWorld, endpoint: string) {
   const name = serverSecretName(cluster);
   const [key, caBundle] = [world.text(name, 'key'), world.text(name, 'caBundle')];
   const tls = { certificate: world.text(name), key, caBundle, serverName: 'localhost' };
@@ -90,8 +118,7 @@ async function reportedAuthorities(world: CertificateWorld, endpoint: string): P
   const report = Promise.withResolvers<ObserveResponse>();
   const stop = operator.observe(report.resolve, report.reject, { changesOnly: true });
   try {
-    const { groups = [] } = (await report.promise).clients ?? {};
-    return groups.map(({ certificate }) => certificate?.authority ?? '');
+    return (await report.promise).clients?.groups ?? [];
   } finally {
     stop();
     operator.close();

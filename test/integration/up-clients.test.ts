@@ -108,8 +108,14 @@ test('plaintext stays open until the manifest closes it, and outdated clients ar
     const copy = mkdtempSync(join(up.folder, 'loaded-'));
     cpSync(secretOf(up, 'up-client-tls'), copy, { recursive: true, dereference: true });
     const files = [`--cacert=${copy}/ca.crt`, `--cert=${copy}/tls.crt`, `--key=${copy}/tls.key`];
-    const second = startWatcher(t, [plain.replace('http:', 'https:'), ...files]);
+    const secured = [plain.replace('http:', 'https:'), ...files];
+    const second = startWatcher(t, secured);
     await second.watch('key');
+    // A client that follows the member list stays on its scheme.
+    for (const flags of [[plain], secured]) {
+      const { members } = JSON.parse(await etcdctl(...flags, 'member', 'list', '-w=json'));
+      assert.equal(`--endpoints=${members[0].clientURLs}`, flags[0]);
+    }
     await says(up, /clients use plaintext: 127\.0\.0\.1\. /);
 
     rmSync(secretOf(up, 'up-client-tls'), { recursive: true });

@@ -6762,7 +6762,7 @@ spec:
                       reason:
                         type: string
                         description: Why the client is at risk. One of Plaintext, TLS, NoCertificate, NoCredentials,
-                          OldAuthority, CertificateExpired, CertificateExpiring,
+                          UnknownUser, OldAuthority, CertificateExpired, CertificateExpiring,
                           CertificateSuperseded.
                       user:
                         type: string

@@ -1,5 +1,6 @@
 /** A command's context: its settings, its output and its connections to the cluster. */
 
+import { userAgentVariable } from '../../base/client-summary.ts';
 import type { Deadline } from '../../client/channel.ts';
 import { Connection, type ConnectionSettings } from '../../client/connection.ts';
 import { parseEndpoint } from '../../client/endpoint.ts';
@@ -45,7 +46,7 @@ export class Session {
   constructor(flags: FlagValues, surroundings: Surroundings, warning?: string) {
     const { environment, output, input, cluster } = surroundings;
     this.#cluster = cluster;
-    this.#userAgent = surroundings.userAgent;
+    this.#userAgent = surroundings.userAgent ?? environment[userAgentVariable];
     this.#flags = flags;
     this.#warning = warning;
     this.environment = environment;

@@ -88,6 +88,10 @@ export class Access {
     return this.#options.auth().revision;
   }
 
+  hasUser(name: string): boolean {
+    return this.#options.auth().user(name) !== undefined;
+  }
+
   hasUserSince(name: string, revision: number): boolean {
     return this.#options.auth().hasUserSince(name, revision);
   }

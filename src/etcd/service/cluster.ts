@@ -63,8 +63,22 @@ export class ClusterService {
     if (request.linearizable) await this.#options.consensus.readBarrier(call.signal);
   }
 
-  list(): Answer {
-    return membersAnswer(this.#options.members());
+  /**
+   * A port that is advertised with both schemes is listed with the caller's. Otherwise a client
+   * that follows the list could leave TLS, or try it without having the CA.
+   */
+  list(usesTls?: boolean): Answer {
+    const members = this.#options.members();
+    if (usesTls === undefined) return membersAnswer(members);
+    const inOwnScheme = (url: string) => url.replace(/^https?:/, usesTls ? 'https:' : 'http:');
+    return membersAnswer(
+      members.map((member) => ({
+        ...member,
+        clientUrls: member.clientUrls.filter(
+          (url, _, all) => url === inOwnScheme(url) || !all.includes(inOwnScheme(url)),
+        ),
+      })),
+    );
   }
 
   /** etcd validates the URLs before it checks rights. */

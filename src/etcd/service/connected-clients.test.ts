@@ -8,7 +8,15 @@ import { ConnectedClients } from './connected-clients.ts';
 
 function member() {
   const clock = new ManualClock();
-  const access = { isEnabled: false, userOf: (call: ServiceCall) => call.metadata('token') };
+  const users = new Set<string>();
+  const access = {
+    isEnabled: false,
+    get revision() {
+      return users.size;
+    },
+    hasUser: (name: string) => users.has(name),
+    userOf: (call: ServiceCall) => call.metadata('token'),
+  };
   const clients = new ConnectedClients(access, clock);
   let port = 0;
   const connect = (host: string, certificate?: ClientCertificate) => {
@@ -26,7 +34,7 @@ function member() {
   };
   const listed = () =>
     clients.summary().groups.map(({ user, addresses }) => `${user}@${addresses.join()}`);
-  return { clock, access, clients, connect, listed };
+  return { clock, access, users, clients, connect, listed };
 }
 
 test('a connection is a client from its first call, unless it is the operator’s', () => {
@@ -47,6 +55,22 @@ test('a login counts before authentication is enabled, and a token after', () =>
   for (const one of [early, late]) one.call();
   late.call({ token: 'bob' });
   assert.deepEqual(listed(), ['ann@10.0.0.1', 'bob@10.0.0.2']);
+});
+
+test('a certificate lacks its user until that is added, or until its client sends a token', () => {
+  const { connect, clients, access, users } = member();
+  const named = (commonName: string) =>
+    connect(commonName, { commonName, authority: 'ca', notBeforeSeconds: 0, notAfterSeconds: 1 });
+  const lacking = () =>
+    clients.summary().groups.flatMap(({ lacksUser, addresses }) => (lacksUser ? addresses : []));
+  const [shop, billing] = [named('shop'), named('billing')];
+  for (const one of [shop, billing, named('')]) one.call();
+  assert.deepEqual(lacking(), ['shop', 'billing']);
+  users.add('shop');
+  assert.deepEqual(lacking(), ['billing']);
+  access.isEnabled = true;
+  billing.call({ token: 'bob' });
+  assert.deepEqual(lacking(), []);
 });
 
 test('a client that connects for each call changes nothing, and goes 30 s after its last', () => {

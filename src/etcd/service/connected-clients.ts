@@ -14,7 +14,8 @@ const LINGER_MS = 30_000;
 /** Beyond this many closed ones, the oldest is forgotten early. */
 const LINGERING_MAX = 1_024;
 
-type Credentials = Omit<ClientGroup, 'addresses'>;
+type Users = Pick<Access, 'isEnabled' | 'revision' | 'hasUser' | 'userOf'>;
+type Credentials = Omit<ClientGroup, 'addresses' | 'lacksUser'>;
 type Group = {
   readonly key: string;
   readonly credentials: Credentials;
@@ -39,7 +40,7 @@ type Connection = {
  * off. After a connection's first call, a call costs one lookup. Nothing here grants a right.
  */
 export class ConnectedClients {
-  readonly #access: Pick<Access, 'isEnabled' | 'userOf'>;
+  readonly #access: Users;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   /** By the client's `host:port`. */
   readonly #connections = new Map<string | undefined, Connection>();
@@ -47,8 +48,10 @@ export class ConnectedClients {
   /** The last closed connection of each host in each group, oldest first. */
   readonly #lingering = new Map<string, Entry & { readonly untilMs: number }>();
   #summary: ClientSummary | undefined;
+  /** The revision of the users that the summary was made with. */
+  #authRevision = 0;
 
-  constructor(access: Pick<Access, 'isEnabled' | 'userOf'>, clock: Pick<Clock, 'monotonicMs'>) {
+  constructor(access: Users, clock: Pick<Clock, 'monotonicMs'>) {
     this.#access = access;
     this.#clock = clock;
   }
@@ -88,22 +91,39 @@ export class ConnectedClients {
     return this.#connections.get(call.remoteAddress)?.predatesAuth === true;
   }
 
-  /** Returns the same object for as long as no host has joined or left a group. */
+  /** Undefined for a call that did not come through a TCP client port. */
+  usesTls(call: ServiceCall): boolean | undefined {
+    return this.#connections.get(call.remoteAddress)?.usesTls;
+  }
+
+  /** Returns the same object until a host joins or leaves a group, or the users change. */
   summary(): ClientSummary {
     this.#forgetClosed();
+    if (this.#authRevision !== this.#access.revision) this.#summary = undefined;
+    this.#authRevision = this.#access.revision;
     this.#summary ??= {
-      groups: mostTelling([...this.#groups.values()]).map(({ credentials, hosts }) => ({
-        ...credentials,
-        addresses: [...hosts.keys()].slice(0, summaryBounds.addressesMax),
-      })),
+      groups: mostTelling(
+        [...this.#groups.values()].map(({ credentials, hosts }) => ({
+          ...credentials,
+          lacksUser: !credentials.hasLogin && this.#lacksUser(credentials.certificate),
+          addresses: [...hosts.keys()].slice(0, summaryBounds.addressesMax),
+        })),
+      ),
     };
     return this.#summary;
+  }
+
+  /** A name that may have been truncated gets the benefit of the doubt. */
+  #lacksUser(certificate: ClientCertificate | undefined): boolean {
+    const name = certificate?.commonName ?? '';
+    return name !== '' && name.length < summaryBounds.nameLengthMax && !this.#access.hasUser(name);
   }
 
   #record(connection: Connection, call: ServiceCall, login: string | undefined): void {
     const { usesTls, certificate, entry } = connection;
     const isOwn = call.metadata('user-agent')?.startsWith(ownUserAgent) === true;
-    connection.isKnown = isOwn || Boolean(login || certificate?.commonName);
+    const isNamed = Boolean(certificate?.commonName) && !this.#lacksUser(certificate);
+    connection.isKnown = isOwn || isNamed || Boolean(login);
     if (isOwn) return;
     const hasLogin = login !== undefined;
     const credentials = { usesTls, hasLogin, user: truncated(login ?? ''), certificate };
@@ -146,12 +166,17 @@ export class ConnectedClients {
  * Takes groups from each kind in turn, the earliest expiry first. So a thousand up-to-date clients
  * cannot hide the one that is on plaintext, has no credentials or uses another CA.
  */
-function mostTelling(groups: readonly Group[]): readonly Group[] {
-  const expiry = ({ credentials }: Group) => credentials.certificate?.notAfterSeconds ?? 0;
+function mostTelling(groups: readonly ClientGroup[]): readonly ClientGroup[] {
+  const expiry = ({ certificate }: ClientGroup) => certificate?.notAfterSeconds ?? 0;
   const kinds = Map.groupBy(
     groups.toSorted((a, b) => expiry(a) - expiry(b)),
-    ({ credentials: { usesTls, hasLogin, certificate } }) =>
-      [usesTls, hasLogin || Boolean(certificate?.commonName), certificate?.authority].join(),
+    ({ usesTls, hasLogin, lacksUser, certificate }) =>
+      [
+        usesTls,
+        hasLogin || Boolean(certificate?.commonName),
+        lacksUser,
+        certificate?.authority,
+      ].join(),
   );
   return [...kinds.values()]
     .flatMap((kind) =>

@@ -78,7 +78,7 @@ export function joiningIdentity(input: PlanInput, name: string): MemberIdentity 
   return {
     ...identity,
     peerUrl: tls.joinsSecured ? securedUrl(peerUrl) : peerUrl,
-    // Members advertise a plain URL for as long as they accept plain clients.
+    // While members accept both schemes, the plan has the plain URL and the flags add the other.
     clientUrl: tls.stages?.client === 'tls' ? securedUrl(clientUrl) : clientUrl,
   };
 }

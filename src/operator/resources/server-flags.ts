@@ -36,7 +36,7 @@ export function serverFlags(
     `--listen-client-urls=${listenUrls(place.listenClientUrl, plan.tls?.client)}`,
     ...(metrics === undefined ? [] : [`--listen-metrics-urls=${metrics}`]),
     `--initial-advertise-peer-urls=${plan.peerUrl}`,
-    `--advertise-client-urls=${plan.clientUrl}`,
+    `--advertise-client-urls=${advertisedUrls(plan.clientUrl, plan.tls?.client)}`,
     `--initial-cluster=${initialClusterText(bootstrap)}`,
     `--initial-cluster-state=${state}`,
     `--initial-cluster-token=${bootstrap.initialClusterToken}`,
@@ -49,6 +49,11 @@ export function serverFlags(
 function listenUrls(url: string, stage: TlsStage = 'plain'): string {
   const urls = { plain: [plainUrl], both: [plainUrl, securedUrl], tls: [securedUrl] }[stage];
   return urls.map((spell) => spell(url)).join(',');
+}
+
+/** A member lists to each client the URL with that client's scheme. */
+function advertisedUrls(url: string, stage: TlsStage | undefined): string {
+  return stage === 'both' ? listenUrls(url, stage) : url;
 }
 
 export function initialClusterText(bootstrap: MemberBootstrap): string {

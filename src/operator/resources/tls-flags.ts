@@ -1,4 +1,5 @@
 import type { V1EnvVar, V1Volume, V1VolumeMount } from '@kubernetes/client-node';
+import { ownUserAgent, userAgentVariable } from '../../base/client-summary.ts';
 import type { TlsStage, TlsSurface } from '../api/cluster/tls.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { MemberTls } from '../core/member-plan.ts';
@@ -66,11 +67,16 @@ export function tlsMounts(tls: MemberTls | undefined): V1VolumeMount[] {
   }));
 }
 
-/** Lets `kubectl exec POD -- etcd-ts ctl …` reach the member without flags. */
+/**
+ * Lets `kubectl exec POD -- etcd-ts ctl …` reach the member without flags. Its protocol and its
+ * certificate change with the member's, so it must not count as a client that a change waits for.
+ */
 export function clientEnvironment(tls: MemberTls | undefined): V1EnvVar[] {
-  if (tls?.client !== 'tls') return [];
+  const userAgent = { name: userAgentVariable, value: ownUserAgent };
+  if (tls?.client !== 'tls') return [userAgent];
   const folder = tlsMountPath('client');
   return [
+    userAgent,
     { name: 'ETCDCTL_ENDPOINTS', value: `https://localhost:${ports.client}` },
     { name: 'ETCDCTL_CACERT', value: `${folder}/${tlsFiles.caBundle}` },
     { name: 'ETCDCTL_CERT', value: `${folder}/${tlsFiles.certificate}` },

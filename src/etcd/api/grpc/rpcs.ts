@@ -190,7 +190,7 @@ function leaseRows(
   };
 }
 
-function clusterRows({ cluster }: RpcServices): Rows['Cluster'] {
+function clusterRows({ cluster, clients }: RpcServices): Rows['Cluster'] {
   return {
     MemberAdd: {
       before: (request) => cluster.beforeAdd(request),
@@ -202,7 +202,7 @@ function clusterRows({ cluster }: RpcServices): Rows['Cluster'] {
     MemberList: {
       before: (request, call) => cluster.beforeList(request, call),
       rights: 'user',
-      serve: () => cluster.list(),
+      serve: (_, call) => cluster.list(clients.usesTls(call)),
     },
     MemberPromote: {
       rights: 'root-in-service',

@@ -532,6 +532,7 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'user', jsonName: 'user', number: 3, type: 'string', repeated: false },
     { name: 'certificate', jsonName: 'certificate', number: 4, type: 'message', repeated: false, typeName: 'etcdts.v1.ClientCertificate' },
     { name: 'addresses', jsonName: 'addresses', number: 5, type: 'string', repeated: true },
+    { name: 'lacks_user', jsonName: 'lacksUser', number: 6, type: 'bool', repeated: false },
   ],
   'etcdts.v1.ClientCertificate': [
     { name: 'common_name', jsonName: 'commonName', number: 1, type: 'string', repeated: false },

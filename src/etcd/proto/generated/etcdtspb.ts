@@ -603,6 +603,8 @@ export interface ClientGroup {
   readonly certificate: ClientCertificate | undefined;
   /** The first few hosts. */
   readonly addresses: readonly string[];
+  /** They have no login, and no user has their certificate's name. Absent from 0.7.0 and earlier. */
+  readonly lacksUser: boolean;
 }
 export type ClientGroupInit = {
   readonly usesTls?: boolean | undefined;
@@ -610,6 +612,7 @@ export type ClientGroupInit = {
   readonly user?: string | undefined;
   readonly certificate?: ClientCertificateInit | undefined;
   readonly addresses?: readonly string[] | undefined;
+  readonly lacksUser?: boolean | undefined;
 };
 
 export function encodeClientGroup(m: ClientGroupInit): Uint8Array {
@@ -626,6 +629,7 @@ function newClientGroup(): Draft<ClientGroup> {
     user: '',
     certificate: undefined,
     addresses: [],
+    lacksUser: false,
   };
 }
 
@@ -656,6 +660,10 @@ export function readClientGroup(r: Reader, into: ClientGroup | undefined): Clien
         m.addresses.push(r.string());
         break;
       }
+      case 48: {
+        m.lacksUser = r.bool();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -664,6 +672,9 @@ export function readClientGroup(r: Reader, into: ClientGroup | undefined): Clien
 }
 
 export function writeClientGroup(w: Writer, m: ClientGroupInit): void {
+  if (m.lacksUser !== undefined && m.lacksUser !== false) {
+    w.bool(m.lacksUser); w.byte(48);
+  }
   if (m.addresses !== undefined) {
     for (let i = m.addresses.length - 1; i >= 0; i--) {
       w.string(m.addresses[i] as string); w.byte(42);

@@ -3,7 +3,14 @@ import { list, openEnum, type Parsed, reported, text, time } from '../schema.ts'
 
 /** The most urgent comes first. */
 export const clientRisks = [
-  ...(['Plaintext', 'TLS', 'NoCertificate', 'NoCredentials', 'OldAuthority'] as const),
+  ...([
+    'Plaintext',
+    'TLS',
+    'NoCertificate',
+    'NoCredentials',
+    'UnknownUser',
+    'OldAuthority',
+  ] as const),
   ...(['CertificateExpired', 'CertificateExpiring', 'CertificateSuperseded'] as const),
 ];
 

@@ -8,16 +8,20 @@ import {
 } from '../../../base/client-summary.ts';
 import { printable } from '../../../base/printable.ts';
 import { CLIENTS_LISTED_MAX, type ClientAtRisk, clientRisks } from '../../api/cluster/clients.ts';
+import { rootUser } from '../../api/cluster/users.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { overdueMs, warningMsMax } from '../tls/validate-secret.ts';
 
 type Risk = ClientAtRisk['reason'];
+export type ConnectedClient = Pick<ClientAtRisk, 'user' | 'address'>;
 
 export type RiskInput = {
   readonly spec: EtcdCluster['spec'];
   readonly summaries: readonly ClientSummary[];
   readonly nowMs: number;
+  /** The users that the operator creates, if etcd lacks them. */
+  readonly declaredUsers?: readonly string[];
   /** The IDs of the CAs that clients should have left by now. */
   readonly oldAuthorities?: readonly string[];
   /** When the certificates in the Secrets became valid, by common name. */
@@ -34,11 +38,11 @@ const NAMED_MAX = 3;
  * many, every reason gets an equal share.
  */
 export function clientsAtRisk(input: RiskInput): readonly ClientAtRisk[] {
-  const found = input.summaries
-    .flatMap(({ groups }) => groups.slice(0, summaryBounds.groupsMax))
-    .flatMap((group) => risksOf(group, input).flatMap((reason) => entriesOf(group, reason)));
-  const byKey = new Map(found.map((one) => [JSON.stringify(one), one]));
-  const sorted = [...byKey.keys()].sort().flatMap((key) => byKey.get(key) ?? []);
+  const sorted = distinct(
+    groupsIn(input.summaries).flatMap((group) =>
+      risksOf(group, input).flatMap((reason) => entriesOf(group, reason)),
+    ),
+  );
   const byReason = Map.groupBy(sorted, ({ reason }) => reason);
   const share = Math.floor(CLIENTS_LISTED_MAX / byReason.size);
   return clientRisks.flatMap((reason) => byReason.get(reason)?.slice(0, share) ?? []);
@@ -49,16 +53,36 @@ export function cutOffBy(input: RiskInput, restartsMembers: boolean): readonly C
   return clientsAtRisk(input).filter(({ reason }) => {
     if (reason === 'Plaintext') return input.spec.tls?.client?.allowPlaintext !== true;
     if (reason === 'CertificateExpired') return restartsMembers;
-    return ['TLS', 'NoCertificate', 'NoCredentials'].includes(reason);
+    return ['TLS', 'NoCertificate', 'NoCredentials', 'UnknownUser'].includes(reason);
   });
 }
 
+/** The first few, each once, although a client may be connected to every member. */
+export function connectedClients(summaries: readonly ClientSummary[]): readonly ConnectedClient[] {
+  return distinct(groupsIn(summaries).flatMap(clientsIn)).slice(0, CLIENTS_LISTED_MAX);
+}
+
+function groupsIn(summaries: readonly ClientSummary[]): readonly ClientGroup[] {
+  return summaries.flatMap(({ groups }) => groups.slice(0, summaryBounds.groupsMax));
+}
+
+function distinct<T>(found: readonly T[]): readonly T[] {
+  const byKey = new Map(found.map((one) => [JSON.stringify(one), one]));
+  return [...byKey.keys()].sort().flatMap((key) => byKey.get(key) ?? []);
+}
+
 function risksOf(group: ClientGroup, input: RiskInput): readonly Risk[] {
-  const { tls, auth } = input.spec;
-  const isNamed = tls?.client?.clientCertAuth === true && Boolean(group.certificate?.commonName);
-  const lacksLogin = auth?.enabled === true && !group.hasLogin && !isNamed;
-  const risks = [transportRisk(group, input), lacksLogin ? 'NoCredentials' : undefined] as const;
+  const risks = [transportRisk(group, input), loginRisk(group, input)];
   return risks.filter((risk) => risk !== undefined);
+}
+
+function loginRisk(group: ClientGroup, input: RiskInput): Risk | undefined {
+  const { tls, auth } = input.spec;
+  if (auth?.enabled !== true || group.hasLogin) return undefined;
+  const name = tls?.client?.clientCertAuth === true ? group.certificate?.commonName : undefined;
+  if (!name) return 'NoCredentials';
+  const isDeclared = name === rootUser || input.declaredUsers?.includes(name);
+  return group.lacksUser && !isDeclared ? 'UnknownUser' : undefined;
 }
 
 function transportRisk({ usesTls, certificate }: ClientGroup, input: RiskInput): Risk | undefined {
@@ -83,16 +107,20 @@ function certificateRisk(certificate: ClientCertificate, input: RiskInput): Risk
   return (latestMs ?? 0) > validFromDate.getTime() ? 'CertificateSuperseded' : undefined;
 }
 
+function entriesOf(group: ClientGroup, reason: Risk): ClientAtRisk[] {
+  const { certificate } = group;
+  const expires = certificate && isoSeconds(dateOf(certificate.notAfterSeconds).getTime());
+  return clientsIn(group).map((client) => ({ reason, ...client, ...(expires && { expires }) }));
+}
+
 /** A client chooses its name, and a member may run any image, so neither's text is trusted. */
-function entriesOf({ user, certificate, addresses }: ClientGroup, reason: Risk): ClientAtRisk[] {
+function clientsIn({ user, certificate, addresses }: ClientGroup): ConnectedClient[] {
   const name = (user || certificate?.commonName)?.slice(0, summaryBounds.nameLengthMax);
   return addresses.slice(0, summaryBounds.addressesMax).map((host) => {
     const address = host.replace(/^\[|\]$|%.*/g, '');
     return {
-      reason,
       ...(name && { user: printable(name.toWellFormed()) }),
       address: isIP(address) === 0 ? 'unknown' : address,
-      ...(certificate && { expires: isoSeconds(dateOf(certificate.notAfterSeconds).getTime()) }),
     };
   });
 }
@@ -118,6 +146,10 @@ const sentences: Readonly<Record<Risk, readonly [problem: string, advice: string
     'have sent no credentials, which the spec requires',
     'Give them the connection Secret of an EtcdUser',
   ],
+  UnknownUser: [
+    'have sent no password, and their certificate names no user',
+    'Declare an EtcdUser with that name, or give them the connection Secret of one',
+  ],
   OldAuthority: ['use a certificate of the old CA', `${reload} and ca.crt`],
   CertificateExpired: [
     'use an expired certificate, and cannot reconnect with it',
@@ -141,7 +173,8 @@ export function describeRisks(clients: readonly ClientAtRisk[]): readonly string
   });
 }
 
-function describeClient({ reason, user, address, expires }: ClientAtRisk): string {
+export function describeClient(client: ConnectedClient & Partial<ClientAtRisk>): string {
+  const { reason, user, address, expires } = client;
   const who = user === undefined ? address : `${JSON.stringify(user)} at ${address}`;
-  return reason.startsWith('Certificate') ? `${who} (valid until ${expires})` : who;
+  return reason?.startsWith('Certificate') ? `${who} (valid until ${expires})` : who;
 }

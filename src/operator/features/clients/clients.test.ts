@@ -26,12 +26,14 @@ const aged = (days: number, commonName = 'shop'): ClientGroup => {
     certificate: { commonName, authority: 'ca', notBeforeSeconds, notAfterSeconds },
   };
 };
+const stranger = (commonName?: string) => ({ ...aged(1, commonName), lacksUser: true });
 const mutual = { tls: { client: { clientCertAuth: true } } };
 const auth = { auth: { enabled: true } };
 const inputOf = (spec: object, ...groups: ClientGroup[]) => ({
   spec: clusterOf(spec).spec,
   summaries: [{ groups }],
   nowMs: startMs,
+  declaredUsers: ['declared'],
 });
 
 const rows: readonly (readonly [string, object, ClientGroup, string])[] = [
@@ -43,6 +45,11 @@ const rows: readonly (readonly [string, object, ClientGroup, string])[] = [
   ['neither TLS nor a login', { tls: {}, ...auth }, plain, 'Plaintext,NoCredentials'],
   ['a password', auth, { ...plain, hasLogin: true }, ''],
   ['a certificate with a name', { ...mutual, ...auth }, aged(1), ''],
+  ['a name that no user has', { ...mutual, ...auth }, stranger(), 'UnknownUser'],
+  ['such a name without authentication', mutual, stranger(), ''],
+  ['such a name with a password', { ...mutual, ...auth }, { ...stranger(), hasLogin: true }, ''],
+  ['the name of a declared user', { ...mutual, ...auth }, stranger('declared'), ''],
+  ['the name of root', { ...mutual, ...auth }, stranger('root'), ''],
   ['a certificate without a name', { ...mutual, ...auth }, aged(1, ''), 'NoCredentials'],
   ['a name that will not be asked for', { tls: {}, ...auth }, aged(1), 'NoCredentials'],
   ['a certificate of 74 days', mutual, aged(74), ''],
@@ -67,6 +74,11 @@ test('a change cuts off an expired certificate only by a restart, and no allowed
     return cutOffBy(inputOf(spec, plain, aged(80), aged(91)), restarts).map(({ reason }) => reason);
   };
   assert.deepEqual([cut(false, false), cut(true, true)], [['Plaintext'], ['CertificateExpired']]);
+});
+
+test('enabling authentication cuts off a certificate that names no user', () => {
+  const [found] = cutOffBy(inputOf({ ...mutual, ...auth }, stranger()), false);
+  assert.deepEqual([found?.reason, found?.user], ['UnknownUser', 'shop']);
 });
 
 test('names and addresses stay text', () => {

@@ -39,7 +39,15 @@ function currentRisks(input: PlanInput): readonly ClientAtRisk[] {
   const oldAuthorities = rotation && rotation.step !== 'clients' ? rotation.outgoing : [];
   const { cluster, nowMs } = input;
   const issuedMs = issueTimes(input);
-  return clientsAtRisk({ spec: cluster.spec, summaries, nowMs, oldAuthorities, issuedMs });
+  const declaredUsers = input.observed.access?.users.map(({ userName }) => userName) ?? [];
+  return clientsAtRisk({
+    spec: cluster.spec,
+    summaries,
+    nowMs,
+    oldAuthorities,
+    issuedMs,
+    declaredUsers,
+  });
 }
 
 /** Where two Secrets have the same common name, the older certificate is still a current one. */

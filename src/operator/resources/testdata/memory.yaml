@@ -11,7 +11,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: db3c15d76a751e5d
+    etcd-ts.dev/template-hash: 07aeded67724ab78
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"memorySize":"8Gi"}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -50,7 +50,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: db3c15d76a751e5d
+        etcd-ts.dev/template-hash: 07aeded67724ab78
         etcd-ts.dev/initial-cluster-state: new
     spec:
       affinity:
@@ -128,6 +128,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.annotations['etcd-ts.dev/initial-cluster-state']
+            - name: ETCDTS_USER_AGENT
+              value: etcd-ts-tools
             - name: ETCDTS_FAST_FAILOVER
               value: "true"
             - name: ETCDTS_SHUTDOWN_DELAY

@@ -126,7 +126,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-1
   annotations:
-    etcd-ts.dev/template-hash: 42f34b1d0d60edef
+    etcd-ts.dev/template-hash: 26c1f7b231ce4b31
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}}}'
     etcd-ts.dev/peer-url: http://main-1-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-1-0.main-peer.db.svc:2379
@@ -165,7 +165,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-1
       annotations:
-        etcd-ts.dev/template-hash: 42f34b1d0d60edef
+        etcd-ts.dev/template-hash: 26c1f7b231ce4b31
         etcd-ts.dev/initial-cluster-state: new
     spec:
       affinity:
@@ -241,6 +241,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.annotations['etcd-ts.dev/initial-cluster-state']
+            - name: ETCDTS_USER_AGENT
+              value: etcd-ts-tools
             - name: ETCDTS_FAST_FAILOVER
               value: "true"
             - name: ETCDTS_SHUTDOWN_DELAY

@@ -11,7 +11,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 42f34b1d0d60edef
+    etcd-ts.dev/template-hash: 26c1f7b231ce4b31
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"both","client":"both","clientCertAuth":true}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -21,7 +21,7 @@ metadata:
     etcd-ts.dev/initial-cluster-token: uid-main
     etcd-ts.dev/volume-id: disk-main-0
     etcd-ts.dev/image: registry.example/etcd-ts:v0.1.0
-    etcd-ts.dev/command-hash: 27edac638247e194
+    etcd-ts.dev/command-hash: 0c8c63b27cd84648
     etcd-ts.dev/tls: peer=both,client=both,certificates
   ownerReferences:
     - apiVersion: etcd-ts.dev/v1alpha1
@@ -51,7 +51,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 42f34b1d0d60edef
+        etcd-ts.dev/template-hash: 26c1f7b231ce4b31
         etcd-ts.dev/initial-cluster-state: new
         etcd-ts.dev/tls: peer=both,client=both,certificates
     spec:
@@ -119,7 +119,7 @@ spec:
             - --listen-client-urls=http://0.0.0.0:2379,https://0.0.0.0:2379
             - --listen-metrics-urls=http://0.0.0.0:2381
             - --initial-advertise-peer-urls=http://main-0-0.main-peer.db.svc:2380
-            - --advertise-client-urls=http://main-0-0.main-peer.db.svc:2379
+            - --advertise-client-urls=http://main-0-0.main-peer.db.svc:2379,https://main-0-0.main-peer.db.svc:2379
             - --initial-cluster=main-0=http://main-0-0.main-peer.db.svc:2380
             - --initial-cluster-state=$(INITIAL_CLUSTER_STATE)
             - --initial-cluster-token=uid-main
@@ -138,6 +138,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.annotations['etcd-ts.dev/initial-cluster-state']
+            - name: ETCDTS_USER_AGENT
+              value: etcd-ts-tools
             - name: ETCDTS_FAST_FAILOVER
               value: "true"
             - name: ETCDTS_SHUTDOWN_DELAY
@@ -220,7 +222,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 42f34b1d0d60edef
+    etcd-ts.dev/template-hash: 26c1f7b231ce4b31
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"tls","client":"tls","clientCertAuth":true}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -260,7 +262,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 42f34b1d0d60edef
+        etcd-ts.dev/template-hash: 26c1f7b231ce4b31
         etcd-ts.dev/initial-cluster-state: new
         etcd-ts.dev/tls: peer=tls,client=tls,certificates
     spec:
@@ -347,6 +349,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.annotations['etcd-ts.dev/initial-cluster-state']
+            - name: ETCDTS_USER_AGENT
+              value: etcd-ts-tools
             - name: ETCDCTL_ENDPOINTS
               value: https://localhost:2379
             - name: ETCDCTL_CACERT
