@@ -124,6 +124,7 @@ export const longDescriptions: Descriptions = {
     chart's notes name other releases. Deletion protection and a change of volumeAttributesClassName
     meet the same server, and so do a takeover's dry runs, the production example under a quota, and
     the check for old CRDs. It gives Services both IP families. kustomize renames that example.
+    The exit code of kubectl etcd diff is compared with what kubectl and Helm then change.
     The suite needs Go, but no root.`,
   fleet: `The operator with 200 clusters: at rest, restarted, and when a zone fails.
     See docs/internals/testing.md#the-fleet`,

@@ -79,6 +79,14 @@ test('kubectl etcd diff', async (t) => {
     },
   );
 
+  await t.test('says that it cannot judge what a network policy does to clients', async () => {
+    assert.match(
+      await diff({ networkPolicy: {} }),
+      /Check {4}diff cannot tell .* network policy\n/,
+    );
+    assert.doesNotMatch(await diff({ size: 5 }), /Check/);
+  });
+
   await t.test('exits with 2 after any error', async () => {
     assert.match(await diff({}, { json: '', error: 'invalid' }), /^2 .*would fail: invalid/);
     for (const line of ['FILE', '-f', '-f FILE -o yaml', '-f FILE --wrong'])

@@ -44,6 +44,7 @@ async function applyAsDryRun({ dryRun, flags, input, output }: CommandContext) {
   if (dryRun === undefined) throw new Error('kubectl is needed: set PATH or KUBECTL_PATH');
   const files = flags.list('filename');
   const args = [
+    '--show-managed-fields',
     ...files.map((file) => `--filename=${file}`),
     ...['server-side', 'force-conflicts'].flatMap((name) => (flags.isOn(name) ? `--${name}` : [])),
     ...['namespace', 'field-manager'].flatMap((name) =>

@@ -6,22 +6,36 @@ import type { ClientAtRisk } from '../../operator/api/cluster/clients.ts';
 import { clusterKind, type EtcdCluster } from '../../operator/api/etcd-cluster.ts';
 import { parseEtcdCluster } from '../../operator/api/parse.ts';
 import { isMap } from '../../operator/api/unknown-fields.ts';
-import { cutOffBy } from '../../operator/features/clients/at-risk.ts';
+import {
+  type ConnectedClient,
+  connectedClients,
+  cutOffBy,
+} from '../../operator/features/clients/at-risk.ts';
 import { nameOf } from '../../operator/kubernetes-client/kubernetes-client.ts';
-import { resources } from '../../operator/kubernetes-client/resources.ts';
+import { type Resource, resources } from '../../operator/kubernetes-client/resources.ts';
 import { readClients } from '../clients.ts';
 import { type Cluster, clusterOf, type StoredObject } from '../cluster.ts';
 import type { CommandContext } from '../command.ts';
 import { Admission } from './admission.ts';
+import { accessChanges } from './client-access.ts';
 import { type Forecast, forecast } from './forecast.ts';
-import { observe, settingsOf } from './observe.ts';
+import { declaredUsersOf, observe, settingsOf } from './observe.ts';
+import { lastApplied, specsAfterAppliers } from './removals.ts';
 
 type Consequences = Partial<Forecast> & {
   /** Those that would be cut off. */
   readonly clients?: readonly ClientAtRisk[];
+  /** The changes whose effect on clients is not checked, and all who are connected. */
+  readonly possiblyAffected?: {
+    readonly by: readonly string[];
+    readonly clients: readonly ConnectedClient[];
+  };
   /** The members whose clients are not known. */
   readonly unaskedMembers?: readonly string[];
 };
+
+/** What changes beyond the dry run if this field manager applies the manifest. */
+type Removal = { readonly manager: string; readonly fields: readonly string[] };
 
 export type Difference = Consequences & {
   readonly kind: string;
@@ -31,6 +45,7 @@ export type Difference = Consequences & {
   readonly change: 'create' | 'update' | 'none' | 'unknown';
   /** Paths only, because values may be secret. */
   readonly fields: readonly string[];
+  readonly removals?: readonly Removal[];
 };
 
 /** `applied` is the result of a dry run, and `all` are the objects of its manifest. */
@@ -46,8 +61,11 @@ export async function compare(
   if (resource === undefined) return { ...subject, change: 'unknown', fields: [] };
   const stored = await context.api.get<StoredObject>(resource, subject);
   const fields = stored ? changedPaths(contentOf(stored), contentOf(applied), []) : [];
-  if (stored && fields.length === 0) return { ...subject, change: 'none', fields };
-  const difference = { ...subject, change: stored ? 'update' : 'create', fields } as const;
+  const removals = stored ? await removalsOf(context, resource, stored, applied) : [];
+  const found = { ...subject, fields, ...(removals.length > 0 && { removals }) };
+  if (stored && fields.length === 0)
+    return { ...found, change: removals.length > 0 ? 'update' : 'none' };
+  const difference = { ...found, change: stored ? 'update' : 'create' } as const;
   if (applied.kind !== clusterKind) return difference;
   const { namespace } = subject;
   const forward: CommandContext['forward'] = (pod, port, onError) =>
@@ -59,10 +77,41 @@ export async function compare(
   };
 }
 
+/** The API server fills in defaults again, so it has the last word on what a removal changes. */
+async function removalsOf(
+  { api, flags }: CommandContext,
+  resource: Resource,
+  stored: StoredObject,
+  applied: StoredObject,
+): Promise<readonly Removal[]> {
+  const mode = {
+    isServerSide: flags.isOn('server-side'),
+    fieldManager: flags.text('field-manager'),
+  };
+  const removals: Removal[] = [];
+  for (const { manager, spec } of specsAfterAppliers(stored, applied, mode)) {
+    if (isDeepStrictEqual(spec, applied.spec)) continue;
+    const patch = [{ op: 'replace', path: '/spec', value: spec }];
+    const result = await api
+      .jsonPatch<StoredObject>(resource, nameOf(applied), patch, '', { dryRun: 'All' })
+      .catch(() => ({ spec }));
+    const fields = changedPaths(applied.spec, result.spec, ['spec']);
+    if (fields.length > 0) removals.push({ manager, fields });
+  }
+  return removals;
+}
+
+/** Leaves out what kubectl and Helm add to every manifest. */
 function contentOf(object: StoredObject): object {
   const { labels, annotations } = object.metadata ?? {};
-  const own = { ...annotations, 'kubectl.kubernetes.io/last-applied-configuration': undefined };
-  return { ...object, status: undefined, metadata: { labels: { ...labels }, annotations: own } };
+  const isAdded = ([key, value]: [string, string]) =>
+    key === lastApplied ||
+    key.startsWith('meta.helm.sh/') ||
+    (key === 'app.kubernetes.io/managed-by' && value === 'Helm');
+  const own = (all: Record<string, string> = {}) =>
+    Object.fromEntries(Object.entries(all).filter((entry) => !isAdded(entry)));
+  const metadata = { labels: own(labels), annotations: own(annotations) };
+  return { ...object, status: undefined, metadata };
 }
 
 function changedPaths(a: unknown, b: unknown, path: readonly string[]): readonly string[] {
@@ -93,7 +142,9 @@ async function consequencesOf(
   };
   const admission = new Admission(call);
   const found = await forecast(input, before, (now, action) => admission.refusalOf(now, action));
-  const { notes = [], ...clients } = before ? await clientsOf(call, before, cluster, found) : {};
+  const { notes = [], ...clients } = before
+    ? await clientsOf(call, before, cluster, found, all)
+    : {};
   const doubts = [
     before && doubtOf(before),
     observed.nodes === undefined &&
@@ -114,17 +165,25 @@ function doubtOf({ metadata, status }: Cluster): string | undefined {
 async function clientsOf(
   call: CommandContext,
   before: Cluster,
-  { spec }: EtcdCluster,
+  after: EtcdCluster,
   { members }: Forecast,
+  all: readonly StoredObject[],
 ): Promise<Consequences> {
   if (before.status.phase === 'Hibernated') return { clients: [], unaskedMembers: [] };
   const endsConnections = members.some(({ action }) => action !== 'join' && action !== 'start');
-  try {
-    const { summaries, unknown } = await readClients(call, before);
-    const clients = cutOffBy({ spec, summaries, nowMs: call.clock.wallMs() }, endsConnections);
-    return { clients, unaskedMembers: unknown };
-  } catch (error) {
-    const unaskedMembers = before.status.members.map(({ name }) => name);
-    return { clients: [], unaskedMembers, notes: [`no member was asked: ${messageOf(error)}`] };
-  }
+  const notes: string[] = [];
+  const { summaries, unknown } = await readClients(call, before).catch((error: unknown) => {
+    notes.push(`no member was asked: ${messageOf(error)}`);
+    return { summaries: [], unknown: before.status.members.map(({ name }) => name) };
+  });
+  const mayLackUser = summaries.some(({ groups }) => groups.some(({ lacksUser }) => lacksUser));
+  const declaredUsers = mayLackUser ? await declaredUsersOf(call, after, all) : [];
+  const input = { spec: after.spec, summaries, declaredUsers, nowMs: call.clock.wallMs() };
+  const by = accessChanges(before, after);
+  return {
+    clients: cutOffBy(input, endsConnections),
+    ...(by.length > 0 && { possiblyAffected: { by, clients: connectedClients(summaries) } }),
+    unaskedMembers: unknown,
+    notes,
+  };
 }

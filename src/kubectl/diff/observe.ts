@@ -5,6 +5,7 @@ import { readEtcdBackup } from '../../operator/api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../../operator/api/backup/etcd-backup-schedule.ts';
 import { conditionIn } from '../../operator/api/conditions.ts';
 import type { EtcdCluster } from '../../operator/api/etcd-cluster.ts';
+import { readEtcdUser } from '../../operator/api/users/etcd-user.ts';
 import { readObject } from '../../operator/core/apply-objects.ts';
 import { readNode } from '../../operator/core/observed/placement.ts';
 import {
@@ -89,6 +90,23 @@ export async function withSecrets(
   const objects = [...found.objects, ...(tls?.managed ?? []).map(readObject)];
   const access = await readAccess(reader, cluster);
   return { ...found, objects, tls, access, views: [], streams: [], failovers: [] };
+}
+
+/** The users that the stored and the applied EtcdUsers declare. Listing them may be forbidden. */
+export async function declaredUsersOf(
+  { api }: CommandContext,
+  { metadata: { namespace, name } }: EtcdCluster,
+  applied: readonly StoredObject[],
+): Promise<readonly string[]> {
+  const { etcdUser } = resources;
+  const { items } = await api
+    .list<StoredObject>(etcdUser, namespace, '')
+    .catch(() => ({ items: [] }));
+  return [...items, ...applied.filter(({ kind }) => kind === etcdUser.kind)]
+    .filter(
+      ({ metadata, spec }) => metadata?.namespace === namespace && spec?.['clusterRef'] === name,
+    )
+    .map((user) => readEtcdUser(user).userName);
 }
 
 /** Users are assumed to be as declared. Only a Secret that a person supplies can be missing. */

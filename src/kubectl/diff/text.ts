@@ -1,6 +1,6 @@
 /** The text form of `kubectl etcd diff`. */
 
-import { describeRisks } from '../../operator/features/clients/at-risk.ts';
+import { describeClient, describeRisks } from '../../operator/features/clients/at-risk.ts';
 import type { Difference } from './compare.ts';
 import type { MemberEffect } from './effects.ts';
 
@@ -24,15 +24,17 @@ export function renderDifference(difference: Difference): readonly string[] {
   if (change === 'none') return [];
   const headings = {
     create: 'is created',
-    update: `changes in ${fields.join(', ')}`,
+    update: fields.length > 0 ? `changes in ${fields.join(', ')}` : 'may change',
     unknown: 'was not compared; use kubectl diff',
   };
   const sections = {
+    Removed: removalTexts(difference),
     Refused: refusals,
     Members: members && orElse(members.map(memberText), 'none restarts, moves or leaves'),
     Writes: writes && [writesTexts[writes]],
     Data: members && dataTexts(difference),
     'Cut off': clientTexts(difference),
+    Check: accessTexts(difference),
     Notes: notes,
   };
   return [
@@ -40,6 +42,28 @@ export function renderDifference(difference: Difference): readonly string[] {
     ...Object.entries(sections).flatMap(([title, lines = []]) =>
       lines.map((line, at) => `  ${(at === 0 ? title : '').padEnd(9)}${line}`),
     ),
+  ];
+}
+
+function removalTexts({ removals }: Difference): readonly string[] | undefined {
+  return (
+    removals && [
+      ...removals.map(
+        ({ manager, fields }) => `${fields.join(', ')}: set by ${manager}, and not in the manifest`,
+      ),
+      'the real apply may remove these fields, and there is no forecast for that',
+      'for one, run diff as they were applied: client-side, or with --server-side --field-manager=NAME',
+    ]
+  );
+}
+
+function accessTexts({ possiblyAffected }: Difference): readonly string[] | undefined {
+  if (possiblyAffected === undefined) return undefined;
+  const { by, clients } = possiblyAffected;
+  const named = clients.map(describeClient).join(', ');
+  return [
+    `diff cannot tell which clients still connect after this change of ${by.join(' and ')}`,
+    named ? `possibly affected: ${named}` : 'no member has reported a connected client',
   ];
 }
 

@@ -267,8 +267,10 @@ export class KubernetesClient {
     name: ObjectName,
     patch: readonly object[],
     subresource = '',
+    options: WriteOptions = {},
   ): Promise<T> {
-    return this.#patch<T>(resource, name, patch, 'application/json-patch+json', subresource);
+    const contentType = 'application/json-patch+json';
+    return this.#patch<T>(resource, name, patch, contentType, subresource, options);
   }
 
   async create<T extends KubernetesObject>(

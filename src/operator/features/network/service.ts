@@ -21,13 +21,18 @@ export const network: Feature = {
 
 const externalDns = 'external-dns.alpha.kubernetes.io/hostname';
 
+/** The names that ExternalDNS gives the client Service. */
+export function publishedHosts({ spec }: EtcdCluster): readonly string[] {
+  return spec.service?.annotations?.[externalDns]?.split(',') ?? [];
+}
+
 /** The names and addresses by which the client Service is reached from outside Kubernetes. */
 export function externalHosts(cluster: EtcdCluster, { objects }: Observed): readonly string[] {
   const service = objects.find(
     ({ kind, name }) => kind === 'Service' && name === clientServiceName(cluster),
   )?.content as V1Service | undefined;
   const assigned = service?.status?.loadBalancer?.ingress ?? [];
-  const published = cluster.spec.service?.annotations?.[externalDns]?.split(',') ?? [];
+  const published = publishedHosts(cluster);
   return [...assigned.flatMap(({ hostname = '', ip = '' }) => [hostname, ip]), ...published]
     .map((host) => host.trim().replace(/\.$/, ''))
     .filter((host) => /^[\w*.:-]+$/.test(host))

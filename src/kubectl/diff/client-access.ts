@@ -1,0 +1,42 @@
+/**
+ * The changes that may cut off a client in a way that members cannot see: they know neither its
+ * labels, nor its route, nor the name that it has dialed.
+ */
+
+import { isDeepStrictEqual } from 'node:util';
+import type { EtcdCluster } from '../../operator/api/etcd-cluster.ts';
+import { publishedHosts } from '../../operator/features/network/service.ts';
+
+export function accessChanges(before: EtcdCluster, after: EtcdCluster): readonly string[] {
+  const differs = (part: (cluster: EtcdCluster) => unknown) =>
+    !isDeepStrictEqual(part(before), part(after));
+  const names = namesOf(after);
+  const losesName = namesOf(before).some((name) => !names.includes(name));
+  return [
+    after.spec.networkPolicy?.enabled === true && differs(admitted) && 'the network policy',
+    differs(exposure) && 'the Service',
+    after.spec.tls?.client !== undefined && losesName && "the certificates' names",
+  ].filter((change) => change !== false);
+}
+
+function admitted({ spec: { networkPolicy } }: EtcdCluster) {
+  return [networkPolicy?.enabled, networkPolicy?.clients];
+}
+
+function exposure(cluster: EtcdCluster) {
+  const { labels: _, annotations: __, ...fields } = cluster.spec.service ?? {};
+  return {
+    type: 'ClusterIP',
+    externalTrafficPolicy: 'Cluster',
+    ...fields,
+    hosts: publishedHosts(cluster),
+  };
+}
+
+/** A Secret of the user's own brings its names with it. */
+function namesOf({ spec: { tls } }: EtcdCluster): readonly string[] {
+  if (tls?.client === undefined) return [];
+  const { extraNames, commonName, source } = tls.client;
+  const secret = source.kind === 'secret' ? source.name : '';
+  return [...extraNames, `domain ${tls.clusterDomain}`, `user ${commonName}`, `secret ${secret}`];
+}

@@ -1,0 +1,138 @@
+/** Compares the exit code of `kubectl etcd diff` with what kubectl and Helm then do to the spec. */
+import assert from 'node:assert/strict';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { apiVersion } from '../../../src/operator/api/etcd-cluster.ts';
+import { type LoneApiServer, startLoneApiServer } from '../../support/operator/lone-api-server.ts';
+import { repositoryRoot } from '../../support/processes/peers.ts';
+import { until } from '../../support/until.ts';
+
+const script = '. test/e2e/lab/env.sh && printf %s "$BIN"';
+const labPrograms = execFileSync('bash', ['-c', script], { cwd: repositoryRoot }).toString();
+const cwd = mkdtempSync(join(tmpdir(), 'diff-'));
+const env = {
+  ...process.env,
+  PATH: [join(repositoryRoot, 'bin'), labPrograms, process.env['PATH']].join(':'),
+  ...{ KUBECONFIG: join(cwd, 'config'), KUBECACHEDIR: cwd, HELM_CACHE_HOME: cwd },
+};
+const run = (line: string) => execFileSync('bash', ['-ec', line], { cwd, env, stdio: 'pipe' });
+
+let server: LoneApiServer;
+before(async () => {
+  server = await startLoneApiServer();
+  const { url, caFile, token } = server;
+  const config = {
+    'current-context': 'c',
+    clusters: [{ name: 'c', cluster: { server: url, 'certificate-authority': caFile } }],
+    users: [{ name: 'c', user: { token } }],
+    contexts: [{ name: 'c', context: { cluster: 'c', user: 'c', namespace: 'default' } }],
+  };
+  writeFileSync(env.KUBECONFIG, JSON.stringify(config));
+  mkdirSync(join(cwd, 'chart/templates'), { recursive: true });
+  writeFileSync(join(cwd, 'chart/Chart.yaml'), '{apiVersion: v2, name: db, version: 1.0.0}');
+  run(`for file in '${repositoryRoot}'/crds/etcd-ts*; do kubectl create -f "$file"; done`);
+  await until('the CRDs', () => run('kubectl wait crd --all --for=condition=Established'));
+});
+after(async () => {
+  await server[Symbol.asyncDispose]();
+  rmSync(cwd, { recursive: true });
+});
+
+const file = 'chart/templates/object.yaml';
+const ways = {
+  clientSide: { apply: `kubectl apply -f ${file}`, flags: '' },
+  serverSide: { apply: `kubectl apply --server-side -f ${file}`, flags: '--server-side' },
+  helm: { apply: 'helm upgrade --install NAME chart', flags: '' },
+  helmNamed: {
+    apply: 'helm upgrade --install NAME chart',
+    flags: '--server-side --field-manager=helm',
+  },
+  /** As Helm 3 does it. */
+  helmPatching: { apply: 'helm upgrade --install --server-side=false NAME chart', flags: '' },
+};
+type Way = (typeof ways)[keyof typeof ways];
+
+let objects = 0;
+/** Creates an object. `change` previews a manifest, applies it, and returns diff's output. */
+function create(first: Way, spec: object, kind = 'EtcdCluster') {
+  const name = `db-${objects++}`;
+  const path = `/apis/${apiVersion}/namespaces/default/${kind.toLowerCase()}s/${name}`;
+  const stored = async () => JSON.stringify(JSON.parse((await server.send('GET', path)).text).spec);
+  const write = (spec: object) =>
+    writeFileSync(join(cwd, file), JSON.stringify({ apiVersion, kind, metadata: { name }, spec }));
+  write(spec);
+  run(first.apply.replace('NAME', name));
+  const change = async (way: Way, next: object, changes: boolean): Promise<string> => {
+    write(next);
+    const line = `kubectl etcd diff ${way.flags} -f - <${file}`;
+    const { status, stdout, stderr } = spawnSync('bash', ['-c', line], {
+      cwd,
+      env,
+      encoding: 'utf8',
+    });
+    const was = await stored();
+    run(way.apply.replace('NAME', name));
+    assert.equal((await stored()) !== was, changes, 'the real apply');
+    assert.equal(status, changes ? 1 : 0, `${stdout}${stderr}`);
+    return stdout;
+  };
+  return { name, change };
+}
+
+const small = { storageSpec: { volumeSizeRequest: '1Gi' } };
+const full = { ...small, size: 5, tls: { client: {} }, auth: { enabled: true } };
+const pairs = [
+  ...Object.keys(ways).map((way) => [way, way]),
+  ['clientSide', 'serverSide'],
+] as (keyof typeof ways)[][];
+
+for (const [first = 'helm', next = 'helm'] of pairs) {
+  test(`${first}, then ${next}: removed fields are a change`, async () => {
+    const { change } = create(ways[first], full);
+    assert.match(await change(ways[next], small, true), /spec\.auth, spec\.size, spec\.tls/);
+    await change(ways[next], small, false);
+  });
+
+  test(`${first}, then ${next}: defaults and the fields of patches are no change`, async () => {
+    const spec = { ...small, tls: { client: {} } };
+    const { name, change } = create(ways[first], { ...spec, fastFailover: { enabled: true } });
+    const patch = (flags: string, spec: object) =>
+      run(
+        `kubectl patch etcdcluster ${name} ${flags} --type=merge -p '${JSON.stringify({ spec })}'`,
+      );
+    run(`kubectl scale etcdcluster ${name} --replicas=5`);
+    patch('--field-manager=kubectl-edit', { tls: { client: { clientCertAuth: true } } });
+    patch('', { auth: { enabled: true } });
+    run(`kubectl etcd hibernate ${name} --wait=false`);
+    await change(ways[next], spec, false);
+  });
+}
+
+test('an item that leaves a list is a change', async () => {
+  const withVariables = (...names: readonly string[]) => ({
+    podTemplate: { spec: { env: names.map((name) => ({ name, value: '1' })) } },
+  });
+  const cluster = create(ways.clientSide, withVariables('A', 'B'));
+  assert.match(
+    await cluster.change(ways.serverSide, withVariables('A'), true),
+    /env: set by kubectl-client/,
+  );
+  const unchanged = create(ways.helm, withVariables('A', 'B'));
+  await unchanged.change(ways.helm, withVariables('A', 'B'), false);
+  const user = create(ways.clientSide, { clusterRef: 'db', roles: ['a', 'b'] }, 'EtcdUser');
+  await user.change(ways.serverSide, { clusterRef: 'db', roles: ['a'] }, true);
+});
+
+test("another applier's fields are no change once the field manager is named", async () => {
+  const { name, change } = create(ways.serverSide, small);
+  const other = { apiVersion, kind: 'EtcdCluster', metadata: { name }, spec: { size: 5 } };
+  run(`kubectl apply --server-side --field-manager=other -f - <<<'${JSON.stringify(other)}'`);
+  await change(
+    { ...ways.serverSide, flags: '--server-side --field-manager=kubectl' },
+    small,
+    false,
+  );
+});
