@@ -24,6 +24,7 @@ const emptied: MemberOptions = {
   report: false,
   instance: { ...waiting('CrashLoopBackOff'), ...alone },
 };
+const differing: MemberOptions = { report: { leader: 0n, store: 'alone', alarms: ['CORRUPT'] } };
 const restarted = (agoMs: number): MemberOptions => ({
   report: false,
   instance: {
@@ -55,6 +56,7 @@ for (const [what, ...members] of [
   ['the lost volume of the only member', lost],
   ['the emptied volume of the only member', emptied],
   ['lost and emptied volumes, also between two crashes', lost, emptied, restarted(0)],
+  ['a lost volume beside a store that differs', differing, lost],
 ] as const) {
   test(`a restore is the only advice, at once and after the deadline, for ${what}`, () => {
     const { passes, result } = struck(...members);

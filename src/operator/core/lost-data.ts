@@ -53,7 +53,8 @@ export function lossOfAllData(input: PlanInput): Cause | undefined {
 /** A pod keeps its deleted claim, and the data on it, for as long as it runs. */
 function isWithoutData(member: MemberState, nowMs: number): boolean {
   const { loss, report, volume, workload, instance, nodeProblem } = member;
-  if (exitsWithoutData(member, nowMs)) return true;
+  // No recovery starts from a store that differed from a quorum of others.
+  if (exitsWithoutData(member, nowMs) || report?.store === 'alone') return true;
   const holdsClaim =
     volume?.state === 'deleting' &&
     volume.id === workload?.volumeId &&

@@ -43,8 +43,8 @@ export class StoreComparison {
       this.#isUnderWay = true;
       void compare(members, voters)
         .then((found) => {
-          this.#found = found;
-          // Without a verdict the next pass tries again.
+          // Without a new verdict the last one stands, and the next pass tries again.
+          if (found.size > 0) this.#found = found;
           this.#compared = found.size === 0 ? '' : key;
         })
         .finally(() => {
