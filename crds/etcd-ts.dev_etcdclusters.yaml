@@ -4748,6 +4748,16 @@ spec:
                   type: string
                   description: "In a rotation with awaitClients: since when no client has used the old CA."
                   format: date-time
+                auth:
+                  type: object
+                  description: Authentication, while spec.auth is set or etcd requires it.
+                  properties:
+                    enabled:
+                      type: boolean
+                      description: Whether etcd required authentication when it last answered.
+                    rootSecret:
+                      type: string
+                      description: The Secret with root's password, which backups use.
                 clientsAtRisk:
                   type: array
                   description: Up to 16 connected clients that the spec, a new CA or an expiry will cut off.

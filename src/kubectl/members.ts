@@ -7,10 +7,9 @@ import { keepAliveMsMin, type Method } from '../client/channel.ts';
 import { Connection } from '../client/connection.ts';
 import { parseEndpoint } from '../client/endpoint.ts';
 import type { FoundCluster } from '../ctl/session/session.ts';
-import { rootUser } from '../operator/api/cluster/users.ts';
+import { needsRootLogin, rootSecret, rootUser } from '../operator/api/cluster/users.ts';
 import type { MemberStatus } from '../operator/api/etcd-cluster.ts';
 import { hasOldPassword } from '../operator/features/takeover/inherited-spec.ts';
-import { rootSecret } from '../operator/features/users/desired-access.ts';
 import { podHost, ports } from '../operator/resources/names.ts';
 import { serverSecretName, tlsFiles } from '../operator/resources/tls-names.ts';
 import { type Cluster, isReady, podsOf, readSecret } from './cluster.ts';
@@ -77,7 +76,7 @@ async function readContext(call: CommandContext, cluster: Cluster, secret: strin
 }
 
 async function loginOf(call: CommandContext, cluster: Cluster): Promise<Members['login']> {
-  if (cluster.spec.auth === undefined && !hasOldPassword(cluster)) return undefined;
+  if (!cluster.spec.auth && !needsRootLogin(cluster) && !hasOldPassword(cluster)) return undefined;
   const { name, key } = rootSecret(cluster);
   const reload = async () => (await readSecret(call, name))[key]?.toString();
   const password = await reload();

@@ -1,5 +1,6 @@
 /** Lists the settings of examples/production.yaml that a cluster lacks. */
 
+import { willRequireAuth } from '../operator/api/cluster/users.ts';
 import type { EtcdCluster } from '../operator/api/etcd-cluster.ts';
 import { hasAutoCompaction } from '../operator/features/maintenance/compaction.ts';
 import { withInheritedSpec } from '../operator/features/takeover/inherited-spec.ts';
@@ -33,7 +34,7 @@ export function productionGaps(given: EtcdCluster, schedules: readonly Schedule[
     [!spec.tls?.peer, 'TLS between members', 'spec.tls.peer'],
     [!spec.tls?.client, 'TLS for clients', 'spec.tls.client'],
     [!spec.tls?.client?.clientCertAuth, 'client certificates', 'spec.tls.client.clientCertAuth'],
-    [!spec.auth?.enabled, 'users', 'spec.auth.enabled'],
+    [!willRequireAuth(cluster), 'users', 'spec.auth.enabled'],
     [
       !hasAutoCompaction(cluster),
       'compaction',

@@ -1,11 +1,13 @@
 /** Collects the files of a support report. Unreadable sources are listed and skipped. */
+
 import type { CoreV1Event, V1Pod } from '@kubernetes/client-node';
 import { stringify } from 'yaml';
 import { messageOf } from '../base/error-text.ts';
 import { httpGet } from '../base/net/http-get.ts';
 import { printable } from '../base/printable.ts';
+import { rootSecret } from '../operator/api/cluster/users.ts';
 import { isoSeconds } from '../operator/api/conditions.ts';
-import { operatorSecret, rootSecret } from '../operator/features/users/desired-access.ts';
+import { operatorSecret } from '../operator/features/users/desired-access.ts';
 import { nameOf } from '../operator/kubernetes-client/kubernetes-client.ts';
 import { matching, resources, type Selector } from '../operator/kubernetes-client/resources.ts';
 import { backupLabel, clusterSelector, labelKeys } from '../operator/resources/labels.ts';

@@ -2,7 +2,7 @@ import { printable } from '../../base/printable.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
 import { runCtlIn } from '../../ctl/ctl.ts';
 import { runTopIn } from '../../ctl/top/top.ts';
-import { rootSecret } from '../../operator/features/users/desired-access.ts';
+import { needsRootLogin, rootSecret } from '../../operator/api/cluster/users.ts';
 import { findAwakeCluster, findMember, kubectlCommand } from '../cluster.ts';
 import type { Command, CommandContext } from '../command.ts';
 import { connectToMembers } from '../members.ts';
@@ -50,7 +50,7 @@ async function runClient(
     : undefined;
   const members = await connectToMembers(call, cluster);
   const hasOwnLogin = args.some((word) => /^--(user|auth-jwt-token)(=|$)/.test(word));
-  if (cluster.spec.auth?.enabled && members.login === undefined && !hasOwnLogin) {
+  if (needsRootLogin(cluster) && members.login === undefined && !hasOwnLogin) {
     const reset = kubectlCommand(call, 'etcd reset-root', cluster.name);
     const what = `Secret ${rootSecret(cluster).name} is missing or has no password`;
     output.complaint(

@@ -1,9 +1,8 @@
 import type { V1Secret } from '@kubernetes/client-node';
 import { messageOf } from '../../base/error-text.ts';
 import { systemRandom } from '../../base/random.ts';
-import { rootUser } from '../../operator/api/cluster/users.ts';
+import { rootSecret, rootUser } from '../../operator/api/cluster/users.ts';
 import { conditionIn } from '../../operator/api/conditions.ts';
-import { rootSecret } from '../../operator/features/users/desired-access.ts';
 import { passwordSecret } from '../../operator/features/users/password-secret.ts';
 import { passwordText } from '../../operator/features/users/password-text.ts';
 import { hasStatus } from '../../operator/kubernetes-client/kubernetes-client.ts';

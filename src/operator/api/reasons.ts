@@ -376,7 +376,8 @@ const tlsReady = {
 
 const authReady = {
   True: {
-    Enabled: 'etcd requires authentication, as the spec says.',
+    Enabled:
+      'etcd requires authentication, as the spec says or as it did before `spec.auth` was removed.',
     Disabled: 'Every client has full access, as the spec says.',
     AsDeclared: 'etcd has the user or role as it is declared.',
   },

@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts';
-import { rootSecretKey } from '../api/cluster/users.ts';
+import { rootSecret } from '../api/cluster/users.ts';
 import { bytesOf } from '../api/quantity.ts';
 import { memberVolumePlan } from '../resources/claim.ts';
 import { founderHash } from '../resources/founder-restore.ts';
@@ -41,7 +41,7 @@ export function memberPlan(
     ...quotaOf(input, name),
     claimName: observed.volumes.find(({ id }) => id === volumeId)?.name,
     ...(restore && { restore }),
-    ...(isFounder && auth?.enabled && { rootSecret: rootSecretKey(cluster.metadata.name, auth) }),
+    ...(isFounder && auth?.enabled && { rootSecret: rootSecret(cluster) }),
     ...kept,
     templateHash: founderHash((kept ?? state).templateHash, restore),
   };

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { inShell } from '../../base/in-shell.ts';
+import { rootSecret } from '../api/cluster/users.ts';
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { Advice } from '../core/step.ts';
 import type { LostQuorum } from '../features/recovery/lost-quorum.ts';
-import { rootSecret } from '../features/users/desired-access.ts';
 
 /**
  * Lists the shell steps that recover the cluster; `command` starts the survivor manually. The other

@@ -1,10 +1,9 @@
 import { inShell } from '../../base/in-shell.ts';
 import { invocationCommand } from '../../base/invocation-command.ts';
-import { rootUser } from '../api/cluster/users.ts';
+import { needsRootLogin, rootSecret, rootUser } from '../api/cluster/users.ts';
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { type MemberPlan, securedUrl } from '../core/member-plan.ts';
-import { rootSecret } from '../features/users/desired-access.ts';
 import { clientSecretName, tlsFiles } from '../resources/tls-names.ts';
 
 /** The endpoints and credential files for a local client. */
@@ -31,7 +30,7 @@ export function clientAccess(
   const isNext = cluster.spec.tls?.client !== undefined && stages.every((one) => one === 'both');
   const isSecured = stages.includes('tls') || (stages.length > 0 && isNext);
   const auth = conditionIn(status, 'AuthReady');
-  const isAsked = cluster.spec.auth?.enabled === true && auth?.status === 'True';
+  const isAsked = needsRootLogin({ ...cluster, status }) && auth?.status === 'True';
   if (!isSecured && !isAsked) return undefined;
   const urls = plans.map(({ clientUrl }) => clientUrl);
   const endpoints = isSecured ? urls.map(securedUrl) : urls;
@@ -41,7 +40,7 @@ export function clientAccess(
     cert: file(tlsFiles.certificate),
     key: file(tlsFiles.key),
   };
-  const { name, key } = rootSecret(cluster);
+  const { name, key } = rootSecret({ ...cluster, status });
   const passwordFile = `${folderOf(name)}/${key}`;
   const flags = isSecured
     ? Object.entries(files).flatMap(([flag, path]) => [`--${flag}`, path])

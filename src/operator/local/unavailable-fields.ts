@@ -1,5 +1,5 @@
 import type { RestoreSource } from '../api/cluster/restore.ts';
-import { rootSecretKey } from '../api/cluster/users.ts';
+import { rootSecret } from '../api/cluster/users.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { isMap } from '../api/unknown-fields.ts';
 import { securedSurfaces } from '../features/tls/secret-names.ts';
@@ -15,7 +15,7 @@ const noSecrets = 'there are no Secrets here';
  */
 export function unavailableFields(cluster: EtcdCluster, manifest: unknown): readonly string[] {
   const { metadata, spec } = cluster;
-  const root = rootSecretKey(metadata.name, undefined);
+  const root = rootSecret({ metadata, spec: {}, status: undefined });
   const rows: readonly Row[] = [
     ...tlsRows(cluster, fieldOf(manifest, 'spec', 'tls', 'provider') !== undefined),
     [

@@ -1,7 +1,7 @@
 import type { V1Container, V1EnvVar, V1PodSpec } from '@kubernetes/client-node';
 import { revisionBump } from '../../base/revision-bump.ts';
 import type { RestoreSource } from '../api/cluster/restore.ts';
-import { rootSecretKey } from '../api/cluster/users.ts';
+import { needsRootLogin, rootSecret } from '../api/cluster/users.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { PodAdditions } from '../api/pod-fields.ts';
 import type { MemberPlan } from '../core/member-plan.ts';
@@ -58,16 +58,18 @@ export function usesRestoreIdentity(templateHash: string): boolean {
 
 /**
  * The secrets of a restore. Root gets the password of its Secret, because the one in the backup may
- * be lost. A Secret that the operator makes may not exist yet during the trial.
+ * be lost. A Secret that the operator makes may not exist yet during the trial, and one that the
+ * spec no longer asks for may be gone.
  */
 export function restoreEnvironment(
-  { metadata, spec }: EtcdCluster,
+  cluster: EtcdCluster,
   { identity }: RestoreSource,
 ): readonly V1EnvVar[] {
-  const { name, key, isOurs: optional } = rootSecretKey(metadata.name, spec.auth);
+  const { name, key, isOurs } = rootSecret(cluster);
+  const optional = isOurs || !cluster.spec.auth?.enabled;
   const variables = {
     ETCD_TS_AGE_IDENTITY: identity !== undefined && 'name' in identity && identity,
-    ETCD_TS_RESTORE_ROOT_PASSWORD: spec.auth?.enabled === true && { name, key, optional },
+    ETCD_TS_RESTORE_ROOT_PASSWORD: needsRootLogin(cluster) && { name, key, optional },
   };
   return Object.entries(variables).flatMap(([variable, secretKeyRef]) =>
     secretKeyRef ? [{ name: variable, valueFrom: { secretKeyRef } }] : [],

@@ -220,7 +220,7 @@ export class Runner {
     // Credentials matter only for a new stream, and the end of the old one causes a call.
     if (this.#snapshot && this.#follow() && this.connections.isStable) return undefined;
     const declared = this.#options.platform.declared();
-    if (cluster.spec.auth !== undefined) await this.access.readSecrets(cluster, declared);
+    if (cluster.spec.auth ?? cluster.status?.auth) await this.access.readSecrets(cluster, declared);
     await this.#connect(declared);
     return BLOCKED_RETRY_MS.lasting;
   }

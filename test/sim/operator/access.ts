@@ -1,11 +1,16 @@
 /** What people do to a cluster's users, and what must hold once they stop. */
+
 import assert from 'node:assert/strict';
+import { readEtcdBackup } from '../../../src/operator/api/backup/etcd-backup.ts';
+import { rootSecret } from '../../../src/operator/api/cluster/users.ts';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
-import { operatorSecret, rootSecret } from '../../../src/operator/features/users/desired-access.ts';
+import { backupJob } from '../../../src/operator/features/backup/backup-job.ts';
+import { sourceOf } from '../../../src/operator/features/backup/io/backup-reconciler.ts';
+import { operatorSecret } from '../../../src/operator/features/users/desired-access.ts';
 import type { Declared } from '../../../src/operator/features/users/parse-declared.ts';
 import type { World } from './world.ts';
 
-const clusterRef = { name: 'main' };
+const clusterRef = 'main';
 
 /** Changes to EtcdUsers, EtcdRoles and Secrets, and by hand to etcd. `at` is 0 or 1. */
 export const accessChanges: Readonly<Record<string, (world: World, at: number) => void>> = {
@@ -58,11 +63,32 @@ export function resetRoot(world: World): boolean {
   return true;
 }
 
+/** A Job that the operator would create now must be able to log in, if etcd asks for that. */
+export function checkBackupLogin({ api, auth, cluster }: World): void {
+  const spec = { clusterRef, destination: { pvc: { claimName: 'backups' } } };
+  const stored = { metadata: { namespace: 'db', name: 'now' }, spec };
+  const backup = readEtcdBackup(stored);
+  const deps = { clusterOf: () => cluster, imageOf: () => 'etcd-ts' };
+  const source = sourceOf(deps, backup);
+  assert.ok(!('reason' in source), `no backup can start: ${JSON.stringify(source)}`);
+  const { containers = [], volumes = [] } = backupJob(backup, source).spec?.template.spec ?? {};
+  const variable = (name: string) => containers[0]?.env?.find((one) => one.name === name);
+  const secret = variable('ETCDCTL_PASSWORD')?.valueFrom?.secretKeyRef?.name;
+  for (const name of [secret, ...volumes.map((one) => one.secret?.secretName)])
+    assert.ok(!name || api.get('Secret', name), `a backup's pod lacks Secret ${name}`);
+  const [name, password] = [variable('ETCDCTL_USER')?.value, api.passwordIn(secret ?? '')];
+  const isLetIn = !auth.isEnabled || (name && password && auth.isRoot({ name, password }));
+  assert.ok(isLetIn, 'a backup cannot log in');
+}
+
 export function checkAccess({ api, auth, cluster }: World): void {
   const { users, roles } = api.declared();
   assert.equal(auth.isEnabled, cluster.spec.auth?.enabled ?? auth.isEnabled, 'authentication');
-  if (cluster.spec.auth)
-    assert.equal(conditionIn(cluster.status, 'AuthReady')?.status, 'True', 'AuthReady');
+  const told = conditionIn(cluster.status, 'AuthReady');
+  if (cluster.spec.auth) assert.equal(told?.status, 'True', 'AuthReady');
+  assert.equal(told?.reason === 'Enabled', auth.isEnabled, 'what AuthReady says of authentication');
+  const isCalledOpen = cluster.status?.warnings.some((text) => text.includes('may read and write'));
+  assert.ok(!(auth.isEnabled && isCalledOpen), 'a warning says that every client may write');
   const canLogIn = (one: Declared) =>
     one.kind === 'EtcdRole' ||
     one.passwordSecretRef !== undefined ||

@@ -16,3 +16,13 @@ export function enableAuthAsFounder({ api, auth }: World, instance: Instance): b
   auth.isEnabled = true;
   return true;
 }
+
+/** A restore gives root the password that its init container gets. */
+export function setRestoredRootPassword({ api, auth }: World, { pod }: Instance): void {
+  const variable = pod.spec?.initContainers
+    ?.flatMap(({ env = [] }) => env)
+    .find(({ name }) => name === 'ETCD_TS_RESTORE_ROOT_PASSWORD');
+  const password = api.passwordIn(variable?.valueFrom?.secretKeyRef?.name ?? '');
+  const root = auth.users.get('root');
+  if (root && password) root.password = password;
+}

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { ReconcileResult } from '../../../src/operator/core/pass.ts';
 import { ownMembers } from '../../../src/operator/core/state.ts';
-import { checkAccess } from './access.ts';
+import { checkAccess, checkBackupLogin } from './access.ts';
 import { checkAuthorities } from './authorities.ts';
 import { hasNeedlessMajority } from './placement.ts';
 import { checkUpdates } from './updates.ts';
@@ -59,6 +59,7 @@ export function checkGoal(world: World, { state }: ReconcileResult, asked: numbe
   checkTls(world);
   checkAuthorities(world);
   checkUpdates(world, asked);
+  checkBackupLogin(world);
   checkAccess(world);
   checkBackups(world, asked);
   assert.equal(conditionIn(status, 'Ready')?.status, 'True', 'Ready');
@@ -76,11 +77,15 @@ function checkTls({ cluster: { spec, status }, members, workloads }: World): voi
 }
 
 function checkBackups(
-  { cluster: { spec, status }, restores, trials, backups }: World,
+  { cluster: { spec, status }, restores, trials, backups, hadBootstrap }: World,
   asked: number,
 ): void {
   const first = restores.filter((name) => name === 'first').length;
-  assert.equal(first, spec.bootstrap === undefined ? 0 : 1, 'restores for the bootstrap');
+  assert.equal(
+    first,
+    Number(hadBootstrap || spec.bootstrap !== undefined),
+    'restores for the bootstrap',
+  );
   assert.ok(restores.length - first <= asked, `${restores.length - first} restores of ${asked}`);
   assert.equal(trials.observed, undefined, 'a trial is left');
   if (spec.restore !== undefined) assert.notEqual(spec.restore.replaces, status?.clusterID);

@@ -1,5 +1,6 @@
 import type { RemedyStatus } from '../../../src/operator/api/cluster/remedies.ts';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
+import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { type Command, commands, corrections } from './commands.ts';
 import type { World } from './world.ts';
 
@@ -8,6 +9,15 @@ const meant = ['Hibernated', 'Fenced'];
 
 /** Taking a request back would reach any goal, so only withdrawals.test.ts does that. */
 export const isWithdrawal = ({ action }: RemedyStatus) => action.startsWith('To withdraw it');
+
+/** Of all warnings, a person follows the one that says that backups fail. */
+function backupRemedies(status: EtcdClusterStatus | undefined): readonly RemedyStatus[] {
+  return (status?.warningDetails ?? [])
+    .filter(({ reason }) => reason === 'RootPasswordUnknown')
+    .flatMap(({ reason: cause, message: problem, remedies = [] }) =>
+      remedies.map((one) => ({ ...one, cause, problem, object: 'etcdcluster/main' })),
+    );
+}
 
 /** Types the commands of `status.remedies`, and those that the users' statuses name. */
 export class Person {
@@ -33,7 +43,7 @@ export class Person {
     const { status } = world.cluster;
     const isStalled = conditionIn(status, 'Stalled')?.status === 'True';
     const isAsked = this.#when === 'always' || isStalled;
-    const remedies = (status?.remedies ?? [])
+    const remedies = [...(status?.remedies ?? []), ...backupRemedies(status)]
       .filter(({ cause }) => isAsked || meant.includes(cause))
       .filter((remedy) => isWithdrawal(remedy) === (this.#when === 'to withdraw'));
     const steps = remedies

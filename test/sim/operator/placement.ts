@@ -2,7 +2,7 @@
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { replaceAnnotation } from '../../../src/operator/core/operations/remedy.ts';
-import { isRollingOut } from '../../../src/operator/core/template/last-good.ts';
+import { isRollingOut, lastGoodOf } from '../../../src/operator/core/template/last-good.ts';
 import { hostLabel, type Node, zoneLabel } from './nodes.ts';
 import { quorum } from './objects.ts';
 import { isRepelling, reaches, takes } from './scheduler.ts';
@@ -20,15 +20,14 @@ function singlePoints(world: World, label: string): readonly string[] {
 }
 
 /** Whether one node or zone can stop the cluster, although an even spread would prevent that. */
-export function hasNeedlessMajority(world: World): boolean {
+export function hasNeedlessMajority(world: World, status = world.cluster.status): boolean {
   const { length } = world.voters();
-  const [workload] = [...world.workloads.values(), ...world.instances.values()];
-  // A new member gets the manifest's selector in an update, and while no template is proven.
-  const { spec, status } = world.cluster;
-  const { nodeSelector = {} } = spec.podTemplate.spec;
-  const present = workload?.pod.spec;
-  const isObeyed = isRollingOut(status?.update) || !status?.lastGoodTemplate;
-  const next = present && isObeyed ? { ...present, nodeSelector } : present;
+  // A new member gets the manifest's rules in an update, and while no template is proven.
+  const cluster = { ...world.cluster, status };
+  const proven = isRollingOut(status?.update) ? undefined : lastGoodOf(cluster);
+  const { nodeSelector = {}, tolerations: own = [] } = (proven ?? cluster.spec).podTemplate.spec;
+  const key = world.admission.toleratedTaint;
+  const next = { containers: [], nodeSelector, tolerations: [...own, ...(key ? [{ key }] : [])] };
   const open = [...world.nodes.all.values()].filter((one) => takes(one, next));
   return [hostLabel, zoneLabel].some((label) => {
     const places = new Set(open.flatMap(({ labels }) => labels[label] ?? [])).size;
@@ -50,7 +49,7 @@ export function isFaultToleranceTrue(world: World, status: EtcdClusterStatus): b
   }
   if (reason === 'TooFewMembers') return voters.length < 3;
   const isNamed = points.some((name) => message.includes(name));
-  return isNamed && (reason === 'NeedlessMajority') === hasNeedlessMajority(world);
+  return isNamed && (reason === 'NeedlessMajority') === hasNeedlessMajority(world, status);
 }
 
 /** The nodes that have been off for a minute with a member that could run. */

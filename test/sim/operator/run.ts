@@ -4,7 +4,8 @@
  *
  * The operator must never do anything dangerous (world.ts) or say anything untrue (truth.ts). Once
  * the faults stop, a person who types what the status says (person.ts) must be enough to reach the
- * goal (goal.ts). One last change must then do what `kubectl etcd diff` says (forecasts.ts).
+ * goal (goal.ts). One more change must then do what `kubectl etcd diff` says (forecasts.ts).
+ * At last, fields are removed from the manifest (reverts.ts), and the goal must be reached again.
  */
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import { readEtcdBackup } from '../../../src/operator/api/backup/etcd-backup.ts';
@@ -25,6 +26,7 @@ import type { Mishap } from './operator.ts';
 import { type Moment, Operator } from './operator.ts';
 import { Person } from './person.ts';
 import { checkSafety, comeToRest, traceOf } from './rest.ts';
+import { fieldsOf, revert } from './reverts.ts';
 import { storageClasses } from './scheduler.ts';
 import { hasSparingController } from './stateful-sets.ts';
 import { strike, troubles } from './troubles.ts';
@@ -85,6 +87,7 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<r
     await run.trouble();
     if (!options.isShuffled) await run.rest();
     if (!options.isShuffled && options.only === undefined) await run.changeAsForecast();
+    if (!options.isShuffled && options.only === undefined) await run.revertFields();
   } catch (cause) {
     const flags = `${options.isDense ? ' --dense' : ''}${options.isShuffled ? ' --shuffled' : ''}`;
     const again = `npm run sim:operator -- --seed ${seed}${flags}`;
@@ -211,6 +214,15 @@ class Run {
     });
   }
 
+  async revertFields(): Promise<void> {
+    const { world } = this;
+    // The forecast may have asked for a restore.
+    const { restore } = this.#spec;
+    if (restore !== undefined) this.#asked.add(restore.replaces);
+    for (const path of fieldsOf(world.manifest)) if (this.#chance(25)) revert(world, path);
+    await comeToRest(world, this.operator, this.person, { restores: this.#asked.size });
+  }
+
   #chance(percent: number): boolean {
     return chance(this.#random, percent);
   }
@@ -291,7 +303,7 @@ class Run {
     const changes: Partial<Spec>[] = [{ size }, { etcdOptions }];
     if (this.#has.nodeFaults) changes.push({ placement });
     if (!this.#has.memory) changes.push({ storageSpec });
-    if (this.#has.users) changes.push({ auth });
+    if (this.#has.users) changes.push({ auth: chance(this.#holds, 25) ? undefined : auth });
     // A cluster recreated on kept volumes needs certificates if they list https peer URLs.
     if (this.#has.tls && this.world.workloads.size > 0) changes.push({ tls }, { tls }, { tls });
     this.#edit(this.#pick(changes));
@@ -338,7 +350,7 @@ class Run {
       ...{ observedGeneration: 1, clusterID: world.clusterId.toString(16), conditions: [] },
     };
     const metadata = { namespace: 'db', name: `backup-${world.nextId()}` };
-    const stored = { metadata, spec: { clusterRef: { name: 'main' }, destination }, status };
+    const stored = { metadata, spec: { clusterRef: 'main', destination }, status };
     world.backups.push(readEtcdBackup(stored));
     world.trace.push(`${metadata.name} ${status.phase}`);
   }

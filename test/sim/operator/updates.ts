@@ -1,10 +1,12 @@
 /** Good and bad updates, and the promises of docs/guides/upgrades.md, judged from the world alone. */
+
 import assert from 'node:assert/strict';
 import type { V1Container } from '@kubernetes/client-node';
 import { readEtcdBackup } from '../../../src/operator/api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../../../src/operator/api/backup/etcd-backup-schedule.ts';
 import { isoSeconds } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import { lastGoodOf } from '../../../src/operator/core/template/last-good.ts';
 import { newerFormatExitCode } from '../../../src/version.ts';
 import { podSettings } from '../../support/operator/operator-fixtures.ts';
 import { chance, pick } from './draw.ts';
@@ -173,6 +175,9 @@ export function correctUpdate(
   if (told === 'rolled back' && update?.phase === 'RolledBack' && isBehind) return false;
   const { image, etcdOptions } = world.cluster.spec;
   const isTooOld = update?.failure?.includes(`code ${newerFormatExitCode}`);
+  // The nodes have a taint, and its toleration was removed.
+  const { tolerations } = lastGoodOf(world.cluster)?.podTemplate.spec ?? {};
+  if (tolerations) world.set('podTemplate.spec.tolerations', tolerations);
   world.change({
     ...((told === 'newer data' || isTooOld || flawOf(image)) && { image: newer }),
     ...(flawOf(etcdOptions) && { etcdOptions: [] }),
@@ -180,7 +185,7 @@ export function correctUpdate(
   return true;
 }
 
-/** Volumes that were adopted, or taken back from a restore, keep their class. */
+/** Volumes that were adopted, or taken back from a restore, keep their class, as do all if the spec names none. */
 export function checkUpdates(
   { cluster: { spec, status }, workloads, volumes }: World,
   restores: number,
@@ -194,7 +199,7 @@ export function checkUpdates(
       `the template of ${name}`,
     );
     const { className, origin } = volumes.get(name) ?? {};
-    if (origin === '' && restores === 0)
+    if (origin === '' && restores === 0 && spec.storageSpec.storageClassName !== undefined)
       assert.equal(className, spec.storageSpec.storageClassName, `the class of ${name}`);
   }
 }

@@ -36,7 +36,7 @@ import { Admission } from './admission.ts';
 import { ApiObjects } from './api-objects.ts';
 import { AuthModel } from './auth-model.ts';
 import { type Fact, Facts } from './facts.ts';
-import { enableAuthAsFounder } from './founder-auth.ts';
+import { enableAuthAsFounder, setRestoredRootPassword } from './founder-auth.ts';
 import { LaggingLists } from './lagging-lists.ts';
 import { Nodes } from './nodes.ts';
 import {
@@ -96,6 +96,8 @@ export class World {
   readonly aside = new Map<string, { memberName: string; clusterId: string; volume: Volume }>();
   /** Names of the backups that clusters began with, in order. */
   readonly restores: string[] = [];
+  /** Whether the manifest has ever had `bootstrap`. */
+  hadBootstrap = false;
   token = '';
   readonly events: string[] = [];
   readonly store = new StoreModel(() => this.processes);
@@ -145,6 +147,7 @@ export class World {
     const { metadata, status } = this.cluster;
     const generation = metadata.generation + 1;
     this.manifest = spec;
+    this.hadBootstrap ||= 'bootstrap' in spec;
     this.cluster = { ...clusterOf(spec), metadata: { ...metadata, generation }, status };
     this.ports.noteManifest();
   }
@@ -395,7 +398,7 @@ export class World {
     if (volume.memberId === 0n) {
       const { peerUrl } = addressOf(this.cluster, name);
       const { bootstrap } = workload;
-      if (bootstrap.initialClusterState === 'new') this.#found(bootstrap);
+      if (bootstrap.initialClusterState === 'new') this.#found(bootstrap, instance);
       const listed = this.members.find((one) => plainUrl(one.peerUrl) === peerUrl);
       if (listed === undefined) {
         instance.exited = this.members.some(({ id }) => this.runs(id));
@@ -463,10 +466,10 @@ export class World {
     return intact.length < quorum(voters.length);
   }
 
-  #found(bootstrap: MemberBootstrap): void {
+  #found(bootstrap: MemberBootstrap, founder: Instance): void {
     const isOther = this.token !== '' && bootstrap.initialClusterToken !== this.token;
     this.token = bootstrap.initialClusterToken;
-    if (isOther) this.#replace();
+    if (isOther) this.#replace(founder);
     const isAlive = [...this.volumes.values()].some(({ memberId }) => memberId !== 0n);
     if (this.members.length > 0 && (this.isFormed || isAlive)) return;
     this.members = bootstrap.initialCluster.map(({ name, peerUrl }) => {
@@ -476,7 +479,7 @@ export class World {
   }
 
   /** Starts a different cluster, because a new token gives new ids. */
-  #replace(): void {
+  #replace(founder: Instance): void {
     const isLeft = [...this.volumes.values()].some(
       ({ memberId, retained, deleting }) =>
         memberId !== 0n &&
@@ -489,9 +492,7 @@ export class World {
     this.clusterId += 1n;
     this.store.corrupt = undefined;
     this.auth = this.savedAuth.copy();
-    // The restore gives root the password in its Secret.
-    const [root, password] = [this.auth.users.get('root'), this.api.passwordIn('main-root')];
-    if (root && password && this.cluster.spec.auth?.enabled) root.password = password;
+    setRestoredRootPassword(this, founder);
     this.ourDown.clear();
   }
 

@@ -1,4 +1,4 @@
-import { flag, object, type Parsed, secretRef } from '../schema.ts';
+import { flag, object, type Parsed, reported, secretRef, text } from '../schema.ts';
 
 const auth = object("etcd's authentication. Without this it is left as it is.", {
   enabled: flag('Whether clients must authenticate. May change while the cluster runs.'),
@@ -8,7 +8,15 @@ const auth = object("etcd's authentication. Without this it is left as it is.", 
   ).optional(),
 });
 
-export const usersFields = { spec: { auth: auth.exactOptional() }, status: {} };
+const authStatus = reported('Authentication, while spec.auth is set or etcd requires it.', {
+  enabled: flag('Whether etcd required authentication when it last answered.'),
+  rootSecret: text("The Secret with root's password, which backups use.").exactOptional(),
+});
+
+export const usersFields = {
+  spec: { auth: auth.exactOptional() },
+  status: { auth: authStatus.optional() },
+};
 
 /** The reserved etcd users, and the role with all permissions. */
 export const rootUser = 'root';
@@ -17,8 +25,29 @@ export const operatorUser = 'etcd-ts-operator';
 /** The role in which the operator lists the users that it manages. */
 export const userRecordRole = 'etcd-ts-managed-users';
 
-/** The Secret key with root's password. */
-export function rootSecretKey(clusterName: string, spec: Parsed<typeof auth> | undefined) {
-  const given = spec?.rootCredentialsSecretRef?.name;
-  return { name: given ?? `${clusterName}-root`, key: 'password', isOurs: given === undefined };
+type WithAuth = {
+  readonly metadata: { readonly name: string };
+  readonly spec: { readonly auth?: Parsed<typeof auth> };
+  readonly status: { readonly auth?: Parsed<typeof authStatus> | undefined } | undefined;
+};
+
+/** The Secret key with root's password. Unless the spec manages root, it is the one last used. */
+export function rootSecret({ metadata, spec, status }: WithAuth) {
+  const own = `${metadata.name}-root`;
+  const given = spec.auth?.rootCredentialsSecretRef?.name;
+  const name = given ?? (spec.auth?.enabled ? undefined : status?.auth?.rootSecret) ?? own;
+  return { name, key: 'password', isOurs: given === undefined && name === own };
+}
+
+/**
+ * Whether the operator's own clients log in as root: etcd requires that, or is about to. A
+ * password does no harm while authentication is off.
+ */
+export function needsRootLogin({ spec, status }: WithAuth): boolean {
+  return spec.auth?.enabled === true || status?.auth?.rootSecret !== undefined;
+}
+
+/** Whether clients must authenticate once the spec is applied. Without `spec.auth`, nothing changes. */
+export function willRequireAuth({ spec, status }: WithAuth): boolean {
+  return (spec.auth ?? status?.auth)?.enabled === true;
 }

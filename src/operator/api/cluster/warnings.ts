@@ -42,6 +42,8 @@ export const warningSections = {
     UnknownAuthority: 'The annotation that replaces a CA names none that the cluster knows.',
     NoUserCertificate: 'A user gets no client certificate, because of a limit on names or users.',
     OperatorRefused: "etcd rejects the operator's login, so the membership cannot change.",
+    RootPasswordUnknown:
+      "Authentication is on without `spec.auth`, and root's Secret is wrong or gone.",
   },
   'Backups and restores': {
     EarlierBackups: "The cluster began empty, but its destination has an earlier cluster's data.",

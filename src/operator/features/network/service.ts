@@ -1,4 +1,5 @@
 import type { V1Service } from '@kubernetes/client-node';
+import { willRequireAuth } from '../../api/cluster/users.ts';
 import { warn } from '../../api/cluster/warnings.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { Observed } from '../../core/observed.ts';
@@ -7,9 +8,11 @@ import { clientServiceName } from '../../resources/names.ts';
 
 /** Warns of a Service that opens an unprotected cluster to the outside. */
 export const network: Feature = {
-  report: ({ cluster: { spec } }) => {
+  report: ({ cluster }, _, status) => {
+    const { spec } = cluster;
     const exposure = spec.service?.type ?? 'ClusterIP';
-    const isProtected = spec.auth?.enabled === true || spec.tls?.client?.clientCertAuth === true;
+    const isProtected =
+      willRequireAuth({ ...cluster, status }) || spec.tls?.client?.clientCertAuth === true;
     const warning =
       `spec.service.type is ${exposure}, and every client that reaches it may read and write all ` +
       'keys: set spec.auth or spec.tls.client.clientCertAuth';

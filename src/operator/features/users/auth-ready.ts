@@ -1,16 +1,16 @@
-import { rootUser } from '../../api/cluster/users.ts';
+import { rootSecret, rootUser } from '../../api/cluster/users.ts';
 import { type BareCondition, conditionIn, withRemedies } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { changeId, type ObservedAccess, passwordId } from '../../core/observed/users.ts';
 import type { Advice } from '../../core/step.ts';
 import { kubectlAdvice } from '../../resources/pod-settings.ts';
+import { authStatus } from './auth-status.ts';
 import { describeChange } from './describe-change.ts';
-import { rootSecret } from './desired-access.ts';
 import { type AccessDiff, planAccess } from './plan-access.ts';
 
 /**
  * Whether authentication matches the cluster's manifest; undefined if the manifest does not mention
- * it. `isRefused` means that the members reject the operator's credentials.
+ * it and it is off. `isRefused` means that the members reject the operator's credentials.
  */
 export function authCondition(
   cluster: EtcdCluster,
@@ -20,7 +20,11 @@ export function authCondition(
 ): AccessCondition | undefined {
   const { auth } = cluster.spec;
   if (isRefused) return refusedVerdict(cluster, access, advice);
-  if (auth === undefined) return undefined;
+  if (auth === undefined) {
+    const message = 'etcd requires authentication, which stays on without spec.auth';
+    const isOn = authStatus(cluster, access, isRefused)?.enabled;
+    return isOn ? { status: 'True', reason: 'Enabled', message } : undefined;
+  }
   if (access === undefined) {
     const message = 'the users have not been checked yet';
     return { status: 'Unknown', reason: 'NotLookedAfter', message };

@@ -6,7 +6,7 @@ import {
 } from '../../api/conditions.ts';
 import type { DeclaredStatus } from '../../api/users/declared-access.ts';
 import type { EtcdUser } from '../../api/users/etcd-user.ts';
-import type { ObservedAccess } from '../../core/observed/users.ts';
+import { type ObservedAccess, passwordId } from '../../core/observed/users.ts';
 import { type AccessCondition, diffCondition } from './auth-ready.ts';
 import { describeChange } from './describe-change.ts';
 import type { Declared } from './parse-declared.ts';
@@ -29,7 +29,7 @@ export function declaredStatus(
   const gap = plan.declared.get(declared.metadata.uid) ?? { changes: [], problem: undefined };
   const verdict =
     diffCondition(gap, access) ?? (noLogin ? { status: 'False', ...noLogin } : asDeclared);
-  const lastDrift = driftOf(declared, gap, now) ?? declared.status?.lastDrift;
+  const lastDrift = driftOf(declared, gap, access, now) ?? declared.status?.lastDrift;
   const login = declared.kind === 'EtcdUser' ? loginOf(declared, access) : undefined;
   return {
     ...statusWith(declared, verdict, now),
@@ -72,12 +72,18 @@ function statusWith(declared: Declared, verdict: AccessCondition, now: string): 
   return { observedGeneration: declared.metadata.generation, conditions };
 }
 
-/** Drift is a mismatch in an object that matched before and whose spec has not changed since. */
+/** Drift is a mismatch in an object that matched before and whose spec and Secret are the same. */
 function driftOf(
   { metadata, status }: Declared,
-  { changes }: AccessDiff,
+  gap: AccessDiff,
+  { passwords }: ObservedAccess,
   now: string,
 ): DeclaredStatus['lastDrift'] {
+  const changes = gap.changes.filter((change) => {
+    if (change.do !== 'set-password') return true;
+    const state = passwords.get(passwordId(change.user, change.secret));
+    return state?.kind === 'other' && state.wasCurrent;
+  });
   const before = conditionIn(status, 'Ready');
   const wasReady = before?.status === 'True' && before.observedGeneration === metadata.generation;
   if (!wasReady || changes.length === 0 || metadata.isBeingDeleted) return undefined;

@@ -1,7 +1,7 @@
 import {
   operatorUser,
   rootRole,
-  rootSecretKey,
+  rootSecret,
   rootUser,
   userRecordRole,
 } from '../../api/cluster/users.ts';
@@ -78,19 +78,24 @@ export function desiredAccess(
 /** The operator's own user, and root for administrators. */
 function ownUsers(cluster: EtcdCluster): readonly DesiredUser[] {
   if (cluster.spec.auth?.enabled !== true) return [];
-  const roles = [rootRole];
-  return [
-    { name: operatorUser, roles, secret: operatorSecret(cluster), by: undefined },
-    { name: rootUser, roles, secret: rootSecret(cluster), by: undefined },
-  ];
+  const secret = operatorSecret(cluster);
+  return [{ name: operatorUser, roles: [rootRole], secret, by: undefined }, rootOf(cluster)];
+}
+
+function rootOf(cluster: EtcdCluster): DesiredUser {
+  return { name: rootUser, roles: [rootRole], secret: rootSecret(cluster), by: undefined };
+}
+
+/** The users to check in etcd. Backups log in as root, also where the spec does not manage it. */
+export function withRoot(
+  cluster: EtcdCluster,
+  users: readonly DesiredUser[],
+): readonly DesiredUser[] {
+  return users.some(({ name }) => name === rootUser) ? users : [rootOf(cluster), ...users];
 }
 
 export function operatorSecret({ metadata }: EtcdCluster): SecretSource {
   return { name: `${metadata.name}-operator-user`, key: 'password', isOurs: true };
-}
-
-export function rootSecret({ metadata, spec }: EtcdCluster): SecretSource {
-  return rootSecretKey(metadata.name, spec.auth);
 }
 
 /** An object that is being deleted gives way to one that stays. */

@@ -1,6 +1,8 @@
-import { warn } from '../../api/cluster/warnings.ts';
+import { rootSecret, rootUser } from '../../api/cluster/users.ts';
+import { type Warning, warn } from '../../api/cluster/warnings.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { event } from '../../core/action.ts';
+import { passwordId } from '../../core/observed/users.ts';
 import {
   act,
   type ChoreOutcome,
@@ -11,6 +13,7 @@ import {
   proceed,
 } from '../../core/step.ts';
 import { authCondition } from './auth-ready.ts';
+import { authStatus, hasRootPassword } from './auth-status.ts';
 import { describeChange } from './describe-change.ts';
 import { planAccess } from './plan-access.ts';
 import { withPublicReports } from './public-reports.ts';
@@ -20,22 +23,38 @@ const lockOutWarning =
 
 export const users: Feature = {
   prepare: withPublicReports,
-  report: ({ cluster, observed, state: { isLoginRefused }, settings }, _, soFar) => {
+  report: (input, _, soFar) => {
+    const { cluster, observed, settings } = input;
+    const { isLoginRefused } = input.state;
     const verdict = authCondition(cluster, observed.access, isLoginRefused, settings.advice);
     const isOperational = ['Healthy', 'Progressing'].includes(soFar.phase);
     const isDegraded = isLoginRefused && verdict?.status === 'False';
     const isOnlyFault = isDegraded && conditionIn(soFar, 'Degraded')?.status === 'False';
     return {
-      status:
-        isLoginRefused && isOperational ? { phase: isDegraded ? 'Degraded' : 'Progressing' } : {},
+      status: {
+        auth: authStatus(cluster, observed.access, isLoginRefused),
+        ...(isLoginRefused && isOperational && { phase: isDegraded ? 'Degraded' : 'Progressing' }),
+      },
       conditions: [
         verdict && { type: 'AuthReady', ...verdict },
         isOnlyFault ? { ...verdict, type: 'Degraded', status: 'True' } : undefined,
       ],
-      warnings: isLoginRefused ? warn('OperatorRefused', lockOutWarning) : [],
+      warnings: isLoginRefused ? warn('OperatorRefused', lockOutWarning) : lostRootPassword(input),
     };
   },
 };
+
+/** Without `spec.auth` the operator sets no password, so only a person can mend root's. */
+function lostRootPassword({ cluster, observed, settings }: PlanInput): readonly Warning[] {
+  const { spec, status } = cluster;
+  const name = status?.auth?.rootSecret;
+  if (spec.auth || !name || hasRootPassword(cluster, observed.access) !== false) return [];
+  const state = observed.access?.passwords.get(passwordId(rootUser, rootSecret(cluster)));
+  const command = settings.advice.resetRoot(cluster, state?.kind === 'missing');
+  const message = `Secret ${name} does not have root's password, so backups cannot log in`;
+  const remedies = [{ action: 'Put it there, or reset the password', command }];
+  return [{ reason: 'RootPasswordUnknown', message, remedies }];
+}
 
 /** Reconciles users, roles and the authentication setting. Its problems block no other step. */
 export const changeUsers = chore({ needs: ['quorum'] }, (input) => {

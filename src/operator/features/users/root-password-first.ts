@@ -1,7 +1,6 @@
-import { rootUser } from '../../api/cluster/users.ts';
+import { rootSecret, rootUser } from '../../api/cluster/users.ts';
 import { changeId, passwordId } from '../../core/observed/users.ts';
 import { act, fail, type PlanInput, type StepOutcome, waitFor } from '../../core/step.ts';
-import { rootSecret } from './desired-access.ts';
 import { lockoutOf, planAccess } from './plan-access.ts';
 
 /** Founders enable authentication with the password in root's Secret, so that comes before them. */

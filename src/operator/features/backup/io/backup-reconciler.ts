@@ -3,6 +3,7 @@ import type { Clock } from '../../../../base/clock.ts';
 import type { StreamReport } from '../../../../base/stream-report.ts';
 import { type EtcdBackup, readEtcdBackup } from '../../../api/backup/etcd-backup.ts';
 import type { EtcdBackupSchedule } from '../../../api/backup/etcd-backup-schedule.ts';
+import { needsRootLogin, rootSecret } from '../../../api/cluster/users.ts';
 import { type Cause, isoSeconds } from '../../../api/conditions.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import { withRunningSettings } from '../../../core/template/last-good.ts';
@@ -11,7 +12,6 @@ import { resources } from '../../../kubernetes-client/resources.ts';
 import { isOwnedBy } from '../../../resources/labels.ts';
 import { podRefusalOf } from '../../admission/io/read-refusals.ts';
 import { hasOldPassword } from '../../takeover/inherited-spec.ts';
-import { rootSecret } from '../../users/desired-access.ts';
 import { type BackupSource, backupJob } from '../backup-job.ts';
 import { exitCodeBehindSidecar } from '../backup-pod.ts';
 import { backupStatus, jobResultOf, loginObstacleOf, statusWithoutJob } from '../backup-status.ts';
@@ -122,7 +122,7 @@ async function follow(deps: BackupDependencies, backup: EtcdBackup, job: V1Job) 
 
 /** Returns what a Job needs to know about the cluster, or why it cannot start. */
 export function sourceOf(
-  { clusterOf, imageOf }: BackupDependencies,
+  { clusterOf, imageOf }: Pick<BackupDependencies, 'clusterOf' | 'imageOf'>,
   { metadata, clusterRef, problems }: EtcdBackup | EtcdBackupSchedule,
 ): BackupSource | Cause {
   if (problems.length > 0) return { reason: 'Refused', message: problems.join('; ') };
@@ -135,8 +135,8 @@ export function sourceOf(
     return { reason: 'ClusterNotFormed', message };
   }
   const { name, key } = rootSecret(cluster);
-  const password =
-    (cluster.spec.auth?.enabled ?? hasOldPassword(cluster)) ? { name, key } : undefined;
+  const isInherited = cluster.spec.auth === undefined && hasOldPassword(cluster);
+  const password = needsRootLogin(cluster) || isInherited ? { name, key } : undefined;
   const running = withRunningSettings(cluster);
   return { cluster: running, image: imageOf(running), password };
 }

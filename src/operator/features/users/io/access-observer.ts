@@ -1,7 +1,7 @@
 import type { V1Secret } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
 import { messageOf } from '../../../../base/error-text.ts';
-import { operatorUser, rootRole, rootUser } from '../../../api/cluster/users.ts';
+import { operatorUser, rootRole, rootSecret, rootUser } from '../../../api/cluster/users.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { EtcdRole } from '../../../api/users/etcd-role.ts';
 import type { EtcdUser } from '../../../api/users/etcd-user.ts';
@@ -21,7 +21,7 @@ import type { UserCredentials } from '../../../member-client/member-credentials.
 import { UserTokens } from '../../../member-client/user-tokens.ts';
 import { fieldManager } from '../../../resources/names.ts';
 import { SECRET_READ_MS, type SecretReader } from '../../tls/io/read-secrets.ts';
-import { type DesiredUser, desiredAccess, operatorSecret, rootSecret } from '../desired-access.ts';
+import { type DesiredUser, desiredAccess, operatorSecret, withRoot } from '../desired-access.ts';
 import { type PasswordText, passwordText } from '../password-text.ts';
 import { EtcdAccess } from './etcd-access.ts';
 import { OperatorLogins } from './operator-logins.ts';
@@ -121,7 +121,8 @@ export class AccessObserver {
     this.#askedMs = -Infinity;
     if (client === undefined) return this.etcd.lose();
     const wanted = desiredAccess(cluster, roles, users);
-    await this.etcd.ask(wanted, client, (user) => user.secret && this.passwordOf(user.secret));
+    const checked = { ...wanted, users: withRoot(cluster, wanted.users) };
+    await this.etcd.ask(checked, client, (user) => user.secret && this.passwordOf(user.secret));
     this.#askedMs = nowMs;
     for (const { name, secret, by } of wanted.users) {
       const password = secret && this.passwordOf(secret);
@@ -152,7 +153,7 @@ export class AccessObserver {
   observed(cluster: EtcdCluster, declared: DeclaredAccess): ObservedAccess {
     const { users } = desiredAccess(cluster, declared.roles, declared.users);
     const passwords = new Map<string, PasswordState>();
-    for (const { name, secret } of users) {
+    for (const { name, secret } of withRoot(cluster, users)) {
       if (secret === undefined) continue;
       const reading = this.#readings.get(secretId(secret)) ?? { kind: 'missing' };
       const isText = reading.kind === 'text';
@@ -200,10 +201,11 @@ export class AccessObserver {
   }
 }
 
-function declarationOf({ metadata }: EtcdCluster, { roles, users }: DeclaredAccess): string {
+function declarationOf(cluster: EtcdCluster, { roles, users }: DeclaredAccess): string {
   const objects: readonly (EtcdRole | EtcdUser)[] = [...roles, ...users];
   return JSON.stringify([
-    metadata.generation,
+    cluster.metadata.generation,
+    rootSecret(cluster).name,
     objects.map((one) => [one.metadata.uid, one.metadata.generation, one.metadata.isBeingDeleted]),
   ]);
 }

@@ -66,7 +66,7 @@ export class AccessReconciler {
   /** Reads the operator's credentials. Reads nothing for a cluster without users. */
   async identify(managed: ManagedCluster, declared: DeclaredAccess): Promise<void> {
     const isLoginRefused = managed.connections.views.some(({ kind }) => kind === 'public');
-    if (!isConcerned(managed.cluster, declared) && !isLoginRefused) return;
+    if (!isManaged(managed.cluster, declared) && !usesAuth(managed) && !isLoginRefused) return;
     await managed.access.readSecrets(managed.cluster, declared);
     await this.#keepOwners(managed);
   }
@@ -106,13 +106,15 @@ export class AccessReconciler {
     return this.#connections.isBehind || (isEnabled && access.unprovenPasswords().length > 0);
   }
 
-  /** Returns undefined if nothing is declared. */
+  /** Returns undefined if nothing is declared, and nothing shows that authentication is on. */
   async observe(
     managed: ManagedCluster,
-    declared: DeclaredAccess,
+    given: DeclaredAccess,
   ): Promise<ObservedAccess | undefined> {
     const { cluster, access } = managed;
-    if (!isConcerned(cluster, declared)) return undefined;
+    if (!isManaged(cluster, given) && !usesAuth(managed)) return undefined;
+    // A cluster that declares nothing is only observed, so the users of a restored backup stay.
+    const declared = isManaged(cluster, given) ? given : { ...given, hasAllUsers: false };
     try {
       await access.ask(cluster, declared, ableMember(managed));
     } catch (error) {
@@ -268,8 +270,13 @@ export class AccessReconciler {
   }
 }
 
-function isConcerned({ spec }: EtcdCluster, { roles, users }: DeclaredAccess): boolean {
+function isManaged({ spec }: EtcdCluster, { roles, users }: DeclaredAccess): boolean {
   return spec.auth !== undefined || roles.length + users.length > 0;
+}
+
+/** A token shows it before the status does, as after an upgrade of the operator. */
+function usesAuth({ cluster, access }: ManagedCluster): boolean {
+  return cluster.status?.auth !== undefined || access.tokens.tokenOf(access.user()) !== undefined;
 }
 
 /** Prefers the leader. Learners and members without a quorum cannot make changes. */

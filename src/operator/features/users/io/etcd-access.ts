@@ -31,6 +31,8 @@ export class EtcdAccess {
   readonly #users = new Map<string, readonly string[] | undefined>();
   readonly #roles = new Map<string, readonly Permission[] | undefined>();
   readonly #tried = new Map<string, Tried>();
+  /** Each user's last accepted password. Unlike the rest, it outlasts a change from outside. */
+  #accepted = new Map<string, string>();
   readonly #refused = new Map<string, { readonly message: string; readonly untilMs: number }>();
   #status: { readonly isEnabled: boolean; readonly revision: number } | undefined;
   #isKnown = false;
@@ -73,6 +75,7 @@ export class EtcdAccess {
       if (!this.#users.has(name)) this.#users.set(name, await readUser(client, name));
     });
     if (status.isEnabled) await this.#tryPasswords(wanted, client, passwordOf);
+    this.#accepted = new Map([...this.#accepted].filter(([name]) => users.has(name)));
     this.#isKnown = true;
   }
 
@@ -87,7 +90,8 @@ export class EtcdAccess {
     const tried = this.#tried.get(name);
     if (tried?.password !== password) return { kind: 'current' };
     if (tried.result === 'has no password') return { kind: 'refused' };
-    return { kind: tried.result === 'let in' ? 'current' : 'other' };
+    if (tried.result === 'let in') return { kind: 'current' };
+    return { kind: 'other', wasCurrent: this.#accepted.get(name) === password };
   }
 
   /** Records a change by the operator. `password` is the user's new password. */
@@ -99,6 +103,7 @@ export class EtcdAccess {
     if (change.do === 'delete-user') this.#tried.delete(change.user);
     if ('user' in change && password !== undefined) {
       this.#tried.set(change.user, { password, result: 'let in' });
+      this.#accepted.set(change.user, password);
     }
   }
 
@@ -124,6 +129,7 @@ export class EtcdAccess {
       if (isTried || this.#users.get(name) === undefined || tries >= TRIES_MAX) continue;
       tries += 1;
       this.#tried.set(name, { password, result: await client.tryLogin({ name, password }) });
+      if (this.isProven(name, password)) this.#accepted.set(name, password);
     }
   }
 

@@ -1,0 +1,34 @@
+import { rootSecret, rootUser } from '../../api/cluster/users.ts';
+import type { EtcdCluster, EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import { type ObservedAccess, passwordId } from '../../core/observed/users.ts';
+
+/**
+ * Records what etcd last said of authentication. Removing `spec.auth` leaves it on, and only this
+ * record then names root's Secret. It ends once etcd says that authentication is off.
+ */
+export function authStatus(
+  cluster: EtcdCluster,
+  access: ObservedAccess | undefined,
+  isRefused: boolean,
+): EtcdClusterStatus['auth'] {
+  const { auth } = cluster.spec;
+  const isOff = access?.found?.isEnabled === false;
+  const before = isOff ? undefined : cluster.status?.auth;
+  const enabled = access?.found?.isEnabled ?? (isRefused || before?.enabled === true);
+  if (!enabled && auth === undefined && before === undefined) return undefined;
+  const { name } = rootSecret(cluster);
+  const known = hasRootPassword(cluster, access) ? name : before?.rootSecret;
+  const secret = known ?? (auth?.enabled ? name : undefined);
+  return { enabled, ...(secret && { rootSecret: secret }) };
+}
+
+/** Whether etcd accepts the password in root's Secret; undefined if that cannot be checked now. */
+export function hasRootPassword(
+  cluster: EtcdCluster,
+  access: ObservedAccess | undefined,
+): boolean | undefined {
+  const state = access?.passwords.get(passwordId(rootUser, rootSecret(cluster)));
+  if (!access?.found?.isEnabled || state === undefined) return undefined;
+  if (state.kind === 'unusable' && state.reason !== 'SecretInvalid') return undefined;
+  return state.kind === 'current';
+}
