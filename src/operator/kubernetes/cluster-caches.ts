@@ -79,6 +79,11 @@ export class ClusterCaches implements WriteCache {
     return this.#of(resources.etcdCluster).hasSource;
   }
 
+  /** Whether the first list of nodes has neither succeeded nor been refused. */
+  get awaitsNodes(): boolean {
+    return !this.#of(resources.node).isSynced;
+  }
+
   /** Lists and watches until the signal is aborted. */
   start(signal: AbortSignal): void {
     for (const informer of this.#informers.values()) void informer.start(signal, this.#onSynced);

@@ -128,6 +128,7 @@ export class KubernetesPlatform implements Platform {
     }
     // Taken first: a later one could lack objects that have not been looked up.
     const snapshot = this.snapshot(cluster, []);
+    const isPlacementUnread = caches.awaitsNodes || this.#affinities.hasUnread;
     const deletedClaims = await this.#deletedClaims.read(cluster, caches.objectsOf(cluster));
     const explained = await withRefusals(client, cluster.metadata.namespace, snapshot);
     const refusedWrites = this.#refusals.of(cluster);
@@ -143,6 +144,7 @@ export class KubernetesPlatform implements Platform {
       ...snapshot,
       ...explained,
       volumeAffinities,
+      isPlacementUnread,
       deletedClaims,
       refusedWrites,
       governedResources,

@@ -7,6 +7,8 @@ export type ObservedPlacement = {
   readonly nodes?: ReadonlyMap<string, ObservedNode> | undefined;
   /** By volume id, the nodes that can reach it; no terms means all. A missing entry is unknown. */
   readonly volumeAffinities?: ReadonlyMap<string, readonly V1NodeSelectorTerm[]> | undefined;
+  /** Whether the nodes or a volume may be read, but no read has succeeded yet. */
+  readonly isPlacementUnread?: boolean | undefined;
 };
 
 export type ObservedNode = {

@@ -163,6 +163,8 @@ function mayOvertake({ member, others }: Case, learner: MemberState): boolean {
 
 /** A cordon or a taint spares the running pod, but not its replacement. No rollback would help. */
 function nextPodHasNode({ input, member }: Case): string | undefined {
+  if (input.observed.isPlacementUnread && member.votes !== 'no')
+    return `${member.name} is not restarted until the nodes and PersistentVolumes have been read`;
   const lack = reschedulingBlocker(input, member);
   if (lack === undefined) return undefined;
   const why =

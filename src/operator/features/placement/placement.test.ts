@@ -441,6 +441,13 @@ testRows([
     { ...nodes('a1 b1 c1', { b1: cordoned }), ...localDisk },
   ],
   [
+    'nor is one whose nodes or volumes have not been read yet',
+    cluster(),
+    lastToUpdate,
+    'wait: main-1 is not restarted until the nodes and PersistentVolumes have been read',
+    { isPlacementUnread: true },
+  ],
+  [
     'nor is one whose only node has a new taint',
     cluster(),
     lastToUpdate,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../../../../test/support/manual-clock.ts';
-import type { ApiVerbs } from '../../../kubernetes-client/kubernetes-client.ts';
+import { type ApiVerbs, KubernetesError } from '../../../kubernetes-client/kubernetes-client.ts';
 import { VolumeAffinities } from './volume-affinities.ts';
 
 const terms = [{ matchFields: [{ key: 'metadata.name', operator: 'In', values: ['node1'] }] }];
@@ -35,4 +35,23 @@ test('a volume that cannot be read is not asked for in every pass', async () => 
   const { affinities, calls } = setUp(() => Promise.reject(new Error('forbidden')));
   for (let pass = 0; pass < 3; pass += 1) await affinities.read([bound]);
   assert.equal(calls.count, 1);
+});
+
+test('a volume is unread until its first read succeeds, unless it may not be read', async () => {
+  const unreadAfter = async (...statuses: readonly number[]) => {
+    let status = 0;
+    const { affinities, clock } = setUp(() =>
+      status === 200 ? Promise.resolve({}) : Promise.reject(new KubernetesError(status, '', '')),
+    );
+    const found = [];
+    for (status of statuses) {
+      await affinities.read([bound]);
+      await affinities.read([bound]);
+      found.push(affinities.hasUnread);
+      clock.advance(10_000);
+    }
+    return found;
+  };
+  assert.deepEqual(await unreadAfter(500, 429, 200, 500), [true, true, false, false]);
+  assert.deepEqual(await unreadAfter(403), [false]);
 });

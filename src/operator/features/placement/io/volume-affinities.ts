@@ -4,7 +4,7 @@ import type {
   V1PersistentVolumeClaim,
 } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
-import type { ApiVerbs } from '../../../kubernetes-client/kubernetes-client.ts';
+import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { labelKeys } from '../../../resources/labels.ts';
 
@@ -19,10 +19,16 @@ export class VolumeAffinities {
   #readMs = -Infinity;
   /** The volumes of the last read, whether or not it succeeded. */
   #asked = new Set<string | undefined>();
+  #hasUnread = false;
 
   constructor(client: ApiVerbs<'get'>, clock: Clock) {
     this.#client = client;
     this.#clock = clock;
+  }
+
+  /** Whether a volume is unknown because its read has failed, and not for lack of the right. */
+  get hasUnread(): boolean {
+    return this.#hasUnread;
   }
 
   /**
@@ -37,6 +43,7 @@ export class VolumeAffinities {
     if (isFresh && names.every((name) => !name || this.#asked.has(name))) return this.#known;
     this.#asked = new Set(names);
     this.#readMs = this.#clock.monotonicMs();
+    this.#hasUnread = false;
     const readOne = async ({ metadata, spec }: V1PersistentVolumeClaim) => {
       const [uid, name] = [metadata?.uid ?? '', spec?.volumeName];
       if (!name || metadata?.labels?.[labelKeys.retained] === 'true') return [];
@@ -47,7 +54,10 @@ export class VolumeAffinities {
           AbortSignal.timeout(FRESH_MS / 2),
         )
         .then((volume) => volume && (volume.spec?.nodeAffinity?.required?.nodeSelectorTerms ?? []))
-        .catch(() => this.#known.get(uid));
+        .catch((error: unknown) => {
+          this.#hasUnread ||= !this.#known.has(uid) && !hasStatus(error, 403);
+          return this.#known.get(uid);
+        });
       return terms === undefined ? [] : [[uid, terms] as const];
     };
     this.#known = new Map((await Promise.all(claims.map(readOne))).flat());
