@@ -11,7 +11,7 @@ import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 import { quantityValue } from '../api/quantity.ts';
 import { omitUndefined } from '../api/schema.ts';
 import { type ReplacedVolume, readRestored } from '../core/observed/restore.ts';
-import type { KeptVolume, ObservedVolume } from '../core/observed/storage.ts';
+import { type KeptVolume, type ObservedVolume, resizeFailureIn } from '../core/observed/storage.ts';
 import type { ObservedInstance, ObservedWorkload } from '../core/observed.ts';
 import { providedSize } from '../core/template/volume-growth.ts';
 import { withClaimLocation } from '../resources/destination-access.ts';
@@ -113,6 +113,7 @@ export function readVolume(claim: V1PersistentVolumeClaim): ObservedVolume {
     capacityBytes: quantityValue(claim.status?.capacity?.['storage'] ?? ''),
     resizeProblem: resizeProblemOf(claim),
     resizeFailure: resizeFailureOf(claim),
+    isResizing: isResizing(claim),
     attributesClassName: claim.spec?.volumeAttributesClassName ?? '',
     ...omitUndefined({ modification: modificationOf(claim) }),
     ...awaitedOf(claim),
@@ -149,18 +150,25 @@ function resizeErrorOf({ status }: V1PersistentVolumeClaim) {
   return { state, error: status?.conditions?.find(({ type }) => types.includes(type)) };
 }
 
+function isResizing(claim: V1PersistentVolumeClaim): boolean {
+  const { state } = resizeErrorOf(claim);
+  // Before Kubernetes 1.32, only a condition says so by default.
+  if (state === '')
+    return claim.status?.conditions?.some(({ type }) => type === 'Resizing') === true;
+  return state === 'ControllerResizeInProgress';
+}
+
 function resizeProblemOf(claim: V1PersistentVolumeClaim): string {
   const { state, error } = resizeErrorOf(claim);
   if (error !== undefined) return error.message ?? error.reason ?? error.type;
   return state.endsWith('Infeasible') ? `its driver cannot expand it (${state})` : '';
 }
 
-/** CSI has a status code for a volume in use, which the resizer records only in the message. */
 function resizeFailureOf(claim: V1PersistentVolumeClaim): ObservedVolume['resizeFailure'] {
   const { state, error } = resizeErrorOf(claim);
   if (state === 'ControllerResizeInfeasible') return 'refused';
   if (error?.type !== 'ControllerResizeError') return undefined;
-  return error.message?.includes('code = FailedPrecondition') ? 'in-use' : 'refused';
+  return resizeFailureIn(error.message ?? '');
 }
 
 /** The smaller of request and capacity: a disk may be oversized, or still growing. */

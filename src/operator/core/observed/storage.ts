@@ -31,8 +31,9 @@ export type ObservedVolume = {
   readonly hasGrown?: boolean | undefined;
   /** Why the driver fails to expand the volume; '' if nothing is wrong. */
   readonly resizeProblem?: string | undefined;
-  /** Set while the driver rejects the request; `in-use` if it only needs the volume unused. */
-  readonly resizeFailure?: 'in-use' | 'refused' | undefined;
+  readonly resizeFailure?: ResizeFailure | undefined;
+  /** Whether the resizer is waiting for the driver to expand the disk. */
+  readonly isResizing?: boolean | undefined;
   /** The VolumeAttributesClass that a claim requests, '' for none; absent for other volumes. */
   readonly attributesClassName?: string | undefined;
   /** How far the driver is with that request; undefined once the volume has the class. */
@@ -46,6 +47,25 @@ export type ObservedVolume = {
   /** The last refused size request, and the reason. */
   readonly refusedSize: { readonly size: string; readonly why: string } | undefined;
 };
+
+/**
+ * The driver has `refused` the size, or needs a volume that is not `in-use`. Any other error is
+ * `unclear`: Amazon EBS reports a passing rate limit with the same code as a lasting fault.
+ */
+export type ResizeFailure = 'refused' | 'in-use' | 'unclear';
+
+const resizeFailures = new Map<string | undefined, ResizeFailure>([
+  ['FailedPrecondition', 'in-use'],
+  ['InvalidArgument', 'refused'],
+  ['OutOfRange', 'refused'],
+  ['Unimplemented', 'refused'],
+  ['ResourceExhausted', 'refused'],
+]);
+
+/** Decides by the driver's gRPC status code, which the resizer records only in its message. */
+export function resizeFailureIn(message: string): ResizeFailure {
+  return resizeFailures.get(/\bcode = (\w+)/.exec(message)?.[1]) ?? 'unclear';
+}
 
 export type KeptVolume = {
   readonly memberName: string;

@@ -56,7 +56,7 @@ export function volumeGrowth({ spec }: EtcdCluster, state: ClusterState): Volume
   return { size: bytes >= maxBytes ? autoGrow.max : textOf(bytes), isAtLimit: false };
 }
 
-/** The size for a new member: the wanted one, or if its class refuses that, what others have. */
+/** The size for a new member: the wanted one, or if its class fails to give that, what others have. */
 export function newVolumeSize(cluster: EtcdCluster, state: ClusterState): string {
   const { size } = volumeGrowth(cluster, state);
   const { storageClassName } = cluster.spec.storageSpec;
@@ -64,7 +64,9 @@ export function newVolumeSize(cluster: EtcdCluster, state: ClusterState): string
     ({ className }) => className === (storageClassName ?? className),
   );
   const isRefused = alike.some(
-    (volume) => volume.resizeFailure === 'refused' && valueOf(volume.sizeRequest) <= valueOf(size),
+    ({ resizeFailure, sizeRequest }) =>
+      (resizeFailure === 'refused' || resizeFailure === 'unclear') &&
+      valueOf(sizeRequest) <= valueOf(size),
   );
   return isRefused ? largest(alike.map(providedSize)) : size;
 }

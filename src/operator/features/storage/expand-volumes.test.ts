@@ -124,14 +124,22 @@ test('NOSPACE stays while its member has room neither on the volume nor in the s
 });
 
 test('a refused size that is set back is withdrawn once, and that restarts no member', () => {
-  for (const status of [infeasible, failure('ResourceExhausted')]) {
-    assert.equal(requests(pass({}, [member('100Gi', '8Gi', status), member('8Gi')])), justAbove8Gi);
-    assert.equal(requests(pass({}, [member(justAbove8Gi, '8Gi', status)])), '');
-  }
+  const refused = member('100Gi', '8Gi', infeasible);
+  assert.equal(requests(pass({}, [refused, member('8Gi')])), justAbove8Gi);
+  assert.equal(requests(pass({}, [member(justAbove8Gi, '8Gi', infeasible)])), '');
   const storageSpec = { volumeSizeRequest: '20Gi' };
   assert.equal(requests(pass({ storageSpec }, [member('100Gi', '8Gi', infeasible)])), '20Gi');
   const done = { ...member(justAbove8Gi, '9Gi'), workload: { volumeBytes: 8 * gib } };
   assert.equal(doing(pass({}, [done])), 'nothing');
+});
+
+test("after an error that may pass, autoGrow's request stays, and the manifest's can be set back", () => {
+  const limited = member('10Gi', '8Gi', failure('Internal'));
+  const result = pass({}, [limited]);
+  assert.equal(requests(result), '');
+  assert.equal(conditionIn(result.status, 'StorageHealthy')?.reason, 'VolumeCannotGrow');
+  for (const storageSpec of [{ volumeSizeRequest: '8Gi' }, { ...auto, autoGrow: { max: '9Gi' } }])
+    assert.equal(requests(pass({ storageSpec }, [limited])), justAbove8Gi);
 });
 
 test('a request stays if it is needed, may still succeed, or is not for the operator to lower', () => {
@@ -168,6 +176,7 @@ test('a new member never inherits a refused size', () => {
     newSize(auto, { ...member('10Gi', '8Gi', infeasible), report: { dbSizeInUse: 3 * gib } }),
     '8Gi',
   );
+  assert.equal(newSize(auto, member('100Gi', '12Gi', failure('Internal'))), '12Gi');
   // An older Kubernetes records no error in the claim.
   assert.equal(newSize(auto, member('1000Gi', '12Gi')), '12Gi');
   assert.equal(

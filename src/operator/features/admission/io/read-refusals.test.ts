@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { instanceOf } from '../../../../../test/support/operator/operator-fixtures.ts';
+import { readVolume } from '../../../kubernetes/read-objects.ts';
 import { podRefusalOf, withRefusals } from './read-refusals.ts';
 
 const job = { metadata: { namespace: 'db', uid: 'job' } };
@@ -41,4 +42,40 @@ test('an error of attaching or mounting holds a pod until that step succeeds', a
 test('events that cannot be read fail no pass', async () => {
   const client = { list: () => Promise.reject(new Error('forbidden')) };
   assert.equal(await podRefusalOf(client, job), undefined);
+});
+
+const quota = ['VolumeResizeFailed', 'failed: rpc error: code = ResourceExhausted desc = no'];
+const resizing = { allocatedResourceStatuses: { storage: 'ControllerResizeInProgress' } };
+
+/** What a claim with this status is taken for after these events, and how often they were read. */
+async function resizeAfter(status: object, ...events: readonly (readonly string[])[]) {
+  const items = events.map(([reason, note], at) => ({
+    ...{ metadata: { resourceVersion: String(at) }, reason, note },
+  }));
+  let reads = 0;
+  const list = async () => {
+    reads += 1;
+    return { items, resourceVersion: '' } as never;
+  };
+  const volumes = [readVolume({ status: { phase: 'Bound', ...status } })];
+  const found = await withRefusals({ list }, 'db', { workloads: [], volumes, instances: [] });
+  return [found.volumes[0]?.resizeFailure, reads];
+}
+
+test('an exhausted quota, which only an event reports, refuses the size during every retry', async () => {
+  assert.deepEqual(await resizeAfter(resizing, quota, ['Resizing']), ['refused', 1]);
+  const older = { conditions: [{ type: 'Resizing', status: 'True' }] };
+  assert.deepEqual(await resizeAfter(older, quota), ['refused', 1]);
+});
+
+test("a timeout and an earlier expansion's error refuse nothing, and an idle claim costs no read", async () => {
+  const timeout = ['VolumeResizeFailed', 'rpc error: code = DeadlineExceeded desc = slow'];
+  assert.deepEqual(await resizeAfter(resizing, quota, timeout), [undefined, 1]);
+  assert.deepEqual(await resizeAfter(resizing, quota, ['FileSystemResizeRequired']), [
+    undefined,
+    1,
+  ]);
+  const grown = { allocatedResourceStatuses: { storage: 'NodeResizePending' } };
+  for (const status of [grown, {}])
+    assert.deepEqual(await resizeAfter(status, quota), [undefined, 0]);
 });

@@ -1,5 +1,6 @@
 import type { EventsV1Event, V1Job, V1Pod } from '@kubernetes/client-node';
 import { shortened } from '../../../../base/shortened.ts';
+import { type ObservedVolume, resizeFailureIn } from '../../../core/observed/storage.ts';
 import type { Observed, ObservedInstance } from '../../../core/observed.ts';
 import type { ApiVerbs } from '../../../kubernetes-client/kubernetes-client.ts';
 import { matching, resources } from '../../../kubernetes-client/resources.ts';
@@ -20,16 +21,17 @@ const successes: readonly string[] = [
   'Pulling',
   'Pulled',
 ];
+const resizeResults: readonly string[] = [
+  'VolumeResizeFailed',
+  'VolumeResizeSuccessful',
+  'FileSystemResizeRequired',
+];
 /** What kubelet says of a container until the pod's volumes are mounted. */
 const beforeMounts: readonly string[] = ['ContainerCreating', 'PodInitializing'];
 const noteCharsMax = 1_024;
 
-/** Why the controller of this object cannot create its pod or volume; undefined if none says so. */
-async function readRefusal(
-  client: ApiVerbs<'list'>,
-  namespace: string,
-  uid: string,
-): Promise<string | undefined> {
+/** The object's events, oldest first. */
+async function readEvents(client: ApiVerbs<'list'>, namespace: string, uid: string) {
   const fields = matching({ 'regarding.uid': uid });
   const limit = AbortSignal.timeout(EVENTS_READ_MS);
   const { items } = await client
@@ -37,17 +39,44 @@ async function readRefusal(
     .catch(() => ({ items: [] }));
   // The times of these events have whole seconds; their versions order them exactly.
   const version = ({ metadata }: EventsV1Event): number => Number(metadata?.resourceVersion);
+  return items.toSorted((a, b) => version(a) - version(b));
+}
+
+/** Why the controller of this object cannot create its pod or volume; undefined if none says so. */
+async function readRefusal(
+  client: ApiVerbs<'list'>,
+  namespace: string,
+  uid: string,
+): Promise<string | undefined> {
   const { reason = '', note = '' } =
-    items
+    (await readEvents(client, namespace, uid))
       .filter(({ reason = '' }) => failures.includes(reason) || successes.includes(reason))
       // A first mount often fails while kubelet fills its caches.
       .filter(
         (one) =>
           one.reason !== 'FailedMount' || (one.series?.count ?? one.deprecatedCount ?? 1) > 2,
       )
-      .toSorted((a, b) => version(a) - version(b))
       .at(-1) ?? {};
   return failures.includes(reason) ? shortened(note, noteCharsMax) : undefined;
+}
+
+/**
+ * The resizer writes no condition for an error that it takes as temporary, such as an exhausted
+ * quota on Google Cloud. Timeouts and conflicts come as the same event, and do not count.
+ */
+async function withResizeError(
+  client: ApiVerbs<'list'>,
+  namespace: string,
+  volume: ObservedVolume,
+) {
+  if (!volume.isResizing || volume.resizeProblem) return volume;
+  const { reason, note = '' } =
+    (await readEvents(client, namespace, volume.id)).findLast((one) =>
+      resizeResults.includes(one.reason ?? ''),
+    ) ?? {};
+  const resizeFailure = resizeFailureIn(note);
+  if (reason !== 'VolumeResizeFailed' || resizeFailure === 'unclear') return volume;
+  return { ...volume, resizeFailure, resizeProblem: shortened(note, noteCharsMax) };
 }
 
 /** Why a Job that has no active pod gets none, or its newest pod not its volumes. */
@@ -64,7 +93,7 @@ export async function podRefusalOf(
   return await readRefusal(client, metadata?.namespace ?? '', metadata?.uid ?? '');
 }
 
-/** Adds the refusals of workloads without a pod, claims without a volume, and mounts that fail. */
+/** Adds the refusals of workloads without a pod, claims without a volume or its size, and mounts that fail. */
 export async function withRefusals(
   client: ApiVerbs<'list'>,
   namespace: string,
@@ -83,7 +112,13 @@ export async function withRefusals(
   };
   const [withPods, withClaims, withMounts] = await Promise.all([
     Promise.all(workloads.map((one) => explained(one, one.uid, !hasPod(one.memberName)))),
-    Promise.all(volumes.map((one) => explained(one, one.id, one.state === 'pending'))),
+    Promise.all(
+      volumes.map((one) =>
+        one.state === 'pending'
+          ? explained(one, one.id, true)
+          : withResizeError(client, namespace, one),
+      ),
+    ),
     Promise.all(instances.map(mounting)),
   ]);
   return { workloads: withPods, volumes: withClaims, instances: withMounts };
