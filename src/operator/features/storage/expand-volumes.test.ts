@@ -133,7 +133,7 @@ test('a refused size that is set back is withdrawn once, and that restarts no me
   assert.equal(doing(pass({}, [done])), 'nothing');
 });
 
-test("after an error that may pass, autoGrow's request stays, and the manifest's can be set back", () => {
+test('after an error that may pass, autoGrow keeps its request, and a person can lower one', () => {
   const limited = member('10Gi', '8Gi', failure('Internal'));
   const result = pass({}, [limited]);
   assert.equal(requests(result), '');
@@ -225,5 +225,11 @@ test('no command stops a second member, ends a stop of the spec, or answers anot
   assert.equal(commands({}, [waiting, waiting, { ...member('10Gi'), ...down }]), '');
   assert.equal(commands({ fencedMembers: ['main-1'] }, [waiting, waiting, waiting]), '');
   assert.equal(commands({ hibernate: true }, [waiting]), '');
-  assert.equal(commands({}, [member('10Gi', '8Gi', failure('Internal'))]), '');
+  assert.equal(commands({}, [member('10Gi', '8Gi', failure('OutOfRange'))]), '');
+});
+
+test('an error whose code says nothing gets the command, with the condition under which it helps', () => {
+  const { remedies = [] } = pass({}, [member('10Gi', '8Gi', failure('Internal'))]).status;
+  assert.match(remedies[0]?.action ?? '', /^This helps only if the error says/);
+  assert.match(remedies[0]?.command ?? '', /"hibernate":true/);
 });

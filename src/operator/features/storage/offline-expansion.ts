@@ -1,4 +1,5 @@
 import type { Suggestion } from '../../api/cluster/remedies.ts';
+import type { ResizeFailure } from '../../core/observed/storage.ts';
 import { firstBy, hasQuorum, keptMembers, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 
@@ -13,7 +14,11 @@ const expansionTimeout = '10m';
 export function offlineExpansion({ cluster, state, settings }: PlanInput): readonly Suggestion[] {
   // The command's last step would end a stop that is already in the spec.
   if (cluster.spec.hibernate || cluster.spec.fencedMembers?.length) return [];
-  const due = keptMembers(state).filter(({ volume }) => volume?.resizeFailure === 'in-use');
+  const failing = (failure: ResizeFailure) =>
+    keptMembers(state).filter(({ volume }) => volume?.resizeFailure === failure);
+  // Azure reports an attached disk with the code of any other error, so a person has to read it.
+  const isCertain = failing('in-use').length > 0;
+  const due = failing(isCertain ? 'in-use' : 'unclear');
   // A member that is down goes first, and the leader last.
   const next = firstBy(due, ({ health, isLeader }) => (health.isHealthy ? Number(!isLeader) : 2));
   if (next === undefined) return [];
@@ -25,7 +30,9 @@ export function offlineExpansion({ cluster, state, settings }: PlanInput): reado
     const wait = `kubectl wait -n ${cluster.metadata.namespace} ${claims} --for=condition=FileSystemResizePending --timeout=${expansionTimeout}`;
     return `${stop} && ${wait}; ${start}`;
   };
-  const why = 'The driver expands only unused volumes';
+  const why = isCertain
+    ? 'The driver expands only unused volumes'
+    : 'This helps only if the error says that the disk must be detached';
   // A fence needs a quorum of other members, which full volumes may have cost.
   if (cluster.spec.size < 3 || !(hasQuorum(state) || state.isElecting || state.isUnseen)) {
     const action = `${why}. To stop the whole cluster until they have grown`;

@@ -68,7 +68,7 @@ test('an exhausted quota, which only an event reports, refuses the size during e
   assert.deepEqual(await resizeAfter(older, quota), ['refused', 1]);
 });
 
-test("a timeout and an earlier expansion's error refuse nothing, and an idle claim costs no read", async () => {
+test('a timeout and an old error refuse nothing, and an idle claim costs no read', async () => {
   const timeout = ['VolumeResizeFailed', 'rpc error: code = DeadlineExceeded desc = slow'];
   assert.deepEqual(await resizeAfter(resizing, quota, timeout), [undefined, 1]);
   assert.deepEqual(await resizeAfter(resizing, quota, ['FileSystemResizeRequired']), [
