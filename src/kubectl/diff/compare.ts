@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../base/error-text.ts';
 import type { ClientAtRisk } from '../../operator/api/cluster/clients.ts';
+import { willRequireAuth } from '../../operator/api/cluster/users.ts';
 import { clusterKind, type EtcdCluster } from '../../operator/api/etcd-cluster.ts';
 import { parseEtcdCluster } from '../../operator/api/parse.ts';
 import { isMap } from '../../operator/api/unknown-fields.ts';
@@ -178,7 +179,9 @@ async function clientsOf(
   });
   const mayLackUser = summaries.some(({ groups }) => groups.some(({ lacksUser }) => lacksUser));
   const declaredUsers = mayLackUser ? await declaredUsersOf(call, after, all) : [];
-  const input = { spec: after.spec, summaries, declaredUsers, nowMs: call.clock.wallMs() };
+  const { spec } = after;
+  const requiresAuth = willRequireAuth({ ...before, spec });
+  const input = { spec, requiresAuth, summaries, declaredUsers, nowMs: call.clock.wallMs() };
   const by = accessChanges(before, after);
   return {
     clients: cutOffBy(input, endsConnections),

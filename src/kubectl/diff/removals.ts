@@ -79,7 +79,7 @@ function without(value: unknown, owned: unknown, kept: readonly unknown[]): unkn
   );
 }
 
-/** A field set has the keys `f:NAME` for a field, and `k:{"name":"a"}` or `v:"a"` for a list's item. */
+/** In a field set, `f:NAME` is a field, and `k:{"name":"a"}` or `v:"a"` is a list's item. */
 function childOf(node: unknown, key: string): unknown {
   if (Array.isArray(node)) return node.find((item) => isItem(item, key));
   return isMap(node) ? (node[key] ?? node[key.slice(2)]) : undefined;

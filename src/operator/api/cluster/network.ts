@@ -15,7 +15,8 @@ const service = checked(
       32,
     ).exactOptional(),
     externalTrafficPolicy: choice(
-      "Default: Cluster. Local keeps an outside client's address, and only nodes with a ready member answer.",
+      "Default: Cluster. Local keeps an outside client's address, and only nodes with a ready " +
+        'member answer.',
       ['Cluster', 'Local'],
     ).exactOptional(),
     loadBalancerClass: shortText('The implementation of the load balancer.').exactOptional(),

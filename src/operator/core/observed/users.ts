@@ -26,7 +26,7 @@ export type PasswordState =
   | { readonly kind: 'unusable'; readonly reason: SecretProblem; readonly message: string }
   /** Etcd has this password. */
   | { readonly kind: 'current' }
-  /** etcd has a different password. If this one `wasCurrent`, etcd has changed and not the Secret. */
+  /** etcd has another password. If this one `wasCurrent`, etcd has changed and not the Secret. */
   | { readonly kind: 'other'; readonly wasCurrent?: boolean }
   /** The user was created without a password and cannot be given one. */
   | { readonly kind: 'refused' };

@@ -18,6 +18,8 @@ export type ConnectedClient = Pick<ClientAtRisk, 'user' | 'address'>;
 
 export type RiskInput = {
   readonly spec: EtcdCluster['spec'];
+  /** Not the spec's alone: authentication stays on when `spec.auth` is removed. */
+  readonly requiresAuth: boolean;
   readonly summaries: readonly ClientSummary[];
   readonly nowMs: number;
   /** The users that the operator creates, if etcd lacks them. */
@@ -77,8 +79,8 @@ function risksOf(group: ClientGroup, input: RiskInput): readonly Risk[] {
 }
 
 function loginRisk(group: ClientGroup, input: RiskInput): Risk | undefined {
-  const { tls, auth } = input.spec;
-  if (auth?.enabled !== true || group.hasLogin) return undefined;
+  const { tls } = input.spec;
+  if (!input.requiresAuth || group.hasLogin) return undefined;
   const name = tls?.client?.clientCertAuth === true ? group.certificate?.commonName : undefined;
   if (!name) return 'NoCredentials';
   const isDeclared = name === rootUser || input.declaredUsers?.includes(name);

@@ -7,7 +7,7 @@ import {
   startMs,
   streamOf,
 } from '../../../../test/support/operator/operator-fixtures.ts';
-import { Passes } from '../../../../test/support/operator/reconcile-rows.ts';
+import { formed, Passes, run } from '../../../../test/support/operator/reconcile-rows.ts';
 import type { ClientGroup } from '../../../base/client-summary.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { readCertificates } from '../tls/certificate-text.ts';
@@ -31,6 +31,7 @@ const mutual = { tls: { client: { clientCertAuth: true } } };
 const auth = { auth: { enabled: true } };
 const inputOf = (spec: object, ...groups: ClientGroup[]) => ({
   spec: clusterOf(spec).spec,
+  requiresAuth: 'auth' in spec,
   summaries: [{ groups }],
   nowMs: startMs,
   declaredUsers: ['declared'],
@@ -150,6 +151,21 @@ test('the status ignores clients until a renewal, and then follows one to its re
   assert.equal(after(20 * day, [client]).risks, 'CertificateExpiring');
   assert.equal(after(10 * day, [client]).risks, 'CertificateExpired');
   assert.equal(after(1, [startClient()]).risks, undefined);
+});
+
+test('authentication that stays on without spec.auth still counts', () => {
+  const streams = [streamOf('main-0', 1n, 1n)].map((one) => ({
+    ...one,
+    last: one.last && { ...one.last, clients: { groups: [plain] } },
+  }));
+  const risks = (status: object) =>
+    run(
+      clusterOf({ size: 1 }, { status: { ...formed.status, ...status } }),
+      { 'main-0': {} },
+      { streams },
+    ).status.clientsAtRisk?.map(({ reason }) => reason);
+  assert.deepEqual(risks({ auth: { enabled: true } }), ['NoCredentials']);
+  assert.equal(risks({}), undefined);
 });
 
 test('a rotation says when to restart, and what it waits for', () => {

@@ -1,6 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { parseCertificate } from '../../../base/x509/certificate.ts';
 import type { ClientAtRisk } from '../../api/cluster/clients.ts';
+import { willRequireAuth } from '../../api/cluster/users.ts';
 import { warn } from '../../api/cluster/warnings.ts';
 import { event } from '../../core/action.ts';
 import { reportedClients } from '../../core/reported-clients.ts';
@@ -42,6 +43,7 @@ function currentRisks(input: PlanInput): readonly ClientAtRisk[] {
   const declaredUsers = input.observed.access?.users.map(({ userName }) => userName) ?? [];
   return clientsAtRisk({
     spec: cluster.spec,
+    requiresAuth: willRequireAuth(cluster),
     summaries,
     nowMs,
     oldAuthorities,

@@ -20,14 +20,15 @@ export function authCondition(
 ): AccessCondition | undefined {
   const { auth } = cluster.spec;
   if (isRefused) return refusedVerdict(cluster, access, advice);
-  if (auth === undefined) {
-    const message = 'etcd requires authentication, which stays on without spec.auth';
-    const isOn = authStatus(cluster, access, isRefused)?.enabled;
-    return isOn ? { status: 'True', reason: 'Enabled', message } : undefined;
-  }
+  if (auth === undefined && !authStatus(cluster, access, isRefused)?.enabled) return undefined;
   if (access === undefined) {
     const message = 'the users have not been checked yet';
     return { status: 'Unknown', reason: 'NotLookedAfter', message };
+  }
+  if (auth === undefined) {
+    const message = 'etcd requires authentication, which stays on without spec.auth';
+    const unchecked = diffCondition({ changes: [], problem: undefined }, access);
+    return unchecked ?? { status: 'True', reason: 'Enabled', message };
   }
   const { own, change } = planAccess(cluster, access, advice);
   // The operator makes root's Secret itself as soon as a member answers.

@@ -34,7 +34,7 @@ function told({ cluster: { status } }: World) {
 }
 
 for (const loginKind of ['password', 'certificate'] as const) {
-  test(`without spec.auth, a new operator still knows root's own Secret (${loginKind})`, async () => {
+  test(`without spec.auth, a new operator still knows root's Secret (${loginKind})`, async () => {
     const { world, operator, runPasses } = await running(own, loginKind);
     world.change({ auth: undefined });
     operator.kill();
@@ -74,7 +74,7 @@ test('backups keep their password until etcd has turned authentication off', asy
   assert.deepEqual(told(world), [{ enabled: false }, 'Disabled', 'UnprotectedService']);
 });
 
-test("a revert that also deletes root's Secret is a warning, whose command mends backups", async () => {
+test("a revert that deletes root's Secret is a warning, whose command mends backups", async () => {
   const { world, runPasses } = await running(own);
   world.change({ auth: undefined });
   world.api.delete('Secret', 'mine');
@@ -87,7 +87,7 @@ test("a revert that also deletes root's Secret is a warning, whose command mends
   checkBackupLogin(world);
 });
 
-test("a restore without spec.auth gives root its Secret's password, and deletes no user", async () => {
+test("a restore without spec.auth sets root's password, and deletes no user", async () => {
   const { world, runPasses } = await running(own);
   world.api.putPassword('app', 'one');
   world.api.apply({ kind: 'EtcdUser', metadata: { name: 'app' }, spec: app });
