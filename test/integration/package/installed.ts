@@ -4,6 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
+import { etcdTsVersion } from '../../../src/version.ts';
 import { repositoryRoot } from '../../support/processes/peers.ts';
 
 const run = promisify(execFile);
@@ -45,9 +46,8 @@ export async function copyOfTree(name: string): Promise<string> {
 export async function pack(): Promise<string> {
   const copy = await copyOfTree('packed');
   symlinkSync(join(repositoryRoot, 'node_modules'), join(copy, 'node_modules'));
-  const { stdout } = await command(copy, 'npm', ['pack', '--json']);
-  const [{ filename }] = JSON.parse(stdout) as [{ readonly filename: string }];
-  return join(copy, filename);
+  await command(copy, 'npm', ['pack']);
+  return join(copy, `etcd-ts-${etcdTsVersion}.tgz`);
 }
 
 /** An empty project with these packages installed. */

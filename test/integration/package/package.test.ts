@@ -203,6 +203,6 @@ test('a package that npm makes of a git repository has the program, too', async 
   await git('init', '--quiet');
   await git('add', '--all');
   await git('-c', 'user.name=t', '-c', 'user.email=t@t', 'commit', '--quiet', '--message=tree');
-  const folder = await projectWith('from-git', [`git+file://${copy}`]);
+  const folder = await projectWith('from-git', ['--allow-git=root', `git+file://${copy}`]);
   await serves(folder, pathWith(await nodeFolder(26)));
 });
