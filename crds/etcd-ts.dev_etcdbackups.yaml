@@ -917,7 +917,16 @@ spec:
                         description: The time up to which its changes are stored.
                       isGivenUp:
                         type: boolean
-                        description: Whether a later history was restored or forced in its place.
+                        description: Whether a later history has replaced it, or a person has given it up.
+                      givenUpAt:
+                        type: string
+                        description: When a person has given it up.
+                      isConcurrent:
+                        type: boolean
+                        description: Whether it and another cluster's history both grow.
+                      site:
+                        type: string
+                        description: NAMESPACE/NAME of its EtcdCluster.
                 observedGeneration:
                   type: integer
                   description: The metadata.generation that this was computed from.

@@ -1944,12 +1944,12 @@ spec:
                           format: date-time
                         latest:
                           type: boolean
-                          description: Restore every change that a continuous backup has stored.
+                          description: Restore every change that was stored, at the end of the line of histories.
                         clusterID:
                           type: string
                           description: "The cluster whose data is restored (--cluster-id). Default: that of the named backup
-                            or history, else the one being replaced, else the only one at the
-                            destination."
+                            or history, else the one being replaced, else the last of the only line
+                            at the destination."
                           maxLength: 16
                           pattern: ^[0-9a-f]{1,16}$
                         history:
@@ -3015,12 +3015,12 @@ spec:
                       format: date-time
                     latest:
                       type: boolean
-                      description: Restore every change that a continuous backup has stored.
+                      description: Restore every change that was stored, at the end of the line of histories.
                     clusterID:
                       type: string
                       description: "The cluster whose data is restored (--cluster-id). Default: that of the named backup
-                        or history, else the one being replaced, else the only one at the
-                        destination."
+                        or history, else the one being replaced, else the last of the only line at
+                        the destination."
                       maxLength: 16
                       pattern: ^[0-9a-f]{1,16}$
                     history:
@@ -3782,6 +3782,7 @@ spec:
                           - EtcdOperationStalled
                           - EtcdOperationSlow
                           - EtcdOperatorAbsent
+                          - EtcdBackupDestinationShared
                       maxItems: 64
                     backupMaxAge:
                       type: string
@@ -4857,7 +4858,7 @@ spec:
                       description: Set if the restore point may be earlier than the requested one.
                     later:
                       type: object
-                      description: The destination's last history, if an earlier one was restored.
+                      description: A history with later data, if the newest data of another was restored.
                       properties:
                         history:
                           type: string

@@ -8,6 +8,7 @@ import { type Environment, globalFlags } from '../ctl/session/global-flags.ts';
 import { runCommand } from '../ctl/session/run-command.ts';
 import { processInput } from '../ctl/terminal/input.ts';
 import { processOutput } from '../ctl/terminal/output.ts';
+import { giveUp } from './give-up.ts';
 import { exportKeys } from './keys/export.ts';
 import { importKeys } from './keys/import.ts';
 import { list } from './list.ts';
@@ -28,6 +29,7 @@ const root: Command = {
     restore,
     verify,
     prune,
+    giveUp,
     exportKeys,
     importKeys,
     { name: 'options', about: 'Prints the flags that every command takes', ...options },

@@ -6,7 +6,8 @@ import { type Backup, snapshotFile } from './backups.ts';
 import { cloudFlags } from './cloud/clouds.ts';
 import { readCatalog } from './history/catalog.ts';
 import { historyText, lossesOf, orphanText, rangesOf, rangeText } from './history/coverage.ts';
-import { currentOf, type History } from './history/histories.ts';
+import type { History } from './history/histories.ts';
+import { currentOf, siteOf } from './history/lines.ts';
 import { missingIn, reachOf, spanText } from './history/reach.ts';
 import { destinationOf } from './location.ts';
 import type { BackupMetadata } from './metadata.ts';
@@ -66,10 +67,12 @@ function historyLines(all: readonly History[], history: History): readonly strin
 }
 
 function historyJson(all: readonly History[], history: History): object {
-  const { id, clusterId, began, parent, end } = history;
+  const { id, clusterId, began, parent, end, givenUpMs } = history;
   return {
     ...{ id, clusterId, began, parent, lastRevision: end },
     isCurrent: currentOf(all).includes(history),
+    site: siteOf(history),
+    givenUpAt: givenUpMs && new Date(givenUpMs).toISOString(),
     restorable: reachOf(history),
     missing: missingIn(history),
     times: rangesOf(history).map(({ range }) => range),

@@ -7,7 +7,8 @@ import type { Flag } from '../command-line/flag-values.ts';
 import { badArguments, Failure } from '../ctl/failure.ts';
 import type { Call } from '../ctl/session/command.ts';
 import { WrongKey } from './encryption.ts';
-import { Ambiguous } from './history/select.ts';
+import { Ambiguous, EmptyDestination } from './history/select.ts';
+import { NoSpace } from './no-space.ts';
 
 export const memberStartFlags: readonly Flag[] = [
   {
@@ -21,6 +22,11 @@ export const memberStartFlags: readonly Flag[] = [
     name: 'bump-from',
     type: 'integer',
     about: 'Count --bump-revision from this revision if it is later than the restored one',
+  },
+  {
+    name: 'allow-empty',
+    type: 'bool',
+    about: 'If the destination has no backup at all, restore nothing and succeed',
   },
   { name: 'result-file', type: 'text', about: 'File that receives the result as JSON' },
 ];
@@ -52,10 +58,12 @@ export type RestoreResult = {
   /** Known only when the snapshot alone was restored. */
   readonly keys?: number;
   readonly warning?: string | undefined;
-  /** The destination's last history, if the newest data of an earlier one was restored. */
+  /** A history with later data, if the newest data of another was restored. */
   readonly later?:
     | { readonly history: string; readonly clusterID: string; readonly revision: number }
     | undefined;
+  /** Set if `--allow-empty` has let the member start without data. */
+  readonly beganEmpty?: true;
   /** The new cluster's id, in hexadecimal. */
   readonly clusterId: string;
 };
@@ -72,9 +80,16 @@ export function writeResult({ flags }: Call, result: RestoreResult | RestoreRefu
  * exit code for bad arguments, and is retried for minutes after any other.
  */
 export function refusalFor(call: Call, error: unknown): unknown {
+  if (error instanceof EmptyDestination)
+    writeResult(call, { refusal: error.message, code: 'empty', choices: [] });
+  if (error instanceof NoSpace) {
+    const { message: refusal, storeBytes } = error;
+    writeResult(call, { refusal, code: 'no-space', choices: [], storeBytes });
+  }
   if (!(error instanceof Ambiguous || error instanceof WrongKey)) return error;
   const message = error.inFields;
   if (call.session.environment['ETCD_TS_RESTORE_TRIAL']) return badArguments(message);
-  if (error instanceof Ambiguous) writeResult(call, { refusal: message, choices: error.choices });
+  if (error instanceof Ambiguous)
+    writeResult(call, { refusal: message, code: error.code, choices: error.choices });
   return call.flags.isGiven('result-file') ? new Failure(error.exitCode, message) : error;
 }

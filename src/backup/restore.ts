@@ -14,9 +14,10 @@ import { identityFlags } from './encryption.ts';
 import { assertCanOpen, fetchHistory, fetchSnapshot } from './fetch.ts';
 import { readCatalog } from './history/catalog.ts';
 import type { RestorePlan } from './history/reach.ts';
-import { type Choice, select, type Wanted } from './history/select.ts';
+import { type Choice, EmptyDestination, select, type Wanted } from './history/select.ts';
 import { locationOf } from './location.ts';
 import { memberStartFlags, reasonToSkip, refusalFor, writeResult } from './member-start.ts';
+import { explainNoSpace } from './no-space.ts';
 import { wantedFlags, wantedOf } from './wanted-flags.ts';
 import { doWork, type Work } from './work.ts';
 
@@ -70,14 +71,20 @@ async function runRestore(call: Call): Promise<void> {
       writeResult(call, { clusterId });
       return work.say(reason);
     }
-    const { choice, plan } = await restoreWanted(work, wanted, async (path, history, chosen) => {
+    const restored = await restoreWanted(work, wanted, async (path, history, chosen) => {
       const { revision } = chosen;
       const total = bump > 0 ? bump + Math.max(0, flags.number('bump-from') - revision) : bump;
       const from = { historyId: chosen.history.id, revision, history };
       await restoreSnapshot(dbCall(call, work, path, total), from);
     }).catch((error: unknown) => {
+      if (error instanceof EmptyDestination && flags.isOn('allow-empty')) return undefined;
       throw refusalFor(call, error);
     });
+    if (restored === undefined) {
+      writeResult(call, { clusterId, beganEmpty: true });
+      return work.say(`nothing is restored: ${store.location} is empty, and that is allowed`);
+    }
+    const { choice, plan } = restored;
     const { savedAt, keys, hasNoFigures } = plan.backup.metadata;
     const { later } = choice;
     writeResult(call, {
@@ -115,7 +122,9 @@ export async function restoreWanted(
     try {
       assertVersion(named, plan.backup);
       const path = await fetchSnapshot(work, plan.backup);
-      await makeData(path, await fetchHistory(work, plan), choice);
+      await makeData(path, await fetchHistory(work, plan), choice).catch(async (error: unknown) => {
+        throw await explainNoSpace(error, work, plan, path);
+      });
       const changes =
         wanted.point.kind === 'snapshot' ? '' : `, with the changes to revision ${revision}`;
       say(`restored ${named}, saved at ${plan.backup.metadata.savedAt}${changes}`);

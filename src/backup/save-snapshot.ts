@@ -128,7 +128,7 @@ async function storeSnapshot(work: Work, opened: Opened, saving: Saving): Promis
     const isBehind = history.backups.some(({ metadata }) => metadata.revision > figures.revision);
     const unwritten: BackupMetadata = {
       ...(recipients.length > 0 ? { format: 2, ...about, recipients } : { format: 1, ...about }),
-      ...{ bytes: snapshot.bytes, sha256: '', mark: seen.mark },
+      ...{ bytes: snapshot.bytes, sha256: '', mark: seen.mark, site: work.site },
       ...(isBehind && { isBehind }),
       ...(request !== '' && { request }),
     };

@@ -75,7 +75,7 @@ export async function runSave(work: Work, source: Source, wanted: SaveRequest): 
     (await savedBefore(work, wanted)) ??
     (await saveBackup(work, source, { ...wanted, keepsPlain }));
   print(savedText(store.location, saved));
-  const summaries = summariesOf(histories);
+  const summaries = summariesOf(histories, { site: work.site, nowMs: clock.wallMs() });
   report.saved(saved.name, saved.metadata, summaries);
   if (verifies && saved.metadata.verifiedAt === undefined) {
     report.stage = 'verify';

@@ -1,8 +1,8 @@
 /** The flags that choose what is restored. Each is obeyed or refused; an empty value is refused. */
+import { isHistoryId } from '../base/history-summary.ts';
 import type { Flag, FlagValues } from '../command-line/flag-values.ts';
 import { badArguments } from '../ctl/failure.ts';
 import { formatId, maybeParseId } from '../etcd/proto/ids.ts';
-import { isHistoryId } from './history/record.ts';
 import type { Point, Wanted } from './history/select.ts';
 
 export const wantedFlags: readonly Flag[] = [
@@ -54,8 +54,10 @@ export function givenClusterId(flags: FlagValues): string | undefined {
 }
 
 export function givenHistory(flags: FlagValues, name: string): string | undefined {
-  if (!flags.isGiven(name)) return undefined;
-  const text = flags.text(name);
+  return flags.isGiven(name) ? historyIdIn(flags.text(name), name) : undefined;
+}
+
+export function historyIdIn(text: string, name: string): string {
   const id = text.trim().toLowerCase();
   if (isHistoryId(id)) return id;
   throw badArguments(`--${name} ${text || '""'} is not a history's id, as "list" shows them`);

@@ -1,3 +1,4 @@
+import { maybeSite, siteVariable } from '../base/backup-site.ts';
 import { type Clock, systemClock } from '../base/clock.ts';
 import type { Progress } from '../base/progress.ts';
 import type { Call } from '../ctl/session/command.ts';
@@ -16,6 +17,8 @@ export type Work = {
   readonly clock: Clock;
   /** Names the set of processes whose ids this one can see. */
   readonly machine: string;
+  /** Where the cluster runs (base/backup-site.ts). */
+  readonly site?: string | undefined;
   readonly stop: AbortSignal;
   readonly progress: Progress;
   /** Prints a line of the result. */
@@ -41,6 +44,7 @@ export async function doWork(
     const scratch = new DiskScratch();
     await run({
       ...{ store, encryption, scratch, clock: systemClock, machine: machine(), stop, progress },
+      site: maybeSite(call.session.environment[siteVariable]),
       print: hiding((line) => output.lines([line])),
       say: hiding((line) => output.complaint(line)),
     });

@@ -1,3 +1,5 @@
+import { maybeSite } from './backup-site.ts';
+
 /** What tells one history in a backup destination from the others. Fields are only ever added. */
 export type HistorySummary = {
   /** What `backup restore --history` takes. A later history has a greater ID. */
@@ -8,9 +10,19 @@ export type HistorySummary = {
   /** The last stored revision, and the time up to which its changes are known. */
   readonly revision: number;
   readonly time: string;
-  /** Set if a later history was restored or forced in its place. */
+  /** Set if a later history was restored or forced in its place, or a person has given it up. */
   readonly isGivenUp?: boolean;
+  /** When a person has given it up. */
+  readonly givenUpAt?: string;
+  /** Set while it and a history of another cluster both grow. */
+  readonly isConcurrent?: boolean;
+  /** Where its cluster runs (backup-site.ts). */
+  readonly site?: string;
 };
+
+export function isHistoryId(text: unknown): text is string {
+  return typeof text === 'string' && /^\d{4}[0-9a-f]{4}$/.test(text);
+}
 
 /** This many fit into a container's termination message, beside the rest of a report. */
 export const reportedHistoriesMax = 8;
@@ -21,23 +33,35 @@ export function readHistories(value: unknown): readonly HistorySummary[] | undef
   const isWord = (text: unknown) => typeof text === 'string' && /^[\w.:-]{1,32}$/.test(text);
   return value.slice(-reportedHistoriesMax).flatMap((one: HistorySummary | null) => {
     if (!one || ![one.id, one.clusterID, one.began, one.time].every(isWord)) return [];
-    const { id, clusterID, began, revision, time, isGivenUp } = one;
+    const { id, clusterID, began, revision, time, isGivenUp, givenUpAt, isConcurrent } = one;
     if (!Number.isSafeInteger(revision)) return [];
-    return { id, clusterID, began, revision, time, ...(isGivenUp === true && { isGivenUp }) };
+    const site = maybeSite(one.site);
+    return {
+      ...{ id, clusterID, began, revision, time },
+      ...(isGivenUp === true && { isGivenUp }),
+      ...(givenUpAt !== undefined && isWord(givenUpAt) && { givenUpAt }),
+      ...(isConcurrent === true && { isConcurrent }),
+      ...(site !== undefined && { site }),
+    };
   });
 }
 
 /** `cluster c1 (history 0001ab3f, began empty), to revision 7 of 2026-12-23T13:00:00Z` */
 export function describeHistory(history: HistorySummary, end = 'to'): string {
-  const { id, clusterID, began, revision, time, isGivenUp } = history;
+  const seconds = history.time.replace(/\.\d+Z$/, 'Z');
+  return `${nameCluster(history)}, ${end} revision ${history.revision} of ${seconds}`;
+}
+
+/** The part of the description that does not change with every write. */
+export function nameCluster(history: HistorySummary): string {
+  const { id, clusterID, began, site, isGivenUp, givenUpAt } = history;
   const facts = [
     id !== '' && `history ${id}`,
+    site && `in ${site}`,
     beginnings.get(began),
-    isGivenUp && 'given up for a later one',
+    isGivenUp && (givenUpAt ? 'given up' : 'given up for a later one'),
   ].filter(Boolean);
-  const about = facts.length === 0 ? '' : ` (${facts.join(', ')})`;
-  const seconds = time.replace(/\.\d+Z$/, 'Z');
-  return `cluster ${clusterID}${about}, ${end} revision ${revision} of ${seconds}`;
+  return `cluster ${clusterID}${facts.length === 0 ? '' : ` (${facts.join(', ')})`}`;
 }
 
 export const beginnings: ReadonlyMap<string, string> = new Map([

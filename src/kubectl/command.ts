@@ -9,7 +9,7 @@ import type { ApiVerbs } from '../operator/kubernetes-client/kubernetes-client.t
 export type Kubernetes = {
   readonly context: string;
   readonly namespace: string;
-  readonly api: ApiVerbs<'get' | 'list' | 'create' | 'mergePatch' | 'jsonPatch' | 'log'>;
+  readonly api: ApiVerbs<'get' | 'list' | 'create' | 'mergePatch' | 'jsonPatch' | 'delete' | 'log'>;
   /** Resolves to a `unix:PATH` that leads to a pod's port for as long as the program runs. */
   readonly forward: (
     pod: string,

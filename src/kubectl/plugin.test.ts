@@ -89,6 +89,36 @@ test('what loses data needs the typed name or --yes', async () => {
   }
 });
 
+test('give-up runs a Job, and restarts only a pod whose restore has refused', async () => {
+  const { api, put, plugin } = world();
+  put('etcdBackupSchedule', 'nightly', { spec: scheduleWith([]).spec });
+  const cluster = storedCluster((await api.get<StoredObject>(resources.etcdCluster, main)) ?? {});
+  const member = (state: object) => {
+    const status = { initContainerStatuses: [{ name: 'restore', state }] };
+    put('pod', 'main-0-0', { status }, { labels: memberLabels(cluster, 'main-0') });
+  };
+  const job = (type: string, exitCode: number, message = '') => {
+    const containerStatuses = [{ name: 'backup', state: { terminated: { exitCode, message } } }];
+    put('pod', 'run', { status: { containerStatuses } }, { labels: { 'job-name': 'job' } });
+    return put('job', 'job', { status: { conditions: [{ type, status: 'True' }] } });
+  };
+  const hasMember = async () =>
+    (await api.get(resources.pod, { ...main, name: 'main-0-0' })) !== undefined;
+  const create = mock.method(api, 'create', async () => job('Failed', 128, 'Error: no history'));
+  assert.match(await plugin('give-up --history=2'), /^1 .*such as 0002ab3f/);
+  assert.equal(create.mock.callCount(), 0);
+  member({ terminated: { exitCode: 1, message: '{"refusal":"a fork","choices":[]}' } });
+  assert.match(await plugin('give-up --history=0002ab3f'), /^1 Error: no history$/);
+  assert.ok(await hasMember());
+  create.mock.mockImplementation(async () => job('Complete', 0));
+  assert.match(await plugin('give-up --history=0002AB3F --undo'), /^0 .*restore of main starts/s);
+  assert.match(JSON.stringify(create.mock.calls[1]?.arguments), /"--history=0002ab3f","--undo"/);
+  assert.ok(!(await hasMember()));
+  member({ running: {} });
+  assert.match(await plugin('give-up --history=0002ab3f'), /^0 $/);
+  assert.ok(await hasMember());
+});
+
 test('reset-root stores the password first, tries each member, and can be repeated', async () => {
   const { api, put, plugin, exec } = world({ auth: { enabled: true } });
   assert.match(await plugin('reset-root'), /^1 .*nothing was changed: no member of main runs/);

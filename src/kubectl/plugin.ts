@@ -17,6 +17,7 @@ import { adopt } from './commands/adopt.ts';
 import { backup } from './commands/backup.ts';
 import { ctl, top } from './commands/ctl.ts';
 import { diff } from './commands/diff.ts';
+import { giveUp } from './commands/give-up.ts';
 import { hibernate, wake } from './commands/hibernate.ts';
 import { moveLeader } from './commands/move-leader.ts';
 import { recover } from './commands/recover.ts';
@@ -31,7 +32,7 @@ import { withArgumentSeparator } from './passed-arguments.ts';
 
 const commands: readonly Command[] = [
   ...[status, diff, top, ctl, report],
-  ...[backup, restore, recover, resetRoot, adopt],
+  ...[backup, restore, giveUp, recover, resetRoot, adopt],
   ...[restart, moveLeader, replace, replaceCa, hibernate, wake],
 ];
 

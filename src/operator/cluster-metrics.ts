@@ -23,6 +23,7 @@ export function clusterMetrics(clusters: readonly EtcdCluster[]): Promise<string
     'status',
     'reason',
   );
+  const warning = gauge('warning', '1 for each reason in status.warningDetails.', 'reason');
   const client = gauge(
     'clientAtRisk',
     '1 for each entry of status.clientsAtRisk.',
@@ -35,9 +36,15 @@ export function clusterMetrics(clusters: readonly EtcdCluster[]): Promise<string
   const overdue = gauge('certificateOverdue', 'When the renewal of a certificate becomes overdue.');
   for (const cluster of clusters) {
     const { namespace, name } = cluster.metadata;
-    const { conditions = [], clientsAtRisk = [], monitoring } = cluster.status ?? {};
+    const {
+      conditions = [],
+      warningDetails = [],
+      clientsAtRisk = [],
+      monitoring,
+    } = cluster.status ?? {};
     for (const { type, status, reason } of conditions)
       condition.set({ namespace, name, type, status, reason }, 1);
+    for (const { reason } of warningDetails) warning.set({ namespace, name, reason }, 1);
     for (const { reason, user = '', address } of clientsAtRisk)
       client.set({ namespace, name, reason, user, address }, 1);
     const setTime = (metric: Gauge, time: string | undefined): void => {

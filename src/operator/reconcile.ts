@@ -8,6 +8,7 @@ import { awaitHealth, haltReconcile } from './core/waits.ts';
 import { refusedPods, reportRefusals } from './features/admission/feature.ts';
 import { recreateUnprovisioned } from './features/admission/unprovisioned-volumes.ts';
 import { backup } from './features/backup/feature.ts';
+import { sharedDestination } from './features/backup/shared-destination.ts';
 import { clients } from './features/clients/feature.ts';
 import { failover, forgetDeadLeader } from './features/failover/feature.ts';
 import { fencing, hibernation } from './features/hibernation/feature.ts';
@@ -43,9 +44,9 @@ import { disarmAlarms } from './features/recovery/disarm-alarms.ts';
 import { awaitSurvivors, recovery } from './features/recovery/feature.ts';
 import { deleteExpiredVolume, rebuildFailed } from './features/recovery/rebuild-failed.ts';
 import { recoverQuorum } from './features/recovery/recover-quorum.ts';
-import { ambiguousRestore } from './features/restore/choose-history.ts';
 import { restore } from './features/restore/feature.ts';
 import { laterHistory } from './features/restore/later-history.ts';
+import { refusedRestore } from './features/restore/refused-restore.ts';
 import { restoreInPlace } from './features/restore/restore-in-place.ts';
 import { keepExpiringVolumes, revisionDrop } from './features/restore/revision-drop.ts';
 import { skippedRestore } from './features/restore/skipped-restore.ts';
@@ -90,17 +91,8 @@ export const operatorParts: Parts = {
   features: [
     ...[membership, rollout, upgrades, failover, placement, storage, volumeMoves],
     ...[tls, users, backup, recovery, restore, revisionDrop, maintenance, fencing, hibernation],
-    ...[
-      network,
-      blockedBuckets,
-      unreachablePeers,
-      monitoring,
-      takeover,
-      memoryLimits,
-      skippedRestore,
-      laterHistory,
-      clients,
-    ],
+    ...[network, blockedBuckets, unreachablePeers, monitoring, takeover, memoryLimits],
+    ...[skippedRestore, laterHistory, sharedDestination, clients],
     // This one sums up what the others have said.
     readiness,
   ],
@@ -139,7 +131,7 @@ export const operatorParts: Parts = {
       awaitTakeover,
     ],
   ],
-  obstacles: [refusedDeletions, newerData, failedJoin, refusedPods, ambiguousRestore],
+  obstacles: [refusedDeletions, newerData, failedJoin, refusedPods, refusedRestore],
 };
 
 /** Plans one pass. The same input gives the same result. */

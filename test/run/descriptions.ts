@@ -132,6 +132,8 @@ export const longDescriptions: Descriptions = {
   'e2e-install': 'The installation on a real Kubernetes, and upgrades from every release.',
   'e2e-applications': `On a real Kubernetes, a pod with etcd's Go client, a lock and a watch sees
     what docs/guides/applications.md#what-each-operation-means says.`,
+  'e2e-lost-site': `On a real Kubernetes, the same manifests bring a site back four times, past a
+    site that returns and a drill. A client outside keeps its certificate and its address.`,
   'e2e-monitoring': `On a real Kubernetes, a real Prometheus runs a cluster's rules and its
     dashboard's queries. It has neither the Prometheus operator nor Grafana.`,
   'e2e-losses': `Losses on a real Kubernetes. It prints how long each recovery takes, with and

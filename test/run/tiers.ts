@@ -324,6 +324,7 @@ export const longSuites: readonly Suite[] = [
   e2e('e2e-monitoring', ['monitoring'], 'prometheus'),
   e2e('e2e-backup', ['backup', 'restore'], 'peers', 's3'),
   { ...e2e('e2e-production', ['production'], 'peers', 's3'), env: { K8S_NODES: '3' } },
+  e2e('e2e-lost-site', ['lost-site'], 'peers', 's3'),
   e2e('e2e-losses', ['losses', 'losses-by-hand']),
   {
     ...e2e('e2e-disks', ['disks'], 'lab'),

@@ -46,7 +46,9 @@ export const canaries: Readonly<Record<string, readonly Edit[]>> = {
   // A key comes back without the lease that had ended before the snapshot.
   'ended-leases': [['db/later-history.ts', 'of attachedLeases(txn)', 'of leaseTtls.keys()']],
   // The newest history is taken, whatever the others hold.
-  ambiguity: [['history/select.ts', 'const current = currentOf(allowed)', '$&.slice(-1)']],
+  ambiguity: [
+    ['history/select.ts', 'currentOf(isOpen ? all : fitting, work.site)', '$&.slice(-1)'],
+  ],
 };
 
 export function removeRepair(name: string): void {

@@ -919,7 +919,16 @@ spec:
                         description: The time up to which its changes are stored.
                       isGivenUp:
                         type: boolean
-                        description: Whether a later history was restored or forced in its place.
+                        description: Whether a later history has replaced it, or a person has given it up.
+                      givenUpAt:
+                        type: string
+                        description: When a person has given it up.
+                      isConcurrent:
+                        type: boolean
+                        description: Whether it and another cluster's history both grow.
+                      site:
+                        type: string
+                        description: NAMESPACE/NAME of its EtcdCluster.
                 observedGeneration:
                   type: integer
                   description: The metadata.generation that this was computed from.
@@ -1955,7 +1964,16 @@ spec:
                             description: The time up to which its changes are stored.
                           isGivenUp:
                             type: boolean
-                            description: Whether a later history was restored or forced in its place.
+                            description: Whether a later history has replaced it, or a person has given it up.
+                          givenUpAt:
+                            type: string
+                            description: When a person has given it up.
+                          isConcurrent:
+                            type: boolean
+                            description: Whether it and another cluster's history both grow.
+                          site:
+                            type: string
+                            description: NAMESPACE/NAME of its EtcdCluster.
                 observedGeneration:
                   type: integer
                   description: The metadata.generation that this was computed from.
@@ -3949,12 +3967,12 @@ spec:
                           format: date-time
                         latest:
                           type: boolean
-                          description: Restore every change that a continuous backup has stored.
+                          description: Restore every change that was stored, at the end of the line of histories.
                         clusterID:
                           type: string
                           description: "The cluster whose data is restored (--cluster-id). Default: that of the named backup
-                            or history, else the one being replaced, else the only one at the
-                            destination."
+                            or history, else the one being replaced, else the last of the only line
+                            at the destination."
                           maxLength: 16
                           pattern: ^[0-9a-f]{1,16}$
                         history:
@@ -5020,12 +5038,12 @@ spec:
                       format: date-time
                     latest:
                       type: boolean
-                      description: Restore every change that a continuous backup has stored.
+                      description: Restore every change that was stored, at the end of the line of histories.
                     clusterID:
                       type: string
                       description: "The cluster whose data is restored (--cluster-id). Default: that of the named backup
-                        or history, else the one being replaced, else the only one at the
-                        destination."
+                        or history, else the one being replaced, else the last of the only line at
+                        the destination."
                       maxLength: 16
                       pattern: ^[0-9a-f]{1,16}$
                     history:
@@ -5787,6 +5805,7 @@ spec:
                           - EtcdOperationStalled
                           - EtcdOperationSlow
                           - EtcdOperatorAbsent
+                          - EtcdBackupDestinationShared
                       maxItems: 64
                     backupMaxAge:
                       type: string
@@ -6862,7 +6881,7 @@ spec:
                       description: Set if the restore point may be earlier than the requested one.
                     later:
                       type: object
-                      description: The destination's last history, if an earlier one was restored.
+                      description: A history with later data, if the newest data of another was restored.
                       properties:
                         history:
                           type: string

@@ -1,4 +1,5 @@
 /** Lists a destination's histories. It reads only names and metadata, so it needs no key. */
+
 import { type Backup, snapshotFile } from '../backups.ts';
 import { claimSuffix, removalSuffix } from '../claim.ts';
 import { maybeParseMetadata, metadataSuffix } from '../metadata.ts';
@@ -11,6 +12,7 @@ import {
   type Series,
   seriesSuffix,
 } from '../stream/series.ts';
+import { givenUpIn } from './given-up.ts';
 import { groupIntoHistories, type History } from './histories.ts';
 import { maybeParseRecord, numberOf, recordSuffix } from './record.ts';
 
@@ -73,7 +75,13 @@ async function readOnce(
     (name) => maybeParseRecord(texts.get(name + recordSuffix)) ?? [],
   );
   const taken = named(recordSuffix).filter((name) => /^\d{4}$/.test(name));
-  const histories = groupIntoHistories({ records, backups, series }, taken.map(Number));
+  const givenUp = new Map(givenUpIn(stored).map(({ history, atMs }) => [history, atMs]));
+  const histories = groupIntoHistories({ records, backups, series }, taken.map(Number)).map(
+    (one) => {
+      const givenUpMs = givenUp.get(one.id);
+      return givenUpMs === undefined ? one : { ...one, givenUpMs };
+    },
+  );
   const numbers = [...taken.map(Number), ...histories.map(({ id }) => numberOf(id))];
   const withMetadata = new Set([...backups, ...series].map(({ name }) => name));
   const orphans = orphansIn(stored, files).filter(({ owner }) => !withMetadata.has(owner));

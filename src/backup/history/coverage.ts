@@ -1,4 +1,5 @@
 /** What a destination can restore: as text for `list`, and as ranges for a stream's report. */
+
 import {
   beginnings,
   type HistorySummary,
@@ -7,46 +8,55 @@ import {
 import { type Coverage, type HistoryRange, reportedRangesMax } from '../../base/stream-report.ts';
 import { isIntact } from '../backups.ts';
 import { endOf, hasTimes, joined, type Series, type Span } from '../stream/series.ts';
-import { currentOf, type History } from './histories.ts';
+import type { History } from './histories.ts';
+import { currentOf, isConcurrent, lastStoredMs, siteOf } from './lines.ts';
 import { missingIn, plansToEnd, reachOf, spanText } from './reach.ts';
 
 /** One line by which a person can tell a history from the others. */
-export function historyText(all: readonly History[], history: History): string {
-  const { id, clusterId, began, parent, backups, end } = history;
+export function historyText(all: readonly History[], history: History, asker?: string): string {
+  const { id, clusterId, began, parent, backups, end, givenUpMs } = history;
   const from = parent && `from ${parent.history} at revision ${parent.revision}`;
   const beginning = [beginnings.get(began), from].filter((one) => one !== undefined).join(' ');
   const lastMs = lastStoredMs(history);
   const latest = backups.findLast((one) => one.metadata.hasNoFigures !== true)?.metadata;
+  const givenUp = givenUpMs ? `given up on ${timeOf(givenUpMs)}` : 'given up for a later one';
   const facts = [
     beginning,
     lastMs === -Infinity ? 'nothing stored' : `to revision ${end}, ${timeOf(lastMs)}`,
     latest
       ? `${latest.keys} ${latest.keys === 1 ? 'key' : 'keys'} at revision ${latest.revision}`
       : '',
-    currentOf(all).some((one) => one.id === id) ? '' : 'given up for a later one',
+    currentOf(all, asker).some((one) => one.id === id) ? '' : givenUp,
   ];
-  return `history ${id} of cluster ${clusterId}: ${facts.filter((one) => one !== '').join('; ')}`;
+  const site = siteOf(history);
+  const name = `history ${id} of cluster ${clusterId}${site ? ` in ${site}` : ''}`;
+  return `${name}: ${facts.filter((one) => one !== '').join('; ')}`;
 }
 
-function lastStoredMs({ backups, series }: History): number {
-  return Math.max(
-    ...backups.slice(-1).map(({ metadata }) => Date.parse(metadata.savedAt)),
-    ...series.slice(-1).map((one) => endOf(one).atMs),
-  );
+/** The site and the time of the program that reports. */
+export type Viewpoint = { readonly site: string | undefined; readonly nowMs: number };
+
+export function summaryOf(
+  all: readonly History[],
+  history: History,
+  from: Viewpoint,
+): HistorySummary {
+  const { id, clusterId: clusterID, began, end: revision, givenUpMs } = history;
+  const site = siteOf(history);
+  return {
+    ...{ id, clusterID, began, revision, time: timeOf(lastStoredMs(history)) },
+    ...(!currentOf(all, from.site).some((one) => one.id === id) && { isGivenUp: true }),
+    ...(givenUpMs !== undefined && { givenUpAt: timeOf(givenUpMs) }),
+    ...(isConcurrent(all, history, from.nowMs) && { isConcurrent: true }),
+    ...(site !== undefined && { site }),
+  };
 }
 
-export function summaryOf(all: readonly History[], history: History): HistorySummary {
-  const { id, clusterId: clusterID, began, end: revision } = history;
-  const givenUp = !currentOf(all).some((one) => one.id === id) && { isGivenUp: true };
-  return { id, clusterID, began, revision, time: timeOf(lastStoredMs(history)), ...givenUp };
-}
-
-/** Oldest first. If there are too many, those that were given up make room first. */
-export function summariesOf(all: readonly History[]): readonly HistorySummary[] {
-  const summaries = all.filter(({ end }) => end > 0).map((one) => summaryOf(all, one));
-  const kept = summaries
-    .toSorted((a, b) => Number(!a.isGivenUp) - Number(!b.isGivenUp))
-    .slice(-reportedHistoriesMax);
+/** Oldest first. If there are too many, those that were given up and have ended make room first. */
+export function summariesOf(all: readonly History[], from: Viewpoint): readonly HistorySummary[] {
+  const summaries = all.filter(({ end }) => end > 0).map((one) => summaryOf(all, one, from));
+  const matters = (one: HistorySummary) => Number(!one.isGivenUp || one.isConcurrent === true);
+  const kept = summaries.toSorted((a, b) => matters(a) - matters(b)).slice(-reportedHistoriesMax);
   return summaries.filter((one) => kept.includes(one));
 }
 
@@ -122,7 +132,7 @@ function rangeOf(history: History, series: Series, span: Span, isStart: boolean)
   };
 }
 
-export function coverageOf(histories: readonly History[]): Coverage {
+export function coverageOf(histories: readonly History[], from: Viewpoint): Coverage {
   const found = histories.flatMap(rangesOf).slice(-reportedRangesMax);
   const restorable = found.map(({ range }) => range);
   const gaps = found.flatMap(({ range, reason }, at) => {
@@ -133,7 +143,7 @@ export function coverageOf(histories: readonly History[]): Coverage {
     const to = { toRevision: range.fromRevision, toTime: range.fromTime };
     return [{ ...range, fromRevision, fromTime, ...to, reason }];
   });
-  return { restorable, gaps, histories: summariesOf(histories) };
+  return { restorable, gaps, histories: summariesOf(histories, from) };
 }
 
 function timeOf(ms: number): string {

@@ -10,6 +10,8 @@ export type History = HistoryRecord & {
   readonly series: readonly Series[];
   /** The last revision that was stored, even if it cannot be restored now; 0 for none. */
   readonly end: number;
+  /** When a person has last given it up. */
+  readonly givenUpMs?: number | undefined;
 };
 
 type Found = {
@@ -108,17 +110,6 @@ function guessedRecord(id: string, item: Item, earlier: readonly History[]): His
 
 export function endsOf(histories: readonly History[]): HistoryRecord['replaces'] {
   return Object.fromEntries(histories.map(({ id, end }) => [id, end]));
-}
-
-/** The histories that hold data and were not given up. More than one means a choice. */
-export function currentOf(histories: readonly History[]): readonly History[] {
-  const filled = histories.filter(({ end }) => end > 0);
-  // A cluster that was never written to is no alternative to its successor, and replaces nothing.
-  const isGivenUp = (one: History, { id, clusterId, replaces, end }: History): boolean =>
-    one.end === 1
-      ? id > one.id && clusterId === one.clusterId
-      : end > 1 && (replaces[one.id] ?? 0) >= one.end;
-  return filled.filter((one) => !filled.some((other) => isGivenUp(one, other)));
 }
 
 /** The last revision up to which `history` certainly has the data of the history `ancestor`. */

@@ -176,7 +176,7 @@ export async function begin(
 
 /** Fixes the histories that were derived from files of 0.2.0, before any of those files goes. */
 export async function adoptOlder(store: Store, { histories }: Catalog): Promise<void> {
-  for (const { backups, series, end: _, ...record } of histories) {
+  for (const { backups, series, end: _, givenUpMs: __, ...record } of histories) {
     if (record.adopts?.length !== 0) continue;
     const adopts = [...backups, ...series].map(({ name }) => name);
     await store.create(recordName(record.id), formatJson({ ...record, adopts }));

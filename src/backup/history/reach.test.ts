@@ -68,7 +68,10 @@ test('coverage starts at a snapshot, and names each gap within one cluster', () 
   const summary = (clusterId: string, damage = {}): readonly string[] => {
     const backups = [backup(150, 2), backup(300, 3), backup(610, 7, { clusterId, ...damage })];
     const later = series([6, 9], [[600, 700]], { clusterId, reason: 'compacted' });
-    const { restorable, gaps } = coverageOf(historiesOf(backups, torn, later));
+    const { restorable, gaps } = coverageOf(historiesOf(backups, torn, later), {
+      site: undefined,
+      nowMs: 0,
+    });
     return [
       restorable.map((one) => `${one.fromRevision}-${one.toRevision}`).join(),
       ...gaps.map((one) => `${one.fromRevision}-${one.toRevision} ${one.reason}`),

@@ -2,7 +2,9 @@
  * A history is one sequence of revisions. Its record, `0002.history`, is never changed or removed,
  * so the numbers give the order of a destination's histories without any clock.
  */
+
 import { createHash } from 'node:crypto';
+import { isHistoryId } from '../../base/history-summary.ts';
 
 export type HistoryRecord = {
   readonly format: 1;
@@ -48,10 +50,6 @@ export function historyId(number: number, ...seeds: readonly string[]): string {
   return String(number).padStart(4, '0') + hash.slice(0, 4);
 }
 
-export function isHistoryId(text: unknown): text is string {
-  return typeof text === 'string' && /^\d{4}[0-9a-f]{4}$/.test(text);
-}
-
 export function numberOf(id: string): number {
   return Number(id.slice(0, 4));
 }
@@ -93,6 +91,8 @@ export function maybeParseRecord(text: string | undefined): HistoryRecord | unde
 export type OfHistory = {
   readonly history?: string;
   readonly mark?: Mark;
+  /** Where the cluster ran (base/backup-site.ts). */
+  readonly site?: string | undefined;
   /** The public keys that its files are encrypted to. */
   readonly recipients?: readonly string[];
 };

@@ -1,4 +1,5 @@
 /** Decides which backups and changes are no longer needed, and removes them. */
+
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../../ctl/failure.ts';
 import { type Backup, DamagedBackup, isIntact, snapshotFile } from '../backups.ts';
@@ -7,8 +8,9 @@ import { storedChunks } from '../fetch.ts';
 import { endOf, seriesSuffix } from '../stream/series.ts';
 import type { Work } from '../work.ts';
 import type { Catalog } from './catalog.ts';
-import { currentOf, type History, isContained } from './histories.ts';
+import { type History, isContained } from './histories.ts';
 import { adoptOlder } from './identify.ts';
+import { currentAmong } from './lines.ts';
 
 export const keepFlags: readonly Flag[] = [
   { name: 'keep', type: 'integer', about: 'Number of newest intact backups to keep' },
@@ -87,7 +89,7 @@ export async function planRemoval(
  */
 export function prunable(all: readonly History[], rules: KeepRules): Removal {
   const own = all.filter(({ clusterId }) => clusterId === rules.clusterId);
-  const current = currentOf(own);
+  const current = currentAmong(own);
   const isYoung = ({ metadata }: Backup): boolean =>
     rules.keepWithinMs > 0 && Date.parse(metadata.savedAt) >= rules.nowMs - rules.keepWithinMs;
   let counted = 0;

@@ -6,7 +6,11 @@ import { groupIntoHistories } from './histories.ts';
 import type { HistoryRecord } from './record.ts';
 import { select, type Wanted } from './select.ts';
 
-const work = { store: { location: 'backups/' }, say: () => {} } as unknown as Work;
+const work = {
+  store: { location: 'backups/' },
+  clock: { wallMs: () => 0 },
+  say: () => {},
+} as unknown as Work;
 const [first, second, third] = ['0001aaaa', '0002bbbb', '0003cccc'] as const;
 
 /** Each history is a new cluster's, restored from the end of the one before. */
@@ -53,6 +57,7 @@ for (const [how, wanted] of [
 
 for (const [when, ends, wanted] of [
   ['the last history is chosen', [10, 20, 30], { point: latest, history: third }],
+  ['none is chosen in one line of them', [10, 20, 30], { point: latest }],
   ['there is only one history', [10], { point: latest }],
   ['the later cluster was never written to', [10, 1], { point: latest, history: first }],
   ['one snapshot is asked for', [10, 20], { point: { kind: 'snapshot' }, name: 'b10' }],

@@ -1,7 +1,8 @@
 /** Resolves every way to ask for a restore to one history and revision, or refuses. */
+
 import { describeHistory } from '../../base/history-summary.ts';
 import { inShell } from '../../base/in-shell.ts';
-import type { RestoreChoice } from '../../base/restore-refusal.ts';
+import type { RestoreChoice, RestoreRefusal } from '../../base/restore-refusal.ts';
 import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
 import { type Backup, isIntact, snapshotFile } from '../backups.ts';
 import { snapshotSuffix } from '../metadata.ts';
@@ -9,7 +10,8 @@ import { joined } from '../stream/series.ts';
 import type { Work } from '../work.ts';
 import type { Catalog } from './catalog.ts';
 import { historyText, orphanText, summaryOf } from './coverage.ts';
-import { currentOf, type History, historyOfRevision, sharedWith } from './histories.ts';
+import { type History, historyOfRevision, sharedWith } from './histories.ts';
+import { currentAmong, currentOf, lastStoredMs } from './lines.ts';
 import { momentsAt, unknownTimeMessage } from './moments.ts';
 import { plansTo, plansToEnd, type RestorePlan, reachOf, unreachableMessage } from './reach.ts';
 
@@ -36,7 +38,7 @@ export type Choice = {
   /** Best first, and never empty. All of them lead to the same data. */
   readonly plans: readonly RestorePlan[];
   readonly warnings: readonly string[];
-  /** Set if the newest data was asked for, but of a history that is not the destination's last. */
+  /** Set if the newest data was asked for, but another history has begun or gone on later. */
   readonly later?: History;
 };
 
@@ -46,16 +48,32 @@ type Scope = {
   readonly all: readonly History[];
   /** Those that the request allows. */
   readonly allowed: readonly History[];
+  /** Those of them that the newest data may come from. */
+  readonly current: readonly History[];
+  /** Whether the request names no history, cluster or backup, so that giving up narrows it. */
+  readonly isOpen: boolean;
 };
+
+/** The destination has no trace of any backup. */
+export class EmptyDestination extends Error {}
 
 /** Several histories or revisions fit. `inFields` says so to the author of a manifest. */
 export class Ambiguous extends Failure {
   readonly inFields: string;
-  /** The newest first. */
+  /** The one that was continued last comes first. */
   readonly choices: readonly RestoreChoice[];
+  readonly code: RestoreRefusal['code'];
 
-  constructor(exitCode: number, message: string, why: string, candidates: readonly Candidate[]) {
-    super(exitCode, [message, ...candidates.map(({ lines }) => lines)].join('\n'));
+  constructor(
+    exitCode: number,
+    { message, why, code }: Pick<RestoreRefusal, 'code'> & Record<'message' | 'why', string>,
+    all: readonly Candidate[],
+  ) {
+    const timeOf = ({ choice }: Candidate) => Date.parse(choice.history.time);
+    const candidates = all.toSorted((a, b) => timeOf(a) - timeOf(b)).slice(-shownMax);
+    const way = code === 'fork' ? ['to decide for good, "etcd-ts backup give-up" the others'] : [];
+    super(exitCode, [message, ...candidates.map(({ lines }) => lines), ...way].join('\n'));
+    this.code = code;
     this.choices = candidates.map(({ choice }) => choice).toReversed();
     const fields = this.choices.map(({ history, toRevision }) => {
       const revision = toRevision === undefined ? '' : `, toRevision: ${toRevision}`;
@@ -75,12 +93,15 @@ export async function select(work: Work, catalog: Catalog, wanted: Wanted): Prom
     wanted.name === undefined ? catalog.orphans.slice(-shownMax).map(orphanText) : [];
   let choice: Choice;
   try {
-    choice = await selectIn(scopeOf(work, catalog.histories, wanted), wanted);
+    choice = await selectIn(scopeOf(work, catalog, wanted), wanted);
   } catch (error) {
     for (const warning of warnings) work.say(`Warning: ${warning}`);
     throw error;
   }
-  const later = laterHistory(catalog.histories, choice.history, wanted);
+  const { id, givenUpMs } = choice.history;
+  if (givenUpMs !== undefined)
+    warnings.unshift(`history ${id} was given up on ${new Date(givenUpMs).toISOString()}`);
+  const later = laterHistory(currentOf(catalog.histories, work.site), choice.history, wanted);
   if (later === undefined) return { ...choice, warnings: [...choice.warnings, ...warnings] };
   const warning =
     `history ${later.id} of cluster ${later.clusterId} is later, up to its revision ${later.end}: ` +
@@ -88,10 +109,18 @@ export async function select(work: Work, catalog: Catalog, wanted: Wanted): Prom
   return { ...choice, later, warnings: [warning, ...choice.warnings, ...warnings] };
 }
 
-/** It looks at all histories, because a choice that was right once may have been kept too long. */
-function laterHistory(all: readonly History[], chosen: History, { point, name }: Wanted) {
-  const wantsNewest = point.kind === 'latest' || (point.kind === 'snapshot' && name === undefined);
-  return wantsNewest ? all.findLast(({ id, end }) => id > chosen.id && end > 1) : undefined;
+/** It ignores what the request names, because a choice that was right once may have been kept. */
+function laterHistory(current: readonly History[], chosen: History, wanted: Wanted) {
+  if (!wantsNewest(wanted)) return undefined;
+  return current
+    .filter(({ id, end }) => id !== chosen.id && end > 1)
+    .filter((one) => one.id > chosen.id || lastStoredMs(one) > lastStoredMs(chosen))
+    .toSorted((a, b) => lastStoredMs(a) - lastStoredMs(b))
+    .at(-1);
+}
+
+function wantsNewest({ point, name }: Wanted): boolean {
+  return point.kind === 'latest' || (point.kind === 'snapshot' && name === undefined);
 }
 
 async function selectIn(scope: Scope, { point, name }: Wanted): Promise<Choice> {
@@ -107,8 +136,8 @@ async function selectIn(scope: Scope, { point, name }: Wanted): Promise<Choice> 
   }
 }
 
-function scopeOf(work: Work, histories: readonly History[], wanted: Wanted): Scope {
-  const { name, clusterId, history: id, point } = wanted;
+function scopeOf(work: Work, { histories, orphans }: Catalog, wanted: Wanted): Scope {
+  const { name, clusterId, history: id } = wanted;
   const { location } = work.store;
   const isNamed = (backup: Backup): boolean => backup.name === name;
   let allowed = histories.filter(({ end }) => end > 0);
@@ -128,26 +157,39 @@ function scopeOf(work: Work, histories: readonly History[], wanted: Wanted): Sco
       );
     }
   }
-  if (allowed.length === 0) throw new Error(`there is no intact backup in ${location}`);
+  if (allowed.length === 0) {
+    const isEmpty = histories.length + orphans.length === 0;
+    throw new (isEmpty ? EmptyDestination : Error)(`there is no intact backup in ${location}`);
+  }
   const such = name === undefined ? 'backup' : `backup ${name}`;
   if (clusterId !== undefined) {
     narrow((one) => one.clusterId === clusterId, `there is no ${such} of cluster ${clusterId}`);
   }
   if (id !== undefined) narrow((one) => one.id === id, `there is no ${such} in history ${id}`);
-  const ids = [...new Set(allowed.map((one) => one.clusterId))];
-  if (ids.length > 1 && (point.kind !== 'snapshot' || wanted.isUnattended)) {
-    const candidates = allowed
-      .slice(-shownMax)
-      .map((one) => candidate({ work, all: histories }, one, pointFlag(point)));
-    const why = 'there are backups of several clusters';
-    const message =
-      `${why}: say --cluster-id, one of ${ids.join(', ')}; ` +
-      'or take one of these, with your other flags:';
-    throw new Ambiguous(exitCodes.badArguments, message, why, candidates);
-  }
-  if (name === undefined) return { work, all: histories, allowed };
-  const only = (one: History): History => ({ ...one, backups: one.backups.filter(isNamed) });
-  return { work, all: histories.map(only), allowed: allowed.map(only) };
+  const only = (one: History): History =>
+    name === undefined ? one : { ...one, backups: one.backups.filter(isNamed) };
+  const [all, fitting] = [histories.map(only), allowed.map(only)];
+  const isOpen = (name ?? clusterId ?? id) === undefined;
+  const standing = currentOf(isOpen ? all : fitting, work.site);
+  const current = standing.length > 0 || isOpen ? standing : currentAmong(fitting);
+  const scope = { work, all, allowed: fitting, current, isOpen };
+  assertOneCluster(scope, wanted);
+  return scope;
+}
+
+/** The newest data is the end of a line. Revisions and times are ambiguous across clusters. */
+function assertOneCluster(scope: Scope, wanted: Wanted): void {
+  const { point, isUnattended } = wanted;
+  const fitting = wantsNewest(wanted) ? scope.current : scope.allowed;
+  const ids = [...new Set(fitting.map((one) => one.clusterId))];
+  if (ids.length <= 1 || (point.kind === 'snapshot' && !isUnattended)) return;
+  const why = 'there are backups of several clusters';
+  const message =
+    `${why}: say --cluster-id, one of ${ids.join(', ')}; ` +
+    'or take one of these, with your other flags:';
+  const code = scope.isOpen && wantsNewest(wanted) ? 'fork' : undefined;
+  const candidates = fitting.map((one) => candidate(scope, one, pointFlag(point)));
+  throw new Ambiguous(exitCodes.badArguments, { message, why, code }, candidates);
 }
 
 function newestSnapshot(scope: Scope, isNamed: boolean): Choice {
@@ -189,19 +231,25 @@ function latest(scope: Scope): Choice {
 }
 
 function onlyCurrent(scope: Scope, flag: string): History {
-  const { work, allowed } = scope;
-  const current = currentOf(allowed);
+  const { work, allowed, current, isOpen } = scope;
   const [only] = current;
   if (only !== undefined && current.length === 1) return only;
+  const { location } = work.store;
+  if (only === undefined) {
+    const candidates = currentAmong(allowed).map((one) => candidate(scope, one, flag));
+    throw ambiguous(`every history in ${location} was given up`, candidates, 'all-given-up');
+  }
   throw ambiguous(
-    `${work.store.location} holds ${current.length} histories, and none continues the others`,
+    `${location} holds ${current.length} histories, and none continues the others`,
     current.map((one) => candidate(scope, one, flag)),
+    isOpen ? 'fork' : undefined,
   );
 }
 
 /** Warns about the histories that have data which the chosen one may lack. */
 function givenUp({ all, allowed }: Scope, chosen: History): readonly string[] {
   return allowed
+    .filter(({ givenUpMs }) => givenUpMs === undefined)
     .filter((one) => one.id < chosen.id && one.end > Math.max(1, sharedWith(all, chosen, one.id)))
     .slice(-2)
     .map(({ id, end }) => {
@@ -221,7 +269,7 @@ function atRevision(scope: Scope, revision: number): Choice {
     throw ambiguous(`${makers.length} histories have a revision ${revision} of their own`, lines);
   }
   if (history !== undefined) {
-    const isCurrent = currentOf(allowed).some(
+    const isCurrent = scope.current.some(
       (one) => historyOfRevision(all, one, revision) !== undefined,
     );
     const only = `only history ${history.id} has revision ${revision}, and it was given up`;
@@ -266,9 +314,13 @@ function reach({ all }: Scope, history: History, revision: number): Choice {
   return { history, revision, plans, warnings: [] };
 }
 
-function ambiguous(why: string, candidates: readonly Candidate[]): Error {
+function ambiguous(
+  why: string,
+  candidates: readonly Candidate[],
+  code?: RestoreRefusal['code'],
+): Error {
   const message = `${why}; take one of these, with your other flags:`;
-  return new Ambiguous(exitCodes.error, message, why, candidates.slice(-shownMax));
+  return new Ambiguous(exitCodes.error, { message, why, code }, candidates);
 }
 
 function withOthers(scope: Scope, own: History, words: string, flag: string): string {
@@ -286,8 +338,11 @@ function candidate(
 ): Candidate {
   const revision = flag.startsWith('--to-revision=') && { toRevision: Number(flag.split('=')[1]) };
   return {
-    lines: `  ${historyText(all, history)}\n    ${command(work, history, flag)}`,
-    choice: { history: summaryOf(all, history), ...revision },
+    lines: `  ${historyText(all, history, work.site)}\n    ${command(work, history, flag)}`,
+    choice: {
+      history: summaryOf(all, history, { site: work.site, nowMs: work.clock.wallMs() }),
+      ...revision,
+    },
   };
 }
 

@@ -46,7 +46,6 @@ type Running = Started & {
   stored?: Complete;
   waiting?: Complete | undefined;
   /** By the monotonic clock. */
-  changedMs: number;
   progressSavedMs: number;
 };
 
@@ -69,6 +68,8 @@ export class ChangeStream {
   #troubleLoggedMs = 0;
   /** When the stream last kept up, and the latest error since then. */
   #health: { atMs: number; error: string };
+  /** From this time of the monotonic clock, the metadata is written less and less often. */
+  #changedMs = 0;
   #hasSnapshot = false;
   #snapshotError = '';
   /** True until the stream has first had a snapshot and every change. Only then is it healthy. */
@@ -89,6 +90,11 @@ export class ChangeStream {
     }
     if (this.#snapshotError === '') return undefined;
     return { message: `the first snapshot failed: ${this.#snapshotError}`, isFailing: false };
+  }
+
+  /** Makes an idle stream record its time soon, which shows another cluster that this one lives. */
+  showLife(): void {
+    this.#changedMs = this.#options.work.clock.monotonicMs();
   }
 
   /** Runs until stopped or the cluster is replaced, then writes everything that was received. */
@@ -132,12 +138,11 @@ export class ChangeStream {
       ttlsOf: (leases) => members.ttlsOf(leases),
       assertHeld: () => claim.assertHeld(),
     });
-    const nowMs = clock.monotonicMs();
+    this.#changedMs = clock.monotonicMs();
     const running: Running = {
       ...started,
       writer,
       mark: started.metadata.mark,
-      changedMs: nowMs,
       progressSavedMs: -Infinity,
     };
     if (started.position.isStored) writer.revision = started.position.revision;
@@ -161,7 +166,7 @@ export class ChangeStream {
       for await (const news of feed.news()) {
         if (news.kind === 'complete') await this.#completed(running, feed.revision, news.atMs);
         else {
-          running.changedMs = clock.monotonicMs();
+          this.#changedMs = clock.monotonicMs();
           await writer.add(news);
         }
       }
@@ -210,12 +215,12 @@ export class ChangeStream {
   async #saveProgress(running: Running, isLast: boolean): Promise<boolean> {
     const { work, lagMs } = this.#options;
     promote(running);
-    const { name, metadata, mark, stored, progressSavedMs, changedMs } = running;
+    const { name, metadata, mark, stored, progressSavedMs } = running;
     const nowMs = work.clock.monotonicMs();
     const dueMs = Math.max(
       progressIntervalMs.least,
       lagMs,
-      Math.min(progressSavedMs - changedMs, progressIntervalMs.most),
+      Math.min(progressSavedMs - this.#changedMs, progressIntervalMs.most),
     );
     if (stored === undefined || (!isLast && nowMs - progressSavedMs < dueMs)) return true;
     const completeAt = new Date(stored.atMs).toISOString();

@@ -60,7 +60,7 @@ export async function startSeries(
     needsSnapshot: !intact.some(leadsThere),
   };
   if (last !== undefined && resumed !== undefined && canResume(work, last, revision)) {
-    const metadata = { ...last.metadata, history: history.id, mark: seen.mark };
+    const metadata = { ...last.metadata, history: history.id, mark: seen.mark, site: work.site };
     await work.store.removeUnfinished(last.name);
     return { ...start, name: last.name, metadata, position: resumed, fromMs: endOf(last).atMs };
   }
@@ -95,7 +95,7 @@ function canResume({ clock, encryption }: Work, series: Series, revision: number
 }
 
 async function createSeries(
-  { store, clock, encryption, stop }: Work,
+  { store, clock, encryption, site, stop }: Work,
   { id: history, clusterId }: History,
   { mark }: MemberProbe,
   about: Pick<SeriesMetadata, 'firstRevision' | 'base' | 'reason'>,
@@ -108,7 +108,16 @@ async function createSeries(
     const startedAt = new Date(clock.wallMs()).toISOString();
     const name = timeText(Date.parse(startedAt)).replaceAll(':', '');
     const complete = { completeAt: startedAt, completeRevision: about.firstRevision };
-    const metadata = { ...format, clusterId, history, startedAt, ...about, ...complete, mark };
+    const metadata = {
+      ...format,
+      clusterId,
+      history,
+      startedAt,
+      ...about,
+      ...complete,
+      mark,
+      site,
+    };
     // The clock may repeat a second, and files of that second may have lost their metadata.
     const isFree = !names.some((one) => one.startsWith(`${name}.`));
     if (isFree && (await store.create(name + seriesSuffix, formatJson(metadata))))

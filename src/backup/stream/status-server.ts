@@ -7,7 +7,7 @@ import { badArguments } from '../../ctl/failure.ts';
 import { readCatalog } from '../history/catalog.ts';
 import { coverageOf } from '../history/coverage.ts';
 import { withMetadataCache } from '../history/metadata-cache.ts';
-import type { Store } from '../store.ts';
+import type { Work } from '../work.ts';
 import type { ChangeStream } from './change-stream.ts';
 
 /** Listing a bucket costs money, so the interval doubles from the first to the longest. */
@@ -22,7 +22,7 @@ const idleConnectionMs = 10_000;
  */
 export class StatusServer {
   /** Set once the stream holds its claim. */
-  stream: Pick<ChangeStream, 'stall' | 'isStarting'> | undefined;
+  stream: Pick<ChangeStream, 'stall' | 'isStarting' | 'showLife'> | undefined;
   #coverage: Coverage | undefined;
   #listError = '';
   readonly #closed = new AbortController();
@@ -35,12 +35,12 @@ export class StatusServer {
   });
 
   /** `address` is `HOST:PORT`; an empty host means all interfaces. */
-  async listen(address: string, store: Store, lagMs: number): Promise<void> {
+  async listen(address: string, work: Work, lagMs: number): Promise<void> {
     const [, host, port] = /^\[?(.*?)\]?:(\d{1,5})$/.exec(address) ?? [];
     if (port === undefined) throw badArguments(`--listen-status ${address} is not HOST:PORT`);
     this.#server.setTimeout(idleConnectionMs).listen(Number(port), host || undefined);
     await once(this.#server, 'listening');
-    void this.#keepListing(store, Math.min(listEveryMs.longest, listEveryLags * lagMs));
+    void this.#keepListing(work, Math.min(listEveryMs.longest, listEveryLags * lagMs));
   }
 
   close(): void {
@@ -55,12 +55,17 @@ export class StatusServer {
     return { problem, ...starting, ...(coverage && { coverage }) };
   }
 
-  async #keepListing(store: Store, longestMs: number): Promise<void> {
+  async #keepListing({ store, site }: Work, longestMs: number): Promise<void> {
     const { signal } = this.#closed;
     const cached = withMetadataCache(store, () => systemClock.monotonicMs());
+    let known = '';
     for (let ms = listEveryMs.first; !signal.aborted; ms = Math.min(2 * ms, longestMs)) {
       try {
-        this.#coverage = coverageOf((await readCatalog(cached)).histories);
+        const { histories } = await readCatalog(cached);
+        this.#coverage = coverageOf(histories, { site, nowMs: systemClock.wallMs() });
+        const found = histories.map(({ id, end, givenUpMs }) => [id, end > 0, givenUpMs]).join();
+        if (found !== known) this.stream?.showLife();
+        known = found;
         this.#listError = '';
       } catch (error) {
         this.#listError = messageOf(error);

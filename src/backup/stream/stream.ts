@@ -57,7 +57,7 @@ async function runStream(call: Call): Promise<void> {
   const frozenMs = flags.isGiven('command-timeout') ? source.answerMs : frozenMsDefault;
   await doWork(call, store, async (work) => {
     const address = flags.text('listen-status');
-    if (address !== '') await status.listen(address, store, lagMs);
+    if (address !== '') await status.listen(address, work, lagMs);
     await keepStreaming(work, source, { lagMs, frozenMs, mergeEveryFiles }, status);
   }).finally(() => status.close());
 }

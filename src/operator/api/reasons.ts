@@ -173,6 +173,14 @@ const blocked = {
       'Several histories fit a restore, or it has exceeded its timeout and still runs. Or the initial members started with another backup setting than the manifest now has.',
       'Follow the message.',
     ],
+    NoBackupFound: [
+      'The destination of `spec.bootstrap.restore` is empty.',
+      'Correct the destination. For a [first start](../guides/lost-site.md#the-first-start), run the command in the message.',
+    ],
+    BackupDoesNotFit: [
+      "The backup that is being restored is larger than the first member's volume.",
+      'Raise `volumeSizeRequest` to the size in the message.',
+    ],
     Restoring: [
       'The backup in `spec.restore` cannot be restored, its new PVC would be refused, or the restore can no longer be reverted.',
       'Follow the message. If the members are already stopped, `Stalled` gives any way back.',

@@ -1,5 +1,5 @@
 import type { RestoreSource, RestoreSpec } from '../api/cluster/restore.ts';
-import { restoreTimeoutSeconds } from '../api/cluster/restore.ts';
+import { restoreTimeoutSeconds, startEmptyAnnotation } from '../api/cluster/restore.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { reconcileLimits } from './limits.ts';
 import type { MemberBootstrap } from './member-plan.ts';
@@ -33,7 +33,10 @@ export function formedClusterId(cluster: EtcdCluster): string {
 
 /** The backup from which an unformed cluster starts; undefined if it starts empty. */
 export function bootstrapSource(cluster: EtcdCluster): RestoreSource | undefined {
-  return activeRestore(cluster) ?? cluster.spec.bootstrap?.restore;
+  const { annotations, uid } = cluster.metadata;
+  const source = cluster.spec.bootstrap?.restore;
+  const isFirstStart = source !== undefined && annotations[startEmptyAnnotation] === uid;
+  return activeRestore(cluster) ?? (isFirstStart ? { ...source, allowsEmpty: true } : source);
 }
 
 /** Whether the backup is fetched over the network, and not read from a volume or a folder. */

@@ -1,5 +1,5 @@
 import type { KubernetesObject, V1Toleration } from '@kubernetes/client-node';
-import type { RestoreChoice } from '../../base/restore-refusal.ts';
+import type { RestoreRefusal } from '../../base/restore-refusal.ts';
 import type { EtcdBackup } from '../api/backup/etcd-backup.ts';
 import type { RestoredStatus } from '../api/etcd-cluster.ts';
 import type { MemberAddress, MemberBootstrap, MemberTemplate, MemberTls } from './member-plan.ts';
@@ -176,8 +176,8 @@ export type ObservedInstance = {
   readonly endedMs?: number;
   /** When the restore before its first start began; undefined unless that is unfinished. */
   readonly restoringSinceMs?: number | undefined;
-  /** Set if that restore has refused, because it fits several histories. */
-  readonly restoreChoices?: readonly RestoreChoice[] | undefined;
+  /** Set if that restore has ended in a way that only a person can resolve. */
+  readonly restoreRefusal?: RestoreRefusal | undefined;
   /** What was restored before its first start; undefined until that is done. */
   readonly restored?: RestoredStatus | undefined;
   /** Whether a restart on an empty disk would found a cluster, even if the workload has settled. */

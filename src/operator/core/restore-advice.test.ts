@@ -114,10 +114,11 @@ test("only a cluster that began empty warns of an earlier cluster's backups", ()
   assert.match(warnings(earlier, own), /began empty.* cluster c0.* --latest --history 0001abcd$/);
   assert.equal(warnings(earlier, { ...own, began: 'restored' }), '');
   assert.equal(warnings(own, drill), '');
-  const afterDrill = warnings(earlier, drill, historyOf(4, 'c1', 5));
-  assert.match(
-    afterDrill,
-    /cluster c0: .*0001abcd.*cluster d1, which was itself restored: .*0003abcd/,
-  );
+  const empty = historyOf(5, 'c1', 5);
+  const [original, restored] = ['c0: .*0001abcd', 'd1, which was itself restored: .*0003abcd'];
+  // The history that went on longest comes first: production after a drill, else its successor.
+  const continued = { ...earlier, time: atHour(4) };
+  assert.match(warnings(continued, drill, empty), new RegExp(`${original}.*${restored}`));
+  assert.match(warnings(earlier, drill, empty), new RegExp(`${restored}.*${original}`));
   assert.equal(warnings({ ...earlier, revision: 1 }, own), '');
 });

@@ -67,6 +67,8 @@ export type Advice = {
   describe(cluster: EtcdCluster, objects: string): string;
   /** Replaces the cluster's data with a backup's. `restoreSuggestions` chooses the flags. */
   restore(cluster: EtcdCluster, flags: readonly string[]): string;
+  /** Records in the backups' destination that histories are given up. */
+  giveUp(cluster: EtcdCluster, flags: readonly string[]): string;
   /** Restores in place from `spec.bootstrap.restore`, with these fields added. */
   restoreBootstrapSource(cluster: EtcdCluster, fields: Readonly<Record<string, string>>): string;
   createSecret(cluster: EtcdCluster, name: string, key: string): string;

@@ -62,16 +62,14 @@ export function currentHistories(all: Report, clusterID: string): Report {
 
 /**
  * If this history began empty: the other clusters' data that it may have been meant to continue.
- * The newest comes first, but a cluster that was restored while an older one went on is a copy.
+ * The one that was continued last comes first, whether it is the original or a restored one.
  */
 export function predecessorsOf(all: Report, history: HistorySummary): Report {
   if (history.began !== 'founded') return [];
   const earlier = all
     .slice(all.indexOf(history) + 1)
     .filter((one) => one.clusterID !== history.clusterID && !one.isGivenUp && one.revision > 1);
-  const isCopy = (one: HistorySummary) =>
-    Number(one.began === 'restored' && one !== earlier.at(-1));
-  return earlier.toSorted((a, b) => isCopy(a) - isCopy(b));
+  return earlier.toSorted((a, b) => Date.parse(b.time) - Date.parse(a.time));
 }
 
 /** The flag of `kubectl etcd restore` that selects this history. */

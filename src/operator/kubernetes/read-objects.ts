@@ -251,6 +251,7 @@ export function readInstance(
     ({ name }) => name === restoreContainerName,
   );
   const restored = before?.state?.terminated?.exitCode === 0 ? before.state.terminated : undefined;
+  const result = restored && readRestored(restored.message);
   // Until the restore has finished, its init container represents the member.
   const status = before === undefined || restored !== undefined ? own : before;
   const ended = status?.state?.terminated ?? status?.lastState?.terminated;
@@ -271,11 +272,11 @@ export function readInstance(
     ...(isUnstarted && { waitingSinceMs: toMs(pod.metadata?.creationTimestamp) }),
     restartCount: status?.restartCount ?? 0,
     lastOutput: refused?.refusal ?? ended?.message ?? '',
-    ...omitUndefined({ restoreChoices: refused?.choices }),
+    ...omitUndefined({ restoreRefusal: refused }),
     lastEnd: ended === undefined ? '' : `${ended.reason} (exit code ${ended.exitCode})`,
     ...(ended?.finishedAt && { endedMs: toMs(ended.finishedAt) }),
     ...(before && !restored && { restoringSinceMs: toMs(pod.metadata?.creationTimestamp) }),
-    ...(restored && { restored: withClaimLocation(readRestored(restored.message), pod) }),
+    ...(result && { restored: withClaimLocation(result, pod) }),
     isFounder: pod.metadata?.annotations?.[annotationKeys.initialClusterState] === 'new',
     refreshedMs: Number(pod.metadata?.annotations?.[annotationKeys.refreshed]) || 0,
     isGated: pod.spec?.schedulingGates?.some(({ name }) => name === freshVolumeGate) === true,

@@ -80,6 +80,7 @@ export function localAdvice(file: string, dir: string): Advice {
       `write ${key}: "${value}" below metadata.annotations in ${manifest}`,
     removeAnnotation: (_, key) => `remove ${key} from metadata.annotations in ${manifest}`,
     restore: () => `write spec.restore into ${manifest}`,
+    giveUp: (_, flags) => `etcd-ts backup give-up DESTINATION ${flags.map(inShell).join(' ')}`,
     restoreBootstrapSource: (_, fields) =>
       `copy spec.bootstrap.restore to spec.restore in ${manifest}, and add ${JSON.stringify(fields)}`,
     createSecret: (_, name, key) => {

@@ -5,8 +5,9 @@ import type {
   V1Volume,
   V1VolumeMount,
 } from '@kubernetes/client-node';
+import { siteVariable } from '../../base/backup-site.ts';
 import type { BackupDestination, CloudBucket } from '../api/backup/backup-destination.ts';
-import type { RestoredStatus } from '../api/etcd-cluster.ts';
+import type { EtcdCluster, RestoredStatus } from '../api/etcd-cluster.ts';
 
 /** What a container needs to run `etcd-ts backup … PLACE` on a destination. */
 export type DestinationAccess = {
@@ -131,4 +132,9 @@ function proxyVariables({ kind, proxy }: CloudBucket): readonly V1EnvVar[] {
     { name: 'HTTP_PROXY', value: proxy.url },
     { name: 'NO_PROXY', value: direct.join(',') },
   ];
+}
+
+/** Tells a backup or a restore which EtcdCluster it works for. */
+export function siteEnv({ metadata: { namespace, name } }: EtcdCluster) {
+  return { name: siteVariable, value: `${namespace}/${name}` };
 }

@@ -6,7 +6,7 @@ import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { PodAdditions } from '../api/pod-fields.ts';
 import type { MemberPlan } from '../core/member-plan.ts';
 import { contentHash } from './content-hash.ts';
-import { destinationAccess } from './destination-access.ts';
+import { destinationAccess, siteEnv } from './destination-access.ts';
 import { literal, literalVariable } from './literal-text.ts';
 import { initialClusterText } from './server-flags.ts';
 
@@ -14,8 +14,9 @@ export const restoreContainerName = 'restore';
 const scratchVolume = 'restore-scratch';
 
 /** Identifies a source, to detect that the manifest has changed it. */
-export function restoreHash({ place, name, point, identity, pod }: RestoreSource): string {
-  return contentHash({ place, name, point, identity, pod });
+export function restoreHash(source: RestoreSource): string {
+  const { place, name, point, identity, pod, allowsEmpty } = source;
+  return contentHash({ place, name, point, identity, pod, allowsEmpty });
 }
 
 /** The first marks a pod with the account, labels, volumes or sidecars of its restore. */
@@ -95,6 +96,7 @@ export function restoreFlags(
     `--bump-revision=${revisionBump}`,
     ...(restore?.bumpFrom === undefined ? [] : [`--bump-from=${restore.bumpFrom}`]),
     '--mark-compacted',
+    ...(restore?.allowsEmpty ? ['--allow-empty'] : []),
     `--result-file=${place.resultFile}`,
   ];
 }
@@ -149,6 +151,7 @@ export function restorePart(
         env: [
           state,
           { name: 'TMPDIR', value: '/scratch' },
+          siteEnv(cluster),
           ...place.env.map(literalVariable),
           ...restoreEnvironment(cluster, restore),
         ],

@@ -29,6 +29,8 @@ export const kubectlAdvice: Advice = {
     `kubectl annotate etcdcluster -n ${namespace} ${name} ${key}-`,
   restore: ({ metadata: { namespace, name } }, flags) =>
     `kubectl etcd restore -n ${namespace} ${name} ${flags.map(inShell).join(' ')}`,
+  giveUp: ({ metadata: { namespace, name } }, flags) =>
+    `kubectl etcd give-up -n ${namespace} ${name} ${flags.map(inShell).join(' ')}`,
   restoreBootstrapSource: ({ metadata: { namespace, name } }, fields) => {
     const path = '/spec/restore';
     const patch = [

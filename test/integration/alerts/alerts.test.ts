@@ -269,6 +269,18 @@ const rows: readonly Row[] = [
     { EtcdBackupsFailing: 'has a backup, schedule or stream that fails' },
   ],
   [
+    'another cluster backs up to the same place',
+    6,
+    { operator: { 'etcd_ts_operator_cluster_warning{reason="SharedDestination"}': always(1) } },
+    { EtcdBackupDestinationShared: 'shares its backup destination with another running cluster' },
+  ],
+  [
+    'a cluster has another warning',
+    60,
+    { operator: { 'etcd_ts_operator_cluster_warning{reason="HistoryFork"}': always(1) } },
+    {},
+  ],
+  [
     'a recovery is not acknowledged',
     2,
     { operator: condition('DataLossPossible', 'True') },

@@ -2,7 +2,8 @@
 import { type Backup, isIntact, snapshotFile } from '../../../src/backup/backups.ts';
 import { readCatalog } from '../../../src/backup/history/catalog.ts';
 import { lossesOf, rangesOf } from '../../../src/backup/history/coverage.ts';
-import { currentOf, type History } from '../../../src/backup/history/histories.ts';
+import type { History } from '../../../src/backup/history/histories.ts';
+import { currentOf } from '../../../src/backup/history/lines.ts';
 import { reachOf } from '../../../src/backup/history/reach.ts';
 import type { Wanted } from '../../../src/backup/history/select.ts';
 import { verifyDestination } from '../../../src/backup/verify.ts';

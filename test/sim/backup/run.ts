@@ -10,7 +10,7 @@
  * Snapshots are real bbolt files; lmdb, S3, age and the files of 0.2.0 are left to other tests. The
  * model of Go etcd never passes its predecessor in both term and index.
  */
-import { currentOf } from '../../../src/backup/history/histories.ts';
+import { currentOf } from '../../../src/backup/history/lines.ts';
 import { reachOf } from '../../../src/backup/history/reach.ts';
 import { ReportFile } from '../../../src/backup/report-file.ts';
 import { runSave } from '../../../src/backup/save.ts';

@@ -11,8 +11,11 @@ export const storedHistories = z
       revision: integer('Its last stored revision.'),
       time: text('The time up to which its changes are stored.'),
       isGivenUp: flag(
-        'Whether a later history was restored or forced in its place.',
+        'Whether a later history has replaced it, or a person has given it up.',
       ).exactOptional(),
+      givenUpAt: text('When a person has given it up.').exactOptional(),
+      isConcurrent: flag("Whether it and another cluster's history both grow.").exactOptional(),
+      site: text('NAMESPACE/NAME of its EtcdCluster.').exactOptional(),
     }),
   )
   .describe('The histories at the destination, oldest first and at most eight.');

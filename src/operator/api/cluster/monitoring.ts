@@ -21,7 +21,7 @@ export const alertNames = [
   ...(['EtcdCertificateExpiring', 'EtcdCertificatesNotReady', 'EtcdBackupLate'] as const),
   ...(['EtcdBackupsFailing', 'EtcdNotFaultTolerant', 'EtcdMemberFenced'] as const),
   ...(['EtcdDataLossPossible', 'EtcdOperationStalled', 'EtcdOperationSlow'] as const),
-  'EtcdOperatorAbsent' as const,
+  ...(['EtcdOperatorAbsent', 'EtcdBackupDestinationShared'] as const),
 ];
 
 export type AlertName = (typeof alertNames)[number];

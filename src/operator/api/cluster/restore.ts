@@ -42,7 +42,12 @@ export type RestoreSource = {
   readonly timeoutSeconds?: number;
   /** Set by the operator: the revision of the replaced cluster, from which the bump counts. */
   readonly bumpFrom?: number;
+  /** Set by the operator for the annotation below. */
+  readonly allowsEmpty?: true;
 };
+
+/** With the object's UID: lets a new cluster begin without data if its destination is empty. */
+export const startEmptyAnnotation = 'etcd-ts.dev/start-empty';
 
 /** At most one of `toRevision`, `toTime` and `latest` is set; without any, a snapshot is taken. */
 type RestorePoint = {
@@ -124,10 +129,12 @@ function sourceFields(nameDefault: string) {
       .refine((time) => !Number.isNaN(Date.parse(time)), `must be ${timeExpected}`)
       .meta({ format: 'date-time' })
       .optional(),
-    latest: flag('Restore every change that a continuous backup has stored.').optional(),
+    latest: flag(
+      'Restore every change that was stored, at the end of the line of histories.',
+    ).optional(),
     clusterID: text(
       'The cluster whose data is restored (--cluster-id). Default: that of the named backup ' +
-        'or history, else the one being replaced, else the only one at the destination.',
+        'or history, else the one being replaced, else the last of the only line at the destination.',
       { maxLength: 16, ...clusterId },
     ).optional(),
     history: text('The history to restore (--history), as "etcd-ts backup list" shows it.', {
@@ -248,7 +255,7 @@ export const restoreFields = {
       warning: text(
         'Set if the restore point may be earlier than the requested one.',
       ).exactOptional(),
-      later: reported("The destination's last history, if an earlier one was restored.", {
+      later: reported('A history with later data, if the newest data of another was restored.', {
         history: text('Its ID.'),
         clusterID: text('ID of its cluster, in hexadecimal.'),
         revision: integer('Its last stored revision at the time of the restore.'),

@@ -41,6 +41,7 @@ const restoreResult = z
     warning: z.string(),
     revision: z.int(),
     keys: z.int(),
+    beganEmpty: z.boolean(),
     // These go into a command.
     later: z.object({
       history: z.string().regex(/^[0-9a-f]{8}$/),
@@ -50,11 +51,14 @@ const restoreResult = z
   })
   .partial();
 
-/** Parses the content of `--result-file`. The restore counts as done even if that is missing. */
-export function readRestored(text: string | undefined): RestoredStatus {
+/**
+ * Parses the content of `--result-file`. The restore counts as done even if that is missing.
+ * Undefined if the member has begun without data.
+ */
+export function readRestored(text: string | undefined): RestoredStatus | undefined {
   try {
-    const { clusterId = '', ...rest } = restoreResult.parse(JSON.parse(text ?? ''));
-    return { ...omitUndefined(rest), clusterID: clusterId };
+    const { clusterId = '', beganEmpty, ...rest } = restoreResult.parse(JSON.parse(text ?? ''));
+    return beganEmpty ? undefined : { ...omitUndefined(rest), clusterID: clusterId };
   } catch {
     return { clusterID: '' };
   }

@@ -11,7 +11,7 @@ import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { EtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import { apiVersion, type EtcdCluster } from '../../api/etcd-cluster.ts';
 import { contentHash } from '../../resources/content-hash.ts';
-import { destinationAccess } from '../../resources/destination-access.ts';
+import { destinationAccess, siteEnv } from '../../resources/destination-access.ts';
 import { annotationKeys } from '../../resources/labels.ts';
 import { literal } from '../../resources/literal-text.ts';
 import { streamStatusPort } from '../../resources/names.ts';
@@ -168,7 +168,7 @@ function writerPod(
     image: source.image,
     settings,
     args: [...work.args, ...encrypting, ...target],
-    env: [...(work.env ?? []), ...access.env, ...fromSecret],
+    env: [...(work.env ?? []), ...access.env, siteEnv(source.cluster), ...fromSecret],
   });
 }
 

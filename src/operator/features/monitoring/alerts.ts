@@ -218,7 +218,7 @@ function volumeAlerts({ quota, used }: Series, { spec }: EtcdCluster) {
   } satisfies Alerts;
 }
 
-function deadlineAlerts({ condition, timestamp }: Series) {
+function deadlineAlerts({ condition, warning, timestamp }: Series) {
   const left = `clamp_min(${timestamp('certificateExpiry')} - time(), 0)`;
   return {
     EtcdCertificateExpiring: {
@@ -244,6 +244,12 @@ function deadlineAlerts({ condition, timestamp }: Series) {
       for: '15m',
       severity: 'warning',
       says: 'has a backup, schedule or stream that fails',
+    },
+    EtcdBackupDestinationShared: {
+      expr: warning('SharedDestination'),
+      for: '5m',
+      severity: 'warning',
+      says: 'shares its backup destination with another running cluster',
     },
   } satisfies Alerts;
 }

@@ -1,7 +1,9 @@
+import type { WarningReason } from '../../api/cluster/warnings.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 
 export const clusterMetricNames = Object.freeze({
   condition: 'etcd_ts_operator_cluster_condition',
+  warning: 'etcd_ts_operator_cluster_warning',
   clientAtRisk: 'etcd_ts_operator_cluster_client_at_risk',
   backupDue: 'etcd_ts_operator_cluster_backup_due_timestamp_seconds',
   certificateExpiry: 'etcd_ts_operator_cluster_certificate_expiry_timestamp_seconds',
@@ -42,7 +44,9 @@ export function seriesOf(cluster: EtcdCluster) {
       bridged(
         operator(clusterMetricNames.condition, `type="${type}"`, `status="${status}"`, ...more),
       ),
-    timestamp: (which: Exclude<keyof typeof clusterMetricNames, 'condition' | 'clientAtRisk'>) =>
+    warning: (reason: WarningReason) =>
+      bridged(operator(clusterMetricNames.warning, `reason="${reason}"`)),
+    timestamp: (which: 'backupDue' | 'certificateExpiry' | 'certificateOverdue') =>
       bridged(operator(clusterMetricNames[which])),
     /** The members that cannot serve, by cause. Those of 0.7.0 and earlier never say. */
     outages,

@@ -11,7 +11,6 @@ import {
   startMs,
 } from '../../../../test/support/operator/operator-fixtures.ts';
 import { doing, settled } from '../../../../test/support/operator/reconcile-rows.ts';
-import { historyOf } from '../../../../test/support/operator/stored-backups.ts';
 import { seededRandom } from '../../../base/random.ts';
 import { readEtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
@@ -238,25 +237,3 @@ async function restoreWithKill(field: 'bootstrap' | 'restore', fatal: number): P
   );
   return operator.kills > 0;
 }
-
-test('a new cluster whose destination has several histories is Stalled, with a command for each', () => {
-  const cluster = clusterOf({ bootstrap: { restore: { destination, latest: true } } });
-  const restoreChoices = [historyOf(2, 'c2', 7), historyOf(1, 'c1', 90, { isGivenUp: true })].map(
-    (history) => ({ history }),
-  );
-  const source = cluster.spec.bootstrap?.restore ?? assert.fail('it was not read');
-  const founder = {
-    ...({ listed: false, report: false } as const),
-    workload: { restoreHash: restoreHash(source) },
-    instance: { restoreChoices, restoringSinceMs: startMs, isReady: false },
-  };
-  const observed = observedOf(cluster, { 'main-0': founder }, { objects: settled(cluster, 3) });
-  const { status } = reconcile(inputOf(cluster, observed));
-  const stalled = status.conditions.find(({ type }) => type === 'Stalled');
-  assert.equal(stalled?.status, 'True');
-  assert.match(stalled.message, /choose spec.bootstrap.restore.history.*given up/);
-  assert.deepEqual(
-    status.remedies?.map(({ command }) => /"history":"(\w+)"/.exec(command)?.[1]),
-    ['0002abcd', '0001abcd'],
-  );
-});

@@ -8,8 +8,13 @@ import { defaultQuotaBytes, volumeBytesFor } from '../../resources/store-quota.t
 /** A size that is enough, if a new member on a volume of this size would lack room for the store. */
 export function neededSize({ state }: PlanInput, volumeBytes: number): string | undefined {
   const dataBytes = Math.max(0, ...state.members.map(({ report }) => report?.dbSizeInUse ?? 0));
+  const fits = volumeBytesFor(dataBytes / usedShareMax) <= volumeBytes;
+  return fits ? undefined : volumeSizeFor(dataBytes);
+}
+
+/** A size on which a store fits twice, with room to grow. */
+export function volumeSizeFor(dataBytes: number): string {
   const neededBytes = volumeBytesFor(dataBytes / usedShareMax);
-  if (neededBytes <= volumeBytes) return undefined;
   // Rounded to a power of two, so that the message does not change with every write.
   return `${2 ** Math.ceil(Math.log2(Math.max(1, neededBytes / 1_024 ** 2)))}Mi`;
 }

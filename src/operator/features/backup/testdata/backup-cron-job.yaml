@@ -14,7 +14,7 @@ metadata:
       uid: u
       controller: true
   annotations:
-    etcd-ts.dev/hash: 54fbb0c203d73511
+    etcd-ts.dev/hash: 4e428257b7b0c357
 spec:
   schedule: 0 3 * * *
   timeZone: Europe/Berlin
@@ -102,6 +102,8 @@ spec:
                     secretKeyRef:
                       name: main-root
                       key: password
+                - name: ETCD_TS_BACKUP_SITE
+                  value: db/main
                 - name: ETCD_TS_S3_CA
                   valueFrom:
                     secretKeyRef:

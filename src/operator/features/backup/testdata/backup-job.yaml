@@ -61,6 +61,8 @@ spec:
               value: http://main.db.svc:2379,http://main-0-0.main-peer.db.svc:2379
             - name: ETCDCTL_DIAL_TIMEOUT
               value: 30s
+            - name: ETCD_TS_BACKUP_SITE
+              value: db/main
             - name: TMPDIR
               value: /tmp
           securityContext:

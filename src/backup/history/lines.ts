@@ -1,0 +1,101 @@
+/**
+ * Which histories are current, and which clusters run side by side. No I/O.
+ *
+ * A restored cluster continues its parent's line. A drill looks just like a rebuild, except that
+ * the original lives on, so another cluster's history is replaced only if it seems to have ended.
+ */
+import { maybeSite } from '../../base/backup-site.ts';
+import { endOf } from '../stream/series.ts';
+import type { History } from './histories.ts';
+
+const minuteMs = 60_000;
+/** A snapshot's time has whole seconds. */
+const roundingMs = 1_000;
+/** An idle stream records its time every 15 minutes. */
+const silenceMsMin = 20 * minuteMs;
+/** For a cluster with one snapshot, which shows no interval: a day, and time for the backup. */
+const silenceMsDefault = 26 * 60 * minuteMs;
+
+/**
+ * The histories that hold data, and were neither replaced nor given up. More than one is a fork.
+ * `site` is that of the cluster that asks.
+ */
+export function currentOf(histories: readonly History[], site?: string): readonly History[] {
+  const kept = histories.filter(({ end, givenUpMs }) => end > 0 && givenUpMs === undefined);
+  // An ancestor counts even if it was given up, or its own predecessors would return.
+  const inLine = new Set(kept.map(({ id }) => id));
+  for (const { id, parent } of histories.toReversed()) {
+    if (parent !== undefined && inLine.has(id)) inLine.add(parent.history);
+  }
+  const successors = histories.filter(({ id }) => inLine.has(id));
+  return kept.filter((one) => !successors.some((other) => replaces(other, one, site)));
+}
+
+/** For a request that names these histories, and for retention: giving one up removes no data. */
+export function currentAmong(histories: readonly History[]): readonly History[] {
+  const undecided = histories.map((one) => ({ ...one, givenUpMs: undefined }));
+  const ids = currentOf(undecided).map(({ id }) => id);
+  return histories.filter(({ id }) => ids.includes(id));
+}
+
+function replaces(newer: History, older: History, site: string | undefined): boolean {
+  const isSameCluster = newer.clusterId === older.clusterId;
+  // A cluster that was never written to is no alternative to its successor, and replaces nothing.
+  if (older.end === 1 && isSameCluster) return newer.id > older.id && newer.end > 0;
+  if (newer.end === 1 || (newer.replaces[older.id] ?? 0) < older.end) return false;
+  if (isSameCluster) return true;
+  if (hasOutlived(older, newer)) return false;
+  if (siteOf(older) === siteOf(newer)) return true;
+  // A copy at another site never takes the place of the data of the site that asks.
+  if (site !== undefined && siteOf(older) === site) return false;
+  // Between snapshots a cluster is silent anyway, so only a stream's silence shows a loss.
+  const hasAll = newer.parent?.history !== older.id || newer.parent.revision >= older.end;
+  return hasAll && isStreamed(older);
+}
+
+/** Whether another cluster has stored data at the same time as this one, and both still do. */
+export function isConcurrent(all: readonly History[], history: History, nowMs: number): boolean {
+  const overlaps = (other: History): boolean =>
+    other.clusterId !== history.clusterId &&
+    (other.id < history.id ? hasOutlived(other, history) : hasOutlived(history, other));
+  return isLive(history, nowMs) && all.some((other) => overlaps(other) && isLive(other, nowMs));
+}
+
+/** It compares the clocks of two pods. If the older one's is ahead, that costs a question. */
+function hasOutlived(older: History, { backups, series }: History): boolean {
+  const firstMs = Math.min(
+    ...backups.map(({ metadata }) => Date.parse(metadata.savedAt)),
+    ...series.map(({ metadata }) => Date.parse(metadata.startedAt)),
+  );
+  return lastStoredMs(older) > firstMs + roundingMs;
+}
+
+function isLive(history: History, nowMs: number): boolean {
+  const { backups, givenUpMs = -Infinity } = history;
+  const times = backups.map(({ metadata }) => Date.parse(metadata.savedAt));
+  // A backup by hand shortens one interval, so the longest of the last few counts.
+  const intervals = times.slice(1).map((ms, at) => ms - (times[at] ?? ms));
+  const usualMs = intervals.length > 1 ? 2 * Math.max(...intervals.slice(-4)) : silenceMsDefault;
+  const silenceMs = isStreamed(history) ? silenceMsMin : Math.max(silenceMsMin, usualMs);
+  return lastStoredMs(history) > Math.max(givenUpMs, nowMs - silenceMs);
+}
+
+/** Whether a stream still ran at about the time of its last snapshot, or later. */
+function isStreamed(history: History): boolean {
+  const last = history.series.at(-1);
+  return last !== undefined && endOf(last).atMs > lastStoredMs(history) - silenceMsMin;
+}
+
+export function lastStoredMs({ backups, series }: History): number {
+  return Math.max(
+    ...backups.slice(-1).map(({ metadata }) => Date.parse(metadata.savedAt)),
+    ...series.slice(-1).map((one) => endOf(one).atMs),
+  );
+}
+
+/** Undefined if it was backed up without the operator, or by a release before 0.8. */
+export function siteOf({ backups, series }: History): string | undefined {
+  return maybeSite(
+    [...series, ...backups].findLast(({ metadata }) => metadata.site)?.metadata.site,
+  );
+}

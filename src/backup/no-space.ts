@@ -1,0 +1,51 @@
+/** Says how much room a restore needs, once its data directory has run out of it. */
+import { statSync } from 'node:fs';
+import { constants } from 'node:os';
+import { humanBytes } from '../base/human-bytes.ts';
+import { exitCodes, Failure } from '../ctl/failure.ts';
+import { fetchHistory } from './fetch.ts';
+import type { RestorePlan } from './history/reach.ts';
+import type { Work } from './work.ts';
+
+/** What the store keeps beside a change's key and value: its revisions, and its place in the tree. */
+const changeOverheadBytes = 100;
+
+export class NoSpace extends Failure {
+  readonly storeBytes: number;
+
+  constructor(storeBytes: number) {
+    const needed = `the restored store needs about ${humanBytes(storeBytes)}`;
+    super(exitCodes.error, `no space left on device: ${needed}`);
+    this.storeBytes = storeBytes;
+  }
+}
+
+/** Returns any other error as it is. The changes are read again, as the restore has used them up. */
+export async function explainNoSpace(
+  error: unknown,
+  work: Work,
+  plan: RestorePlan,
+  snapshotPath: string,
+): Promise<unknown> {
+  if (!isNoSpace(error)) return error;
+  let bytes = statSync(snapshotPath).size;
+  work.scratch.clear();
+  for (const { key, value } of (await fetchHistory(work, plan))?.changes ?? []) {
+    bytes += key.length + value.length + changeOverheadBytes;
+  }
+  return new NoSpace(bytes);
+}
+
+/** Node.js gives the name of the code, and lmdb its number. */
+function isNoSpace(error: unknown): boolean {
+  const codes: readonly unknown[] = [
+    'ENOSPC',
+    'EDQUOT',
+    constants.errno.ENOSPC,
+    constants.errno.EDQUOT,
+  ];
+  for (let at = error; at instanceof Error; at = at.cause) {
+    if ('code' in at && codes.includes(at.code)) return true;
+  }
+  return false;
+}
