@@ -55,6 +55,18 @@ async function pool(spec: object) {
   return { world, operator, old, seen, step, until, has, cordon, remove };
 }
 
+test('the pass that rolls an update back judges the nodes by the earlier template', async () => {
+  const { world, until, has } = await pool({ size: 1, placement: { rebalance: false } });
+  world.change({ size: 3 });
+  await until(() => world.voters().length === 3 && has('Ready'));
+  world.nodes.add({});
+  world.nodes.add({});
+  const podTemplate = { spec: { nodeSelector: { [hostLabel]: 'none' } } };
+  world.change({ podTemplate, storageSpec: { storageClassName: 'zonal' } });
+  await until(() => world.cluster.status?.update?.phase === 'RolledBack');
+  assert.equal(conditionIn(world.cluster.status, 'FaultTolerant')?.reason, 'NeedlessMajority');
+});
+
 for (const [name, spec] of Object.entries({
   'three members': {},
   'one member': { size: 1 },

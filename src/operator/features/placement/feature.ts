@@ -8,6 +8,7 @@ import { hasBegun, operationsIn } from '../../core/operations/request.ts';
 import { isCordonedOrTainted } from '../../core/scheduling.ts';
 import { hasQuorum, isServing, type MemberState, voters, withReason } from '../../core/state.ts';
 import { chore, type Feature, type PlanInput, proceed } from '../../core/step.ts';
+import { withRunningSettings } from '../../core/template/last-good.ts';
 import { cordonReport } from './cordoned-nodes.ts';
 import { strandedOutcome, strandedSince } from './dead-nodes.ts';
 import { movingMember, risksOf } from './spread.ts';
@@ -15,7 +16,9 @@ import { movingMember, risksOf } from './spread.ts';
 export const placement: Feature = {
   report: (input, _, soFar) => {
     const { cluster, state } = input;
-    const verdict = faultTolerant(input);
+    // In the pass that rolls an update back, new members already get the earlier template.
+    const running = withRunningSettings({ ...cluster, status: soFar });
+    const verdict = faultTolerant({ ...input, cluster: { ...cluster, spec: running.spec } });
     const before = cluster.status?.placement;
     const next = movingMember(input);
     const member = hasBegun(soFar, 'Move', 'Placement', next) ? next : undefined;
