@@ -173,6 +173,9 @@ spec:
                 connectionSecret:
                   type: string
                   description: The Secret with all that the user needs to connect; absent for roles.
+                clusterID:
+                  type: string
+                  description: The cluster in which the user's login was last checked; absent for roles.
                 login:
                   type: string
                   description: How the user logs in; absent for roles. One of Password, Certificate.

@@ -53,6 +53,9 @@ export const declaredStatus = reported('Whether etcd matches the spec.', {
   connectionSecret: text(
     'The Secret with all that the user needs to connect; absent for roles.',
   ).exactOptional(),
+  clusterID: text(
+    "The cluster in which the user's login was last checked; absent for roles.",
+  ).exactOptional(),
   login: openEnum('How the user logs in; absent for roles.', [
     'Password',
     'Certificate',

@@ -39,6 +39,8 @@ export type FoundAccess = {
   /** Roles by user. */
   readonly users: ReadonlyMap<string, readonly string[]>;
   readonly roles: ReadonlyMap<string, readonly Permission[]>;
+  /** Only for the users with which a login was tried. */
+  readonly hasPassword?: ReadonlyMap<string, boolean>;
 };
 
 /** A permission on a key range, as etcd stores it. Each character of a key is one byte. */

@@ -107,6 +107,33 @@ test("a restore without spec.auth sets root's password, and deletes no user", as
   assert.ok(world.auth.users.has('app'));
 });
 
+for (const hadPassword of [true, false]) {
+  const outcome = hadPassword ? 'loses the password of the backup' : 'is left alone';
+  test(`after a restore, a user with only a certificate ${outcome}`, async () => {
+    const { world, runPasses } = await running({ enabled: true });
+    const spec = { clusterRef: 'main', roles: [] };
+    world.api.apply({ kind: 'EtcdUser', metadata: { name: 'app' }, spec });
+    await runPasses();
+    world.savedAuth = world.auth.copy();
+    if (hadPassword) world.savedAuth.setUser('app', { password: 'leaked', roles: [] });
+    const source = { destination: { pvc: { claimName: 'backups' } }, name: 'good' };
+    world.change({ restore: { replaces: world.cluster.status?.clusterID, ...source } });
+    for (let round = 0; round < 4; round += 1) await runPasses();
+    assert.deepEqual(world.auth.users.get('app'), { password: undefined, roles: [] });
+    assert.equal(world.trace.join().includes('delete-user'), hadPassword);
+    const { clusterID } = world.api.declared().users[0]?.status ?? {};
+    assert.equal(clusterID, world.cluster.status?.clusterID);
+  });
+}
+
+test('a user that was made by hand keeps its password when an EtcdUser without one appears', async () => {
+  const { world, runPasses } = await running({ enabled: true });
+  world.auth.setUser('app', { password: 'by hand', roles: [] });
+  world.api.apply({ kind: 'EtcdUser', metadata: { name: 'app' }, spec: { clusterRef: 'main' } });
+  await runPasses();
+  assert.equal(world.auth.users.get('app')?.password, 'by hand');
+});
+
 test('a cluster that never had authentication says nothing of it', async () => {
   const { world } = await running();
   assert.deepEqual(told(world), [undefined, undefined, 'UnprotectedService']);

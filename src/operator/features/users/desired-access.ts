@@ -12,6 +12,7 @@ import type { EtcdUser } from '../../api/users/etcd-user.ts';
 import type { Permission, SecretSource } from '../../core/observed/users.ts';
 import type { Declared } from './parse-declared.ts';
 import { permissionOf } from './permissions.ts';
+import { mayHaveOldPassword } from './restored-password.ts';
 
 export type DesiredRole = {
   readonly name: string;
@@ -23,6 +24,7 @@ export type DesiredUser = {
   readonly name: string;
   readonly roles: readonly string[];
   readonly secret: SecretSource | undefined;
+  readonly mayHaveOldPassword?: boolean;
   /** Undefined for a built-in user, for which only the essentials are reconciled. */
   readonly by: EtcdUser | undefined;
 };
@@ -68,6 +70,7 @@ export function desiredAccess(
         name: by.userName,
         roles: by.roles,
         secret: by.passwordSecretRef && { ...by.passwordSecretRef, isOurs: false },
+        mayHaveOldPassword: mayHaveOldPassword(cluster, by),
         by,
       })),
     ],

@@ -158,7 +158,7 @@ function problemOf(
 }
 
 function changesOfUser(
-  { name, roles, secret, by }: DesiredUser,
+  { name, roles, secret, by, mayHaveOldPassword }: DesiredUser,
   state: PasswordState | undefined,
   found: FoundAccess,
 ): readonly AccessChange[] {
@@ -169,7 +169,10 @@ function changesOfUser(
   }
   // etcd cannot switch a user between password and no password, so the user is recreated.
   const login = secret === undefined ? 'Certificate' : 'Password';
-  const hasLoginChanged = state?.kind === 'refused' || (by?.status?.login ?? login) !== login;
+  const hasLoginChanged =
+    state?.kind === 'refused' ||
+    (mayHaveOldPassword && found.hasPassword?.get(name)) ||
+    (by?.status?.login ?? login) !== login;
   if (hasLoginChanged && isUsable) return [{ do: 'delete-user', user: name }];
   const missing = roles.filter((role) => !present.includes(role));
   const extra = by === undefined ? [] : present.filter((role) => !roles.includes(role));

@@ -23,6 +23,7 @@ import { type ClientPorts, connectionsOf } from '../connection.ts';
 import { canRemoveFinalizer, declaredStatus, statusWithoutCluster } from '../declared-status.ts';
 import { passwordSecret } from '../password-secret.ts';
 import { type AccessPlan, planAccess } from '../plan-access.ts';
+import { checkedClusterId } from '../restored-password.ts';
 import { loginProblemOf, userCertificatesOf } from '../user-certificates.ts';
 import { changeAccess, type EtcdAccessChange } from './access-actions.ts';
 import type { AccessObserver, DeclaredAccess } from './access-observer.ts';
@@ -200,7 +201,9 @@ export class AccessReconciler {
       // A connection Secret that was written earlier outlasts a pass that cannot read its source.
       const isIssued = !incomplete.has(user) || this.#connections.nameFor(user) !== undefined;
       const noLogin = loginProblemOf(cluster, user, certificates, { isRequired, isIssued });
-      await this.#tellOne(user, access, plan, now, this.#connections.problemOf(user) ?? noLogin);
+      const problem = this.#connections.problemOf(user) ?? noLogin;
+      const clusterID = checkedClusterId(cluster, user, access.found);
+      await this.#tellOne(user, access, plan, now, problem, clusterID);
     }
   }
 
@@ -219,6 +222,7 @@ export class AccessReconciler {
     plan: AccessPlan,
     now: string,
     noLogin?: Cause,
+    clusterID?: string,
   ): Promise<void> {
     if (canRemoveFinalizer(declared, access, plan))
       return await this.#setFinalizer(declared, false);
@@ -227,6 +231,7 @@ export class AccessReconciler {
     const status = {
       ...declaredStatus(declared, access, plan, now, noLogin),
       ...(connectionSecret && { connectionSecret }),
+      ...(clusterID && { clusterID }),
     };
     const drift = status.lastDrift;
     const isNewDrift = drift !== undefined && drift.time !== declared.status?.lastDrift?.time;

@@ -42,7 +42,10 @@ export class EtcdAccess {
   get found(): FoundAccess | undefined {
     if (!this.#isKnown || this.#status === undefined) return undefined;
     const { isEnabled } = this.#status;
-    return { isEnabled, users: present(this.#users), roles: present(this.#roles) };
+    const hasPassword = new Map(
+      Array.from(this.#tried, ([name, { result }]) => [name, result !== 'has no password']),
+    );
+    return { isEnabled, users: present(this.#users), roles: present(this.#roles), hasPassword };
   }
 
   /** The cluster may come back restored, with other users at the same auth revision. */
@@ -124,7 +127,7 @@ export class EtcdAccess {
     let tries = 0;
     for (const user of users) {
       const { name } = user;
-      const password = passwordOf(user);
+      const password = user.mayHaveOldPassword ? '' : passwordOf(user);
       const isTried = password === undefined || this.#tried.get(name)?.password === password;
       if (isTried || this.#users.get(name) === undefined || tries >= TRIES_MAX) continue;
       tries += 1;
