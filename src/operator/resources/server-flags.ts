@@ -27,7 +27,8 @@ export function serverFlags(
   const { bootstrap } = plan;
   const metrics = place.listenMetricsUrl;
   // `existing` keeps a restored member from founding an empty cluster if its data is missing.
-  const state = plan.restore === undefined ? bootstrap.initialClusterState : 'existing';
+  const mayFound = plan.restore === undefined || plan.restore.allowsEmpty;
+  const state = mayFound ? bootstrap.initialClusterState : 'existing';
   return [
     ...plan.etcdOptions,
     `--name=${plan.name}`,

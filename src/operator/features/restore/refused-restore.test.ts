@@ -14,6 +14,7 @@ import { conditionIn } from '../../api/conditions.ts';
 import { readRestored } from '../../core/observed/restore.ts';
 import { reconcile } from '../../reconcile.ts';
 import { restoreFlags, restoreHash } from '../../resources/founder-restore.ts';
+import { serverFlags } from '../../resources/server-flags.ts';
 
 const restore = { destination: { pvc: { claimName: 'backups' } }, latest: true };
 const choices = [historyOf(3, 'c3', 7), historyOf(2, 'c2', 8), historyOf(1, 'c1', 90)].map(
@@ -80,6 +81,8 @@ test("an empty destination waits, and only this object's UID allows an empty sta
   const [plan] = refused({ code: 'empty' }, {}, { [startEmptyAnnotation]: uid }).plans;
   const flags = restoreFlags(plan ?? assert.fail(), { dataDir: '', state: '', resultFile: '' });
   assert.ok(flags.includes('--allow-empty'));
+  const place = { dataDir: '', listenPeerUrl: '', listenClientUrl: '' };
+  assert.ok(serverFlags(plan ?? assert.fail(), place).includes('--initial-cluster-state=new'));
   assert.equal(readRestored('{"clusterId":"c1","beganEmpty":true}'), undefined);
 });
 
