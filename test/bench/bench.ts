@@ -28,7 +28,7 @@ import { kubeApiserverVersion, missingKubeApiserver } from './load/kube-apiserve
 import { writeOverview } from './overview.ts';
 import { compare } from './pairs.ts';
 import { publishRows } from './published.ts';
-import { formatGoals, formatReport, type Row } from './report.ts';
+import { formatGoals, formatPublished, formatReport, type Row } from './report.ts';
 import { isHuge, type Scenario } from './scenario.ts';
 import { apiserverScenario } from './scenarios/apiserver.ts';
 import { controlPlaneScenarios } from './scenarios/control-plane.ts';
@@ -106,7 +106,7 @@ const run = describeRun(
 
 function publish(row: Row): void {
   if (!isPublished || row.pairs.length < publishedPairsMin) return;
-  const tables = formatReport([row]);
+  const tables = formatPublished(row);
   if (row.scenario !== apiserverScenario) publishRows('bench', tables, run);
   else publishRows('apiserver', tables, run.replace(/\.$/, `, ${kubeApiserverVersion()}.`));
   writeOverview();

@@ -11,7 +11,7 @@ import { parseRows, readPublished } from './published.ts';
 import { columns, formatTable } from './report.ts';
 import { tables } from './scenario.ts';
 
-/** `ratios` has the median, the least and the greatest. */
+/** `ratios` has the median and, for a row's first figure, the least and the greatest. */
 type Cell = { readonly ours: string; readonly theirs: string; readonly ratios: readonly string[] };
 type OverviewRow = {
   /** The title of the table that the row is in. */
@@ -35,7 +35,7 @@ export function overviewRows(report: string): OverviewRow[] {
 
 function parseCell(text: string): Cell | undefined {
   const [, ours, theirs, ...ratios] =
-    /^(\S+) \/ (\S+): \*\*(\S+)\*\* \((\S+)–(\S+)\)$/.exec(text) ?? [];
+    /^(\S+) \/ (\S+): \*\*(\S+)\*\*(?: \((\S+)–(\S+)\))?$/.exec(text) ?? [];
   return ours === undefined || theirs === undefined ? undefined : { ours, theirs, ratios };
 }
 

@@ -1,6 +1,6 @@
 /**
- * The figures in docs/reference/benchmarks.md. A section lists its runs, and each row names the run
- * that has measured it, so a run can replace its rows one by one and leave the others.
+ * The figures in docs/reference/benchmarks.md. A section lists its runs. If it has several, each
+ * row names its own, so a run can replace its rows one by one and leave the others.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,7 +33,7 @@ export function mergeRows(section: string, tables: string, run: string): string 
   const measured = [
     ...parseRows(section).map((cells) => ({
       cells,
-      by: earlier[Number(cells.get(runColumn)) - 1],
+      by: earlier[Number(cells.get(runColumn) ?? 1) - 1],
     })),
     ...parseRows(tables).map((cells) => ({ cells, by: run })),
   ];
@@ -46,9 +46,9 @@ export function mergeRows(section: string, tables: string, run: string): string 
     const head = [...names].filter((name) => name !== runColumn);
     const lines = group.map(({ cells, by = '' }) => [
       ...head.map((name) => cells.get(name) ?? ''),
-      String(runs.indexOf(by) + 1),
+      ...(runs.length > 1 ? [String(runs.indexOf(by) + 1)] : []),
     ]);
-    return formatTable([...head, runColumn], lines);
+    return formatTable(runs.length > 1 ? [...head, runColumn] : head, lines);
   });
   return `${[runs.map((one, at) => `${at + 1}. ${one}`).join('\n'), ...texts].join('\n\n')}\n`;
 }

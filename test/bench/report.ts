@@ -25,6 +25,9 @@ export const columns: Readonly<Record<FigureName, string>> = {
   anonMib: 'anonymous MiB',
 };
 
+/** The figures that a run prints and the manual leaves out. */
+const unpublished: readonly FigureName[] = ['p50Ms', 'worstMs', 'clientMicros', 'workingSetMib'];
+
 const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
 const rounded = (value: number): string =>
   value.toLocaleString('en', { maximumSignificantDigits: 3 });
@@ -48,6 +51,16 @@ export function formatReport(all: readonly Row[]): string {
   });
   const failures = all.filter(({ failure }) => failure).map((row) => `- ${formatRow(row)}`);
   return [...parts, failures.join('\n')].filter((part) => part !== '').join('\n\n');
+}
+
+/** One row as the manual has it: fewer figures, and only the first with its spread. */
+export function formatPublished(row: Row): string {
+  const figures = figuresOf([row]).filter((figure) => !unpublished.includes(figure));
+  const cells = figures
+    .map((figure) => cell(figure, row.pairs))
+    .map((text, at) => (at === 0 ? text : text.replace(/ \(.*/, '')));
+  const head = [tables[row.scenario.table], ...figures.map((figure) => columns[figure])];
+  return formatTable(head, row.failure ? [] : [[row.scenario.title, ...cells]]);
 }
 
 /** One scenario's first figure, for the terminal while the bench goes on. */

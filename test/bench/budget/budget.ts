@@ -1,6 +1,17 @@
 /**
  * `make budget`: counts the work of one idle second and of one write that shares no batch, on the
  * leader and a follower of three members. It needs strace. LAUNCHER names another build.
+ *
+ * The least possible work is reasoned, not measured: it allows one read or write for each message,
+ * and a thread for the sync. Copies are those in JavaScript. A cell reads "leader / follower".
+ *
+ *                                a write    an idle second
+ *   turns of the event loop      3 / 3      20 / 10
+ *   system calls                 16 / 11    60 / 30
+ *   files opened                 0          0
+ *   writes to peers              4 / 1      20 / 10
+ *   hand-overs between threads   2 / 2      0
+ *   copies of the value          3 / 2
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';

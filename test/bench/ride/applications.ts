@@ -1,4 +1,16 @@
-/** The applications of a trial. Most kinds run three times, so that each member has one. */
+/**
+ * The applications of a trial. Most kinds run three times, so that each member has one.
+ *
+ * - A writer, in Go and in Python, holds a lock, watches the busy key and writes without retries.
+ *   A seventh names all endpoints.
+ * - The crowd's clients have a password and a lease.
+ * - A quiet watch follows a key that does not change, with and without `progress_notify`.
+ * - One watch follows the busy key with `WithRequireLeader`.
+ * - A standby waits for a held lock. It holds nothing, so no comparison with Go etcd counts it.
+ * - A JSON client lists, watches, and starts over when the watch ends, as Patroni does. A second
+ *   one names its member.
+ * - The one dead client is killed at the event, and leaves a lease that must end in time.
+ */
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeConnectionSecret } from '../../clients/application/connection-secret.ts';

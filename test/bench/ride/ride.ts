@@ -1,4 +1,12 @@
-/** `make ride`: installs what table.ts needs, and runs it with a network and mounts of its own. */
+/**
+ * `make ride`: installs what table.ts needs, and runs it with a network and mounts of its own.
+ *
+ *   ROWS_ONLY=cut-leader,flapping   runs only these cases
+ *   SERVERS_ONLY=etcd-ts            runs only this server; the other is `go`
+ *   LAUNCHER=PATH/bin/etcd-ts       tests the server of another checkout
+ *   TRIALS=5                        repeats the four events that the README quotes. Five or more,
+ *                                   without the variables above, rewrite the published table
+ */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { missingCommonClients } from '../../clients/python-packages.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { drawOverview, formatOverview, overviewRows } from '../../bench/overview.ts';
 import { mergeRows } from '../../bench/published.ts';
-import { formatReport } from '../../bench/report.ts';
+import { formatPublished, formatReport } from '../../bench/report.ts';
 import type { Figures, Scenario } from '../../bench/scenario.ts';
 import { repositoryRoot } from '../processes/peers.ts';
 
@@ -56,6 +56,18 @@ test("the chart has the everyday rates, also poor ones, and not the server's cei
   assert.deepEqual(drawOverview(rows).match(/\w+ row/g), ['everyday row']);
 });
 
+test('a published row has no p50 or working set, and a spread only for its first figure', () => {
+  const theirs = { perSecond: 10, p50Ms: 1, p99Ms: 4, workingSetMib: 9 };
+  const pairs = [20, 30, 50].map((perSecond) => ({ ours: { ...theirs, perSecond }, theirs }));
+  const text = formatPublished({
+    scenario: { title: 'get', table: 'everyday' } as Scenario,
+    pairs,
+  });
+  assert.match(text, /^\| Everyday loads \| per second \| p99 ms \|\n/);
+  assert.ok(text.endsWith('| get | 30 / 10: **3.00** (2.00–5.00) | 4 / 4: **1.00** |'), text);
+  assert.equal(overviewRows(text).length, 2);
+});
+
 test('a run replaces only its own rows, and a run without rows is no longer listed', () => {
   const table = (rows: string): string => `| load | ms |\n| --- | --- |\n${rows}`;
   const head = '| load | ms | run |\n| --- | --- | --- |';
@@ -63,5 +75,5 @@ test('a run replaces only its own rows, and a run without rows is no longer list
   const mixed = mergeRows(first, table('| get | 7 |'), 'new');
   assert.equal(mixed, `1. old\n2. new\n\n${head}\n| get | 7 | 2 |\n| put | 6 | 1 |\n`);
   const whole = mergeRows(mixed, table('| put | 8 |'), 'new');
-  assert.equal(whole, `1. new\n\n${head}\n| get | 7 | 1 |\n| put | 8 | 1 |\n`);
+  assert.equal(whole, `1. new\n\n${table('| get | 7 |\n| put | 8 |')}\n`);
 });
