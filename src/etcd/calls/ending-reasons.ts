@@ -114,7 +114,7 @@ const connections = {
   unhealthy: {
     line: 'sent a client elsewhere: the member cannot serve',
     level: 'warn',
-    when: 'The member is cut off or has a hanging disk while another one serves, and [drains its clients](server.md#draining-an-unhealthy-member).',
+    when: 'The member is cut off or has a hanging disk while another one serves, and [drains its clients](../guides/failures.md#draining-an-unhealthy-member).',
     result: 'GOAWAY or `Connection: close`; `Unavailable` or `REFUSED_STREAM`',
   },
   stopping: {

@@ -49,8 +49,8 @@ const available = {
       'Repair the members in the message. If their volumes are lost, it gives the [recovery command](../guides/recovery.md).',
     ],
     AlarmNoSpace: [
-      'The database has reached its quota, or a volume is [nearly full](server.md#disk-space).',
-      '[Make room](../guides/kubernetes.md#quota-and-disk-space).',
+      'The database has reached its quota, or a volume is [nearly full](../guides/storage.md#when-the-volume-fills-up).',
+      '[Make room](../guides/storage.md#when-the-quota-is-full).',
     ],
     AlarmCorrupt: [
       "One member's data differs from the others'. The operator replaces that member.",
@@ -93,7 +93,7 @@ const working = {
     Fencing: 'A member in `spec.fencedMembers` stops.',
     WaitingForHealth: 'The operator waits for the unhealthy member in the message.',
     WaitingForOtherClusters:
-      'A new member waits for the [limit on copies](operator.md#many-clusters-at-once).',
+      'A new member waits for the [limit on copies](../start/concepts.md#many-clusters-at-once).',
     WaitingForCleanup: 'Kubernetes is still removing objects of an earlier cluster of this name.',
     AdoptingVolumes: 'The cluster takes over the volumes that an earlier one left.',
     AdoptingObjects: 'The cluster takes over other objects that an earlier one left.',
@@ -284,7 +284,7 @@ const storageHealthy = {
   True: { NoWarnings: 'No member reports a storage problem.' },
   False: {
     VolumeCannotGrow: [
-      'An [expansion](../guides/kubernetes.md#expansion) has failed. The cluster keeps running.',
+      'An [expansion](../guides/storage.md#expansion) has failed. The cluster keeps running.',
       "Run the message's command, restore the previous size, or disable `autoGrow`.",
     ],
     GrowthLimitReached: ['The data needs more than `storageSpec.autoGrow.max`.', 'Raise it.'],

@@ -127,7 +127,8 @@ function pathsOf(path: string, schema: Schema): readonly string[] {
 
 /** Those of conditions and events, with the types and phases that the manual lists beside them. */
 function reasons(): readonly string[] {
-  const documented = matches(read('docs/reference/conditions.md'), /`([A-Z]\w+)`/g);
+  const pages = read('docs/reference/conditions.md') + read('docs/start/concepts.md');
+  const documented = matches(pages, /`([A-Z]\w+)`/g);
   const ofKubernetes = ['True', 'False', 'OnDelete', 'ImagePullBackOff'];
   return [
     ...conditionReasons,
