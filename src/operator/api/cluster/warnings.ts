@@ -51,7 +51,7 @@ export const warningSections = {
     SharedDestination:
       'Another running cluster backs up to the same destination, such as [a lost site that has returned](../guides/lost-site.md#when-the-old-site-returns).',
     HistoryFork:
-      'A rebuild from the manifest would wait, because the destination has [several current histories](../guides/lost-site.md#forks).',
+      'A rebuild from the manifest would wait, because the destination has [several current histories](../guides/restore.md#forks).',
     HistoryGivenUp: "This cluster's history was given up, so a rebuild would not restore its data.",
     RestoreSkipped: '`spec.bootstrap.restore` was skipped, because earlier volumes were adopted.',
     RestoreNotStarted: '`spec.restore` has stopped no member, because its trial has not passed.',
