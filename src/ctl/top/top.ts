@@ -21,14 +21,14 @@ import { reportLines, type View } from './screen.ts';
 
 const ownFlags: readonly Flag[] = [
   { name: 'cluster', type: 'bool', about: 'Also ask the members that --endpoints does not name' },
-  { name: 'depth', type: 'integer', initial: '3', about: 'Levels of prefixes' },
+  { name: 'depth', type: 'integer', initial: '3', about: 'Levels of prefixes below --prefix' },
   { name: 'duration', type: 'duration', initial: '5s', about: 'Minimum sampling time for --once' },
   { name: 'interval', type: 'duration', initial: '2s', about: 'Refresh interval' },
-  { name: 'limit', type: 'integer', initial: '10', about: 'Rows of each table' },
+  { name: 'limit', type: 'integer', initial: '10', about: 'Rows of each table, up to 100' },
   { name: 'once', type: 'bool', about: 'Print one report (the default without a tty)' },
   { name: 'prefix', type: 'text', about: 'Show only the keys and prefixes below this one' },
   { name: 'sort', type: 'text', about: 'Sort traffic by requests, bytes or time' },
-  { name: 'window', type: 'duration', initial: '1m', about: 'Time that rates are averaged over' },
+  { name: 'window', type: 'duration', initial: '1m', about: 'Time that rates cover, up to 5m' },
 ];
 
 const bounds = [
@@ -48,7 +48,14 @@ const command: Command = {
   details: `Shows requests by client, user and key prefix, the most written keys, the costliest
 ranges, watchers and leases by client, and space by prefix. It never shows values, and needs the
 root role if authentication is enabled. Each member counts its own requests, and only while top
-runs: name all in --endpoints, or give --cluster. A report exits with 1 if it lacks a member.`,
+runs: name all in --endpoints, or give --cluster. A report exits with 1 if it lacks a member.
+
+In the live view, 1 to 9 and w show one table on the whole screen, 0 returns to the overview,
+s changes the sort order and q quits. -w json prints one report, as --once does.
+
+Tables are sorted by requests, and ranges by time, unless --sort is given. --prefix does not filter
+the tables of clients. Requests are counted for the first three levels of a key. Rates may cover up
+to 15s more than --window. A report does not wait for --duration if the members already count.`,
   flags: [...globalFlags, ...ownFlags],
   run: runTopCommand,
 };
