@@ -15,7 +15,7 @@ const summary = {
   Ready: { ClusterReady: 'The cluster serves and matches its spec.' },
   Stalled: {
     DeadlineExceeded: [
-      'An [operation](#operations) is overdue, or objects of an earlier cluster have stayed for ten minutes. The operator keeps trying.',
+      'An [operation](../start/concepts.md#deadlines) is overdue, or objects of an earlier cluster have stayed for ten minutes. The operator keeps trying.',
       'Follow `status.remedies`.',
     ],
     MemberCannotRun: [
@@ -330,7 +330,7 @@ const tlsReady = {
     Secured: 'The certificates are issued, and no change is under way.',
     AuthorityChanging: 'A CA is being rotated.',
     RestartClients: [
-      'The Secrets have [the new CA and certificates](../guides/tls.md#rotation).',
+      'The Secrets have [the new CA and certificates](../guides/tls.md#rotating-a-ca).',
       'Restart the applications now.',
     ],
     PlaintextAllowed: [
