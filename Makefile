@@ -23,7 +23,7 @@ help:
 up: $(installed) ## run examples/quickstart.yaml as processes on this machine
 	bin/etcd-ts up -f examples/quickstart.yaml
 
-test: $(installed) ## unit tests, a few seeds of each simulation, and the main path with real processes (ONLY=folder)
+test: $(installed) ## unit tests, a few seeds of each simulation, and the main path with real processes (ONLY=folder, or any test file)
 	@$(run) test $${ONLY:+"--only=$$ONLY"}
 
 check: $(installed) ## format, lint, types, import rules, unused code, generated files, unit tests
@@ -32,7 +32,7 @@ check: $(installed) ## format, lint, types, import rules, unused code, generated
 e2e: $(installed) ## the operator on kind or in the lab: runs each story that can run here, and names the rest (hours)
 	test/e2e/run.sh
 
-coverage: $(installed) ## the lines and branches of each module that unit tests reach (ONLY=src/etcd/wal)
+coverage: $(installed) ## the lines and branches of each module that unit tests reach (ONLY=src/etcd/storage/wal)
 	@node_modules/.bin/node test/run/coverage.ts
 
 format: $(installed) ## format everything

@@ -1,7 +1,7 @@
 /** `etcd-ts SUBCOMMAND`: picks the program. Each is loaded only when it is asked for. */
 import { enableCompileCache, flushCompileCache } from 'node:module';
 import { join } from 'node:path';
-import { handleSignalsLikeEtcd } from './base/signals.ts';
+import { handleSignalsLikeEtcd } from './base/system/signals.ts';
 import { chooseCommand } from './command-choice.ts';
 import { etcdTsVersion, versionText } from './version.ts';
 

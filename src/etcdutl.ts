@@ -1,15 +1,16 @@
 /** `etcd-ts etcdutl`, also run under that name: etcdutl's arguments and output on `etcd-ts db`. */
 import { systemClock } from './base/clock.ts';
-import { messageWithCauses } from './base/error-text.ts';
+import { messageWithCauses } from './base/text/error-text.ts';
 import { type AnyCommand, type CommandLine, readCommandLine } from './command-line/command-line.ts';
 import { helpText, parseErrorText } from './command-line/help.ts';
-import { type DbCommand, DbInUse, DbRefusal, ExitCode } from './etcd/db/command.ts';
+import { type DbCommand } from './etcd/db/command.ts';
 import { locateData } from './etcd/db/database.ts';
 import { type DbStreams, runDbCommand } from './etcd/db/db.ts';
 import { defragCommand } from './etcd/db/defrag.ts';
-import { hashCommand } from './etcd/db/hash.ts';
-import { restoreCommand } from './etcd/db/restore.ts';
-import { statusCommand } from './etcd/db/status.ts';
+import { hashCommand } from './etcd/db/inspect/hash.ts';
+import { statusCommand } from './etcd/db/inspect/status.ts';
+import { restoreCommand } from './etcd/db/restore/restore.ts';
+import { DbInUse, DbRefusal, ExitCode } from './etcd/storage/data-dir/refusal.ts';
 import { servedEtcdVersion } from './version.ts';
 
 const lockPollMs = 50;

@@ -25,7 +25,7 @@ const banner =
   'const require = requireOfBundle(import.meta.url);';
 
 /** Programs and threads. */
-const entries = ['start', 'cli', 'embedded/embedded-member', 'etcd/snap/trailer-thread'];
+const entries = ['start', 'cli', 'embedded/embedded-member', 'etcd/storage/snap/trailer-thread'];
 
 /**
  * Loads some of Node's modules at their first use instead of at their import. They are slow to

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { storageWarningNames } from '../src/etcd/storage/storage-warnings.ts';
+import { storageWarningNames } from '../src/etcd/storage/volume/storage-warnings.ts';
 import { reasonTables } from '../src/operator/api/reasons.ts';
 import { warningReason } from '../src/operator/features/storage/feature.ts';
 import { conditionReasons, operatorCode } from '../test/support/text/public-names.ts';

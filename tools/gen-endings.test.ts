@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { type EndingReason, endingRows } from '../src/etcd/calls/ending-reasons.ts';
+import { type EndingReason, endingRows } from '../src/etcd/telemetry/calls/ending-reasons.ts';
 import { endingsPage, endingsPagePath } from './gen-endings.ts';
 
 const http2 = 'src/etcd/transport/http2/near-limits.test.ts';
 const sockets = 'src/etcd/transport/near-limits.test.ts';
 const api = 'src/etcd/api/near-limits.test.ts';
-const link = 'src/etcd/peer/peer-link.test.ts';
+const link = 'src/etcd/consensus/peer/peer-link.test.ts';
 const attacks = 'src/etcd/transport/http2/attacks.test.ts';
 
 /**
@@ -23,7 +23,10 @@ const closest: Record<EndingReason, readonly [file: string, name: string]> = {
   'idle-connection': [api, 'may be idle for five minutes'],
   'wrong-protocol': [sockets, 'begins like the preface of HTTP/2'],
   'tls-refused': ['src/etcd/transport/tls/tls-acceptor.test.ts', 'may begin its handshake late'],
-  'ca-removed': ['test/integration/withdrawn-credentials.test.ts', 'while ctl and a stream go on'],
+  'ca-removed': [
+    'test/integration/data/withdrawn-credentials.test.ts',
+    'while ctl and a stream go on',
+  ],
   'protocol-error': [http2, 'may fill the window of a paused stream'],
   'frame-flood': [http2, 'may tune its windows every second'],
   'too-many-resets': [attacks, 'whose calls have timed out meanwhile'],
@@ -36,7 +39,7 @@ const closest: Record<EndingReason, readonly [file: string, name: string]> = {
   unhealthy: ['test/faults/outage.test.ts', 'an election dismisses no client'],
   stopping: [http2, 'served during a drain and a stop'],
   'too-many-streams': [http2, 'the announced number of streams open'],
-  'too-much-open': ['src/etcd/sharing/memory-account.test.ts', 'the others of its host are not'],
+  'too-much-open': ['src/etcd/scheduling/memory-account.test.ts', 'the others of its host are not'],
   'too-many-requests': ['src/etcd/consensus/proposals.test.ts', 'beyond the count or byte limit'],
   'request-too-large': [http2, 'exactly the largest size'],
   'request-memory': [http2, '64 MiB of requests under way'],
@@ -52,15 +55,18 @@ const closest: Record<EndingReason, readonly [file: string, name: string]> = {
   'auth-enabled': [api, 'predates authentication'],
   'user-deleted': [api, 'outlasts a new password'],
   'watch-compacted': [
-    'src/etcd/watch/compaction-hold.test.ts',
+    'src/etcd/state/watch/compaction-hold.test.ts',
     'gets its events although they are compacted',
   ],
   'watch-replies-unread': [api, 'may leave the most replies unread'],
   'peer-read-timeout': [link, 'brings a byte now and then stays'],
-  'peer-write-timeout': ['src/etcd/peer/stream-writer.test.ts', 'a backlog of a minute stays open'],
+  'peer-write-timeout': [
+    'src/etcd/consensus/peer/stream-writer.test.ts',
+    'a backlog of a minute stays open',
+  ],
   'peer-no-answer': [link, 'gets the time that a slow link needs'],
   'peer-snapshot-stalled': [link, 'gets minutes to store it'],
-  'peer-malformed': ['src/etcd/peer/streams.test.ts', 'a captured msgapp stream decodes'],
+  'peer-malformed': ['src/etcd/consensus/peer/streams.test.ts', 'a captured msgapp stream decodes'],
   'peer-replaced': [link, 'a malformed stream and a replaced one'],
   'peer-idle': [link, 'closes its idle connection before'],
   'peer-removed': [link, 'keeps its streams while another is removed'],

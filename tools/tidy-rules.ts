@@ -5,7 +5,7 @@
 import { join } from 'node:path/posix';
 
 export type ImportRule = {
-  /** A folder (`src/etcd/raft/`) or a file. The longest match decides. */
+  /** A file, a folder, or with `/*` only a folder's own files. The longest match decides. */
   readonly module: string;
   /** Folders and files it may import, besides itself. */
   readonly may: readonly string[];
@@ -18,10 +18,29 @@ export type ImportRule = {
 /** Space-separated names: the modules and packages it may import, and those for types only. */
 type Row = readonly [may: string, packages?: string, types?: string];
 
-const state = 'mvcc lease auth alarm membership';
-const stored = `apply ${state} backend wal snap io`;
-const seen = 'api consensus state watch';
-const timing = 'timing/timing.ts';
+/**
+ * The server's folders, from the top. Each imports only its own row and those below, without a
+ * cycle. The rows of `server` narrow that.
+ */
+export const serverLayers: readonly (readonly string[])[] = [
+  ['member', 'db'],
+  ['api', 'bootstrap'],
+  ['consensus'],
+  ['state', 'transport'],
+  ['storage', 'scheduling'],
+  ['telemetry'],
+  ['config', 'proto'],
+];
+
+const under = (folder: string, names: string): string => names.replace(/\S+/g, `${folder}/$&`);
+const tables = under('state', 'mvcc lease auth alarm membership');
+const [backend, fileSystem] = ['storage/backend', 'storage/file-system'];
+const stored = `state/* state/apply ${tables} ${backend} ${fileSystem} ${under('storage', 'wal snap data-dir')}`;
+const endpoints = under('api', '* grpc http');
+const seen = `${endpoints} consensus/* state/* state/watch`;
+const [calls, metrics] = ['telemetry/calls', 'telemetry/metrics'];
+const timing = 'telemetry/timing/timing.ts';
+const offline = 'etcd/db etcd/storage/data-dir/refusal.ts etcd/bootstrap/conversion/with-bbolt.ts';
 const crc = '@node-rs/crc32';
 const kubernetes = '@kubernetes/client-node';
 const google = '@google-cloud/storage google-auth-library';
@@ -35,11 +54,11 @@ const features = operatorFeatures.split(' ').map((name) => `features/${name}`);
 
 const outer = rules('src', '', {
   base: ['', 'node:crypto pino'],
-  'base/x509': ['base/decode-text.ts', 'node:crypto node:net'],
+  'base/x509': ['base/text/decode-text.ts', 'node:crypto node:net'],
   'base/net': ['base', 'node:*'],
   'base/net/grpc-client.ts': ['base', 'node:* @grpc/grpc-js'],
-  'base/c-library.ts base/read-if-there.ts base/progress-output.ts': ['base', 'node:*'],
-  'base/node-http.ts base/process-identity.ts base/invocation-command.ts': ['', 'node:*'],
+  'base/system base/progress-output.ts': ['base', 'node:*'],
+  'base/text base/buffers base/reports': ['base'],
   'version.ts command-choice.ts embedded/api.ts etcd/errors.ts etcd/config/limits.ts': [''],
   'old-node.ts': [''],
   'start.ts': ['cli.ts old-node.ts'],
@@ -47,13 +66,20 @@ const outer = rules('src', '', {
     'base version.ts command-choice.ts etcdutl.ts etcd/db/db.ts ctl operator backup kubectl',
     'node:*',
   ],
-  'etcdutl.ts': ['base version.ts command-line etcd/db'],
-  embedded: ['old-node.ts', 'node:*', 'etcd/io'],
-  'embedded/embedded-member.ts': ['base embedded etcd/config etcd/io etcd/logging', 'node:*'],
+  'etcdutl.ts': [`base version.ts command-line ${offline}`],
+  embedded: ['old-node.ts', 'node:*', 'etcd/storage/file-system'],
+  'embedded/embedded-member.ts': [
+    'base embedded etcd/config etcd/storage/file-system etcd/telemetry/logging',
+    'node:*',
+  ],
   'command-line': ['base etcd/config/go-values.ts'],
   'etcd/proto': ['base etcd/errors.ts'],
   // Raft may name a clock, a log or a source of randomness only as a type.
-  'etcd/raft': ['base/assert.ts base/bytes.ts etcd/proto etcd/config/limits.ts', '', 'base'],
+  'etcd/consensus/raft': [
+    'base/assert.ts base/bytes.ts etcd/proto etcd/config/limits.ts',
+    '',
+    'base',
+  ],
 });
 
 const clients = rules('src', 'base version.ts command-line client etcd/proto etcd/errors.ts', {
@@ -65,8 +91,11 @@ const clients = rules('src', 'base version.ts command-line client etcd/proto etc
   'ctl/keys ctl/auth ctl/cluster ctl/concurrency': [`${ctlCommand} ctl/keys`, 'node:*'],
   'ctl/top': [ctlCommand, 'node:*'],
   'ctl/status': [`${ctlCommand} ctl/cluster`, 'node:*'],
-  backup: ['ctl etcd/db etcd/io etcd/snap', 'node:*'],
-  'backup/encryption.ts backup/age-keys.ts': ['backup ctl', 'node:* age-encryption'],
+  backup: [`ctl ${offline} etcd/storage/file-system etcd/storage/snap`, 'node:*'],
+  'backup/destination/encryption.ts backup/destination/age-keys.ts': [
+    'backup ctl',
+    'node:* age-encryption',
+  ],
   // Only these import a cloud's SDK, and `clouds.ts` loads them on demand.
   [inCloud('s3-service s3-failure s3-client s3-upload')]: ['backup', 'node:* @aws-sdk/*', 'ctl'],
   [inCloud('s3-transport')]: ['backup', 'node:* @smithy/node-http-handler', 'ctl'],
@@ -84,46 +113,81 @@ const clients = rules('src', 'base version.ts command-line client etcd/proto etc
 });
 
 const serverBasics =
-  '../base ../version.ts proto errors.ts config/limits.ts sharing ' +
-  'calls/client.ts calls/names.ts calls/endings.ts calls/ending-reasons.ts';
+  '../base ../version.ts proto errors.ts config/limits.ts scheduling ' +
+  under(calls, 'client.ts names.ts endings.ts ending-reasons.ts');
 const server = rules('src/etcd', serverBasics, {
-  'main.ts member': ['.', '*'],
-  'bootstrap state': [`bootstrap db state ${stored} config raft peer metrics`, '*'],
-  db: [`../command-line bootstrap state ${stored} config raft peer metrics`, '*'],
-  'bootstrap/discovery-client.ts': ['../client bootstrap config', 'node:fs', '@grpc/grpc-js'],
-  'leader storage page': ['config io membership mvcc', 'node:*', `${seen} metrics`],
-  config: ['', 'node:* yaml', 'transport/listen.ts'],
-  io: ['', 'node:*'],
-  'wal backend': ['io', `node:* ${crc}`],
-  'backend/lmdb-backend.ts': ['backend io', 'node:* lmdb'],
-  snap: ['io wal', `node:* ${crc}`, 'backend'],
-  mvcc: ['backend', crc],
-  lease: ['backend'],
-  auth: ['backend', 'node:crypto @node-rs/bcrypt jose'],
-  alarm: ['backend membership'],
-  membership: ['backend', 'node:crypto'],
-  apply: [`backend ${state} ${timing}`],
-  watch: ['mvcc'],
-  consensus: [
-    `raft alarm config/config.ts ${timing}`,
-    'node:events',
-    'bootstrap state wal apply watch membership mvcc peer/transport.ts',
+  'main.ts member': [
+    serverLayers
+      .flat()
+      .filter((name) => name !== 'db')
+      .join(' '),
+    '*',
   ],
-  service: [`consensus watch config ${state} ${timing}`, 'node:crypto', 'metrics snap'],
-  transport: ['', 'node:*', 'config/tls-settings.ts'],
-  'calls sharing': [''],
-  top: ['calls mvcc backend', '', 'consensus/consensus.ts lease watch'],
-  audit: ['calls logging', 'node:*', 'config'],
-  api: [
-    `transport service calls config membership ${timing}`,
+  db: [`../command-line bootstrap ${stored} config`, '*'],
+
+  [endpoints]: [
+    `${endpoints} api/service transport ${calls} config state/membership ${timing}`,
     'node:* fastify ws',
-    'consensus metrics top',
+    `consensus/* ${metrics} api/top`,
   ],
-  peer: ['transport membership', 'node:*', 'consensus leader metrics config/tls-settings.ts'],
-  timing: ['config/go-values.ts', '', 'metrics'],
-  tracing: ['transport api/forwarded-stream.ts', '@opentelemetry/*', 'config'],
-  metrics: ['', 'prom-client'],
-  logging: ['config/log-settings.ts', 'node:*'],
+  'api/service': [
+    `consensus/* state/watch config ${tables} ${timing}`,
+    'node:crypto',
+    `${metrics} storage/snap`,
+  ],
+  'api/top': [
+    `${calls} state/mvcc ${backend}`,
+    '',
+    'consensus/consensus.ts state/lease state/watch',
+  ],
+  'api/page consensus/leader': [
+    `config ${fileSystem} state/membership state/mvcc`,
+    'node:*',
+    `${seen} ${metrics}`,
+  ],
+  'api/tracing': ['transport api/forwarded-stream.ts', '@opentelemetry/*', 'config'],
+  bootstrap: [`${stored} config consensus/raft consensus/peer`, '*', 'consensus/boot-state.ts'],
+  'bootstrap/discovery/discovery-client.ts': [
+    '../client bootstrap config',
+    'node:fs',
+    '@grpc/grpc-js',
+  ],
+
+  'consensus/*': [
+    `consensus/raft state/alarm config/config.ts ${timing}`,
+    'node:events',
+    `${under('state', '* apply watch membership mvcc')} storage/wal consensus/peer/transport.ts`,
+  ],
+  'consensus/peer': [
+    'transport state/membership',
+    'node:*',
+    `consensus/* consensus/leader state/state-readers.ts ${metrics} config/tls-settings.ts config/urls.ts`,
+  ],
+
+  'state/*': [`${stored} config ${metrics}`, '*'],
+  'state/apply': [`${backend} ${tables} ${timing}`],
+  'state/watch': ['state/mvcc'],
+  'state/mvcc': [backend, crc],
+  'state/lease': [backend],
+  'state/auth': [backend, 'node:crypto @node-rs/bcrypt jose'],
+  'state/alarm': [`${backend} state/membership`],
+  'state/membership': [backend, 'node:crypto'],
+  transport: ['', 'node:*', 'config/tls-settings.ts config/urls.ts'],
+
+  [`storage/wal ${backend}`]: [fileSystem, `node:* ${crc}`],
+  [`${backend}/lmdb/lmdb-backend.ts`]: [`${backend} ${fileSystem}`, 'node:* lmdb'],
+  'storage/snap': [`${fileSystem} storage/wal`, `node:* ${crc}`, backend],
+  'storage/data-dir storage/volume': [`config ${fileSystem} storage/wal`, 'node:*', metrics],
+  [fileSystem]: ['', 'node:*'],
+  scheduling: [''],
+
+  'telemetry/audit': [`${calls} telemetry/logging`, 'node:*', 'config'],
+  'telemetry/timing': ['config/go-values.ts', '', metrics],
+  'telemetry/logging': ['config/log-settings.ts', 'node:*'],
+  [metrics]: ['', 'prom-client'],
+  [calls]: [''],
+
+  config: ['', 'node:* yaml'],
 });
 
 // A feature's `io` folder talks to the outside; everything else in these folders is pure.
@@ -170,7 +234,7 @@ function rules(root: string, common: string, rows: Record<string, Row>): ImportR
 
 function paths(root: string, names: string): string[] {
   return (names.match(/\S+/g) ?? []).map((name) =>
-    name.startsWith('@') ? name : join(root, name.endsWith('.ts') ? name : `${name}/`),
+    name.startsWith('@') ? name : join(root, /\.ts$|\*$/.test(name) ? name : `${name}/`),
   );
 }
 
@@ -205,7 +269,7 @@ const programs = [
   'src/operator/local/',
 ];
 const pure = [
-  ...paths('src/etcd', `raft apply watch ${state}`),
+  ...paths('src/etcd', `consensus/raft state/apply state/watch ${tables}`),
   ...paths('src/operator', 'api core resources features reconcile.ts'),
 ];
 
@@ -237,7 +301,12 @@ export const effectRules: readonly EffectRule[] = [
     pattern: /\bprocess\.env\b|\bprocess\.argv\b/,
     // As in Go, proxies, the system's authorities and signals are set for the whole process.
     // A restore takes root's password from there, because others can read a command line.
-    allowed: ['src/base/net/', 'src/base/signals.ts', 'src/etcd/db/root-password.ts', ...programs],
+    allowed: [
+      'src/base/net/',
+      'src/base/system/signals.ts',
+      'src/etcd/db/root-password.ts',
+      ...programs,
+    ],
   },
   { name: 'writes to the console (take a Log)', pattern: /\bconsole\.\w+\(/, allowed: [] },
   {
@@ -250,7 +319,7 @@ export const effectRules: readonly EffectRule[] = [
     name: 'uses a promise in the raft machine',
     pattern: /\bPromise\b|\basync\b|\bawait\b/,
     allowed: [],
-    only: ['src/etcd/raft/'],
+    only: ['src/etcd/consensus/raft/'],
   },
 ];
 

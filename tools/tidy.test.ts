@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import {
   checkCycles,
-  checkFeatureCycles,
+  checkFolderCycles,
   checkSource,
   codeOnly,
   parseImports,
@@ -16,16 +16,16 @@ test('the repository follows its rules', () => {
 
 test('raft may not import consensus, node or a clock, except a type of base', () => {
   const source = [
-    "import { Consensus } from '../consensus/consensus.ts';",
+    "import { Consensus } from '../consensus.ts';",
     "import { readFileSync } from 'node:fs';",
-    "import { systemClock } from '../../base/clock.ts';",
-    "import type { Random } from '../../base/random.ts';",
-    "import { assert } from '../../base/assert.ts';",
+    "import { systemClock } from '../../../base/clock.ts';",
+    "import type { Random } from '../../../base/random.ts';",
+    "import { assert } from '../../../base/assert.ts';",
   ].join('\n');
-  assert.deepEqual(checkSource('src/etcd/raft/raft.ts', source), [
-    'src/etcd/raft/raft.ts:1: src/etcd/raft/ must not import src/etcd/consensus/consensus.ts',
-    'src/etcd/raft/raft.ts:2: src/etcd/raft/ must not import node:fs',
-    'src/etcd/raft/raft.ts:3: src/etcd/raft/ must not import src/base/clock.ts',
+  assert.deepEqual(checkSource('src/etcd/consensus/raft/raft.ts', source), [
+    'src/etcd/consensus/raft/raft.ts:1: src/etcd/consensus/raft/ must not import src/etcd/consensus/consensus.ts',
+    'src/etcd/consensus/raft/raft.ts:2: src/etcd/consensus/raft/ must not import node:fs',
+    'src/etcd/consensus/raft/raft.ts:3: src/etcd/consensus/raft/ must not import src/base/clock.ts',
   ]);
 });
 
@@ -41,9 +41,25 @@ test('a cycle of imports is found, also through a type; two ways to one file are
   ]);
 });
 
+test('a folder of the server imports no higher layer, and none imports the offline commands', () => {
+  const complaint = (file: string, target: string) =>
+    checkSource(`src/etcd/${file}`, `import type { A } from '${target}';`).join();
+  assert.match(complaint('state/a.ts', '../bootstrap/boot.ts'), /is in a higher layer/);
+  assert.match(complaint('config/a.ts', '../transport/listen.ts'), /is in a higher layer/);
+  assert.match(complaint('member/a.ts', '../db/db.ts'), /must not import/);
+  assert.match(complaint('consensus/a.ts', './leader/leader-tasks.ts'), /must not import/);
+  assert.match(complaint('new/a.ts', '../config/limits.ts'), /no import rule|no layer/);
+  assert.equal(complaint('bootstrap/a.ts', '../state/live-state.ts'), '');
+  const sources = new Map([
+    ['src/etcd/state/a.ts', "import '../transport/a.ts';"],
+    ['src/etcd/transport/b.ts', "import '../state/b.ts';"],
+  ]);
+  assert.match(checkFolderCycles(sources, 'src/etcd').join(), /a cycle of imports/);
+});
+
 test('only the program imports the composition root', () => {
   const source = "import { RunningMember } from '../member/running-member.ts';\n";
-  assert.equal(checkSource('src/etcd/service/kv.ts', source).length, 1);
+  assert.equal(checkSource('src/etcd/member/auth.ts', source).length, 1);
   assert.deepEqual(checkSource('src/etcd/main.ts', source.replace('../', './')), []);
 });
 
@@ -55,14 +71,17 @@ test('a clock, a timer, randomness and the console are seen outside edge files o
     "console.log('x');",
     'const level = process.env.LEVEL;',
   ]) {
-    assert.equal(checkSource('src/etcd/watch/watch-hub.ts', effect).length, 1, effect);
+    assert.equal(checkSource('src/etcd/state/watch/watch-hub.ts', effect).length, 1, effect);
   }
   assert.deepEqual(checkSource('src/base/clock.ts', 'const now = Date.now();'), []);
 });
 
 test('words in comments and strings are no effects', () => {
-  assert.deepEqual(checkSource('src/etcd/mvcc/store.ts', '// Date.now() is banned'), []);
-  assert.deepEqual(checkSource('src/etcd/mvcc/store.ts', "const text = 'Math.random()';"), []);
+  assert.deepEqual(checkSource('src/etcd/state/mvcc/store.ts', '// Date.now() is banned'), []);
+  assert.deepEqual(
+    checkSource('src/etcd/state/mvcc/store.ts', "const text = 'Math.random()';"),
+    [],
+  );
   assert.equal(codeOnly('a /* b\nc */ d').split('\n').length, 2);
 });
 
@@ -78,7 +97,7 @@ test('imports are found over several lines, with their kind', () => {
 
 test('wide lines, empty names and capital letters are refused', () => {
   assert.equal(checkSource('test/support/wide.ts', `// ${'a '.repeat(60)}`).length, 1);
-  assert.equal(checkSource('src/etcd/wal/utils.ts', '').length, 1);
+  assert.equal(checkSource('src/etcd/storage/wal/utils.ts', '').length, 1);
   assert.equal(checkSource('test/support/Bad.ts', '').length, 1);
 });
 
@@ -89,7 +108,10 @@ test('the operator’s core imports no feature, and features form no cycle', () 
     assert.match(complaints.join(), /must not import/);
   }
   const sources = new Map([['src/operator/features/tls/a.ts', importing('../users/a.ts')]]);
-  assert.deepEqual(checkFeatureCycles(sources), []);
+  assert.deepEqual(checkFolderCycles(sources, 'src/operator/features'), []);
   sources.set('src/operator/features/users/io/b.ts', importing('../../tls/b.ts'));
-  assert.match(checkFeatureCycles(sources).join(), /a cycle of imports: tls, users/);
+  assert.match(
+    checkFolderCycles(sources, 'src/operator/features').join(),
+    /a cycle of imports: tls, users/,
+  );
 });

@@ -13,6 +13,7 @@ import {
   ioImporters,
   lineColumnsMax,
   rootModules,
+  serverLayers,
   vagueNames,
 } from './tidy-rules.ts';
 
@@ -41,7 +42,8 @@ export function tidyRepository(root: string): string[] {
   return [
     ...complaints,
     ...checkCycles(sources),
-    ...checkFeatureCycles(sources),
+    ...checkFolderCycles(sources, 'src/etcd'),
+    ...checkFolderCycles(sources, 'src/operator/features'),
     ...checkReferences(files),
   ];
 }
@@ -65,27 +67,38 @@ export function checkCycles(sources: ReadonlyMap<string, string>): string[] {
   return complaints;
 }
 
-/** The same rule for the operator's features, each folder taken as one file. */
-export function checkFeatureCycles(sources: ReadonlyMap<string, string>): string[] {
-  const featureOf = (path: string) => /^src\/operator\/features\/(\w+)\//.exec(path)?.[1];
+/** The same rule for the folders in `parent`, each taken as one file. */
+export function checkFolderCycles(sources: ReadonlyMap<string, string>, parent: string): string[] {
   const folders = new Map<string, string>();
   for (const [path, text] of sources) {
-    const own = featureOf(path);
-    if (own === undefined || path.endsWith('.test.ts')) continue;
+    const own = folderIn(parent, path);
+    if (own === undefined || isTest(path)) continue;
     const others = parseImports(text).flatMap(
-      ({ specifier }) => featureOf(join(dirname(path), specifier)) ?? [],
+      ({ specifier }) => folderIn(parent, join(dirname(path), specifier)) ?? [],
     );
     const lines = others.filter((one) => one !== own).map((one) => `import './${one}'\n`);
     folders.set(own, (folders.get(own) ?? '') + lines.join(''));
   }
-  return checkCycles(folders).map((one) => one.replace(/^(\w+):\d+/, 'src/operator/features/$1'));
+  return checkCycles(folders).map((one) => one.replace(/^(\w+):\d+/, `${parent}/$1`));
+}
+
+function folderIn(parent: string, path: string): string | undefined {
+  return new RegExp(`^${parent}/([\\w-]+)/`).exec(path)?.[1];
+}
+
+function isTest(path: string): boolean {
+  return path.endsWith('.test.ts') || path.endsWith('.bench.ts');
+}
+
+/** The row of `serverLayers` that has this file, from the top; -1 if none has. */
+function layerOf(path: string): number {
+  return serverLayers.findIndex((row) => row.includes(folderIn('src/etcd', path) ?? ''));
 }
 
 /** One TypeScript file: `path` is relative to the repository's root. */
 export function checkSource(path: string, text: string): string[] {
-  const isTest = path.endsWith('.test.ts') || path.endsWith('.bench.ts');
   const complaints = [...checkShape(path, text)];
-  if (path.startsWith('src/') && !isTest) {
+  if (path.startsWith('src/') && !isTest(path)) {
     complaints.push(...checkImports(path, text), ...checkEffects(path, text));
   }
   return complaints;
@@ -118,6 +131,8 @@ export function codeOnly(text: string): string {
 function checkImports(path: string, text: string): string[] {
   const rule = longestMatch(path);
   if (rule === undefined) return [`${path}: no import rule covers this file (tools/tidy-rules.ts)`];
+  if (folderIn('src/etcd', path) !== undefined && layerOf(path) === -1)
+    return [`${path}: no layer has this folder (tools/tidy-rules.ts)`];
   const complaints: string[] = [];
   for (const { line, specifier, typeOnly } of parseImports(text)) {
     const target = specifier.startsWith('.')
@@ -127,7 +142,9 @@ function checkImports(path: string, text: string): string[] {
     const allowed =
       importers === undefined ? mayImport(rule, target, typeOnly) : importers.includes(path);
     const isImpure = /\/features\/\w+\/io\//.test(target) && !ioImporters.test(path);
-    if (!allowed || isImpure)
+    if (layerOf(target) !== -1 && layerOf(target) < layerOf(path))
+      complaints.push(`${path}:${line}: ${target} is in a higher layer; move what they share down`);
+    else if (!allowed || isImpure)
       complaints.push(`${path}:${line}: ${rule.module} must not import ${target}`);
   }
   return complaints;
@@ -150,10 +167,12 @@ function longestMatch(path: string): ImportRule | undefined {
   return best;
 }
 
-/** A pattern ending in `/` is a folder with all below it; any other is one file or package. */
+/** A final `/` means a folder with all below it, `/*` only its files; else one file or package. */
 function matchesAny(path: string, patterns: readonly string[]): boolean {
   return patterns.some((pattern) =>
-    pattern.endsWith('/') ? path.startsWith(pattern) : path === pattern,
+    pattern.endsWith('/')
+      ? path.startsWith(pattern)
+      : [path, `${dirname(path)}/*`].includes(pattern),
   );
 }
 

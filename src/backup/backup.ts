@@ -1,6 +1,6 @@
 /** `etcd-ts backup`: saves a cluster's data outside the cluster, and restores it. */
 
-import { ownUserAgent } from '../base/client-summary.ts';
+import { ownUserAgent } from '../base/reports/client-summary.ts';
 import { readCommandLine } from '../command-line/command-line.ts';
 import { options } from '../ctl/about.ts';
 import type { Command } from '../ctl/session/command.ts';
@@ -13,8 +13,8 @@ import { exportKeys } from './keys/export.ts';
 import { importKeys } from './keys/import.ts';
 import { list } from './list.ts';
 import { prune } from './prune.ts';
-import { restore } from './restore.ts';
-import { save } from './save.ts';
+import { restore } from './restore/restore.ts';
+import { save } from './save/save.ts';
 import { stream } from './stream/stream.ts';
 import { verify } from './verify.ts';
 

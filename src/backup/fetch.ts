@@ -1,7 +1,7 @@
 /** Brings the files of a restore plan to this machine, checked and decrypted. */
 import { createHash } from 'node:crypto';
-import type { HistoryChange, LaterHistory } from '../etcd/db/later-history.ts';
-import { type Backup, DamagedBackup, snapshotFile } from './backups.ts';
+import type { HistoryChange, LaterHistory } from '../etcd/db/restore/later-history.ts';
+import { type Backup, DamagedBackup, snapshotFile } from './destination/backups.ts';
 import type { PlanFile, RestorePlan } from './history/reach.ts';
 import { decodeChanges, fetchChanges } from './stream/changes-file.ts';
 import type { Work } from './work.ts';

@@ -1,12 +1,12 @@
-import { plural } from '../base/plural.ts';
+import { plural } from '../base/text/plural.ts';
 import { badArguments } from '../ctl/failure.ts';
 import type { Call, Command } from '../ctl/session/command.ts';
 import { cloudFlags } from './cloud/clouds.ts';
+import { destinationOf } from './destination/location.ts';
 import { readCatalog } from './history/catalog.ts';
 import { historyText } from './history/coverage.ts';
 import { givenUpIn, givenUpName } from './history/given-up.ts';
 import { currentOf } from './history/lines.ts';
-import { destinationOf } from './location.ts';
 import { historyIdIn } from './wanted-flags.ts';
 import { doWork, type Work } from './work.ts';
 

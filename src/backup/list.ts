@@ -1,16 +1,16 @@
 import { systemClock } from '../base/clock.ts';
-import { humanBytes } from '../base/human-bytes.ts';
-import { formatTable } from '../base/table.ts';
+import { humanBytes } from '../base/text/human-bytes.ts';
+import { formatTable } from '../base/text/table.ts';
 import type { Call, Command } from '../ctl/session/command.ts';
-import { type Backup, snapshotFile } from './backups.ts';
 import { cloudFlags } from './cloud/clouds.ts';
+import { type Backup, snapshotFile } from './destination/backups.ts';
+import { destinationOf } from './destination/location.ts';
+import type { BackupMetadata } from './destination/metadata.ts';
 import { readCatalog } from './history/catalog.ts';
 import { historyText, lossesOf, orphanText, rangesOf, rangeText } from './history/coverage.ts';
 import type { History } from './history/histories.ts';
 import { currentOf, siteOf } from './history/lines.ts';
 import { missingIn, reachOf, spanText } from './history/reach.ts';
-import { destinationOf } from './location.ts';
-import type { BackupMetadata } from './metadata.ts';
 import { runUntilStopped } from './run-until-stopped.ts';
 
 export const list: Command = {

@@ -1,9 +1,10 @@
-import { plural } from '../base/plural.ts';
+import { plural } from '../base/text/plural.ts';
 import { badArguments, Failure } from '../ctl/failure.ts';
 import type { Call, Command } from '../ctl/session/command.ts';
 import { formatId } from '../etcd/proto/ids.ts';
-import { snapshotFile } from './backups.ts';
 import { cloudFlags } from './cloud/clouds.ts';
+import { snapshotFile } from './destination/backups.ts';
+import { destinationOf } from './destination/location.ts';
 import { readCatalog } from './history/catalog.ts';
 import type { History } from './history/histories.ts';
 import {
@@ -13,7 +14,6 @@ import {
   removalOfHistory,
   remove,
 } from './history/retention.ts';
-import { destinationOf } from './location.ts';
 import { findMembers, sourceOf } from './source.ts';
 import { seriesSuffix } from './stream/series.ts';
 import { givenClusterId, givenHistory } from './wanted-flags.ts';

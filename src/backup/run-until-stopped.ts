@@ -1,7 +1,7 @@
 import { systemClock } from '../base/clock.ts';
 import type { Progress } from '../base/progress.ts';
 import { progressOn } from '../base/progress-output.ts';
-import { endSignals } from '../base/signals.ts';
+import { endSignals } from '../base/system/signals.ts';
 import { CallError } from '../client/call-error.ts';
 import { exitCodes, Failure } from '../ctl/failure.ts';
 

@@ -10,8 +10,8 @@ import { inspectCluster } from '../ctl/status/inspect-cluster.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
 import type { OriginResponse } from '../etcd/proto/generated/etcdtspb.ts';
 import { formatId } from '../etcd/proto/ids.ts';
+import type { BackupMetadata } from './destination/metadata.ts';
 import type { Mark } from './history/record.ts';
-import type { BackupMetadata } from './metadata.ts';
 
 export type Source = {
   readonly session: Session;

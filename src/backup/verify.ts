@@ -1,13 +1,21 @@
-import { plural } from '../base/plural.ts';
+import { plural } from '../base/text/plural.ts';
 import { Failure } from '../ctl/failure.ts';
 import type { Command } from '../ctl/session/command.ts';
-import { hashAndCount } from '../etcd/db/bucket-stats.ts';
-import { DbRefusal, ExitCode } from '../etcd/db/command.ts';
-import { withLaterHistory } from '../etcd/db/later-history.ts';
-import type { BboltSource } from '../etcd/snap/bbolt-writer.ts';
-import { type Backup, DamagedBackup, damageIn, isIntact, snapshotFile } from './backups.ts';
+import { hashAndCount } from '../etcd/db/inspect/bucket-stats.ts';
+import { withLaterHistory } from '../etcd/db/restore/later-history.ts';
+import { DbRefusal, ExitCode } from '../etcd/storage/data-dir/refusal.ts';
+import type { BboltSource } from '../etcd/storage/snap/bbolt-writer.ts';
 import { cloudFlags } from './cloud/clouds.ts';
-import { identityFlags } from './encryption.ts';
+import {
+  type Backup,
+  DamagedBackup,
+  damageIn,
+  isIntact,
+  snapshotFile,
+} from './destination/backups.ts';
+import { identityFlags } from './destination/encryption.ts';
+import { locationOf } from './destination/location.ts';
+import { type BackupMetadata, metadataSuffix, timeText } from './destination/metadata.ts';
 import { assertCanOpen, fetchHistory, fetchSnapshot, storedChunks } from './fetch.ts';
 import { readCatalog } from './history/catalog.ts';
 import { lossesOf, orphanText } from './history/coverage.ts';
@@ -15,8 +23,6 @@ import type { History } from './history/histories.ts';
 import { chainOf, filesOf, type RestorePlan, spanFrom, spanText } from './history/reach.ts';
 import { formatJson } from './history/record.ts';
 import { select } from './history/select.ts';
-import { locationOf } from './location.ts';
-import { type BackupMetadata, metadataSuffix, timeText } from './metadata.ts';
 import { isSystemError } from './scratch.ts';
 import { readChanges } from './stream/changes-file.ts';
 import { endOf, joined } from './stream/series.ts';

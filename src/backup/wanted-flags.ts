@@ -1,5 +1,5 @@
 /** The flags that choose what is restored. Each is obeyed or refused; an empty value is refused. */
-import { isHistoryId } from '../base/history-summary.ts';
+import { isHistoryId } from '../base/reports/history-summary.ts';
 import type { Flag, FlagValues } from '../command-line/flag-values.ts';
 import { badArguments } from '../ctl/failure.ts';
 import { formatId, maybeParseId } from '../etcd/proto/ids.ts';

@@ -1,13 +1,13 @@
-import { maybeSite, siteVariable } from '../base/backup-site.ts';
 import { type Clock, systemClock } from '../base/clock.ts';
 import type { Progress } from '../base/progress.ts';
+import { maybeSite, siteVariable } from '../base/reports/backup-site.ts';
 import type { Call } from '../ctl/session/command.ts';
-import { removeAbandonedScratch } from '../etcd/io/scratch-folder.ts';
-import { machine } from './claim.ts';
-import { type Encryption, encryptionOf } from './encryption.ts';
+import { removeAbandonedScratch } from '../etcd/storage/file-system/scratch-folder.ts';
+import { machine } from './destination/claim.ts';
+import { type Encryption, encryptionOf } from './destination/encryption.ts';
+import type { Store } from './destination/store.ts';
 import { runUntilStopped } from './run-until-stopped.ts';
 import { DiskScratch, type Scratch } from './scratch.ts';
-import type { Store } from './store.ts';
 
 /** All that a command takes from outside, besides the cluster. test/sim/backup replaces it. */
 export type Work = {
@@ -17,7 +17,7 @@ export type Work = {
   readonly clock: Clock;
   /** Names the set of processes whose ids this one can see. */
   readonly machine: string;
-  /** Where the cluster runs (base/backup-site.ts). */
+  /** Where the cluster runs (base/reports/backup-site.ts). */
   readonly site?: string | undefined;
   readonly stop: AbortSignal;
   readonly progress: Progress;

@@ -1,6 +1,6 @@
 import { pino } from 'pino';
-import { messageWithCauses } from './error-text.ts';
-import { printable, printableJson } from './printable.ts';
+import { messageWithCauses } from './text/error-text.ts';
+import { printable, printableJson } from './text/printable.ts';
 
 /** Receives complete lines, including the newline. */
 export type LogDestination = { write(line: string): void };

@@ -1,6 +1,6 @@
 import type { Clock } from './clock.ts';
-import { humanBytes } from './human-bytes.ts';
-import { plural } from './plural.ts';
+import { humanBytes } from './text/human-bytes.ts';
+import { plural } from './text/plural.ts';
 
 /** Progress reporting for long tasks. A task need not know whether its progress is displayed. */
 export interface Progress {

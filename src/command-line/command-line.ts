@@ -2,7 +2,7 @@
  * Parses command lines as cobra does: flags may appear anywhere, a command may be shortened to a
  * unique prefix, and `--` ends the flags.
  */
-import { quoted } from '../base/go-text.ts';
+import { quoted } from '../base/text/go-text.ts';
 import type { Flag } from './flag-values.ts';
 import { type Arguments, helpFlag, readFlags } from './read-flags.ts';
 

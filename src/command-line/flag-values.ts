@@ -1,4 +1,4 @@
-import { quoted } from '../base/go-text.ts';
+import { quoted } from '../base/text/go-text.ts';
 import {
   formatGoDuration,
   int64Range,

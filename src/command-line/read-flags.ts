@@ -1,5 +1,5 @@
 /** Reads flags and arguments in any order, as Go's pflag does. `--` ends the flags. */
-import { quoted } from '../base/go-text.ts';
+import { quoted } from '../base/text/go-text.ts';
 import { type Flag, FlagValues } from './flag-values.ts';
 
 export const helpFlag: Flag = { name: 'help', short: 'h', type: 'bool' };

@@ -5,13 +5,13 @@ import { type AddressInfo, createServer, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import { parentPort, workerData } from 'node:worker_threads';
 import { systemClock } from '../base/clock.ts';
-import { decodeText } from '../base/decode-text.ts';
 import { consoleLog, jsonLog, type Log, silentLog } from '../base/log.ts';
+import { decodeText } from '../base/text/decode-text.ts';
 import type { Config } from '../etcd/config/config.ts';
 import { parseServerCommand } from '../etcd/config/server-command.ts';
-import { nodeDisk } from '../etcd/io/node-disk.ts';
-import { openLogOutputs } from '../etcd/logging/log-outputs.ts';
 import { RunningMember } from '../etcd/member/running-member.ts';
+import { nodeDisk } from '../etcd/storage/file-system/node-disk.ts';
+import { openLogOutputs } from '../etcd/telemetry/logging/log-outputs.ts';
 import { claimFolder, removeLeftovers } from './temporary-folder.ts';
 
 export type WorkerOptions = {

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { turns } from '../../test/support/manual-clock.ts';
-import { nodeDisk } from '../etcd/io/node-disk.ts';
+import { nodeDisk } from '../etcd/storage/file-system/node-disk.ts';
 import { claimFolder, removeLeftovers, temporaryPrefix } from './temporary-folder.ts';
 
 setFlagsFromString('--expose-gc');

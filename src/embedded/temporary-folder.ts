@@ -1,7 +1,7 @@
 /** Claims an embedded member's temporary folder and removes those left by killed programs. */
 import { lstat, opendir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Disk, DiskLock } from '../etcd/io/disk.ts';
+import type { Disk, DiskLock } from '../etcd/storage/file-system/disk.ts';
 
 export const temporaryPrefix = 'etcd-ts-member-';
 

@@ -1,18 +1,15 @@
 import { existsSync, readFileSync } from 'node:fs';
-import { findNativeCalls } from '../base/c-library.ts';
 import { systemClock } from '../base/clock.ts';
-import { applyContainerFit, fitToContainer, ownLimits } from '../base/container-limits.ts';
-import { decodeText } from '../base/decode-text.ts';
 import { consoleLog, jsonLog, type Log } from '../base/log.ts';
-import { readIfThere } from '../base/read-if-there.ts';
+import { findNativeCalls } from '../base/system/c-library.ts';
+import { applyContainerFit, fitToContainer, ownLimits } from '../base/system/container-limits.ts';
+import { readIfThere } from '../base/system/read-if-there.ts';
+import { decodeText } from '../base/text/decode-text.ts';
 import { etcdTsVersion, servedEtcdVersion, versionText } from '../version.ts';
-import { StartRefusal } from './bootstrap/data-dir-kind.ts';
 import type { Config } from './config/config.ts';
 import { machineHost } from './config/default-host.ts';
 import { parseServerCommand } from './config/server-command.ts';
 import { flagUsage } from './config/usage.ts';
-import { openLogOutputs } from './logging/log-outputs.ts';
-import { notifyReady } from './logging/notify-ready.ts';
 import { systemEnvironment } from './member/environment.ts';
 import { exitFields } from './member/exit-fields.ts';
 import { adaptBitnamiEnvironment, bitnamiFolder, withOwnerAdvice } from './member/image-compat.ts';
@@ -22,6 +19,9 @@ import { NodeMemory } from './member/process-memory.ts';
 import { initialRootPassword, type RootPassword } from './member/root-password.ts';
 import { serveRootResets } from './member/root-reset.ts';
 import { RunningMember } from './member/running-member.ts';
+import { StartRefusal } from './storage/data-dir/data-dir-kind.ts';
+import { openLogOutputs } from './telemetry/logging/log-outputs.ts';
+import { notifyReady } from './telemetry/logging/notify-ready.ts';
 
 /** Set by supervisors that give the process a pipe as its standard input and hold the other end. */
 const stopWithStdinVariable = 'ETCDTS_STOP_WITH_STDIN';

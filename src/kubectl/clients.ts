@@ -1,6 +1,6 @@
 /** Asks the members who is connected. The status lists only the clients that are at risk already. */
 
-import type { ClientSummary } from '../base/client-summary.ts';
+import type { ClientSummary } from '../base/reports/client-summary.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
 import type { ObserveResponse } from '../etcd/proto/generated/etcdtspb.ts';
 import type { ReportedClients } from '../operator/core/reported-clients.ts';

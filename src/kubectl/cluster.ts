@@ -1,7 +1,7 @@
 /** Finds, reads and changes the EtcdCluster that a command is about. */
 import type { KubernetesObject, V1Pod, V1Secret } from '@kubernetes/client-node';
-import { messageOf } from '../base/error-text.ts';
-import { inShell } from '../base/in-shell.ts';
+import { messageOf } from '../base/text/error-text.ts';
+import { inShell } from '../base/text/in-shell.ts';
 import { conditionIn } from '../operator/api/conditions.ts';
 import {
   clusterStatus,

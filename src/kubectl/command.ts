@@ -1,6 +1,6 @@
 /** The type of a `kubectl etcd` command, and the dependencies that it is given. */
 import type { Clock } from '../base/clock.ts';
-import { printable } from '../base/printable.ts';
+import { printable } from '../base/text/printable.ts';
 import type { CommandSyntax } from '../command-line/command-line.ts';
 import type { Flag, FlagValues } from '../command-line/flag-values.ts';
 import type { Surroundings } from '../ctl/session/session.ts';

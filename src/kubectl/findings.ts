@@ -1,6 +1,6 @@
 /** A cluster's problems, the most urgent first, with the commands that fix them. */
 
-import { plural } from '../base/plural.ts';
+import { plural } from '../base/text/plural.ts';
 import { formatRemedy } from '../operator/api/cluster/remedies.ts';
 import type { Phase } from '../operator/api/cluster/takeover.ts';
 import { conditionIn } from '../operator/api/conditions.ts';

@@ -1,8 +1,8 @@
 /** Connects to members as root, through the API server. Credentials stay in this process's memory. */
 
-import { ownUserAgent } from '../base/client-summary.ts';
-import { messageOf } from '../base/error-text.ts';
 import { type ClientTls, grpcTlsContext } from '../base/net/grpc-client.ts';
+import { ownUserAgent } from '../base/reports/client-summary.ts';
+import { messageOf } from '../base/text/error-text.ts';
 import { keepAliveMsMin, type Method } from '../client/channel.ts';
 import { Connection } from '../client/connection.ts';
 import { parseEndpoint } from '../client/endpoint.ts';

@@ -1,5 +1,5 @@
 /** What `status` shows. It needs only the EtcdCluster; every other source adds to it if it can. */
-import { messageOf } from '../base/error-text.ts';
+import { messageOf } from '../base/text/error-text.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
 import { readEtcdBackup } from '../operator/api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../operator/api/backup/etcd-backup-schedule.ts';

@@ -2,8 +2,8 @@
 
 import { isatty } from 'node:tty';
 import { systemClock } from '../base/clock.ts';
-import { messageOf } from '../base/error-text.ts';
-import { printableLines } from '../base/printable.ts';
+import { messageOf } from '../base/text/error-text.ts';
+import { printableLines } from '../base/text/printable.ts';
 import { flagsOf, readCommandLine } from '../command-line/command-line.ts';
 import type { FlagValues } from '../command-line/flag-values.ts';
 import { helpText, parseErrorText } from '../command-line/help.ts';

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import type { RequestOptions } from 'node:https';
 import { connect, createServer, type Socket } from 'node:net';
 import { WebSocket } from 'ws';
-import { messageOf } from '../base/error-text.ts';
+import { messageOf } from '../base/text/error-text.ts';
 import type { ApiRoute } from '../operator/kubernetes-client/kubernetes-client.ts';
 import { type ObjectName, objectPath, resources } from '../operator/kubernetes-client/resources.ts';
 import { type Kubectl, serve } from './kubectl-process.ts';

@@ -1,9 +1,9 @@
 /** What the plugin prints for the statuses that the operator writes in its simulation. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { World } from '../../test/sim/operator/cluster-model.ts';
 import { Operator } from '../../test/sim/operator/operator.ts';
 import { Person } from '../../test/sim/operator/person.ts';
-import { World } from '../../test/sim/operator/world.ts';
 import { FakeApiServer } from '../../test/support/operator/fake-api-server.ts';
 import { clusterOf } from '../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../base/random.ts';

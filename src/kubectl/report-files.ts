@@ -2,9 +2,9 @@
 
 import type { CoreV1Event, V1Pod } from '@kubernetes/client-node';
 import { stringify } from 'yaml';
-import { messageOf } from '../base/error-text.ts';
 import { httpGet } from '../base/net/http-get.ts';
-import { printable } from '../base/printable.ts';
+import { messageOf } from '../base/text/error-text.ts';
+import { printable } from '../base/text/printable.ts';
 import { rootSecret } from '../operator/api/cluster/users.ts';
 import { isoSeconds } from '../operator/api/conditions.ts';
 import { operatorSecret } from '../operator/features/users/desired-access.ts';

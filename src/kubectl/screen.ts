@@ -1,8 +1,8 @@
 /** The overview as one screen of text. */
 
-import { humanBytes } from '../base/human-bytes.ts';
 import { durationText } from '../base/page/format.ts';
-import type { HistoryRange } from '../base/stream-report.ts';
+import type { HistoryRange } from '../base/reports/stream-report.ts';
+import { humanBytes } from '../base/text/human-bytes.ts';
 import type { Overview } from './overview.ts';
 import { findingLines } from './remedies.ts';
 

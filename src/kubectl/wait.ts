@@ -1,6 +1,6 @@
 /** Waits for the operator with a timeout, and prints a line for each step. */
-import { messageOf } from '../base/error-text.ts';
-import { printable } from '../base/printable.ts';
+import { messageOf } from '../base/text/error-text.ts';
+import { printable } from '../base/text/printable.ts';
 import type { Flag } from '../command-line/flag-values.ts';
 import { conditionIn } from '../operator/api/conditions.ts';
 import type { Condition } from '../operator/api/etcd-cluster.ts';

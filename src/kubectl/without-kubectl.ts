@@ -3,7 +3,7 @@ import { existsSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { KubeConfig } from '@kubernetes/client-node';
-import { messageOf } from '../base/error-text.ts';
+import { messageOf } from '../base/text/error-text.ts';
 import type { FlagValues } from '../command-line/flag-values.ts';
 import type { Environment } from '../ctl/session/global-flags.ts';
 

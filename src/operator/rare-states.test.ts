@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { V1PodDisruptionBudget } from '@kubernetes/client-node';
-import { CertificateWorld } from '../../test/support/operator/certificate-world.ts';
+import { CertificateWorld } from '../../test/support/operator/certificate-model.ts';
 import {
   addressOf,
   bootstrapOf,

@@ -2,10 +2,10 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { World } from '../../test/sim/operator/cluster-model.ts';
 import { runPair } from '../../test/sim/operator/pairs.ts';
 import { upgradeEvent as event } from '../../test/sim/operator/released-status.ts';
 import { runTakeoverPair } from '../../test/sim/operator/takeover-pairs.ts';
-import type { World } from '../../test/sim/operator/world.ts';
 
 const disturbances = ['MemberStarted', 'RollOutMember', 'MemberRemoved', 'RestoreStarted'];
 const disturbancesIn = ({ events }: World) => events.filter((one) => disturbances.includes(one));

@@ -8,8 +8,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { silentLog } from '../../src/base/log.ts';
-import { LmdbBackend } from '../../src/etcd/backend/lmdb-backend.ts';
-import { nodeDisk } from '../../src/etcd/io/node-disk.ts';
+import { LmdbBackend } from '../../src/etcd/storage/backend/lmdb/lmdb-backend.ts';
+import { nodeDisk } from '../../src/etcd/storage/file-system/node-disk.ts';
 
 const mib = 1024 * 1024;
 const value = Buffer.alloc(20_000, 'v');

@@ -4,7 +4,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { readStorageFacts, type StorageFacts } from './storage-facts.ts';
+import {
+  readStorageFacts,
+  type StorageFacts,
+} from '../../src/etcd/storage/volume/storage-facts.ts';
 
 /** Runs the commands in a private mount namespace. */
 function inOwnMounts(commands: string, script = ''): { status: number | null; stdout: string } {
@@ -19,7 +22,7 @@ function inOwnMounts(commands: string, script = ''): { status: number | null; st
 /** Reads the facts of `dir/m` after the commands, which run in `dir` with mounts of their own. */
 function factsAfter(commands: string): StorageFacts | undefined {
   const dir = mkdtempSync(join(tmpdir(), 'storage-facts-'));
-  const module = join(import.meta.dirname, 'storage-facts.ts');
+  const module = join(import.meta.dirname, '../../src/etcd/storage/volume/storage-facts.ts');
   const script = `import { readStorageFacts } from '${module}';
     process.stdout.write(JSON.stringify(await readStorageFacts('${dir}/m')));`;
   try {

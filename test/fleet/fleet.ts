@@ -18,11 +18,11 @@ import {
   operatorName,
   summaryOf,
 } from './control-plane.ts';
+import { stampClusters } from './copied-clusters.ts';
 import { Kubelets } from './kubelets.ts';
 import { Nodes, prepareMachine } from './nodes.ts';
 import { RealMember } from './real-member.ts';
 import { Replica } from './replica.ts';
-import { stampClusters } from './stamps.ts';
 import { StandIns } from './stand-ins.ts';
 import { Workloads } from './workloads.ts';
 

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { globSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { V1Container } from '@kubernetes/client-node';
-import { readIfThere } from '../../src/base/read-if-there.ts';
+import { readIfThere } from '../../src/base/system/read-if-there.ts';
 import { freePort } from '../support/network/ports.ts';
 import { etcdTs } from '../support/processes/launcher.ts';
 import { MemoryGroup } from '../support/processes/memory-group.ts';

@@ -5,6 +5,8 @@ import { silentLog } from '../../src/base/log.ts';
 import { systemRandom } from '../../src/base/random.ts';
 import { serveObserve } from '../../src/etcd/api/grpc/failover.ts';
 import { ResponseHeader } from '../../src/etcd/api/grpc/response-header.ts';
+import { Drain } from '../../src/etcd/api/service/drain.ts';
+import { FailoverService } from '../../src/etcd/api/service/failover.ts';
 import type { Consensus } from '../../src/etcd/consensus/consensus.ts';
 import { EtcdError, StatusError } from '../../src/etcd/errors.ts';
 import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
@@ -17,8 +19,6 @@ import {
   encodeHealthCheckResponse,
   HealthCheckResponse_ServingStatus,
 } from '../../src/etcd/proto/generated/healthpb.ts';
-import { Drain } from '../../src/etcd/service/drain.ts';
-import { FailoverService } from '../../src/etcd/service/failover.ts';
 import type { Call, RpcStream } from '../../src/etcd/transport/rpc.ts';
 import { servedEtcdVersion } from '../../src/version.ts';
 import { type Handler, on } from '../sim/operator/rpc.ts';

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { NativeCalls } from '../../src/base/c-library.ts';
+import type { NativeCalls } from '../../src/base/system/c-library.ts';
 import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
 import { keyAt, loadKeys } from '../bench/keyspace.ts';
 import { hasProgram } from '../run/tools.ts';

@@ -10,9 +10,9 @@ import { buffer } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { connect as connectTls } from 'node:tls';
 import { gzipSync } from 'node:zlib';
+import { FreeBuffers } from '../../src/base/buffers/free-buffers.ts';
+import { lentBufferBytes } from '../../src/base/buffers/lent-buffers.ts';
 import { base64, equalBytes, utf8Bytes } from '../../src/base/bytes.ts';
-import { FreeBuffers } from '../../src/base/free-buffers.ts';
-import { lentBufferBytes } from '../../src/base/lent-buffers.ts';
 import { silentLog } from '../../src/base/log.ts';
 import { RunningMember } from '../../src/etcd/member/running-member.ts';
 import {

@@ -11,7 +11,7 @@ import { MemberClient } from '../../src/operator/member-client/member-client.ts'
 import { clientEnvironment, tlsFlags } from '../../src/operator/resources/tls-flags.ts';
 import { clientSecretName, serverSecretName } from '../../src/operator/resources/tls-names.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
-import { CertificateWorld } from '../support/operator/certificate-world.ts';
+import { CertificateWorld } from '../support/operator/certificate-model.ts';
 import { clusterOf } from '../support/operator/operator-fixtures.ts';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';

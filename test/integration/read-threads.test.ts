@@ -4,35 +4,35 @@ import { hash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { type TestContext, test } from 'node:test';
+import { consumed } from '../../src/base/buffers/lent-buffers.ts';
 import { equalBytes, utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
 import { yieldToLoop } from '../../src/base/end-of-turn.ts';
-import { consumed } from '../../src/base/lent-buffers.ts';
 import { silentLog as log } from '../../src/base/log.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import { SimpleTokens } from '../../src/etcd/auth/simple-token.ts';
-import { DataDir } from '../../src/etcd/bootstrap/data-dir.ts';
+import {
+  MaintenanceService,
+  type MaintenanceServiceOptions,
+} from '../../src/etcd/api/service/maintenance.ts';
 import { type Limits, limits } from '../../src/etcd/config/limits.ts';
 import { EtcdError } from '../../src/etcd/errors.ts';
-import { nodeDisk } from '../../src/etcd/io/node-disk.ts';
 import { workerThreads } from '../../src/etcd/member/worker-threads.ts';
-import { keyValuesIn } from '../../src/etcd/mvcc/entry-run.ts';
-import { listTask } from '../../src/etcd/mvcc/thread-list.ts';
 import {
   decodeRangeRequest,
   encodeRangeRequest,
   type InternalRaftRequestInit,
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
 import { decodeKeyValue } from '../../src/etcd/proto/generated/mvccpb.ts';
-import {
-  MaintenanceService,
-  type MaintenanceServiceOptions,
-} from '../../src/etcd/service/maintenance.ts';
-import { internalClient, unrefusableJob } from '../../src/etcd/sharing/job.ts';
-import { unshared } from '../../src/etcd/sharing/sharing.ts';
-import type { ThreadPort, ThreadSource, Threads } from '../../src/etcd/sharing/threads.ts';
-import { writeChunks } from '../../src/etcd/snap/snapshot-file.ts';
+import { internalClient, unrefusableJob } from '../../src/etcd/scheduling/job.ts';
+import { unshared } from '../../src/etcd/scheduling/sharing.ts';
+import type { ThreadPort, ThreadSource, Threads } from '../../src/etcd/scheduling/threads.ts';
+import { SimpleTokens } from '../../src/etcd/state/auth/simple-token.ts';
 import { LiveState } from '../../src/etcd/state/live-state.ts';
 import { systemMachine } from '../../src/etcd/state/machine.ts';
+import { keyValuesIn } from '../../src/etcd/state/mvcc/entry-run.ts';
+import { listTask } from '../../src/etcd/state/mvcc/thread-list.ts';
+import { DataDir } from '../../src/etcd/storage/data-dir/data-dir.ts';
+import { nodeDisk } from '../../src/etcd/storage/file-system/node-disk.ts';
+import { writeChunks } from '../../src/etcd/storage/snap/snapshot-file.ts';
 import { requestEntry } from '../support/member/state-machine.ts';
 import { rounds } from '../support/rounds.ts';
 import { testSeed } from '../support/seed.ts';

@@ -4,11 +4,11 @@
  * no figure.
  */
 import { globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { join, relative } from 'node:path';
 import { type EventData, run } from 'node:test';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { together } from './reporter.ts';
-import { filesOf } from './suite.ts';
+import { filesOf, moduleOf } from './suite.ts';
 import { ciSuites, testSuites } from './tiers.ts';
 
 type FileCoverage = EventData.TestCoverage['summary']['files'][number];
@@ -63,7 +63,7 @@ function report(measured: readonly FileCoverage[]): void {
   const sources = globSync('src/**/*.ts', { exclude: notSources })
     .filter((path) => isChosen(path) && (byPath.has(path) || hasCode(path)))
     .sort();
-  const modules = Map.groupBy(sources, (path) => dirname(path).split('/').slice(0, 3).join('/'));
+  const modules = Map.groupBy(sources, moduleOf);
   console.log(`${'module'.padEnd(32)}   lines branches`);
   for (const [name, paths] of [...modules, ['all', sources] as const]) {
     const loaded = paths.flatMap((path) => byPath.get(path) ?? []);

@@ -8,8 +8,13 @@ import { narrowTo } from './only.ts';
 import type { Suite } from './suite.ts';
 
 const suites: readonly Suite[] = [
-  { name: 'one', files: ['src/etcd/{lease,leader}/*.test.ts'], commands: ['false'] },
-  { name: 'two', files: ['src/etcd/watch/watch.test.ts'] },
+  {
+    name: 'one',
+
+    files: ['src/etcd/state/{lease,alarm}/*.test.ts'],
+    commands: ['false'],
+  },
+  { name: 'two', files: ['src/etcd/state/watch/watch.test.ts'] },
 ];
 
 function selected(list: string) {
@@ -19,28 +24,36 @@ function selected(list: string) {
 }
 
 test('a folder selects its files, however it is written, and no command or other suite', () => {
-  const files = globSync('src/etcd/lease/*.test.ts', { cwd: repositoryRoot }).sort();
+  const files = globSync('src/etcd/state/lease/*.test.ts', { cwd: repositoryRoot }).sort();
   for (const path of [
-    'src/etcd/lease',
-    './src/etcd/lease/',
-    join(repositoryRoot, 'src/etcd/lease'),
+    'src/etcd/state/lease',
+    './src/etcd/state/lease/',
+    join(repositoryRoot, 'src/etcd/state/lease'),
   ])
     assert.deepEqual(selected(path), [['one', ...files]]);
-  assert.deepEqual(selected('src/etcd/watch/watch.test.ts, src/etcd/lease'), [
+  assert.deepEqual(selected('src/etcd/state/watch/watch.test.ts, src/etcd/state/lease'), [
     ['one', ...files],
-    ['two', 'src/etcd/watch/watch.test.ts'],
+    ['two', 'src/etcd/state/watch/watch.test.ts'],
   ]);
 });
 
 test('a path that selects nothing is refused, also beside one that does', () => {
-  assert.match(String(selected('src/etcd/lea')), /^there is no test in src\/etcd\/lea: give/);
-  assert.match(String(selected('src/etcd/lease,lease')), /^there is no test in lease:/);
+  assert.match(String(selected('src/et')), /^there is no test in src\/et: give/);
+  assert.match(String(selected('src/etcd/state/lease,lease')), /^there is no test in lease:/);
   assert.match(String(selected(' , ')), /^name a folder/);
   assert.match(String(selected('test/faults/fuzz')), /other suites: "\.ci\/run --long fuzz"$/);
 });
 
+test('a file of any tier runs in its own suite, alone', () => {
+  for (const [suite, file] of [
+    ['seeds', 'src/etcd/storage/backend/lmdb/lmdb-backend.seeds.test.ts'],
+    ['fuzz', 'test/faults/fuzz/json.test.ts'],
+  ] as const)
+    assert.deepEqual(selected(file), [[suite, file]]);
+});
+
 test("a note names the suites with the rest of a folder's tests", () => {
-  const found = narrowTo('src/etcd/watch', suites);
+  const found = narrowTo('src/etcd/state/watch', suites);
   assert.ok('notes' in found);
   assert.match(found.notes.join(), /1 test file; more are in other suites: "\.ci\/run unit/);
 });

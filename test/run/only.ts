@@ -1,4 +1,4 @@
-/** Narrows a run to the test files in some folders, for `make test ONLY=folder`. */
+/** Narrows a run to the test files in some folders, for `make test ONLY=PATH`. */
 import { isAbsolute, join, relative } from 'node:path';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { filesOf, type Suite } from './suite.ts';
@@ -11,8 +11,15 @@ type Narrowed =
 /** `list` names folders or files, separated by commas. Each must select a test, or nothing runs. */
 export function narrowTo(list: string, suites: readonly Suite[]): Narrowed {
   const paths = list.split(',').flatMap((text) => (text.trim() ? [fromRoot(text.trim())] : []));
-  if (paths.length === 0) return { problem: 'name a folder or a test file, such as src/etcd/wal' };
+  if (paths.length === 0) return { problem: 'name a folder or a test file, such as src/backup' };
   const files = new Map(suites.map((suite) => [suite, filesOf(suite, repositoryRoot)]));
+  // A file that is named runs in any case, with the settings and tools of its own suite.
+  for (const path of paths.filter((one) => one.endsWith('.test.ts'))) {
+    const hasIt = (suite: Suite) => filesOf(suite, repositoryRoot).includes(path);
+    const own = [...suites, ...testSuites, ...ciSuites, ...longSuites].find(hasIt);
+    if (own !== undefined && !suites.includes(own))
+      files.set(own, [...(files.get(own) ?? []), path]);
+  }
   const taken = [...files.values()].flat();
   const notes: string[] = [];
   for (const path of paths) {
@@ -52,6 +59,6 @@ function commandsFor(isWanted: (file: string) => boolean): string {
 }
 
 function unknownPath(path: string): string {
-  const advice = "give a folder or a test file from the repository's root, such as src/etcd/wal";
+  const advice = "give a folder or a test file from the repository's root, such as src/backup";
   return `there is no test in ${path}: ${advice}`;
 }

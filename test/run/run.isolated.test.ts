@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { until } from '../support/until.ts';
-import { describeSuite, longDescriptions, shortDescriptions } from './descriptions.ts';
 import { wrongSetting } from './settings.ts';
-import { filesOf, runSuite, type Suite, suitesAskedFor } from './suite.ts';
-import { allowedSkips, ciSuites, longSuites, testSuites } from './tiers.ts';
+import { allowedSkips } from './stories.ts';
+import { describeSuite, filesOf, runSuite, type Suite, suitesAskedFor } from './suite.ts';
+import { ciSuites, longSuites, testSuites } from './tiers.ts';
 import { closingLines, counts, judge, type Rules } from './verdict.ts';
 
 const lenient: Rules = { isStrict: false, isAskedByName: false, allowedSkips: [] };
@@ -43,17 +43,25 @@ test('every test file belongs to a tier', () => {
 });
 
 test('the list describes exactly the suites, and only their names start a line', () => {
-  for (const [suites, descriptions] of [
-    [[...testSuites, ...ciSuites], shortDescriptions],
-    [longSuites, longDescriptions],
-  ] as const) {
-    const names = suites.map(({ name }) => name);
-    const lines = suites.flatMap((suite) => describeSuite(suite, descriptions).split('\n'));
+  for (const suites of [[...testSuites, ...ciSuites], longSuites]) {
+    const lines = suites.flatMap((suite) => describeSuite(suite).split('\n'));
     assert.deepEqual(
       lines.filter((line) => !line.startsWith(' ')),
-      names,
+      suites.map(({ name }) => name),
     );
-    for (const name of Object.keys(descriptions)) assert.ok(names.includes(name), name);
+    for (const { name, shows } of suites) assert.ok(shows, name);
+  }
+});
+
+test("a test's folder names its suite, unless it is a unit test", () => {
+  const all = [...testSuites, ...ciSuites, ...longSuites];
+  const unitTests = all
+    .filter(({ name }) => name === 'unit' || name === 'seeds')
+    .flatMap((suite) => filesOf(suite, repositoryRoot));
+  for (const suite of all) {
+    const folder = suite.name.replace(/^e2e-([\d.]+|ipv6)$/, 'platform').replace('e2e-', '');
+    const own = filesOf(suite, repositoryRoot).filter((file) => !unitTests.includes(file));
+    for (const file of own) assert.equal(file.split('/').at(-2), folder, file);
   }
 });
 

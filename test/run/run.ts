@@ -3,12 +3,12 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join, matchesGlob } from 'node:path';
 import { parseArgs } from 'node:util';
 import { repositoryRoot } from '../support/processes/peers.ts';
-import { describeSuite, longDescriptions, shortDescriptions } from './descriptions.ts';
 import { type JobResult, lastLines } from './job.ts';
 import { narrowTo } from './only.ts';
 import { givenSettings, wrongSetting } from './settings.ts';
-import { runSuite, type Suite, suitesAskedFor } from './suite.ts';
-import { allowedSkips, ciSuites, longSuites, testSuites } from './tiers.ts';
+import { allowedSkips } from './stories.ts';
+import { describeSuite, runSuite, type Suite, suitesAskedFor } from './suite.ts';
+import { ciSuites, longSuites, testSuites } from './tiers.ts';
 import { type Tool, tools } from './tools.ts';
 import { closingLines, counts, type Finding, judge, type SuiteResult } from './verdict.ts';
 
@@ -24,7 +24,7 @@ const toldAfterSeconds = 5;
 const usage = `usage: .ci/run [SUITE…]          all suites of continuous integration, or these
        .ci/run --long [SUITE…]   all suites of the long tier, or these
        .ci/run [--long] --list   their names, what each shows, and its settings
-       .ci/run --only PATH …     only the test files in that folder, or in several: a,b
+       .ci/run --only PATH …     only that test file or folder, or several: a,b
        .ci/run --release --help  the release check
 
 A name may be a pattern, such as 'e2e-*'. "test" stands for the suites of "make test", and "ci" for
@@ -39,11 +39,10 @@ const groups = new Map([
   ['ci', ciSuites],
 ]);
 const tier = flags.long ? longSuites : [...testSuites, ...ciSuites];
-const descriptions = flags.long ? longDescriptions : shortDescriptions;
 const named = names.length === 0 ? tier : [...new Set(names.flatMap(suitesNamed))];
 const chosen = flags.only === undefined ? named : narrowed(flags.only);
 if (flags.help) console.log(usage);
-else if (flags.list) for (const suite of chosen) console.log(describeSuite(suite, descriptions));
+else if (flags.list) for (const suite of chosen) console.log(describeSuite(suite));
 else process.exitCode = (await run(chosen)) ? 0 : 1;
 
 function commandLine() {

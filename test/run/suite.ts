@@ -1,6 +1,6 @@
 /** What a suite is, and how its files and commands are run side by side. */
 import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { join, matchesGlob } from 'node:path';
+import { dirname, join, matchesGlob } from 'node:path';
 import { type Job, type JobResult, runJob, type Surroundings } from './job.ts';
 import { together } from './reporter.ts';
 import type { Tool } from './tools.ts';
@@ -11,6 +11,8 @@ export type Lanes = readonly Readonly<Record<string, string>>[];
 
 export type Suite = {
   readonly name: string;
+  /** What a pass means, as `.ci/run --list` prints it. */
+  readonly shows?: string;
   /** Patterns of test files, which begin in this order: name the longest first. `!` leaves out. */
   readonly files?: readonly string[];
   /** Names a file's process. Files with the same name share one; by default each has its own. */
@@ -34,6 +36,22 @@ export type Suite = {
   /** Says why the suite cannot run on this machine, if it cannot. */
   readonly missing?: () => string | false;
 };
+
+/** Only the name starts a line, because the hosted workflow drops the indented ones. */
+export function describeSuite({ name, shows = '', env = {}, missing }: Suite): string {
+  const settings = Object.entries(env)
+    .filter(([variable]) => variable !== 'NODE_COMPILE_CACHE')
+    .map(([variable, value]) => `${variable}=${value}`);
+  const why = missing?.();
+  const lines = [...shows.split(/\n */), settings.join(' '), why && `It cannot run here: ${why}`];
+  return [name, ...lines.filter(Boolean)].join('\n    ');
+}
+
+/** The folder that stands for a file's module. The server's modules lie within its layers. */
+export function moduleOf(file: string): string {
+  const depth = /^src\/etcd\/(api|consensus|state|storage)\//.test(file) ? 4 : 3;
+  return dirname(file).split('/').slice(0, depth).join('/');
+}
 
 /** A name or pattern asks for those of its suites that can run here, or for all if none can. */
 export function suitesAskedFor(pattern: string, tier: readonly Suite[]): readonly string[] {

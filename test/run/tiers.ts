@@ -1,12 +1,15 @@
-/** Every suite of tests, by its tier. descriptions.ts says what each one shows. */
-import { existsSync, globSync, readFileSync } from 'node:fs';
+/**
+ * Every suite of tests, by its tier. A test belongs to the suite that its folder names, and a unit
+ * test lies beside its code (test/README.md).
+ */
+import { globSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import { compiledFolder } from './job.ts';
-import type { Suite } from './suite.ts';
-import { hasProgram, missingGo, missingRoot, missingTool, type Tool } from './tools.ts';
-import type { AllowedSkip } from './verdict.ts';
+import { e2e, storySuites } from './stories.ts';
+import { moduleOf, type Suite } from './suite.ts';
+import { missingGo, missingRoot, type Tool } from './tools.ts';
 
 /** One more than there are processors, because tests also wait: for disks, elections and leases. */
 const atOnce = Math.min(8, availableParallelism() + 1);
@@ -16,71 +19,44 @@ const halfAsMany = Math.ceil(atOnce / 2);
 const compiled = { NODE_COMPILE_CACHE: compiledFolder };
 const withPeers: readonly Tool[] = ['bundle', 'peers'];
 
-/** Stories mostly wait, so two labs run side by side. On kind they would share one cluster. */
-const labs = hasProgram('kind') ? [{}] : [{ K8S_LAB_ID: '18' }, { K8S_LAB_ID: '19' }];
-
-const mainPath = [
-  'test/integration/{cluster,up,http,db-check}.test.ts',
-  'test/integration/backup/save.test.ts',
-];
-/** These lie beside their code, but need more than Node.js. */
-const besideCode = {
-  peers: 'src/etcd/{api/etcdctl,peer/etcd-interop}.test.ts',
-  root: 'src/etcd/storage/storage-facts.test.ts',
-  helm: 'tools/chart.test.ts',
-};
-/**
- * Unit tests that take long because they run many seeds, rounds or crash points, the longest first.
- * The files few-seeds.test.ts keep a little of each simulation in `make test`.
- */
-const seeds = [
-  'src/operator/simulation.test.ts',
-  'test/sim/sim.test.ts',
-  'src/operator/features/takeover/simulation.test.ts',
-  'src/operator/features/{placement/cordoned-nodes,rollout/lowered-memory}.test.ts',
-  'src/operator/{killed-operator,kubernetes/awkward-text}.test.ts',
-  'src/operator/features/{recovery/secured-losses,restore/restore,tls/plan-certificates,tls/replace-ca}.test.ts',
-  'src/etcd/backend/{lmdb-backend,replaceable-backend}.test.ts',
-  'src/etcd/{apply/applier-model,mvcc/block-cache}.test.ts',
-  'src/etcd/db/{surgery,damage,fill-state}.test.ts',
-  'src/{etcd/bootstrap/conversion,operator/kubernetes/resting}.test.ts',
-  'test/sim/operator/mistakes/mistakes.test.ts',
-  'test/sim/{first-term,long-entry,slow-link,ride,drain}.test.ts',
-];
-const canaries = 'test/against-etcd/differential/canaries.test.ts';
-const longIntegration = {
-  up: 'test/integration/{up-restore,up-secured,up-repair,up-losses,up-updates,up-use,up-users,up-clients,operator-users,operator-memory,reset-root}.test.ts',
-  data: 'test/integration/{db,etcdutl,corruption,conversion,identity,exit-reasons,downgrade,withdrawn-credentials}.test.ts',
-  leases: 'test/integration/lease-checkpoint.test.ts',
-  upgrade: 'test/integration/upgrade.test.ts',
-};
-const dockerfile = 'test/integration/image/dockerfile.test.ts';
-const memoryLimit = 'test/faults/memory-limit.test.ts';
-const longFaults = ['test/faults/{large-store,failing-disk-go-etcd}.test.ts'];
+/** Unit tests lie here, beside their code. */
+const besideCode = '{src,tools,test/support,test/run,test/sim}/**';
 
 /** `make test`: these need only Node.js and npm. */
 export const testSuites: readonly Suite[] = [
   {
     name: 'unit',
+    shows: `One module each. Scenario files (testdata/*.txt) read as specification, and data
+      structures are compared with simple reference models. Raft is simulated, and for a few seeds
+      so are the operator and whole clusters. The manual's manifests are checked against their
+      schemas, its commands against their help, and links, anchors and file names in pages and
+      comments.`,
     files: [
       '{test/sim,src/operator}/few-seeds.test.ts',
       'src/operator/{features/*,kubernetes}/*.test.ts',
-      'src/etcd/{bootstrap,backend,wal,member}/*.test.ts',
-      '{src,tools,test/support,test/run}/**/*.test.ts',
-      'test/against-etcd/upstream/outcome.test.ts',
-      ...not([...Object.values(besideCode), ...seeds]),
+      'src/etcd/{bootstrap,member,storage/backend,storage/wal}/**/*.test.ts',
+      `${besideCode}/*.test.ts`,
+      `!${besideCode}/*.seeds.test.ts`,
     ],
-    processOf: moduleOf,
+    processOf,
     env: compiled,
     atOnce,
   },
-  { name: 'main-path', files: mainPath, tools: ['bundle'], atOnce },
+  {
+    name: 'main-path',
+    shows: `Real processes on loopback: a cluster of three through kills, restarts, changes of
+      members and a snapshot; the gateway and probes; "up"; "db check"; a backup and its restore.`,
+    files: ['test/integration/main-path/*.test.ts'],
+    tools: ['bundle'],
+    atOnce,
+  },
 ];
 
 /** What `.ci/run` adds to them. */
 export const ciSuites: readonly Suite[] = [
   {
     name: 'check',
+    shows: 'Format, lint, types, unused code and generated files.',
     commands: [
       'oxlint',
       'knip --no-progress',
@@ -90,48 +66,85 @@ export const ciSuites: readonly Suite[] = [
     ],
     atOnce: halfAsMany,
   },
-  { name: 'seeds', files: seeds, env: compiled, atOnce },
+  {
+    name: 'seeds',
+    shows: `The simulations, and the unit tests that take long for their rounds or crash points.
+      It needs only Node.js.`,
+    files: [
+      'src/operator/simulation.seeds.test.ts',
+      'test/sim/sim.seeds.test.ts',
+      'src/operator/**/*.seeds.test.ts',
+      `${besideCode}/*.seeds.test.ts`,
+    ],
+    env: compiled,
+    atOnce,
+  },
   {
     name: 'workflows',
+    shows: 'The hosted workflows, with actionlint.',
     commands: ['CGO_ENABLED=0 go run -trimpath github.com/rhysd/actionlint/cmd/actionlint@v1.7.12'],
     missing: missingGo,
   },
-  { name: 'chart', files: [besideCode.helm], tools: ['helm'], atOnce },
+  {
+    name: 'chart',
+    shows: 'The chart, with a real Helm.',
+    files: ['test/integration/chart/*.test.ts'],
+    tools: ['helm'],
+    atOnce,
+  },
   {
     name: 'integration',
+    shows: `Real etcdctl and etcdutl; Go etcd restores our snapshots; TLS and users; discovery;
+      the README's commands.`,
     files: [
       'test/integration/{force-new-cluster,auth,defragment}.test.ts',
       'test/integration/*.test.ts',
-      ...not([...mainPath, ...Object.values(longIntegration)]),
     ],
     tools: [...withPeers, 'ip'],
     atOnce,
   },
   {
     name: 'compatibility',
+    shows: `Go etcd and etcd-ts give equal answers, events, hashes, metrics and traces, and accept
+      the same settings with the same exit code and message. It includes 2,000 operations of the
+      differential run: docs/internals/testing.md#what-the-differential-run-compares`,
     files: [
-      'test/against-etcd/{differential,compatibility}/*.test.ts',
-      besideCode.peers,
-      ...not([canaries]),
+      'test/against-etcd/compatibility/differential.test.ts',
+      'test/against-etcd/compatibility/*.test.ts',
     ],
     tools: withPeers,
     atOnce,
   },
   {
     name: 'etcdctl',
-    files: ['test/against-etcd/etcdctl/{etcdctl,coverage,status}.test.ts'],
+    shows: `The real etcdctl on both servers, also with three members, TLS and users. It fails if
+      etcdctl's help names a command or flag that no case uses. CASES=auth,keys picks cases. See
+      docs/internals/testing.md#what-the-etcdctl-suite-compares`,
+    files: ['test/against-etcd/etcdctl/etcdctl.test.ts', 'test/against-etcd/etcdctl/*.test.ts'],
     tools: withPeers,
     atOnce: halfAsMany,
   },
   {
+    name: 'mixed',
+    shows: 'Go etcd and etcd-ts share a cluster, also while its members are killed in turn.',
+    files: ['test/against-etcd/mixed/*.test.ts', '!test/against-etcd/mixed/*.long.test.ts'],
+    tools: withPeers,
+    atOnce,
+  },
+  {
     name: 'faults',
-    files: ['test/faults/*.test.ts', besideCode.root, ...not([memoryLimit, ...longFaults])],
+    shows: `Paused leaders and damaged data directories under load, with linearizability checked;
+      real disks that fail once, fill up or disappear and then recover; what a list reads from a
+      cold store.`,
+    files: ['test/faults/*.test.ts', '!test/faults/*.long.test.ts'],
     through: 'test/faults/own-mounts.sh',
     tools: withPeers,
     atOnce: halfAsMany,
   },
   {
     name: 'crash',
+    shows: `Members that are killed under load restart unaided; damaged logs are repaired or
+      refused. See docs/internals/testing.md#what-the-crash-suite-checks`,
     files: ['test/faults/crash/*.test.ts'],
     env: { CRASH_KILLS: '20' },
     tools: ['bundle'],
@@ -139,91 +152,226 @@ export const ciSuites: readonly Suite[] = [
   },
   {
     name: 'power-loss',
+    shows: `Pages written since the last sync are lost or found in an older state, in any order:
+      under the state machine, and in every step of a checkpoint and of a defragmentation. Whole
+      clusters lose their power under load.`,
     files: ['test/faults/power-loss/*.test.ts'],
     env: { POWER_LOSS_CUTS: '20' },
+    tools: ['bundle'],
+    atOnce: halfAsMany,
   },
   {
     name: 'image',
-    files: ['test/integration/image/*.test.ts', ...not([dockerfile])],
+    shows: `The image starts by the commands, variables and volumes of public compose files for
+      etcd's image and Bitnami's.`,
+    files: ['test/integration/image/*.test.ts'],
     tools: ['buildah', 'ip', 'image'],
     missing: missingRoot,
   },
-  e2e('e2e', ['main-path']),
+  {
+    ...e2e(
+      'e2e',
+      `On a real Kubernetes a cluster with TLS and users scales, is rolled, loses its leader
+      and a volume, and is backed up and restored, while a client writes.`,
+    ),
+    files: ['test/e2e/*.test.ts'],
+  },
 ];
 
 /** `.ci/run --long`: each of these should end within 30 minutes on two cores. */
 export const longSuites: readonly Suite[] = [
   {
     name: 'rounds',
+    shows: 'The random unit tests, with more rounds.',
     files: testsUsing('src/**/*.test.ts', 'support/rounds.ts'),
     env: { ROUNDS: '4' },
     atOnce: halfAsMany,
   },
-  { name: 'sim', commands: ['npm run --silent sim -- --minutes 10'] },
-  { name: 'sim-backups', commands: ['npm run --silent sim -- --backups --minutes 10'] },
-  { name: 'sim-operator', commands: ['npm run --silent sim:operator -- --minutes 10'] },
-  { name: 'sim-mistakes', commands: ['npm run --silent sim:mistakes'] },
-  { name: 'sim-pairs', commands: ['npm run --silent sim:pairs'] },
+  {
+    name: 'sim',
+    shows: 'Ten minutes of fresh seeds of docs/internals/testing.md#the-simulation',
+    commands: ['npm run --silent sim -- --minutes 10'],
+  },
+  {
+    name: 'sim-backups',
+    shows: 'Ten minutes of fresh seeds of docs/internals/testing.md#the-model-of-backups',
+    commands: ['npm run --silent sim -- --backups --minutes 10'],
+  },
+  {
+    name: 'sim-operator',
+    shows: 'Ten minutes of fresh seeds of docs/internals/testing.md#the-operators-simulation',
+    commands: ['npm run --silent sim:operator -- --minutes 10'],
+  },
+  {
+    name: 'sim-mistakes',
+    shows: `An administrator's deletions and put-back copies, and the runbooks, in a model of
+      Kubernetes. They meet a cluster after each of seven earlier events.`,
+    commands: ['npm run --silent sim:mistakes'],
+  },
+  {
+    name: 'sim-pairs',
+    shows: "Every operation meets every request and fault, in the operator's simulation.",
+    commands: ['npm run --silent sim:pairs'],
+  },
   {
     name: 'backup',
-    files: ['test/integration/backup/*.test.ts', ...not(mainPath)],
+    shows: `Backups of both servers come back with the same HashKV, from folders and a real S3
+      server that fails in the middle. So does any revision between two, though streams and
+      members are killed. The real age and zstd open encrypted backups. One contract runs against
+      a folder, that server, Azurite and fake-gcs-server, which are installed into .cache.
+      ROUNDS=10 runs more.`,
+    files: ['test/integration/backup/*.test.ts'],
     tools: [...withPeers, 's3', 'azurite', 'gcs', 'age', 'zstd'],
     atOnce: halfAsMany,
   },
-  { name: 'up', files: [longIntegration.up], tools: [...withPeers, 's3'], atOnce },
-  { name: 'data', files: [longIntegration.data], tools: withPeers, atOnce },
-  { name: 'upgrade', files: [longIntegration.upgrade], tools: withPeers },
-  { name: 'package', files: ['test/integration/package/*.test.ts'] },
-  { name: 'memory-limit', files: [memoryLimit], tools: withPeers },
-  { name: 'lease-checkpoints', files: [longIntegration.leases], tools: withPeers },
+  {
+    name: 'up',
+    shows: `"etcd-ts up" with TLS and users, its repairs and restores; the operator's users on
+      real members.`,
+    files: ['test/integration/up/*.test.ts'],
+    tools: [...withPeers, 's3'],
+    atOnce,
+  },
+  {
+    name: 'data',
+    shows: `Snapshots and data directories go between both servers, also of etcd 3.6. Either
+      server finds damaged members. A member on data that is not its own never votes. Our etcdutl
+      answers as the real one.`,
+    files: ['test/integration/data/*.test.ts'],
+    tools: withPeers,
+    atOnce,
+  },
+  {
+    name: 'upgrade',
+    shows: 'Upgrades of the members, folders and backups of every release, and rollbacks.',
+    files: ['test/integration/upgrade/*.test.ts'],
+    tools: withPeers,
+  },
+  {
+    name: 'package',
+    shows: `The npm package, packed and installed (also from a git repository), runs every program
+      and startMember on Node.js 22, 24 and 26, and works in Jest and Vitest.`,
+    files: ['test/integration/package/*.test.ts'],
+  },
+  {
+    name: 'memory-limit',
+    shows: `Members under memory limits of 256 and 128 MiB. SOAK_SECONDS=86400 runs the latter for
+      a day. With SOAK_SPEED=48 and libfaketime, their clocks cover it in half an hour.`,
+    files: ['test/faults/memory-limit/*.test.ts'],
+    tools: withPeers,
+  },
+  {
+    name: 'lease-checkpoints',
+    shows: 'Waits the five minutes until either server checkpoints a lease.',
+    files: ['test/integration/lease-checkpoints/*.test.ts'],
+    tools: withPeers,
+  },
   {
     name: 'differential',
+    shows: `Random programs on both servers, and both with their numeric flags at zero, negative
+      and tiny values. See docs/internals/testing.md#what-the-differential-run-compares`,
     commands: ['npm run --silent differential'],
-    files: [canaries, 'test/against-etcd/numeric-flags.test.ts'],
+    files: ['test/against-etcd/differential/*.test.ts'],
     env: { OPS: '10000' },
     tools: withPeers,
   },
   {
     name: 'mixed',
-    files: [
-      'test/against-etcd/mixed/{live-move,quota,hand-over}.test.ts',
-      'test/{integration,faults}/mixed.test.ts',
-    ],
+    shows: `A live move from Go etcd to etcd-ts and back, with equal HashKV on all members after
+      each step; mixed clusters whose members are killed in turn. See
+      docs/internals/testing.md#what-the-live-move-checks`,
+    files: ['test/against-etcd/mixed/*.test.ts'],
     tools: withPeers,
   },
   {
     name: 'older-etcd',
-    files: ['test/against-etcd/mixed/older-etcd.test.ts'],
+    shows: `The live move with etcd 3.5.16 and 3.6, then once more on the same disks, with the
+      version held and then released. A member of each kind restarts after every step, and all
+      must list the same members. It builds etcd 3.5 (test/peers/build.sh --3.5).`,
+    files: ['test/against-etcd/older-etcd/*.test.ts'],
     tools: [...withPeers, 'etcd-3.5'],
   },
   {
     name: 'round-trip',
+    shows: `Keys go from each server to the other and back through files, and every HashKV is the
+      same. It prints the time and memory of both sides' tools and of backups.`,
     commands: ['npm run --silent round-trip'],
     env: { KEYS: '100000' },
     tools: withPeers,
   },
   {
     name: 'upstream',
-    files: ['test/against-etcd/upstream/upstream.test.ts'],
+    shows: "etcd's own suites `common` and `e2e` pass, but for a list of tests with reasons.",
+    files: ['test/against-etcd/upstream/*.test.ts'],
     tools: [...withPeers, 'upstream', 'ip', 'curl'],
     missing: missingRoot,
   },
-  { name: 'ctl', files: ['test/against-etcd/etcdctl/{ctl,check}.test.ts'], tools: withPeers },
-  { name: 'alerts', files: ['test/integration/alerts/*.test.ts'], tools: ['prometheus', 'helm'] },
-  { name: 'certificates', files: ['test/against-etcd/certificates/*.test.ts'], tools: withPeers },
-  { name: 'clients', files: ['test/clients/*.test.ts'], tools: withPeers },
+  {
+    name: 'ctl',
+    shows: `The cases of the suite etcdctl with "etcd-ts ctl" beside etcdctl, and etcdctl's
+      "check" commands.`,
+    files: ['test/against-etcd/ctl/*.test.ts'],
+    tools: withPeers,
+  },
+  {
+    name: 'alerts',
+    shows: `promtool runs the alert rules, the chart's too, on made-up series. It has neither the
+      Prometheus operator nor Grafana.`,
+    files: ['test/integration/alerts/*.test.ts'],
+    tools: ['prometheus', 'helm'],
+  },
+  {
+    name: 'certificates',
+    shows: "Our verifier agrees with Go etcd's on a table of shapes and on random chains.",
+    files: ['test/against-etcd/certificates/*.test.ts'],
+    tools: withPeers,
+  },
+  {
+    name: 'clients',
+    shows: `Go's client library, with its concurrency, namespace, ordering, mirror and leasing
+      packages, on three members that are killed and restarted. Large values and catch-ups through
+      etcd3gw, npm's etcd3 (both installed into .cache) and etcd's grpc-proxy. The examples of
+      docs/guides/applications.md outlast a dead connection, and keep trying to connect. 1,000
+      clients of one user log in at once.`,
+    files: ['test/clients/*.test.ts'],
+    tools: withPeers,
+  },
   {
     name: 'call-ends',
+    shows: `Every long or streaming method, over every transport, for a client that cancels,
+      closes, resets or vanishes. Afterwards open calls, watchers, lock waiters, read transactions
+      and the memory account are back at their base. A new method fails it until calls.ts lists
+      it.`,
     files: ['test/clients/call-ends/*.test.ts'],
     tools: ['bundle', 'ip'],
     atOnce,
   },
-  { name: 'interop', files: ['test/clients/interop/*.test.ts'], tools: ['bundle', 'h2load'] },
-  { name: 'h2spec', files: ['test/clients/h2spec/*.test.ts'], tools: ['peers'] },
-  { name: 'browser', files: ['test/clients/browser/*.test.ts'], tools: [...withPeers, 'chromium'] },
+  {
+    name: 'interop',
+    shows: `Keys, watches, leases, errors, deadlines, cancels, large messages and metadata,
+      through grpc-python (installed into .cache by python3's venv and pip, with messages
+      generated from proto/), Python's etcd3 (gRPC) and etcd3gw (JSON) under load, curl and
+      h2load.`,
+    files: ['test/clients/interop/*.test.ts'],
+    tools: ['bundle', 'h2load'],
+  },
+  {
+    name: 'h2spec',
+    shows: "Our HTTP/2 passes h2spec's suites, strict cases too.",
+    files: ['test/clients/h2spec/*.test.ts'],
+    tools: ['peers'],
+  },
+  {
+    name: 'browser',
+    shows: 'The pages of members and operator in a real Chromium (on PATH, or in CHROMIUM).',
+    files: ['test/clients/browser/*.test.ts'],
+    tools: [...withPeers, 'chromium'],
+  },
   {
     name: 'faults',
-    files: [...testsUsing('test/faults/*.test.ts', 'faultRounds'), ...longFaults],
+    shows: `The random scenarios of the short suite with more rounds, a store larger than memory
+      on a slow disk, and Go etcd on the failing disks.`,
+    files: [...testsUsing('test/faults/*.test.ts', 'faultRounds'), 'test/faults/*.long.test.ts'],
     through: 'test/faults/own-mounts.sh',
     env: { FAULT_ROUNDS: '2' },
     tools: withPeers,
@@ -231,16 +379,18 @@ export const longSuites: readonly Suite[] = [
   },
   {
     name: 'crash',
+    shows: 'The short suite with more kills.',
     files: ['test/faults/crash/*.test.ts'],
     env: { CRASH_KILLS: '60' },
     tools: ['bundle'],
   },
   {
     name: 'power-loss',
+    shows: 'The random scenarios of the short suite with more rounds.',
     files: [
       'test/faults/power-loss/*.test.ts',
-      'test/faults/power-loss.test.ts',
-      'src/etcd/{backend/lmdb-backend,backend/replaceable-backend,wal/crash}.test.ts',
+      'src/etcd/storage/backend/**/*.seeds.test.ts',
+      'src/etcd/storage/wal/crash.test.ts',
     ],
     env: { POWER_LOSS_CUTS: '60', ROUNDS: '2', FAULT_ROUNDS: '2' },
     tools: ['bundle'],
@@ -248,21 +398,34 @@ export const longSuites: readonly Suite[] = [
   },
   {
     name: 'soak',
+    shows: `A few minutes of "make soak": no write or event is missing, and the backup restores.
+      Only the whole hour judges what levels off. See docs/internals/testing.md#the-soak`,
     commands: ['npm run --silent soak'],
     files: ['test/faults/soak/*.test.ts'],
     env: { MINUTES: '3' },
     tools: ['bundle'],
     missing: missingRoot,
   },
-  { name: 'fuzz', files: ['test/faults/fuzz/*.test.ts'], atOnce: halfAsMany },
+  {
+    name: 'fuzz',
+    shows: `Random and damaged input crashes or hangs no decoder of messages, files or settings.
+      Mutated HTTP/2 connections leak nothing, and get a GOAWAY before they close. The default is
+      RUNS=300.`,
+    files: ['test/faults/fuzz/*.test.ts'],
+    atOnce: halfAsMany,
+  },
   {
     name: 'dockerfile',
-    files: [dockerfile],
+    shows: `Every stage of the Dockerfile is built, and gives the files of the image that the
+      other suites test. For the other processor it has no binary of the builder's.`,
+    files: ['test/integration/dockerfile/*.test.ts'],
     tools: ['buildah', 'mmdebstrap', 'ip'],
     missing: missingRoot,
   },
   {
     name: 'stable-leader',
+    shows: `Real members with --fast-failover hold no needless election. See
+      docs/reference/benchmarks.md#needless-elections`,
     commands: ['npm run --silent stable-leader'],
     env: { MINUTES: '3' },
     tools: ['bundle'],
@@ -270,6 +433,9 @@ export const longSuites: readonly Suite[] = [
   },
   {
     name: 'ride',
+    shows: `Applications in Go, Python and JSON see what a table expects while one member fails,
+      all disks are slow or the quorum is lost. None loses a lease or lock that it keeps on Go
+      etcd. See docs/reference/benchmarks.md#what-applications-see-when-a-member-fails`,
     commands: ['npm run --silent ride'],
     env: { TRIALS: '1' },
     tools: [...withPeers, 'ip', 'nft'],
@@ -277,18 +443,29 @@ export const longSuites: readonly Suite[] = [
   },
   {
     name: 'slow-links',
+    shows: `A member is behind 2 to 100 Mbit/s, also with delay. No data is sent twice, and no
+      leader or lease is lost. It prints a table beside Go etcd, and needs Perl and /dev/net/tun.
+      See docs/reference/timeouts.md#measuring-it`,
     commands: ['node test/faults/slow-links/slow-links.ts'],
     tools: [...withPeers, 'ip'],
     missing: missingRoot,
   },
   {
     name: 'bystander',
+    shows: `An application lists, watches, locks, logs in and probes, over gRPC and JSON, beside
+      each careless client of docs/reference/benchmarks.md#beside-a-careless-client It gets no
+      error and misses no event, no member ends, and no leader or lease is lost: at 256 MiB, at 1
+      GiB with TLS and users, and on three members without a limit. Latencies are not judged. It
+      needs root. LOADS=slow-lists,leaked and CONFIGS=256mib pick a part.`,
     files: ['test/bench/bystander/*.test.ts'],
     tools: ['bundle'],
     missing: missingRoot,
   },
   {
     name: 'age',
+    shows: `A short "make age": through changes, a thinning and stalled snapshots, every HashKV is
+      Go etcd's. After a kill it is the same, and "db check" finds nothing. Figures are not
+      judged.`,
     commands: ['npm run --silent age'],
     env: { OBJECTS: '2000', CHANGES: '45' },
     tools: ['peers'],
@@ -296,106 +473,54 @@ export const longSuites: readonly Suite[] = [
   // These two show that the measurements work; their figures are not judged.
   {
     name: 'failover',
+    shows: 'The measurement of failovers in its shortest form. Its figures are not judged.',
     commands: ['npm run --silent failover'],
     env: { KILLS: '1', COLUMNS_ONLY: 'secured,go-secured,up,go,plain' },
     tools: [...withPeers, 'ip'],
   },
-  { name: 'bench', commands: ['npm run --silent bench -- --quick'], tools: ['peers', 'h2load'] },
-  { name: 'schema', files: ['test/integration/schema/*.test.ts'], tools: ['peers', 'lab'] },
+  {
+    name: 'bench',
+    shows: 'The benchmarks in their shortest form. Their figures are not judged.',
+    commands: ['npm run --silent bench -- --quick'],
+    tools: ['peers', 'h2load'],
+  },
+  {
+    name: 'schema',
+    shows: `Every path of every resource gets wrong values, and a real kube-apiserver and our
+      parser must give the same verdict. Objects that were stored with invalid names stay
+      writable, and the changelog's command finds them. examples/admission-policy.yaml refuses
+      what it should, and the chart's notes name other releases. Deletion protection and a change
+      of volumeAttributesClassName meet the same server, and so do a takeover's dry runs, the
+      production example under a quota, and the check for old CRDs. It gives Services both IP
+      families. kustomize renames that example. The exit code of kubectl etcd diff is compared
+      with what kubectl and Helm then change. The suite needs Go, but no root.`,
+    files: ['test/integration/schema/*.test.ts'],
+    tools: ['peers', 'lab'],
+  },
   {
     name: 'fleet',
+    shows: `The operator with 200 clusters: at rest, restarted, and when a zone fails. See
+      docs/internals/testing.md#the-fleet`,
     files: ['test/fleet/*.test.ts'],
     through: 'test/fleet/own-machine.sh',
     tools: [...withPeers, 'lab', 'ip'],
     missing: missingRoot,
   },
-  { name: 'kubeconfigs', files: ['test/integration/kubectl/*.test.ts'], tools: ['lab'] },
-  // On a Kubernetes that stays, the files that need it untouched must come first.
-  e2e('e2e-install', ['upgrade', 'manifests', 'releases', 'readme']),
-  e2e('e2e-operator', ['operator', 'storage', 'hibernation', 'pod-settings']),
-  { ...e2e('e2e-1.37', ['platform']), env: { K8S_VERSION: '1.37.3' } },
-  { ...e2e('e2e-1.35', ['platform'], 'kubernetes-1.35.2'), env: { K8S_VERSION: '1.35.2' } },
-  { ...e2e('e2e-1.30', ['platform'], 'kubernetes-1.30.14'), env: { K8S_VERSION: '1.30.14' } },
-  { ...e2e('e2e-ipv6', ['platform']), env: { K8S_IP_FAMILY: 'ipv6', K8S_DOMAIN: 'k8s.test' } },
-  e2e('e2e-security', ['secured', 'tls', 'auth', 'own-certificate']),
-  e2e('e2e-applications', ['application-credentials', 'application-operations'], ...withPeers),
-  e2e('e2e-kubectl', ['kubectl']),
-  e2e('e2e-cert-manager', ['cert-manager'], 'cert-manager'),
-  e2e('e2e-monitoring', ['monitoring'], 'prometheus'),
-  e2e('e2e-backup', ['backup', 'restore'], 'peers', 's3'),
-  { ...e2e('e2e-production', ['production'], 'peers', 's3'), env: { K8S_NODES: '3' } },
-  e2e('e2e-lost-site', ['lost-site'], 'peers', 's3'),
-  e2e('e2e-losses', ['losses', 'losses-by-hand']),
   {
-    ...e2e('e2e-disks', ['disks'], 'lab'),
-    env: { K8S_LAB: 'test/e2e/lab' },
-    missing: missingLabDisks,
-  },
-  {
-    ...e2e('e2e-outages', ['application-outages'], 'lab', ...withPeers),
-    env: { K8S_LAB: 'test/e2e/lab' },
-    missing: missingLabDisks,
-  },
-  e2e('e2e-tenant', ['tenant']),
-  e2e('e2e-runbooks', ['runbooks']),
-  e2e('e2e-webhook', ['webhook']),
-  e2e('e2e-way-back', ['way-back']),
-  { ...e2e('e2e-rollback', ['rollback']), env: { K8S_NODES: '2' } },
-  { ...e2e('e2e-takeover', ['takeover'], 'peers', 'etcd-3.5', 'busybox'), env: { K8S_NODES: '2' } },
-  {
-    ...e2e('e2e-nodes', ['nodes']),
-    env: { K8S_NODES: '4', K8S_NODE_GRACE: '20', K8S_TOLERATION: '20' },
-  },
-  { ...e2e('e2e-node-pool', ['node-pool']), env: { K8S_NODES: '4' } },
-  {
-    ...e2e('e2e-control-plane', ['control-plane'], 'kube-apiserver', 'busybox'),
-    env: { K8S_NODES: '3', K8S_NODE_GRACE: '20', K8S_TOLERATION: '20' },
-  },
-  { name: 'lab', commands: ['test/e2e/lab/check.sh'], tools: ['lab'], missing: missingLab },
-  {
-    name: 'apiserver',
-    commands: ['test/e2e/apiserver.sh --quick'],
+    name: 'kubeconfigs',
+    shows: 'The plugin and the real kubectl reach a mock API server as the same user.',
+    files: ['test/integration/kubeconfigs/*.test.ts'],
     tools: ['lab'],
-    missing: missingLab,
   },
+  ...storySuites,
 ];
-
-/** The only skips that pass under CI=true. */
-export const allowedSkips: readonly AllowedSkip[] = hasProgram('kind')
-  ? ['losses', 'losses-by-hand'].map((name) => ({
-      file: `test/e2e/${name}.test.ts`,
-      why: 'the volumes of this Kubernetes belong to their nodes',
-      because: "kind's volumes cannot be tied to a node that a test makes up; the lab's can",
-    }))
-  : [];
-
-/** Each file gets a Kubernetes of its own. `more` are the tools that the stories need beside it. */
-function e2e(name: string, stories: readonly string[], ...more: readonly Tool[]): Suite {
-  return {
-    name,
-    files: stories.map((story) => `test/e2e/${story}.test.ts`),
-    through: 'test/e2e/run.sh',
-    lanes: labs,
-    tools: ['kubernetes', 'buildah', 'image', ...more],
-    missing: () => missingKubernetes() || more.map(missingTool).find(Boolean) || false,
-  };
-}
 
 /**
  * Most unit tests take less time than loading their imports, so a module's files share a process.
- * A file runs alone if it changes or measures its process, itself or through a helper.
+ * One that changes or measures its process, itself or through a helper, says so by its suffix.
  */
-function moduleOf(file: string): string {
-  const source = readFileSync(join(repositoryRoot, file), 'utf8');
-  const isAlone = [
-    /process\.(env|chdir|memoryUsage)|node:(v8|module)/,
-    /\/(http-proxy|scripted-cloud|lent-buffers)\.ts/,
-  ].some((sign) => sign.test(source));
-  return isAlone ? file : dirname(file).split('/').slice(0, 3).join('/');
-}
-
-function not(patterns: readonly string[]): readonly string[] {
-  return patterns.map((pattern) => `!${pattern}`);
+function processOf(file: string): string {
+  return file.endsWith('.isolated.test.ts') ? file : moduleOf(file);
 }
 
 /** The files that can run more rounds than they do in `.ci/run`. */
@@ -403,25 +528,4 @@ function testsUsing(pattern: string, words: string): readonly string[] {
   return globSync(pattern, { cwd: repositoryRoot }).filter((file) =>
     readFileSync(join(repositoryRoot, file), 'utf8').includes(words),
   );
-}
-
-/** In the order of run.sh. A KUBECONFIG that happens to be exported is not an invitation. */
-function missingKubernetes(): string | false {
-  const { E2E_LAB, E2E_KIND, E2E_IMAGE, KUBECONFIG } = process.env;
-  if (E2E_LAB || E2E_KIND) return false;
-  if (KUBECONFIG)
-    return !E2E_IMAGE && 'KUBECONFIG is set: name its image in E2E_IMAGE, or unset it';
-  if (hasProgram('kind')) return false;
-  return missingLab() && 'needs kind, KUBECONFIG, or root and cgroup v1 for the lab';
-}
-
-/** run.sh prefers a Kubernetes that the caller names, and only the lab has disks that can fail. */
-function missingLabDisks(): string | false {
-  const { E2E_LAB, E2E_KIND, KUBECONFIG } = process.env;
-  const isElsewhere = !E2E_LAB && (E2E_KIND || KUBECONFIG);
-  return isElsewhere ? 'needs the lab: unset E2E_KIND and KUBECONFIG' : missingLab();
-}
-
-function missingLab(): string | false {
-  return missingRoot() || (!existsSync('/sys/fs/cgroup/freezer') && 'the lab needs cgroup v1');
 }

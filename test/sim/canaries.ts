@@ -34,7 +34,9 @@ export const canaries: Readonly<Record<string, readonly Edit[]>> = {
     ],
   ],
   // A read between two slices of an entry sees the slices so far.
-  'whole-entries': [['backend/write-behind.ts', 'this.#before?.view ?? this.#view', 'this.#view']],
+  'whole-entries': [
+    ['backend/write-behind/write-behind.ts', 'this.#before?.view ?? this.#view', 'this.#view'],
+  ],
   // A forwarded proposal names no term, so a later leader takes it beside its repetition.
   'proposal-terms': [['raft/follower.ts', 'core.term : m.term', 'core.term : 0']],
   // With --failover. The suspicion timeout does not follow the delays that members see.
@@ -44,7 +46,9 @@ export const canaries: Readonly<Record<string, readonly Edit[]>> = {
   // With --backups. A cluster that is ahead of a history is taken for that history's.
   origins: [['backup/source.ts', "origin?.id === '' ? undefined : origin", 'undefined']],
   // A key comes back without the lease that had ended before the snapshot.
-  'ended-leases': [['db/later-history.ts', 'of attachedLeases(txn)', 'of leaseTtls.keys()']],
+  'ended-leases': [
+    ['db/restore/later-history.ts', 'of attachedLeases(txn)', 'of leaseTtls.keys()'],
+  ],
   // The newest history is taken, whatever the others hold.
   ambiguity: [
     ['history/select.ts', 'currentOf(isOpen ? all : fitting, work.site)', '$&.slice(-1)'],

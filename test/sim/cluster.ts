@@ -1,19 +1,20 @@
 /** Whole members on simulated machines, each started again whenever it has ended. */
-import { messageWithCauses } from '../../src/base/error-text.ts';
+
 import type { Log, LogFields } from '../../src/base/log.ts';
-import { DataDir } from '../../src/etcd/bootstrap/data-dir.ts';
+import { messageWithCauses } from '../../src/base/text/error-text.ts';
 import type { Environment } from '../../src/etcd/member/environment.ts';
 import { memberRpcs } from '../../src/etcd/member/ports.ts';
 import { RunningMember } from '../../src/etcd/member/running-member.ts';
 import type { LiveState } from '../../src/etcd/state/live-state.ts';
+import { DataDir } from '../../src/etcd/storage/data-dir/data-dir.ts';
+import { Wal } from '../../src/etcd/storage/wal/wal.ts';
 import type { RpcTable } from '../../src/etcd/transport/rpc.ts';
-import { Wal } from '../../src/etcd/wal/wal.ts';
 import { configOf } from '../support/member/parsed-command.ts';
+import { Process, type World } from './event-queue.ts';
 import { Network, SimulatedDialer, SimulatedTransport } from './network.ts';
 import { Oracle } from './oracle.ts';
 import type { Plan } from './plan.ts';
 import { Volume } from './volume.ts';
-import { Process, type World } from './world.ts';
 
 export const dataDir = new DataDir('/data', '');
 

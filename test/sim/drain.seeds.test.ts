@@ -6,9 +6,9 @@ import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
 import type { WatchResponse } from '../../src/etcd/proto/generated/etcdserverpb.ts';
 import { Client, type Stream } from './client.ts';
 import { Cluster, type Node } from './cluster.ts';
+import { World } from './event-queue.ts';
 import { drawCalmPlan } from './failover.ts';
 import { cut } from './faults.ts';
-import { World } from './world.ts';
 
 const { Election, Failover, KV, Lease, Lock, Watch } = methods;
 const name = utf8Bytes('job');

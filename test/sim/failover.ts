@@ -7,10 +7,10 @@ import { limits } from '../../src/etcd/config/limits.ts';
 import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
 import { Client } from './client.ts';
 import { Cluster, type Node } from './cluster.ts';
+import { World } from './event-queue.ts';
 import { cut } from './faults.ts';
 import { drawPlan, type Plan } from './plan.ts';
 import { Workload } from './workload.ts';
-import { World } from './world.ts';
 
 const troubleKinds = ['jitter', 'cpu-limit', 'slow-disk', 'stalled-followers', 'bad-link'] as const;
 const deathKinds = ['killed', 'powered-off', 'frozen', 'cut-off'] as const;

@@ -1,4 +1,4 @@
-/** A few seeds for `make test`; sim.test.ts has the rest. */
+/** A few seeds for `make test`; sim.seeds.test.ts has the rest. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testSeed } from '../support/seed.ts';

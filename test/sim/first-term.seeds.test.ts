@@ -3,9 +3,9 @@ import { test } from 'node:test';
 import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
 import { Client } from './client.ts';
 import { Cluster, type Node } from './cluster.ts';
+import { World } from './event-queue.ts';
 import { cut } from './faults.ts';
 import { drawPlan } from './plan.ts';
-import { World } from './world.ts';
 
 async function losePowerWhenPublished(world: World): Promise<void> {
   await world.run(async () => {

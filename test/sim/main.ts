@@ -1,9 +1,9 @@
 /** `npm run sim`: see docs/internals/testing.md. */
 import { createHash, randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
-import { messageWithCauses } from '../../src/base/error-text.ts';
+import { messageWithCauses } from '../../src/base/text/error-text.ts';
 import { canaries, removeRepair } from './canaries.ts';
-import type { World } from './world.ts';
+import type { World } from './event-queue.ts';
 
 const usage = `npm run sim -- SEED         repeats one run and tells its story
 npm run sim -- [--from SEED] [--seeds COUNT] [--minutes COUNT] [--without REPAIR]

@@ -1,24 +1,24 @@
 /** The network between members: raft's messages, snapshots, and requests to the real endpoints. */
 import { EventEmitter } from 'node:events';
 import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http';
-import type { HttpPeerTransportOptions } from '../../src/etcd/peer/http-transport.ts';
-import { PeerDialer, type PeerRequestOptions } from '../../src/etcd/peer/peer-dialer.ts';
-import { handlePeerRequest } from '../../src/etcd/peer/peer-handler.ts';
+import type { HttpPeerTransportOptions } from '../../src/etcd/consensus/peer/http-transport.ts';
+import { PeerDialer, type PeerRequestOptions } from '../../src/etcd/consensus/peer/peer-dialer.ts';
+import { handlePeerRequest } from '../../src/etcd/consensus/peer/peer-handler.ts';
 import {
   carriesEntries,
   type PeerAddress,
   type PeerTransport,
-  type SnapshotDatabase,
-} from '../../src/etcd/peer/transport.ts';
+} from '../../src/etcd/consensus/peer/transport.ts';
 import {
   decodeMessage,
   encodeMessage,
   type Message,
   MessageType,
 } from '../../src/etcd/proto/generated/raftpb.ts';
+import type { SnapshotDatabase } from '../../src/etcd/state/state-readers.ts';
+import type { Process, World } from './event-queue.ts';
 import type { Plan } from './plan.ts';
 import { type Connection, Wire } from './wire.ts';
-import type { Process, World } from './world.ts';
 
 /** A process with its peer URL. */
 export type Host = { readonly url: string; readonly process: Process };

@@ -8,7 +8,7 @@ import {
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
 import { EntryType, type Message, MessageType } from '../../src/etcd/proto/generated/raftpb.ts';
 import { KvModel } from '../support/member/kv-model.ts';
-import type { World } from './world.ts';
+import type { World } from './event-queue.ts';
 
 type Heard = {
   readonly previousTerm: number;

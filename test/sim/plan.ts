@@ -1,6 +1,6 @@
 /** What a seed draws before anything runs: limits that a small run reaches, and a mix of faults. */
 import { type Limits, limits } from '../../src/etcd/config/limits.ts';
-import type { World } from './world.ts';
+import type { World } from './event-queue.ts';
 
 export const faultKinds = [
   'kill',

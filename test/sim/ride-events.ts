@@ -5,9 +5,9 @@ import { ServingReports } from '../../src/operator/features/failover/io/serving-
 import type { MemberClient } from '../../src/operator/member-client/member-client.ts';
 import { Client } from './client.ts';
 import type { Cluster, Node } from './cluster.ts';
+import { Process } from './event-queue.ts';
 import { pause } from './failover.ts';
 import { cut } from './faults.ts';
-import { Process } from './world.ts';
 
 export type RideEvent = {
   /** The one member that is hit. No other member may ever dismiss its clients. */

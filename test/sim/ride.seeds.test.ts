@@ -6,10 +6,10 @@ import { rounds } from '../support/rounds.ts';
 import { testSeed } from '../support/seed.ts';
 import { Client } from './client.ts';
 import { Cluster, type Node } from './cluster.ts';
+import { World } from './event-queue.ts';
 import { drawCalmPlan } from './failover.ts';
 import { type RideEventName, simulate } from './ride.ts';
 import { rideEvents } from './ride-events.ts';
-import { World } from './world.ts';
 
 const first = testSeed() % 10 ** 8;
 

@@ -7,9 +7,9 @@ import { utf8Bytes } from '../../src/base/bytes.ts';
 import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
 import { Client } from './client.ts';
 import { Cluster, type Node } from './cluster.ts';
+import { World } from './event-queue.ts';
 import { drawCalmPlan } from './failover.ts';
 import { type RideEvent, rideEvents } from './ride-events.ts';
-import { World } from './world.ts';
 
 const { KV, Lease } = methods;
 

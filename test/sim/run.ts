@@ -13,14 +13,15 @@
 
 import { utf8Bytes } from '../../src/base/bytes.ts';
 import { noProgress } from '../../src/base/progress.ts';
-import { checkTables } from '../../src/etcd/db/check-tables.ts';
-import { checkWal } from '../../src/etcd/db/check-wal.ts';
-import { Findings } from '../../src/etcd/db/findings.ts';
-import { readRevisionMarks } from '../../src/etcd/mvcc/compaction.ts';
+import { checkTables } from '../../src/etcd/db/damage/check-tables.ts';
+import { checkWal } from '../../src/etcd/db/damage/check-wal.ts';
+import { Findings } from '../../src/etcd/db/damage/findings.ts';
 import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
+import { readRevisionMarks } from '../../src/etcd/state/mvcc/compaction.ts';
 import { Chores } from './chores.ts';
 import { Client } from './client.ts';
 import { Cluster, dataDir, type Node } from './cluster.ts';
+import { World } from './event-queue.ts';
 import { checkExport, download, recordsOf } from './exports.ts';
 import { simulate as simulateFailover } from './failover.ts';
 import { injectFaults } from './faults.ts';
@@ -28,7 +29,6 @@ import { drawPlan, type Plan } from './plan.ts';
 import { simulate as simulateRide } from './ride.ts';
 import { checkScans, keepScanning } from './scans.ts';
 import { Workload } from './workload.ts';
-import { World } from './world.ts';
 
 /** Every tenth seed is a run of failover.ts, and every twentieth one of ride.ts. */
 export async function simulate(seed: number): Promise<World> {

@@ -1,13 +1,13 @@
 /** `etcd-ts top` looks at members, whatever happens to their stores meanwhile. */
 
 import { emptyBytes } from '../../src/base/bytes.ts';
+import { Space } from '../../src/etcd/api/top/space.ts';
 import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
 import type { SpaceReport } from '../../src/etcd/proto/generated/etcdtspb.ts';
 import type { LiveState } from '../../src/etcd/state/live-state.ts';
-import { Space } from '../../src/etcd/top/space.ts';
 import { Client } from './client.ts';
 import type { Cluster, Life } from './cluster.ts';
-import type { Process } from './world.ts';
+import type { Process } from './event-queue.ts';
 
 const { Top } = methods;
 

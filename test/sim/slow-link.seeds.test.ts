@@ -6,8 +6,8 @@ import { limits } from '../../src/etcd/config/limits.ts';
 import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
 import { Client } from './client.ts';
 import { Cluster, type Node } from './cluster.ts';
+import { World } from './event-queue.ts';
 import { drawPlan } from './plan.ts';
-import { World } from './world.ts';
 
 const { KV, Lease } = methods;
 const bytesPerMs = 250;

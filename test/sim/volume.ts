@@ -1,15 +1,20 @@
 /** A member's volume: a disk that takes time, fills up and loses power, and the stores on it. */
 import { utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
-import { importBuckets } from '../../src/etcd/apply/state-import.ts';
-import type { Changes, PinnedRead } from '../../src/etcd/backend/backend.ts';
-import { type Disk, type DiskFile, readWholeFile, replaceFile } from '../../src/etcd/io/disk.ts';
-import { BboltFile } from '../../src/etcd/snap/bbolt-reader.ts';
+import { importBuckets } from '../../src/etcd/state/apply/state-import.ts';
 import type { Stores } from '../../src/etcd/state/machine.ts';
+import type { Changes, PinnedRead } from '../../src/etcd/storage/backend/backend.ts';
+import {
+  type Disk,
+  type DiskFile,
+  readWholeFile,
+  replaceFile,
+} from '../../src/etcd/storage/file-system/disk.ts';
+import { BboltFile } from '../../src/etcd/storage/snap/bbolt-reader.ts';
 import { byteSourceOf } from '../support/storage/byte-source.ts';
 import { MemoryBackend, type Tables } from '../support/storage/memory-backend.ts';
 import { MemoryDisk } from '../support/storage/memory-disk.ts';
+import type { Process, World } from './event-queue.ts';
 import type { Plan } from './plan.ts';
-import type { Process, World } from './world.ts';
 
 const pageBytes = 4_096;
 const loadSteps = 4;

@@ -1,5 +1,5 @@
 /** One direction of a link with a bandwidth and a queue. */
-import type { World } from './world.ts';
+import type { World } from './event-queue.ts';
 
 /** The connections between two members. Each keeps its order, and they share the bandwidth. */
 export type Connection = 'entries' | 'messages' | 'snapshot';

@@ -2,7 +2,7 @@
 import type { FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../../ctl/failure.ts';
 import type { Environment } from '../../ctl/session/global-flags.ts';
-import type { Store } from '../store.ts';
+import type { Store } from '../destination/store.ts';
 import { type Cloud, clouds, refuseOtherFlags, urlSyntaxOf } from './clouds.ts';
 import { ObjectStore } from './object-store.ts';
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { File, GetFilesOptions } from '@google-cloud/storage';
 import type { Environment } from '../../ctl/session/global-flags.ts';
-import type { StoredFile } from '../store.ts';
+import type { StoredFile } from '../destination/store.ts';
 import { GcsClient } from './gcs-client.ts';
 import { explain, statusOf } from './gcs-failure.ts';
 import type { GcsSettings } from './gcs-settings.ts';

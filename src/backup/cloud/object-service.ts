@@ -1,5 +1,5 @@
 /** The requests that each cloud implements for the object store. Each one handles its own retries. */
-import type { StoredFile } from '../store.ts';
+import type { StoredFile } from '../destination/store.ts';
 
 export type CloudLocation = {
   /** Azure calls it a container. */

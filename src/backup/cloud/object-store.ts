@@ -1,7 +1,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { systemClock } from '../../base/clock.ts';
-import { FileExists, type Store, type StoredFile, type Write } from '../store.ts';
+import { FileExists, type Store, type StoredFile, type Write } from '../destination/store.ts';
 import type { Download, NewObject, ObjectService } from './object-service.ts';
 import { inParts, PartSender, partBytesFor } from './parts.ts';
 import { errorText } from './requests.ts';

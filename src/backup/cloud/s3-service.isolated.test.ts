@@ -13,7 +13,7 @@ import {
 } from '../../../test/support/network/scripted-s3.ts';
 import { FlagValues } from '../../command-line/flag-values.ts';
 import type { Environment } from '../../ctl/session/global-flags.ts';
-import { FileExists } from '../store.ts';
+import { FileExists } from '../destination/store.ts';
 import { ObjectStore } from './object-store.ts';
 import { S3Service } from './s3-service.ts';
 import { readS3Settings, s3Flags } from './s3-settings.ts';

@@ -6,7 +6,7 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3';
 import type { Environment } from '../../ctl/session/global-flags.ts';
-import type { StoredFile } from '../store.ts';
+import type { StoredFile } from '../destination/store.ts';
 import type {
   CloudLocation,
   Download,

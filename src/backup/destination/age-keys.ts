@@ -4,9 +4,9 @@
  */
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import type { Flag } from '../command-line/flag-values.ts';
-import { badArguments } from '../ctl/failure.ts';
-import type { Call } from '../ctl/session/command.ts';
+import type { Flag } from '../../command-line/flag-values.ts';
+import { badArguments } from '../../ctl/failure.ts';
+import type { Call } from '../../ctl/session/command.ts';
 
 const recipientsVariable = 'ETCD_TS_AGE_RECIPIENTS';
 export const identityVariable = 'ETCD_TS_AGE_IDENTITY';

@@ -4,8 +4,8 @@
  */
 import { readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
-import type { Clock } from '../base/clock.ts';
-import { identityOf, isRunning, type ProcessIdentity } from '../base/process-identity.ts';
+import type { Clock } from '../../base/clock.ts';
+import { identityOf, isRunning, type ProcessIdentity } from '../../base/system/process-identity.ts';
 import { encryptedSuffix, maybeParseMetadata, metadataSuffix, snapshotSuffix } from './metadata.ts';
 import type { Store } from './store.ts';
 

@@ -7,11 +7,11 @@ import { buffer } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 import { zstdCompressSync } from 'node:zlib';
 import * as age from 'age-encryption';
-import { readCommandLine } from '../command-line/command-line.ts';
-import type { Flag } from '../command-line/flag-values.ts';
-import { Failure } from '../ctl/failure.ts';
-import type { Environment } from '../ctl/session/global-flags.ts';
-import type { Session } from '../ctl/session/session.ts';
+import { readCommandLine } from '../../command-line/command-line.ts';
+import type { Flag } from '../../command-line/flag-values.ts';
+import { Failure } from '../../ctl/failure.ts';
+import type { Environment } from '../../ctl/session/global-flags.ts';
+import type { Session } from '../../ctl/session/session.ts';
 import { DamagedBackup } from './backups.ts';
 import { type Encryption, encryptionOf, identityFlags, recipientFlags } from './encryption.ts';
 

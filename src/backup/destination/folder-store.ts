@@ -1,10 +1,10 @@
 import { createReadStream } from 'node:fs';
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { utf8Bytes } from '../base/bytes.ts';
-import { replaceFile } from '../etcd/io/disk.ts';
-import { nodeDisk } from '../etcd/io/node-disk.ts';
-import { writeChunks } from '../etcd/snap/snapshot-file.ts';
+import { utf8Bytes } from '../../base/bytes.ts';
+import { replaceFile } from '../../etcd/storage/file-system/disk.ts';
+import { nodeDisk } from '../../etcd/storage/file-system/node-disk.ts';
+import { writeChunks } from '../../etcd/storage/snap/snapshot-file.ts';
 import { FileExists, type Store, type StoredFile } from './store.ts';
 
 /** The suffixes of files that are still being written. */

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
-import { FlagValues } from '../command-line/flag-values.ts';
-import { exitCodes } from '../ctl/failure.ts';
-import type { Call } from '../ctl/session/command.ts';
-import { cloudFlags } from './cloud/clouds.ts';
-import { readS3Settings, s3Flags } from './cloud/s3-settings.ts';
+import { FlagValues } from '../../command-line/flag-values.ts';
+import { exitCodes } from '../../ctl/failure.ts';
+import type { Call } from '../../ctl/session/command.ts';
+import { cloudFlags } from '../cloud/clouds.ts';
+import { readS3Settings, s3Flags } from '../cloud/s3-settings.ts';
 import { destinationOf, locationOf } from './location.ts';
 
 const home = realpathSync(mkdtempSync(`${tmpdir()}/places-`));

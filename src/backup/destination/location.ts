@@ -3,10 +3,10 @@ import { existsSync, lstatSync, readlinkSync, realpathSync, statSync } from 'nod
 import { homedir } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { badArguments } from '../ctl/failure.ts';
-import type { Call } from '../ctl/session/command.ts';
-import { cloudUrlOf, locationKinds, refuseMistypedUrl, storeAt } from './cloud/cloud-url.ts';
-import { refuseOtherFlags } from './cloud/clouds.ts';
+import { badArguments } from '../../ctl/failure.ts';
+import type { Call } from '../../ctl/session/command.ts';
+import { cloudUrlOf, locationKinds, refuseMistypedUrl, storeAt } from '../cloud/cloud-url.ts';
+import { refuseOtherFlags } from '../cloud/clouds.ts';
 import { FolderStore } from './folder-store.ts';
 import { encryptedSuffix, metadataSuffix, snapshotSuffix } from './metadata.ts';
 import type { Store } from './store.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { formatJson } from './history/record.ts';
+import { formatJson } from '../history/record.ts';
 import { type BackupMetadata, backupName, maybeParseMetadata } from './metadata.ts';
 
 const metadata: BackupMetadata = {

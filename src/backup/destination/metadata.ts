@@ -1,6 +1,6 @@
 /** The metadata stored beside a snapshot: its origin and the figures that verify it. */
-import { maybeParseId } from '../etcd/proto/ids.ts';
-import { fieldsIn, isOfHistory, type OfHistory } from './history/record.ts';
+import { maybeParseId } from '../../etcd/proto/ids.ts';
+import { fieldsIn, isOfHistory, type OfHistory } from '../history/record.ts';
 
 export type BackupMetadata = OfHistory & {
   /** 2 for an encrypted backup, which earlier releases must not take for a damaged one. */

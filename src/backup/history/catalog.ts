@@ -1,9 +1,9 @@
 /** Lists a destination's histories. It reads only names and metadata, so it needs no key. */
 
-import { type Backup, snapshotFile } from '../backups.ts';
-import { claimSuffix, removalSuffix } from '../claim.ts';
-import { maybeParseMetadata, metadataSuffix } from '../metadata.ts';
-import type { Store, StoredFile } from '../store.ts';
+import { type Backup, snapshotFile } from '../destination/backups.ts';
+import { claimSuffix, removalSuffix } from '../destination/claim.ts';
+import { maybeParseMetadata, metadataSuffix } from '../destination/metadata.ts';
+import type { Store, StoredFile } from '../destination/store.ts';
 import {
   type ChangesFile,
   changesFilesIn,

@@ -4,9 +4,13 @@ import {
   beginnings,
   type HistorySummary,
   reportedHistoriesMax,
-} from '../../base/history-summary.ts';
-import { type Coverage, type HistoryRange, reportedRangesMax } from '../../base/stream-report.ts';
-import { isIntact } from '../backups.ts';
+} from '../../base/reports/history-summary.ts';
+import {
+  type Coverage,
+  type HistoryRange,
+  reportedRangesMax,
+} from '../../base/reports/stream-report.ts';
+import { isIntact } from '../destination/backups.ts';
 import { endOf, hasTimes, joined, type Series, type Span } from '../stream/series.ts';
 import type { History } from './histories.ts';
 import { currentOf, isConcurrent, lastStoredMs, siteOf } from './lines.ts';

@@ -3,7 +3,7 @@
  * The name says it all, so any reader that may list the destination sees it, and a crash leaves
  * either the whole decision or none.
  */
-import type { StoredFile } from '../store.ts';
+import type { StoredFile } from '../destination/store.ts';
 
 const pattern = /^(\d{4}[0-9a-f]{4})\.(\d{4}-\d\d-\d\dT)(\d\d)(\d\d)(\d\d\.\d{3}Z)\.given-up$/;
 

@@ -1,5 +1,5 @@
 /** Groups backups and series into histories, and relates those to each other. No I/O. */
-import { type Backup, isIntact } from '../backups.ts';
+import { type Backup, isIntact } from '../destination/backups.ts';
 import { endOf, hasBegun, type Series } from '../stream/series.ts';
 import { type HistoryRecord, historyId, numberOf } from './record.ts';
 

@@ -2,9 +2,9 @@
  * Finds the history of a running cluster, and begins a new one where it has none. In doubt it is a
  * new one: that costs a question at the restore, while a wrong guess would give other data.
  */
-import { isIntact } from '../backups.ts';
+import { isIntact } from '../destination/backups.ts';
+import type { Store } from '../destination/store.ts';
 import type { MemberProbe } from '../source.ts';
-import type { Store } from '../store.ts';
 import type { Work } from '../work.ts';
 import type { Catalog } from './catalog.ts';
 import { emptyHistory, endsOf, type History } from './histories.ts';

@@ -4,7 +4,7 @@
  * A restored cluster continues its parent's line. A drill looks just like a rebuild, except that
  * the original lives on, so another cluster's history is replaced only if it seems to have ended.
  */
-import { maybeSite } from '../../base/backup-site.ts';
+import { maybeSite } from '../../base/reports/backup-site.ts';
 import { endOf } from '../stream/series.ts';
 import type { History } from './histories.ts';
 

@@ -1,5 +1,5 @@
 /** Finds the revision that a history had at a time, by the clock of its stream. */
-import { isIntact } from '../backups.ts';
+import { isIntact } from '../destination/backups.ts';
 import { readChanges } from '../stream/changes-file.ts';
 import { type ChangesFile, endOf, hasTimes, type Series } from '../stream/series.ts';
 import type { Work } from '../work.ts';

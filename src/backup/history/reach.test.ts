@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { backup, series } from '../../../test/support/storage/backup-place.ts';
-import type { Backup } from '../backups.ts';
+import type { Backup } from '../destination/backups.ts';
 import type { Series } from '../stream/series.ts';
 import { coverageOf } from './coverage.ts';
 import { groupIntoHistories, type History } from './histories.ts';

@@ -1,5 +1,5 @@
 /** Decides from file names and metadata which revisions can be restored, and from what. */
-import { type Backup, isIntact } from '../backups.ts';
+import { type Backup, isIntact } from '../destination/backups.ts';
 import {
   byRevision,
   type ChangesFile,

@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { isHistoryId } from '../../base/history-summary.ts';
+import { isHistoryId } from '../../base/reports/history-summary.ts';
 
 export type HistoryRecord = {
   readonly format: 1;
@@ -91,7 +91,7 @@ export function maybeParseRecord(text: string | undefined): HistoryRecord | unde
 export type OfHistory = {
   readonly history?: string;
   readonly mark?: Mark;
-  /** Where the cluster ran (base/backup-site.ts). */
+  /** Where the cluster ran (base/reports/backup-site.ts). */
   readonly site?: string | undefined;
   /** The public keys that its files are encrypted to. */
   readonly recipients?: readonly string[];

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { backup, hour, series } from '../../../test/support/storage/backup-place.ts';
-import type { Backup } from '../backups.ts';
-import type { Store } from '../store.ts';
+import type { Backup } from '../destination/backups.ts';
+import type { Store } from '../destination/store.ts';
 import type { Series } from '../stream/series.ts';
 import type { Work } from '../work.ts';
 import { groupIntoHistories } from './histories.ts';

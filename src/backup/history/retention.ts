@@ -2,8 +2,8 @@
 
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../../ctl/failure.ts';
-import { type Backup, DamagedBackup, isIntact, snapshotFile } from '../backups.ts';
-import { finishRemovals, removalSuffix, removeBackup } from '../claim.ts';
+import { type Backup, DamagedBackup, isIntact, snapshotFile } from '../destination/backups.ts';
+import { finishRemovals, removalSuffix, removeBackup } from '../destination/claim.ts';
 import { storedChunks } from '../fetch.ts';
 import { endOf, seriesSuffix } from '../stream/series.ts';
 import type { Work } from '../work.ts';

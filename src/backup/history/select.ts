@@ -1,11 +1,11 @@
 /** Resolves every way to ask for a restore to one history and revision, or refuses. */
 
-import { describeHistory } from '../../base/history-summary.ts';
-import { inShell } from '../../base/in-shell.ts';
-import type { RestoreChoice, RestoreRefusal } from '../../base/restore-refusal.ts';
+import { describeHistory } from '../../base/reports/history-summary.ts';
+import type { RestoreChoice, RestoreRefusal } from '../../base/reports/restore-refusal.ts';
+import { inShell } from '../../base/text/in-shell.ts';
 import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
-import { type Backup, isIntact, snapshotFile } from '../backups.ts';
-import { snapshotSuffix } from '../metadata.ts';
+import { type Backup, isIntact, snapshotFile } from '../destination/backups.ts';
+import { snapshotSuffix } from '../destination/metadata.ts';
 import { joined } from '../stream/series.ts';
 import type { Work } from '../work.ts';
 import type { Catalog } from './catalog.ts';

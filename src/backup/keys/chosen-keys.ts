@@ -1,6 +1,6 @@
 /** Which keys of a file an import takes, under which names, and whether it may delete others. */
-import { quoted } from '../../base/go-text.ts';
-import { plural } from '../../base/plural.ts';
+import { quoted } from '../../base/text/go-text.ts';
+import { plural } from '../../base/text/plural.ts';
 import type { KeyToImport } from './keys-file.ts';
 
 export type Prefixes = {

@@ -7,8 +7,8 @@ import type { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout } from 'node:timers/promises';
 import type { Output } from '../../ctl/terminal/output.ts';
-import { nodeDisk } from '../../etcd/io/node-disk.ts';
-import { writeChunks } from '../../etcd/snap/snapshot-file.ts';
+import { nodeDisk } from '../../etcd/storage/file-system/node-disk.ts';
+import { writeChunks } from '../../etcd/storage/snap/snapshot-file.ts';
 import type { CloudFile } from './path-argument.ts';
 
 export type ExportOutput = {

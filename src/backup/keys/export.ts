@@ -1,6 +1,6 @@
 import { prefixEnd } from '../../base/bytes.ts';
-import { bytesOf } from '../../base/go-text.ts';
-import { plural } from '../../base/plural.ts';
+import { bytesOf } from '../../base/text/go-text.ts';
+import { plural } from '../../base/text/plural.ts';
 import type { Connection } from '../../client/connection.ts';
 import { badArguments } from '../../ctl/failure.ts';
 import type { Call, Command } from '../../ctl/session/command.ts';
@@ -8,7 +8,7 @@ import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import type { RangeResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
 import { formatId } from '../../etcd/proto/ids.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
-import { encryptionOf, recipientFlags } from '../encryption.ts';
+import { encryptionOf, recipientFlags } from '../destination/encryption.ts';
 import { runUntilStopped } from '../run-until-stopped.ts';
 import { exportOutput } from './export-output.ts';
 import { endLine, headerLine, recordLine } from './keys-file.ts';

@@ -13,7 +13,7 @@ import { FlagValues } from '../../command-line/flag-values.ts';
 import type { Call } from '../../ctl/session/command.ts';
 import { processOutput } from '../../ctl/terminal/output.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
-import { encryptionWith } from '../encryption.ts';
+import { encryptionWith } from '../destination/encryption.ts';
 import { exportOutput } from './export-output.ts';
 import { type ImportInput, importInput } from './import-input.ts';
 import { pathArgument, pathText } from './path-argument.ts';

@@ -6,7 +6,7 @@ import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { addAbortSignal, Readable } from 'node:stream';
-import type { Encryption } from '../encryption.ts';
+import type { Encryption } from '../destination/encryption.ts';
 import { type CloudFile, pathText } from './path-argument.ts';
 
 export type ImportInput = {

@@ -1,7 +1,7 @@
 import { equalBytes } from '../../base/bytes.ts';
-import { quoted } from '../../base/go-text.ts';
+import { quoted } from '../../base/text/go-text.ts';
 import type { Connection } from '../../client/connection.ts';
-import { KeyTable } from '../../etcd/db/key-table.ts';
+import { KeyTable } from '../../etcd/db/inspect/key-table.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import {
   type CompareInit,

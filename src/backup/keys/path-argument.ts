@@ -2,7 +2,7 @@ import { badArguments } from '../../ctl/failure.ts';
 import type { Call } from '../../ctl/session/command.ts';
 import { cloudUrlOf, refuseMistypedUrl, storeAt } from '../cloud/cloud-url.ts';
 import { refuseOtherFlags } from '../cloud/clouds.ts';
-import type { Store } from '../store.ts';
+import type { Store } from '../destination/store.ts';
 
 export type CloudFile = { readonly store: Store; readonly name: string };
 

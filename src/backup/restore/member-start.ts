@@ -2,12 +2,12 @@
 
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { RestoreRefusal } from '../base/restore-refusal.ts';
-import type { Flag } from '../command-line/flag-values.ts';
-import { badArguments, Failure } from '../ctl/failure.ts';
-import type { Call } from '../ctl/session/command.ts';
-import { WrongKey } from './encryption.ts';
-import { Ambiguous, EmptyDestination } from './history/select.ts';
+import type { RestoreRefusal } from '../../base/reports/restore-refusal.ts';
+import type { Flag } from '../../command-line/flag-values.ts';
+import { badArguments, Failure } from '../../ctl/failure.ts';
+import type { Call } from '../../ctl/session/command.ts';
+import { WrongKey } from '../destination/encryption.ts';
+import { Ambiguous, EmptyDestination } from '../history/select.ts';
 import { NoSpace } from './no-space.ts';
 
 export const memberStartFlags: readonly Flag[] = [

@@ -1,11 +1,11 @@
 /** Says how much room a restore needs, once its data directory has run out of it. */
 import { statSync } from 'node:fs';
 import { constants } from 'node:os';
-import { humanBytes } from '../base/human-bytes.ts';
-import { exitCodes, Failure } from '../ctl/failure.ts';
-import { fetchHistory } from './fetch.ts';
-import type { RestorePlan } from './history/reach.ts';
-import type { Work } from './work.ts';
+import { humanBytes } from '../../base/text/human-bytes.ts';
+import { exitCodes, Failure } from '../../ctl/failure.ts';
+import { fetchHistory } from '../fetch.ts';
+import type { RestorePlan } from '../history/reach.ts';
+import type { Work } from '../work.ts';
 
 /** What the store keeps beside a change's key and value: its revisions, and its place in the tree. */
 const changeOverheadBytes = 100;

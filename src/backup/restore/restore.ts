@@ -1,25 +1,29 @@
-import { type Log, silentLog } from '../base/log.ts';
-import type { Flag } from '../command-line/flag-values.ts';
-import { badArguments, exitCodes, Failure } from '../ctl/failure.ts';
-import type { Call, Command } from '../ctl/session/command.ts';
-import type { DbCall } from '../etcd/db/command.ts';
-import { HistoryMismatchError, type LaterHistory } from '../etcd/db/later-history.ts';
-import { formatResult } from '../etcd/db/output.ts';
-import { restoreCommand, restoredIdentity, restoreSnapshot } from '../etcd/db/restore.ts';
-import { formatId } from '../etcd/proto/ids.ts';
-import { servedEtcdVersion } from '../version.ts';
-import { type Backup, DamagedBackup, damageIn, snapshotFile } from './backups.ts';
-import { cloudFlags } from './cloud/clouds.ts';
-import { identityFlags } from './encryption.ts';
-import { assertCanOpen, fetchHistory, fetchSnapshot } from './fetch.ts';
-import { readCatalog } from './history/catalog.ts';
-import type { RestorePlan } from './history/reach.ts';
-import { type Choice, EmptyDestination, select, type Wanted } from './history/select.ts';
-import { locationOf } from './location.ts';
+import { type Log, silentLog } from '../../base/log.ts';
+import type { Flag } from '../../command-line/flag-values.ts';
+import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
+import type { Call, Command } from '../../ctl/session/command.ts';
+import type { DbCall } from '../../etcd/db/command.ts';
+import { formatResult } from '../../etcd/db/output.ts';
+import { HistoryMismatchError, type LaterHistory } from '../../etcd/db/restore/later-history.ts';
+import {
+  restoreCommand,
+  restoredIdentity,
+  restoreSnapshot,
+} from '../../etcd/db/restore/restore.ts';
+import { formatId } from '../../etcd/proto/ids.ts';
+import { servedEtcdVersion } from '../../version.ts';
+import { cloudFlags } from '../cloud/clouds.ts';
+import { type Backup, DamagedBackup, damageIn, snapshotFile } from '../destination/backups.ts';
+import { identityFlags } from '../destination/encryption.ts';
+import { locationOf } from '../destination/location.ts';
+import { assertCanOpen, fetchHistory, fetchSnapshot } from '../fetch.ts';
+import { readCatalog } from '../history/catalog.ts';
+import type { RestorePlan } from '../history/reach.ts';
+import { type Choice, EmptyDestination, select, type Wanted } from '../history/select.ts';
+import { wantedFlags, wantedOf } from '../wanted-flags.ts';
+import { doWork, type Work } from '../work.ts';
 import { memberStartFlags, reasonToSkip, refusalFor, writeResult } from './member-start.ts';
 import { explainNoSpace } from './no-space.ts';
-import { wantedFlags, wantedOf } from './wanted-flags.ts';
-import { doWork, type Work } from './work.ts';
 
 export const restore: Command = {
   name: 'restore',

@@ -1,4 +1,4 @@
-import { type ClusterView, lagOf, type MemberView } from '../ctl/status/cluster-view.ts';
+import { type ClusterView, lagOf, type MemberView } from '../../ctl/status/cluster-view.ts';
 
 /** A follower may lag by this many entries and still count as up to date. */
 const behindMax = 5_000;

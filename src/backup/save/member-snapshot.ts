@@ -1,12 +1,12 @@
 /** Streams a member's snapshot, with the figures needed to verify it later. */
 
-import { hasEtcdError, received } from '../client/call-error.ts';
-import type { Connection } from '../client/connection.ts';
-import { Checksum } from '../ctl/cluster/snapshot.ts';
-import type { MemberView } from '../ctl/status/cluster-view.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
-import type { BackupMetadata } from './metadata.ts';
-import { deadlineOf, hashDeadlineOf, refusedOnly, type Source } from './source.ts';
+import { hasEtcdError, received } from '../../client/call-error.ts';
+import type { Connection } from '../../client/connection.ts';
+import { Checksum } from '../../ctl/cluster/snapshot.ts';
+import type { MemberView } from '../../ctl/status/cluster-view.ts';
+import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import type { BackupMetadata } from '../destination/metadata.ts';
+import { deadlineOf, hashDeadlineOf, refusedOnly, type Source } from '../source.ts';
 
 /** What the member reports about its data at one revision. */
 type Figures = Pick<

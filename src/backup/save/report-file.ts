@@ -1,8 +1,12 @@
 import { writeFileSync } from 'node:fs';
-import { type BackupReport, type BackupStage, backupReportText } from '../base/backup-report.ts';
-import type { HistorySummary } from '../base/history-summary.ts';
-import { exitCodes, Failure } from '../ctl/failure.ts';
-import type { BackupMetadata } from './metadata.ts';
+import {
+  type BackupReport,
+  type BackupStage,
+  backupReportText,
+} from '../../base/reports/backup-report.ts';
+import type { HistorySummary } from '../../base/reports/history-summary.ts';
+import { exitCodes, Failure } from '../../ctl/failure.ts';
+import type { BackupMetadata } from '../destination/metadata.ts';
 
 /**
  * Reports the outcome of a save to another program. The file is rewritten after each stage, so a

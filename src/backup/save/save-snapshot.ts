@@ -1,20 +1,25 @@
 /** Makes one backup: finds a member and its history, and stores its snapshot with metadata. */
 import { createHash } from 'node:crypto';
-import type { Connection } from '../client/connection.ts';
-import { exitCodes, Failure } from '../ctl/failure.ts';
-import type { ClusterView, MemberView } from '../ctl/status/cluster-view.ts';
-import { type Backup, snapshotFile } from './backups.ts';
+import type { Connection } from '../../client/connection.ts';
+import { exitCodes, Failure } from '../../ctl/failure.ts';
+import type { ClusterView, MemberView } from '../../ctl/status/cluster-view.ts';
+import { type Backup, snapshotFile } from '../destination/backups.ts';
+import { Claim, removeLeftovers } from '../destination/claim.ts';
+import {
+  type BackupMetadata,
+  backupName,
+  metadataSuffix,
+  timeText,
+} from '../destination/metadata.ts';
+import { readCatalog } from '../history/catalog.ts';
+import { type History, withItem } from '../history/histories.ts';
+import { begin, identify, judge } from '../history/identify.ts';
+import { formatJson } from '../history/record.ts';
+import { findMembers, type MemberProbe, probeMember, type Source } from '../source.ts';
+import type { Work } from '../work.ts';
 import { membersToAsk } from './choose-member.ts';
-import { Claim, removeLeftovers } from './claim.ts';
-import { readCatalog } from './history/catalog.ts';
-import { type History, withItem } from './history/histories.ts';
-import { begin, identify, judge } from './history/identify.ts';
-import { formatJson } from './history/record.ts';
 import { type MemberSnapshot, openSnapshot } from './member-snapshot.ts';
-import { type BackupMetadata, backupName, metadataSuffix, timeText } from './metadata.ts';
 import type { ReportFile } from './report-file.ts';
-import { findMembers, type MemberProbe, probeMember, type Source } from './source.ts';
-import type { Work } from './work.ts';
 
 export type Saving = {
   /** The value of `--once`; empty if not given. */

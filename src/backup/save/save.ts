@@ -1,20 +1,20 @@
-import { humanBytes } from '../base/human-bytes.ts';
-import { plural } from '../base/plural.ts';
-import { Failure } from '../ctl/failure.ts';
-import type { Command } from '../ctl/session/command.ts';
-import { ExitCode } from '../etcd/db/command.ts';
-import { type Backup, isIntact, snapshotFile } from './backups.ts';
-import { cloudFlags } from './cloud/clouds.ts';
-import { recipientFlags } from './encryption.ts';
-import { readCatalog } from './history/catalog.ts';
-import { summariesOf } from './history/coverage.ts';
-import { type Keep, keepFlags, maybeKeep, planRemoval, remove } from './history/retention.ts';
-import { destinationOf } from './location.ts';
+import { humanBytes } from '../../base/text/human-bytes.ts';
+import { plural } from '../../base/text/plural.ts';
+import { Failure } from '../../ctl/failure.ts';
+import type { Command } from '../../ctl/session/command.ts';
+import { ExitCode } from '../../etcd/storage/data-dir/refusal.ts';
+import { cloudFlags } from '../cloud/clouds.ts';
+import { type Backup, isIntact, snapshotFile } from '../destination/backups.ts';
+import { recipientFlags } from '../destination/encryption.ts';
+import { destinationOf } from '../destination/location.ts';
+import { readCatalog } from '../history/catalog.ts';
+import { summariesOf } from '../history/coverage.ts';
+import { type Keep, keepFlags, maybeKeep, planRemoval, remove } from '../history/retention.ts';
+import { type Source, sourceOf } from '../source.ts';
+import { verifyBackup } from '../verify.ts';
+import { doWork, type Work } from '../work.ts';
 import { ReportFile } from './report-file.ts';
 import { type Saved, saveBackup } from './save-snapshot.ts';
-import { type Source, sourceOf } from './source.ts';
-import { verifyBackup } from './verify.ts';
-import { doWork, type Work } from './work.ts';
 
 export const save: Command = {
   name: 'save',

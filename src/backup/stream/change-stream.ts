@@ -2,12 +2,12 @@
 import { noProgress } from '../../base/progress.ts';
 import type { Connection } from '../../client/connection.ts';
 import { mentions } from '../../etcd/errors.ts';
-import { snapshotFile } from '../backups.ts';
+import { snapshotFile } from '../destination/backups.ts';
+import { timeText } from '../destination/metadata.ts';
 import { judge } from '../history/identify.ts';
 import { formatJson, type Mark } from '../history/record.ts';
-import { timeText } from '../metadata.ts';
-import { ReportFile } from '../report-file.ts';
-import { saveBackup } from '../save-snapshot.ts';
+import { ReportFile } from '../save/report-file.ts';
+import { saveBackup } from '../save/save-snapshot.ts';
 import type { Source } from '../source.ts';
 import type { Work } from '../work.ts';
 import { ChangeFeed, SeriesEnded } from './change-feed.ts';

@@ -5,9 +5,9 @@ import { test } from 'node:test';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { testSeed } from '../../../test/support/seed.ts';
 import { seededRandom } from '../../base/random.ts';
-import { DamagedBackup } from '../backups.ts';
-import { encryptionWith } from '../encryption.ts';
-import type { Store } from '../store.ts';
+import { DamagedBackup } from '../destination/backups.ts';
+import { encryptionWith } from '../destination/encryption.ts';
+import type { Store } from '../destination/store.ts';
 import {
   type ChangesContents,
   decodeChanges,

@@ -14,9 +14,10 @@
 import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import type { HistoryChange } from '../../etcd/db/later-history.ts';
+import type { HistoryChange } from '../../etcd/db/restore/later-history.ts';
 import { formatId } from '../../etcd/proto/ids.ts';
-import { DamagedBackup } from '../backups.ts';
+import { DamagedBackup } from '../destination/backups.ts';
+import { FileExists } from '../destination/store.ts';
 import {
   bytesField,
   bytesOfField,
@@ -27,7 +28,6 @@ import {
   leaseOf,
   recordOf,
 } from '../keys/key-line.ts';
-import { FileExists } from '../store.ts';
 import type { Work } from '../work.ts';
 import { type ChangesFile, changesFileName } from './series.ts';
 

@@ -2,7 +2,7 @@ import type { Connection } from '../../client/connection.ts';
 import { type ClusterView, nameOf } from '../../ctl/status/cluster-view.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import { formatId } from '../../etcd/proto/ids.ts';
-import { membersToAsk } from '../choose-member.ts';
+import { membersToAsk } from '../save/choose-member.ts';
 import { findMembers, type MemberProbe, probeMember, type Source } from '../source.ts';
 
 /** A cluster with another id serves at the endpoints, as it does after an in-place restore. */

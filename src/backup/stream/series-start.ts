@@ -1,11 +1,11 @@
 /** Decides where a stream resumes: in the last series of the cluster's history, or in a new one. */
-import { type Backup, DamagedBackup, isIntact } from '../backups.ts';
+import { type Backup, DamagedBackup, isIntact } from '../destination/backups.ts';
+import { timeText } from '../destination/metadata.ts';
 import { readCatalog } from '../history/catalog.ts';
 import type { History } from '../history/histories.ts';
 import { begin, identify, marksOf } from '../history/identify.ts';
 import { filesOf, spanFrom } from '../history/reach.ts';
 import { formatJson, type Mark } from '../history/record.ts';
-import { timeText } from '../metadata.ts';
 import type { MemberProbe } from '../source.ts';
 import type { Work } from '../work.ts';
 import type { Position, SeriesEnded } from './change-feed.ts';

@@ -5,9 +5,9 @@
  *   2026-12-23T130000Z.88121-88190.2026-12-23T130012.345Z.jsonl.gz     revisions, last time
  */
 import { maybeParseId } from '../../etcd/proto/ids.ts';
+import { encryptedSuffix } from '../destination/metadata.ts';
+import type { StoredFile } from '../destination/store.ts';
 import { fieldsIn, isOfHistory, type OfHistory } from '../history/record.ts';
-import { encryptedSuffix } from '../metadata.ts';
-import type { StoredFile } from '../store.ts';
 
 export type SeriesMetadata = OfHistory & {
   /** 2 for an encrypted series. */

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { systemClock } from '../../base/clock.ts';
-import { messageOf } from '../../base/error-text.ts';
-import type { Coverage, StreamReport } from '../../base/stream-report.ts';
+import type { Coverage, StreamReport } from '../../base/reports/stream-report.ts';
+import { messageOf } from '../../base/text/error-text.ts';
 import { badArguments } from '../../ctl/failure.ts';
 import { readCatalog } from '../history/catalog.ts';
 import { coverageOf } from '../history/coverage.ts';

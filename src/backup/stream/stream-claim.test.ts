@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { FolderStore } from '../folder-store.ts';
+import { FolderStore } from '../destination/folder-store.ts';
 import type { Work } from '../work.ts';
 import { ClaimLost, StreamClaim } from './stream-claim.ts';
 

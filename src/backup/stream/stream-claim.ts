@@ -4,9 +4,9 @@
  * brief overlap is harmless, because both write the same changes.
  */
 import { randomUUID } from 'node:crypto';
-import { identityOf, isRunning, type ProcessIdentity } from '../../base/process-identity.ts';
+import { identityOf, isRunning, type ProcessIdentity } from '../../base/system/process-identity.ts';
+import type { Store } from '../destination/store.ts';
 import { fieldsIn } from '../history/record.ts';
-import type { Store } from '../store.ts';
 import type { Work } from '../work.ts';
 
 const suffix = '.streaming';

@@ -4,8 +4,9 @@
  *
  * Returning a buffer is optional: one that is not returned is ordinary garbage.
  */
+
+import { memoryShare } from '../system/memory-share.ts';
 import { FreeBuffers } from './free-buffers.ts';
-import { memoryShare } from './memory-share.ts';
 
 export const lentBufferBytes = 128 * 1024;
 /** As much as V8 lets dead buffers accumulate. */

@@ -1,4 +1,4 @@
-import { copyBytes } from './cursor.ts';
+import { copyBytes } from '../cursor.ts';
 
 /** Views up to this length are kept, because making one costs more than filling it. */
 const viewBytesMax = 512;

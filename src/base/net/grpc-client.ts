@@ -10,7 +10,7 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { systemClock } from '../clock.ts';
-import { messageOf } from '../error-text.ts';
+import { messageOf } from '../text/error-text.ts';
 import { nameLookup } from './name-lookup.ts';
 import { grpcRoute, type HostPort, hostPortText, isLoopback, type Proxy, tunnel } from './proxy.ts';
 import { TlsContext, type TlsContextOptions } from './tls-context.ts';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import type { RequestOptions } from 'node:https';
-import { nodeHttps, request } from '../node-http.ts';
+import { nodeHttps, request } from '../system/node-http.ts';
 import { nameLookup } from './name-lookup.ts';
 
 export type HttpAnswer = {

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { BlockList, isIP, type Socket } from 'node:net';
 import { unescape as unescapeText } from 'node:querystring';
-import { request } from '../node-http.ts';
+import { request } from '../system/node-http.ts';
 
 export type Proxy = {
   /** Without the colon. */

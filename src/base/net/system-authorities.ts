@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { nodeTls } from '../node-http.ts';
+import { nodeTls } from '../system/node-http.ts';
 import { type Certificate, parseCertificate } from '../x509/certificate.ts';
 import { certificatesIn } from '../x509/pem.ts';
 import type { Anchors } from '../x509/verify.ts';

@@ -12,7 +12,7 @@ import {
   extensions as x,
 } from '../../../test/support/network/certificate-maker.ts';
 import { certificateShapes } from '../../../test/support/network/certificate-shapes.ts';
-import { messageOf } from '../error-text.ts';
+import { messageOf } from '../text/error-text.ts';
 import { TlsContext, type TlsContextOptions } from './tls-context.ts';
 
 const root = make({ subject: 'root', extensions: [x.authority()] });

@@ -9,8 +9,8 @@ import type {
   TLSSocket,
 } from 'node:tls';
 import { systemClock } from '../clock.ts';
-import { messageOf } from '../error-text.ts';
-import { nodeTls } from '../node-http.ts';
+import { nodeTls } from '../system/node-http.ts';
+import { messageOf } from '../text/error-text.ts';
 import { type Certificate, parseCertificate } from '../x509/certificate.ts';
 import { isCertificateFor } from '../x509/host-names.ts';
 import { certificatesIn, pemText, readPem } from '../x509/pem.ts';

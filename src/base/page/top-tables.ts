@@ -1,7 +1,7 @@
 /** Builds the tables of `top`, for both the terminal and the web page. */
 
-import { humanBytes } from '../human-bytes.ts';
-import { plural } from '../plural.ts';
+import { humanBytes } from '../text/human-bytes.ts';
+import { plural } from '../text/plural.ts';
 import { countText, rateText } from './format.ts';
 import type { Share } from './top-picture.ts';
 import {

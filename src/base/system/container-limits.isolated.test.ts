@@ -85,7 +85,7 @@ function launched(t: TestContext, system: Record<string, string>, environment = 
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), content, { mode });
   };
-  const launcher = readFileSync(join(import.meta.dirname, '../../bin/etcd-ts'), 'utf8');
+  const launcher = readFileSync(join(import.meta.dirname, '../../../bin/etcd-ts'), 'utf8');
   write('bin/etcd-ts', launcher.replaceAll(/\/(?=proc\/self|sys\/fs)/g, `${root}/`), 0o755);
   write('src/cli.ts', '');
   write('node_modules/.bin/node', '#!/bin/sh\necho "$@" $MALLOC_TRIM_THRESHOLD_\n', 0o755);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { consoleLog, jsonLog } from './log.ts';
+import { consoleLog, jsonLog } from '../log.ts';
 import { printable, printableLines } from './printable.ts';
 
 const nasty = 'a\u001b[2Jb\u009b31mc\u007fd\u202ee';

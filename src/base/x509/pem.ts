@@ -1,4 +1,4 @@
-import { plainPem } from '../decode-text.ts';
+import { plainPem } from '../text/decode-text.ts';
 
 export type PemBlock = { readonly label: string; readonly bytes: Buffer };
 

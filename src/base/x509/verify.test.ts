@@ -6,7 +6,7 @@ import {
   extensions as x,
 } from '../../../test/support/network/certificate-maker.ts';
 import { certificateShapes } from '../../../test/support/network/certificate-shapes.ts';
-import { messageOf } from '../error-text.ts';
+import { messageOf } from '../text/error-text.ts';
 import { parseCertificate } from './certificate.ts';
 import { anchorsOf, type Demands, trustProblem } from './verify.ts';
 

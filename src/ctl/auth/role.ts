@@ -1,5 +1,5 @@
 import { prefixEnd } from '../../base/bytes.ts';
-import { quoted } from '../../base/go-text.ts';
+import { quoted } from '../../base/text/go-text.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
 import { Permission_Type as access, type Permission } from '../../etcd/proto/generated/authpb.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';

@@ -1,6 +1,6 @@
-import { bytesOf, quoted } from '../../base/go-text.ts';
-import { humanBytes } from '../../base/human-bytes.ts';
-import { formatTable } from '../../base/table.ts';
+import { bytesOf, quoted } from '../../base/text/go-text.ts';
+import { humanBytes } from '../../base/text/human-bytes.ts';
+import { formatTable } from '../../base/text/table.ts';
 import { hasEtcdError } from '../../client/call-error.ts';
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { formatGoDuration } from '../../etcd/config/go-values.ts';

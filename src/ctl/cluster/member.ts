@@ -1,5 +1,5 @@
-import { parseInteger, quoted } from '../../base/go-text.ts';
-import { formatTable } from '../../base/table.ts';
+import { parseInteger, quoted } from '../../base/text/go-text.ts';
+import { formatTable } from '../../base/text/table.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import {
   encodeMemberAddResponse,

@@ -1,4 +1,4 @@
-import { parseInteger } from '../../base/go-text.ts';
+import { parseInteger } from '../../base/text/go-text.ts';
 import type { Connection } from '../../client/connection.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import { encodeMoveLeaderResponse } from '../../etcd/proto/generated/etcdserverpb.ts';

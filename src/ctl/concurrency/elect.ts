@@ -1,4 +1,4 @@
-import { bytesOf } from '../../base/go-text.ts';
+import { bytesOf } from '../../base/text/go-text.ts';
 import type { Connection } from '../../client/connection.ts';
 import { Watcher } from '../../client/watcher.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';

@@ -1,4 +1,4 @@
-import { bytesOf } from '../../base/go-text.ts';
+import { bytesOf } from '../../base/text/go-text.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import { rangeAnswer } from '../keys/get.ts';

@@ -3,7 +3,7 @@
  * common prefix and keeps its lease alive. The oldest key holds the lock.
  */
 
-import { bytesOf } from '../../base/go-text.ts';
+import { bytesOf } from '../../base/text/go-text.ts';
 import type { Connection } from '../../client/connection.ts';
 import { renewals } from '../../client/keep-alive.ts';
 import { Watcher } from '../../client/watcher.ts';

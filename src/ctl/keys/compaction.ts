@@ -1,4 +1,4 @@
-import { parseInteger } from '../../base/go-text.ts';
+import { parseInteger } from '../../base/text/go-text.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { CommandBody } from '../session/command.ts';

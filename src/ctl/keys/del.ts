@@ -1,4 +1,4 @@
-import { quoted } from '../../base/go-text.ts';
+import { quoted } from '../../base/text/go-text.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import {

@@ -1,4 +1,4 @@
-import { quoted } from '../../base/go-text.ts';
+import { quoted } from '../../base/text/go-text.ts';
 import { received } from '../../client/call-error.ts';
 import type { Deadline } from '../../client/channel.ts';
 import type { Connection } from '../../client/connection.ts';

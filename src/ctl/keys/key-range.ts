@@ -1,7 +1,7 @@
 /** Key ranges for `get`, `del`, `watch` and permissions. */
 
 import { prefixEnd } from '../../base/bytes.ts';
-import { bytesOf } from '../../base/go-text.ts';
+import { bytesOf } from '../../base/text/go-text.ts';
 
 export type KeyRange = { readonly key: Uint8Array; readonly rangeEnd: Uint8Array };
 

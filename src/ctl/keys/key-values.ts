@@ -1,6 +1,6 @@
 /** How keys and their values are printed. */
 
-import { quoted } from '../../base/go-text.ts';
+import { quoted } from '../../base/text/go-text.ts';
 import type { KeyValue } from '../../etcd/proto/generated/mvccpb.ts';
 import { type Line, leaseText } from '../terminal/answer.ts';
 

@@ -1,5 +1,5 @@
 import { base64 } from '../../base/bytes.ts';
-import { parseInteger, quoted, textOf } from '../../base/go-text.ts';
+import { parseInteger, quoted, textOf } from '../../base/text/go-text.ts';
 import { renewals, renewOnce } from '../../client/keep-alive.ts';
 import { etcdMessage } from '../../etcd/errors.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';

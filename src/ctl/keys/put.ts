@@ -1,4 +1,4 @@
-import { bytesOf, parseInteger } from '../../base/go-text.ts';
+import { bytesOf, parseInteger } from '../../base/text/go-text.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import {

@@ -1,4 +1,4 @@
-import { bytesOf, parseInteger, quoted, unquote } from '../../base/go-text.ts';
+import { bytesOf, parseInteger, quoted, unquote } from '../../base/text/go-text.ts';
 import { readCommandLine } from '../../command-line/command-line.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import {

@@ -1,5 +1,5 @@
 import { createInterface } from 'node:readline';
-import { quoted } from '../../base/go-text.ts';
+import { quoted } from '../../base/text/go-text.ts';
 import { Watcher, type WatchUpdate } from '../../client/watcher.ts';
 import { readCommandLine } from '../../command-line/command-line.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';

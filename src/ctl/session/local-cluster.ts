@@ -1,8 +1,8 @@
 /** Finds the cluster that `etcd-ts up` runs in this folder, using its status.json. */
 import { readFileSync } from 'node:fs';
-import { inShell } from '../../base/in-shell.ts';
-import { invocationCommand } from '../../base/invocation-command.ts';
-import { isRunning, type ProcessIdentity } from '../../base/process-identity.ts';
+import { invocationCommand } from '../../base/system/invocation-command.ts';
+import { isRunning, type ProcessIdentity } from '../../base/system/process-identity.ts';
+import { inShell } from '../../base/text/in-shell.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
 import { globalFlags } from './global-flags.ts';
 

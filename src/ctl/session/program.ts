@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { quoted } from '../../base/go-text.ts';
+import { quoted } from '../../base/text/go-text.ts';
 
 export type ProgramEnd = { readonly code: number; readonly words: string };
 

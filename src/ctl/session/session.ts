@@ -1,6 +1,6 @@
 /** A command's context: its settings, its output and its connections to the cluster. */
 
-import { userAgentVariable } from '../../base/client-summary.ts';
+import { userAgentVariable } from '../../base/reports/client-summary.ts';
 import type { Deadline } from '../../client/channel.ts';
 import { Connection, type ConnectionSettings } from '../../client/connection.ts';
 import { parseEndpoint } from '../../client/endpoint.ts';

@@ -1,4 +1,4 @@
-import { bytesOf } from '../../base/go-text.ts';
+import { bytesOf } from '../../base/text/go-text.ts';
 import { CallError, hasEtcdError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';

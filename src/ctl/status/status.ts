@@ -1,7 +1,8 @@
 /** `etcd-ts status`: a one-screen summary of a cluster's health, with advice on any problems. */
-import { humanBytes } from '../../base/human-bytes.ts';
-import { invocationCommand } from '../../base/invocation-command.ts';
-import { printableLines } from '../../base/printable.ts';
+
+import { invocationCommand } from '../../base/system/invocation-command.ts';
+import { humanBytes } from '../../base/text/human-bytes.ts';
+import { printableLines } from '../../base/text/printable.ts';
 import { readCommandLine } from '../../command-line/command-line.ts';
 import { mentions } from '../../etcd/errors.ts';
 import { formatId, stringifyBigJson } from '../../etcd/proto/ids.ts';

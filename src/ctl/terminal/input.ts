@@ -1,7 +1,7 @@
 /** Reads standard input: whole, line by line, or without echo. */
 import { readSync } from 'node:fs';
 import { isatty, ReadStream } from 'node:tty';
-import { textOf, unquote } from '../../base/go-text.ts';
+import { textOf, unquote } from '../../base/text/go-text.ts';
 import { exitCodes, Failure } from '../failure.ts';
 import { processOutput } from './output.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { bytesOf } from '../../base/go-text.ts';
+import { bytesOf } from '../../base/text/go-text.ts';
 import { lastArguments } from './raw-arguments.ts';
 
 test('keys of any bytes come from the command line as they were typed', () => {

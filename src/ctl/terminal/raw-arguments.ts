@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { textOf } from '../../base/go-text.ts';
+import { textOf } from '../../base/text/go-text.ts';
 
 /** The character that Node.js substitutes for invalid UTF-8. */
 const lost = '\ufffd';

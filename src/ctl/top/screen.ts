@@ -1,7 +1,7 @@
 /** Lays out the tables of `top` as lines of text. */
 import { mergeTraffic, type Order } from '../../base/page/top-picture.ts';
 import { type TopTable, topSummary, topTables } from '../../base/page/top-tables.ts';
-import { printable } from '../../base/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import type { Sample } from './members.ts';
 
 export type View = {

@@ -1,11 +1,11 @@
 /** `etcd-ts top`: who uses a cluster, and what fills it. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { bytesOf } from '../../base/go-text.ts';
 import { countText } from '../../base/page/format.ts';
 import { mergeTraffic, orders } from '../../base/page/top-picture.ts';
-import { plural } from '../../base/plural.ts';
-import { printable, printableJson } from '../../base/printable.ts';
+import { bytesOf } from '../../base/text/go-text.ts';
+import { plural } from '../../base/text/plural.ts';
+import { printable, printableJson } from '../../base/text/printable.ts';
 import { readCommandLine } from '../../command-line/command-line.ts';
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';

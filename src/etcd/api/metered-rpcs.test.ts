@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { partialRpcs } from '../../../test/support/member/partial-rpcs.ts';
 import { Code, EtcdError, StatusError } from '../errors.ts';
-import { EtcdMetrics } from '../metrics/etcd-metrics.ts';
-import type { MethodMeter } from '../metrics/rpc-metrics.ts';
 import { DecodeError } from '../proto/wire.ts';
+import { EtcdMetrics } from '../telemetry/metrics/etcd-metrics.ts';
+import type { MethodMeter } from '../telemetry/metrics/rpc-metrics.ts';
 import { type Call, callUnary, type Rpc, type RpcStream } from '../transport/rpc.ts';
 import { meteredRpcs } from './metered-rpcs.ts';
 

@@ -1,9 +1,9 @@
 import { emptyBytes, sizeOf } from '../../base/bytes.ts';
 import { limits } from '../config/limits.ts';
 import { Code } from '../errors.ts';
-import type { MethodMeter, RpcMeters } from '../metrics/rpc-metrics.ts';
 import { DecodeError } from '../proto/wire.ts';
-import { type RequestTiming, type TimedCall, untimed } from '../timing/timing.ts';
+import type { MethodMeter, RpcMeters } from '../telemetry/metrics/rpc-metrics.ts';
+import { type RequestTiming, type TimedCall, untimed } from '../telemetry/timing/timing.ts';
 import {
   type Call,
   REPLY_HEADROOM_BYTES,

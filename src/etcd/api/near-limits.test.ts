@@ -20,7 +20,7 @@ import { limits } from '../config/limits.ts';
 import { EtcdError, loadingMessage } from '../errors.ts';
 import { methods } from '../proto/generated/descriptors.ts';
 import { decodeWatchResponse, encodeWatchRequest } from '../proto/generated/etcdserverpb.ts';
-import { unshared } from '../sharing/sharing.ts';
+import { unshared } from '../scheduling/sharing.ts';
 
 const key = utf8Bytes('b');
 const createRequest = encodeWatchRequest({ createRequest: { key } });

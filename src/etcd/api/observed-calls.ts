@@ -1,7 +1,7 @@
 /** Reports calls to `top` and the audit log. While both are off, a call costs one check. */
 import { concatBytes, emptyBytes, sizeOf } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
-import { type Client } from '../calls/client.ts';
+import { type Client } from '../telemetry/calls/client.ts';
 import {
   isNested,
   type KeyOperation,
@@ -9,12 +9,12 @@ import {
   operationsOf,
   type Plan,
   planOf,
-} from '../calls/key-operations.ts';
-import type { CallObserver, EndedCall } from '../calls/observer.ts';
-import type { Access } from '../service/access.ts';
-import type { WatchStream } from '../service/watch.ts';
-import type { Traffic } from '../top/traffic.ts';
+} from '../telemetry/calls/key-operations.ts';
+import type { CallObserver, EndedCall } from '../telemetry/calls/observer.ts';
 import { type Call, REPLY_HEADROOM_BYTES, type Reply, type UnaryRpc } from '../transport/rpc.ts';
+import type { Access } from './service/access.ts';
+import type { WatchStream } from './service/watch.ts';
+import type { Traffic } from './top/traffic.ts';
 
 type Result = ReturnType<UnaryRpc['handle']>;
 

@@ -1,26 +1,26 @@
 import { equalBytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
-import { exitError } from '../../base/exit-reason.ts';
 import type { Log } from '../../base/log.ts';
+import { exitError } from '../../base/reports/exit-reason.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import { joinProblem, newClusterProblem, resolveUrl } from '../config/bootstrap-checks.ts';
 import type { Config } from '../config/config.ts';
-import type { Disk } from '../io/disk.ts';
-import type { PeerDialer } from '../peer/peer-dialer.ts';
+import type { Boot } from '../consensus/boot-state.ts';
+import type { PeerDialer } from '../consensus/peer/peer-dialer.ts';
 import { decodeMetadata } from '../proto/generated/etcdserverpb.ts';
 import type { ConfState, Entry, HardState } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
-import type { Position } from '../wal/replay.ts';
-import { skimMarkers } from '../wal/skim-markers.ts';
-import { type OpenedWal, Wal, type WalOptions } from '../wal/wal.ts';
-import type { Boot } from './boot-state.ts';
-import type { DataDir } from './data-dir.ts';
-import { emptyRevision } from './first-revision.ts';
+import { emptyRevision } from '../state/first-revision.ts';
+import { newLogMetadata } from '../state/log-identity.ts';
+import type { DataDir } from '../storage/data-dir/data-dir.ts';
+import type { Disk } from '../storage/file-system/disk.ts';
+import type { Position } from '../storage/wal/replay.ts';
+import { skimMarkers } from '../storage/wal/skim-markers.ts';
+import { type OpenedWal, Wal, type WalOptions } from '../storage/wal/wal.ts';
 import { hasSeenNoLeader } from './first-start-check.ts';
 import { forceNewCluster, refuseRemoved } from './force-new-cluster.ts';
 import { withDiscoveredCluster, withDnsCluster } from './initial-members.ts';
 import { checkFirstStart, checkVersions, joinIdentity, peerQueries } from './join-cluster.ts';
-import { newLogMetadata } from './log-identity.ts';
 import { type Identity, initialLog, initialMembersIn, newClusterIdentity } from './new-cluster.ts';
 
 /** The log position of the state on disk; zeros for an empty state. */

@@ -1,8 +1,8 @@
-import { exitError } from '../../base/exit-reason.ts';
-import type { Member } from '../membership/member.ts';
-import type { FetchedMembers } from '../peer/peer-client.ts';
+import { exitError } from '../../base/reports/exit-reason.ts';
+import type { Boot } from '../consensus/boot-state.ts';
+import type { FetchedMembers } from '../consensus/peer/peer-client.ts';
 import { formatId } from '../proto/ids.ts';
-import type { Boot } from './boot-state.ts';
+import type { Member } from '../state/membership/member.ts';
 
 /** The identity that a member claims, and its data directory. */
 export type ClaimedIdentity = {

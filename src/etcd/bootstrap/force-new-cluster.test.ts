@@ -8,8 +8,8 @@ import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { Config } from '../config/config.ts';
 import { parseServerCommand } from '../config/server-command.ts';
-import type { Disk } from '../io/disk.ts';
-import { plaintextDialer } from '../peer/peer-dialer.ts';
+import type { Boot } from '../consensus/boot-state.ts';
+import { plaintextDialer } from '../consensus/peer/peer-dialer.ts';
 import {
   ConfChangeType,
   type ConfState,
@@ -18,9 +18,9 @@ import {
   EntryType,
   encodeConfChange,
 } from '../proto/generated/raftpb.ts';
+import { DataDir } from '../storage/data-dir/data-dir.ts';
+import type { Disk } from '../storage/file-system/disk.ts';
 import { boot, type StatePosition } from './boot.ts';
-import type { Boot } from './boot-state.ts';
-import { DataDir } from './data-dir.ts';
 import { newClusterIdentity } from './new-cluster.ts';
 
 const urls = ['http://127.0.0.1:1', 'http://127.0.0.1:2', 'http://127.0.0.1:3'];

@@ -1,6 +1,6 @@
 import { utf8Bytes } from '../../base/bytes.ts';
 import type { Log } from '../../base/log.ts';
-import { memberJson, promotionJson } from '../membership/member-json.ts';
+import type { Boot } from '../consensus/boot-state.ts';
 import {
   type ConfChangeInit,
   ConfChangeType,
@@ -11,7 +11,7 @@ import {
   encodeConfChange,
 } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
-import type { Boot } from './boot-state.ts';
+import { memberJson, promotionJson } from '../state/membership/member-json.ts';
 
 /** What etcd writes for a member that its own log does not know. */
 const unknownPeerUrl = 'http://localhost:2380';

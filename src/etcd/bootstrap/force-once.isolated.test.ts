@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { silentLog } from '../../base/log.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { Wal } from '../wal/wal.ts';
-import { DataDir } from './data-dir.ts';
+import { DataDir } from '../storage/data-dir/data-dir.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
+import { Wal } from '../storage/wal/wal.ts';
 import { recordForceToken, shouldForceNewCluster } from './force-once.ts';
 
 async function withDataDir(body: (dir: DataDir) => Promise<void>): Promise<void> {

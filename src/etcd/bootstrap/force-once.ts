@@ -2,12 +2,12 @@ import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Log } from '../../base/log.ts';
-import { copyFolder, syncFolder } from '../io/copy-folder.ts';
-import { readWholeFile, replaceFile } from '../io/disk.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { volumeSpace } from '../io/volume-space.ts';
-import { Wal } from '../wal/wal.ts';
-import { beforeRecoveryName, type DataDir } from './data-dir.ts';
+import { beforeRecoveryName, type DataDir } from '../storage/data-dir/data-dir.ts';
+import { copyFolder, syncFolder } from '../storage/file-system/copy-folder.ts';
+import { readWholeFile, replaceFile } from '../storage/file-system/disk.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
+import { volumeSpace } from '../storage/file-system/volume-space.ts';
+import { Wal } from '../storage/wal/wal.ts';
 
 /** The file in `member` that holds the word of the last forced start. */
 const noteName = 'forced-new-cluster';

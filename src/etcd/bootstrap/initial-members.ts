@@ -2,8 +2,8 @@ import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { Config } from '../config/config.ts';
-import { joinDiscovered } from './discovery.ts';
-import { dnsCluster, systemResolver } from './dns-discovery.ts';
+import { joinDiscovered } from './discovery/discovery.ts';
+import { dnsCluster, systemResolver } from './discovery/dns-discovery.ts';
 import type { Identity } from './new-cluster.ts';
 
 export type InitialMembersOptions = {
@@ -36,7 +36,7 @@ export async function withDiscoveredCluster(
   const self = config.initialCluster.find(({ name }) => name === config.name);
   assert(self !== undefined, 'a member knows itself before it is discovered');
   // Imported lazily: the gRPC client is slow to load and needed only here.
-  const { DiscoveryClient } = await import('./discovery-client.ts');
+  const { DiscoveryClient } = await import('./discovery/discovery-client.ts');
   const join = async (): Promise<Config> => {
     const service = await DiscoveryClient.connect(discovery, clock);
     try {

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { silentLog } from '../../base/log.ts';
 import type { Config } from '../config/config.ts';
 import { parseServerCommand } from '../config/server-command.ts';
-import type { Member } from '../membership/member.ts';
+import type { Member } from '../state/membership/member.ts';
 import { checkFirstStart, checkVersions, joinIdentity, type PeerQueries } from './join-cluster.ts';
 import { newClusterIdentity } from './new-cluster.ts';
 

@@ -1,8 +1,15 @@
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
-import { exitError } from '../../base/exit-reason.ts';
 import type { Log } from '../../base/log.ts';
+import { exitError } from '../../base/reports/exit-reason.ts';
 import type { Config } from '../config/config.ts';
+import {
+  type FetchedMembers,
+  fetchDowngradeEnabled,
+  fetchMembers,
+  fetchVersion,
+} from '../consensus/peer/peer-client.ts';
+import type { PeerDialer } from '../consensus/peer/peer-dialer.ts';
 import {
   compareVersions,
   type EtcdVersion,
@@ -10,15 +17,8 @@ import {
   oldestClusterVersion,
   oldestPeerVersion,
   versionText,
-} from '../membership/etcd-version.ts';
-import type { Member } from '../membership/member.ts';
-import {
-  type FetchedMembers,
-  fetchDowngradeEnabled,
-  fetchMembers,
-  fetchVersion,
-} from '../peer/peer-client.ts';
-import type { PeerDialer } from '../peer/peer-dialer.ts';
+} from '../state/membership/etcd-version.ts';
+import type { Member } from '../state/membership/member.ts';
 import { alreadyBootstrapped, type ClaimedIdentity } from './first-start-check.ts';
 import type { Identity } from './new-cluster.ts';
 import { PeerVerdicts } from './peer-verdicts.ts';

@@ -1,10 +1,10 @@
 import { assert } from '../../base/assert.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import type { Config } from '../config/config.ts';
-import { clusterIdFor, type Member, memberIdFor, sortMembers } from '../membership/member.ts';
-import { memberJson, parseMemberJson } from '../membership/member-json.ts';
+import { bootstrapLog } from '../consensus/raft/bootstrap.ts';
 import { decodeConfChange, type Entry, EntryType } from '../proto/generated/raftpb.ts';
-import { bootstrapLog } from '../raft/bootstrap.ts';
+import { clusterIdFor, type Member, memberIdFor, sortMembers } from '../state/membership/member.ts';
+import { memberJson, parseMemberJson } from '../state/membership/member-json.ts';
 
 /** The settings that define a new cluster. Only the name differs between its members. */
 export type NewClusterSettings = Pick<Config, 'name' | 'initialCluster' | 'initialClusterToken'>;

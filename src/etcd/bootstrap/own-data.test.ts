@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { startPeerMember } from '../../../test/support/network/peer-member.ts';
 import { freePort } from '../../../test/support/network/ports.ts';
 import { patienceMs } from '../../../test/support/until.ts';
-import type { Member } from '../membership/member.ts';
-import { plaintextDialer } from '../peer/peer-dialer.ts';
+import { plaintextDialer } from '../consensus/peer/peer-dialer.ts';
+import type { Member } from '../state/membership/member.ts';
 import { requireOwnData } from './own-data.ts';
 
 const clusterId = 7n;

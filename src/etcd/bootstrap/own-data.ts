@@ -1,10 +1,10 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Config } from '../config/config.ts';
-import type { Member } from '../membership/member.ts';
-import { fetchMembers } from '../peer/peer-client.ts';
-import type { PeerDialer } from '../peer/peer-dialer.ts';
+import type { Boot } from '../consensus/boot-state.ts';
+import { fetchMembers } from '../consensus/peer/peer-client.ts';
+import type { PeerDialer } from '../consensus/peer/peer-dialer.ts';
 import { formatId } from '../proto/ids.ts';
-import type { Boot } from './boot-state.ts';
+import type { Member } from '../state/membership/member.ts';
 
 type StartedMember = {
   readonly name: string;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { message } from '../../../test/support/network/peer-member.ts';
-import type { Member } from '../membership/member.ts';
 import { MessageType } from '../proto/generated/raftpb.ts';
+import type { Member } from '../state/membership/member.ts';
 import { PeerVerdicts } from './peer-verdicts.ts';
 
 const members = [1n, 2n, 3n].map(

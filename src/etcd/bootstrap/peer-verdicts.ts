@@ -1,4 +1,4 @@
-import type { FetchedMembers } from '../peer/peer-client.ts';
+import type { FetchedMembers } from '../consensus/peer/peer-client.ts';
 import type { Message } from '../proto/generated/raftpb.ts';
 import { MessageType } from '../proto/generated/raftpb.ts';
 import {

@@ -1,6 +1,6 @@
-import { messageOf } from '../../base/error-text.ts';
 import { nameLookup } from '../../base/net/name-lookup.ts';
 import { parseSocketUrl } from '../../base/socket-url.ts';
+import { messageOf } from '../../base/text/error-text.ts';
 import type { Config } from './config.ts';
 import { formatInitialCluster } from './urls.ts';
 

@@ -5,8 +5,17 @@ import {
   peerSocketFile,
   type SocketUrl,
 } from '../../base/socket-url.ts';
-import type { ListenAddress } from '../transport/listen.ts';
 import { type Parsed, parsed, refused } from './go-values.ts';
+
+export type ListenAddress =
+  | {
+      readonly kind: 'tcp';
+      readonly host: string;
+      readonly port: number;
+      /** Other processes may listen on the port too; the system spreads the connections. */
+      readonly isShared?: boolean;
+    }
+  | { readonly kind: 'unix'; readonly path: string };
 
 /**
  * Peer and client URLs in the form Go prints them. Member ids are hashes over these strings, so two

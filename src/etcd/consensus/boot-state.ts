@@ -1,6 +1,6 @@
-import type { Member } from '../membership/member.ts';
 import type { Entry, HardState } from '../proto/generated/raftpb.ts';
-import type { Wal } from '../wal/wal.ts';
+import type { Member } from '../state/membership/member.ts';
+import type { Wal } from '../storage/wal/wal.ts';
 
 /** A member's open WAL and the data that raft starts from. */
 export type Boot = {

@@ -1,5 +1,5 @@
-import type { Client } from '../calls/client.ts';
 import { EtcdError } from '../errors.ts';
+import type { Client } from '../telemetry/calls/client.ts';
 
 /** Work that can be canceled. Canceling finished work does nothing. */
 export interface Cancelable {

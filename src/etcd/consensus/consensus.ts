@@ -1,12 +1,12 @@
-import type { OutageCause } from '../../base/outage.ts';
-import type { DecodedRequest } from '../apply/applier.ts';
+import type { OutageCause } from '../../base/reports/outage.ts';
 import type { OutageError } from '../errors.ts';
-import type { Member } from '../membership/member.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
 import type { ConfChangeInit } from '../proto/generated/raftpb.ts';
+import type { DecodedRequest } from '../state/apply/applier.ts';
+import type { Member } from '../state/membership/member.ts';
 import type { Caller } from './caller.ts';
 
-export type { DecodedRequest } from '../apply/applier.ts';
+export type { DecodedRequest } from '../state/apply/applier.ts';
 export type { Caller } from './caller.ts';
 
 /** What a service gets back for a request that went through the log. */

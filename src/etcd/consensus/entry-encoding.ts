@@ -1,6 +1,6 @@
-import type { DecodedRequest } from '../apply/applier.ts';
 import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
 import { encodeInternalRaftRequest } from '../proto/generated/etcdserverpb.ts';
+import type { DecodedRequest } from '../state/apply/applier.ts';
 
 type ScratchRequest = { -readonly [K in 'put' | 'txn' | 'header']: InternalRaftRequestInit[K] };
 

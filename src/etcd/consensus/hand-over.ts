@@ -1,7 +1,7 @@
 import type { Log } from '../../base/log.ts';
 import { formatId } from '../proto/ids.ts';
-import type { Raft } from '../raft/raft.ts';
 import type { MemberHealth } from './member-health.ts';
+import type { Raft } from './raft/raft.ts';
 
 type HandOverParts = {
   readonly memberId: bigint;

@@ -2,8 +2,8 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
-import { isFromLeader } from '../raft/message.ts';
-import type { Raft } from '../raft/raft.ts';
+import { isFromLeader } from './raft/message.ts';
+import type { Raft } from './raft/raft.ts';
 import { SuspicionTimeout } from './suspicion-timeout.ts';
 
 /** `refused`: the leader's streams broke and its port is closed. `silent`: it sends nothing. */

@@ -2,11 +2,8 @@ import type { Clock } from '../../base/clock.ts';
 import type { Turns } from '../../base/end-of-turn.ts';
 import type { Log } from '../../base/log.ts';
 import { StepSize } from '../../base/step-size.ts';
-import type { DecodedRequest } from '../apply/applier.ts';
 import { limits } from '../config/limits.ts';
 import { EtcdError, type EtcdErrorName, type OutageError } from '../errors.ts';
-import type { Member } from '../membership/member.ts';
-import type { PeerTransport } from '../peer/transport.ts';
 import { type InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
 import {
   type ConfChangeInit,
@@ -14,10 +11,9 @@ import {
   type Message,
   MessageType,
 } from '../proto/generated/raftpb.ts';
-import { isFromLeader } from '../raft/message.ts';
-import type { Raft } from '../raft/raft.ts';
-import type { AppendWork, Ready, SoftState } from '../raft/ready.ts';
-import type { Wal } from '../wal/wal.ts';
+import type { DecodedRequest } from '../state/apply/applier.ts';
+import type { Member } from '../state/membership/member.ts';
+import type { Wal } from '../storage/wal/wal.ts';
 import { type Caller, callAsPromise } from './caller.ts';
 import type {
   Answer,
@@ -31,8 +27,12 @@ import { HandOver } from './hand-over.ts';
 import { LeaderFailureDetector } from './leader-failure-detector.ts';
 import { LeaderLease } from './leader-lease.ts';
 import { MemberHealth } from './member-health.ts';
+import type { PeerTransport } from './peer/transport.ts';
 import { ProposalQueue } from './proposal-queue.ts';
 import type { Proposal, Proposals } from './proposals.ts';
+import { isFromLeader } from './raft/message.ts';
+import type { Raft } from './raft/raft.ts';
+import type { AppendWork, Ready, SoftState } from './raft/ready.ts';
 import type { ReadIndexOptions } from './read-barrier.ts';
 import { ReadIndex } from './read-barrier.ts';
 import type { SnapshotExchange } from './snapshot-exchange.ts';

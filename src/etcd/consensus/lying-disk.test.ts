@@ -7,7 +7,7 @@ import { utf8Bytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import { MessageType } from '../proto/generated/raftpb.ts';
-import { type OpenedWal, Wal } from '../wal/wal.ts';
+import { type OpenedWal, Wal } from '../storage/wal/wal.ts';
 
 const DIR = '/m/wal';
 /** Segments are small so that a run fills several. */

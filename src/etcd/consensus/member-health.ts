@@ -1,7 +1,7 @@
 import { type Message, MessageType } from '../proto/generated/raftpb.ts';
-import { isFromLeader, isVoteType } from '../raft/message.ts';
-import type { Raft } from '../raft/raft.ts';
 import type { Health, Outage } from './consensus.ts';
+import { isFromLeader, isVoteType } from './raft/message.ts';
+import type { Raft } from './raft/raft.ts';
 
 type HealthParts = {
   readonly memberId: bigint;

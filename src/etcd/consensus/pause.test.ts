@@ -6,11 +6,11 @@ import { systemTurns } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
 import { type Entry, type Message, MessageType } from '../proto/generated/raftpb.ts';
-import { etcdRaftConfig } from '../raft/config.ts';
-import { buildMessage } from '../raft/message.ts';
-import { Raft } from '../raft/raft.ts';
 import { ConsensusLoop } from './loop.ts';
 import { Proposals } from './proposals.ts';
+import { etcdRaftConfig } from './raft/config.ts';
+import { buildMessage } from './raft/message.ts';
+import { Raft } from './raft/raft.ts';
 
 const heartbeatMs = 100;
 

@@ -1,9 +1,9 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { Message } from '../proto/generated/raftpb.ts';
-import type { Raft } from '../raft/raft.ts';
 import { HeldProposals } from './held-proposals.ts';
 import type { Proposal, Proposals } from './proposals.ts';
+import type { Raft } from './raft/raft.ts';
 
 type QueueParts = {
   readonly raft: Raft;

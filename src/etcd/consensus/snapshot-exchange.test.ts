@@ -6,11 +6,12 @@ import { noConfState } from '../../../test/support/raft/raft-member.ts';
 import { emptyBytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
-import type { PeerTransport, SnapshotDatabase } from '../peer/transport.ts';
 import { type Message, MessageType, type Snapshot } from '../proto/generated/raftpb.ts';
-import { buildMessage } from '../raft/message.ts';
 import type { LiveState } from '../state/live-state.ts';
 import type { OpenState } from '../state/open-state.ts';
+import type { SnapshotDatabase } from '../state/state-readers.ts';
+import type { PeerTransport } from './peer/transport.ts';
+import { buildMessage } from './raft/message.ts';
 import { SnapshotExchange } from './snapshot-exchange.ts';
 
 const positionAt = (index: number) => ({ index, term: 3, confState: noConfState });

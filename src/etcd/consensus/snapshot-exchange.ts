@@ -1,14 +1,14 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { memoryShare } from '../../base/memory-share.ts';
+import { memoryShare } from '../../base/system/memory-share.ts';
 import type { Limits } from '../config/limits.ts';
-import type { PeerTransport } from '../peer/transport.ts';
 import type { Entry, Message, Snapshot } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
-import type { Raft } from '../raft/raft.ts';
 import type { LiveState } from '../state/live-state.ts';
-import type { WatchHub } from '../watch/watch-hub.ts';
+import type { WatchHub } from '../state/watch/watch-hub.ts';
 import { sumOfBytes } from './log-bytes.ts';
+import type { PeerTransport } from './peer/transport.ts';
+import type { Raft } from './raft/raft.ts';
 import type { SnapshotPolicy } from './snapshot-policy.ts';
 
 /** The exchange's callbacks into raft and the peer list; `ReplicatedLog` in a member. */

@@ -4,7 +4,7 @@ import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { noConfState } from '../../../test/support/raft/raft-member.ts';
 import { silentLog } from '../../base/log.ts';
 import { limits } from '../config/limits.ts';
-import type { ProgressStatus } from '../raft/status.ts';
+import type { ProgressStatus } from './raft/status.ts';
 import { SnapshotPolicy } from './snapshot-policy.ts';
 
 function setUp(options: { snapshotCount?: number; failAt?: string } = {}) {

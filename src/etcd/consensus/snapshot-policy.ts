@@ -1,13 +1,13 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { memoryShare } from '../../base/memory-share.ts';
+import { memoryShare } from '../../base/system/memory-share.ts';
 import type { Config } from '../config/config.ts';
 import type { Limits } from '../config/limits.ts';
-import type { Raft } from '../raft/raft.ts';
 import type { LiveState } from '../state/live-state.ts';
 import type { AppliedPosition } from '../state/open-state.ts';
-import type { Wal } from '../wal/wal.ts';
+import type { Wal } from '../storage/wal/wal.ts';
 import { LogBytes } from './log-bytes.ts';
+import type { Raft } from './raft/raft.ts';
 
 type PolicyOptions = {
   readonly owner: { fail(error: Error): void };

@@ -1,6 +1,7 @@
 import type { Flag } from '../../command-line/flag-values.ts';
 import { type FlagProblem, readFlags } from '../../command-line/read-flags.ts';
-import { type DbCommand, type DbFlagValues, DbRefusal, ExitCode } from './command.ts';
+import { DbRefusal, ExitCode } from '../storage/data-dir/refusal.ts';
+import { type DbCommand, type DbFlagValues } from './command.ts';
 import { type OutputFormat, outputFormats } from './output.ts';
 
 export type DbArguments =

@@ -38,23 +38,6 @@ export type DbCall = {
 /** Every declared flag has a value; reading an undeclared one is a bug. */
 export type DbFlagValues = Pick<FlagValues, 'text' | 'isOn' | 'number'>;
 
-/** etcdutl's exit codes, and one of ours: `check` found damage. */
-export const ExitCode = { failed: 1, damaged: 2, badFormat: 4, badArguments: 128 } as const;
-
-/** Ends a command with exactly this message. Other errors are prefixed with the file name. */
-export class DbRefusal extends Error {
-  override readonly name = 'DbRefusal';
-  readonly exitCode: number;
-
-  constructor(message: string, options: ErrorOptions & { readonly exitCode?: number } = {}) {
-    super(message, options);
-    this.exitCode = options.exitCode ?? ExitCode.failed;
-  }
-}
-
-/** Another process holds the data's lock, so the same command may succeed later. */
-export class DbInUse extends DbRefusal {}
-
 export function operand(call: DbCall, at: number): string {
   return call.operands[at] as string;
 }

@@ -1,15 +1,16 @@
 import { stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { messageOf } from '../../base/error-text.ts';
-import { plural } from '../../base/plural.ts';
-import { isPlaceholderDatabase } from '../bootstrap/etcd-database.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { type BboltFile, openBbolt } from '../snap/bbolt-reader.ts';
-import { type BboltSource, planBbolt } from '../snap/bbolt-writer.ts';
-import { type DbCall, DbInUse, DbRefusal, operand, textFlag } from './command.ts';
-import { isLockedByAnother } from './file-locks.ts';
-import { positionOf } from './file-position.ts';
-import { readTail } from './replay-log.ts';
+import { messageOf } from '../../base/text/error-text.ts';
+import { plural } from '../../base/text/plural.ts';
+import { positionOf } from '../bootstrap/conversion/file-position.ts';
+import { readTail } from '../bootstrap/conversion/replay-log.ts';
+import { withBbolt } from '../bootstrap/conversion/with-bbolt.ts';
+import { isPlaceholderDatabase } from '../storage/data-dir/etcd-database.ts';
+import { DbRefusal } from '../storage/data-dir/refusal.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
+import type { BboltFile } from '../storage/snap/bbolt-reader.ts';
+import { type BboltSource, planBbolt } from '../storage/snap/bbolt-writer.ts';
+import { type DbCall, operand, textFlag } from './command.ts';
 import { withStoppedMember } from './stopped-member.ts';
 import { nearbyDataDir } from './store-dir.ts';
 
@@ -107,26 +108,6 @@ async function withFile<T>(
   return await withBbolt(path, (file) =>
     use({ source: sourceOf(file), sizeBytes: () => file.sizeBytes }),
   );
-}
-
-/** Opens the file while `use` runs, and adds its name to errors. */
-export async function withBbolt<T>(
-  path: string,
-  use: (file: BboltFile) => T | Promise<T>,
-): Promise<T> {
-  if (isLockedByAnother(path)) {
-    throw new DbInUse(`another process, probably a running etcd, is using ${path}`);
-  }
-  let file: BboltFile | undefined;
-  try {
-    file = openBbolt(path);
-    return await use(file);
-  } catch (cause) {
-    if (cause instanceof DbRefusal) throw cause;
-    throw new DbRefusal(path, { cause });
-  } finally {
-    file?.close();
-  }
 }
 
 function sourceOf(file: BboltFile): BboltSource {

@@ -19,11 +19,11 @@ import {
   makeEtcdDataDir,
   memberId,
 } from '../../../test/support/storage/etcd-data-dir.ts';
-import { humanBytes } from '../../base/human-bytes.ts';
-import { formatTable } from '../../base/table.ts';
-import { DataDir } from '../bootstrap/data-dir.ts';
+import { humanBytes } from '../../base/text/human-bytes.ts';
+import { formatTable } from '../../base/text/table.ts';
 import { ConfChangeType, encodeConfChange } from '../proto/generated/raftpb.ts';
-import { Wal } from '../wal/wal.ts';
+import { DataDir } from '../storage/data-dir/data-dir.ts';
+import { Wal } from '../storage/wal/wal.ts';
 import { runDb } from './db.ts';
 import { formatResult } from './output.ts';
 

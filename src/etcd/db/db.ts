@@ -1,21 +1,22 @@
 import { systemClock } from '../../base/clock.ts';
-import { messageWithCauses } from '../../base/error-text.ts';
 import { type Log, type LogFields, silentLog } from '../../base/log.ts';
 import type { Progress } from '../../base/progress.ts';
 import { type ErrorOutput, progressOn } from '../../base/progress-output.ts';
+import { messageWithCauses } from '../../base/text/error-text.ts';
+import { DbRefusal, ExitCode } from '../storage/data-dir/refusal.ts';
 import { parseDbArguments } from './arguments.ts';
-import { checkCommand } from './check.ts';
-import { type DbCommand, DbRefusal, ExitCode } from './command.ts';
+import { type DbCommand } from './command.ts';
+import { checkCommand } from './damage/check.ts';
+import { surgeryCommands } from './damage/surgery.ts';
 import { defragCommand } from './defrag.ts';
 import { exportCommand } from './export.ts';
-import { hashCommand } from './hash.ts';
-import { identifyCommand } from './identify.ts';
-import { importCommand } from './import.ts';
+import { hashCommand } from './inspect/hash.ts';
+import { identifyCommand } from './inspect/identify.ts';
+import { statusCommand } from './inspect/status.ts';
 import { formatResult, outputFormats, type Result } from './output.ts';
 import { resetRootCommand } from './reset-root.ts';
-import { restoreCommand } from './restore.ts';
-import { statusCommand } from './status.ts';
-import { surgeryCommands } from './surgery.ts';
+import { importCommand } from './restore/import.ts';
+import { restoreCommand } from './restore/restore.ts';
 
 /** In the order of the help text. */
 const commands: readonly DbCommand[] = [

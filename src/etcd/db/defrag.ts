@@ -1,11 +1,12 @@
-import { humanBytes } from '../../base/human-bytes.ts';
 import { silentLog } from '../../base/log.ts';
-import { SimpleTokens } from '../auth/simple-token.ts';
-import { DataDir } from '../bootstrap/data-dir.ts';
-import { nodeDisk } from '../io/node-disk.ts';
+import { humanBytes } from '../../base/text/human-bytes.ts';
+import { SimpleTokens } from '../state/auth/simple-token.ts';
 import { LiveState } from '../state/live-state.ts';
 import { systemMachine } from '../state/machine.ts';
-import { type DbCommand, DbRefusal, operand } from './command.ts';
+import { DataDir } from '../storage/data-dir/data-dir.ts';
+import { DbRefusal } from '../storage/data-dir/refusal.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
+import { type DbCommand, operand } from './command.ts';
 import { locateData } from './database.ts';
 import { loadedStatePath, lockMember } from './stopped-member.ts';
 

@@ -1,10 +1,11 @@
 import { stat } from 'node:fs/promises';
-import { humanBytes } from '../../base/human-bytes.ts';
 import type { Progress } from '../../base/progress.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { type BboltSource, planBbolt, streamBbolt } from '../snap/bbolt-writer.ts';
-import { withTrailer, writeChunks } from '../snap/snapshot-file.ts';
-import { type DbCommand, DbRefusal, operand } from './command.ts';
+import { humanBytes } from '../../base/text/human-bytes.ts';
+import { DbRefusal } from '../storage/data-dir/refusal.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
+import { type BboltSource, planBbolt, streamBbolt } from '../storage/snap/bbolt-writer.ts';
+import { withTrailer, writeChunks } from '../storage/snap/snapshot-file.ts';
+import { type DbCommand, operand } from './command.ts';
 import { type OpenDatabase, walDirFlag, withDatabase } from './database.ts';
 
 /** Writes the file that `etcdctl snapshot save` would get if the member were running. */

@@ -1,4 +1,4 @@
-import { formatTable } from '../../base/table.ts';
+import { formatTable } from '../../base/text/table.ts';
 import { formatId } from '../proto/ids.ts';
 
 /** Results as etcdutl prints them with `-w`, byte for byte. */

@@ -1,9 +1,10 @@
 import { systemClock } from '../../base/clock.ts';
-import { encodeHash, PasswordHasher } from '../auth/password-hasher.ts';
-import { consumeResetFile, writeResetFile } from '../bootstrap/root-reset-files.ts';
 import { limits } from '../config/limits.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { type DbCommand, DbInUse, DbRefusal, ExitCode, operand } from './command.ts';
+import { encodeHash, PasswordHasher } from '../state/auth/password-hasher.ts';
+import { DbInUse, DbRefusal, ExitCode } from '../storage/data-dir/refusal.ts';
+import { consumeResetFile, writeResetFile } from '../storage/data-dir/root-reset-files.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
+import { type DbCommand, operand } from './command.ts';
 import { locateData } from './database.ts';
 import { givenRootPassword, rootPasswordFlag } from './root-password.ts';
 import { lockMember } from './stopped-member.ts';

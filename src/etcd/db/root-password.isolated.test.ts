@@ -6,11 +6,11 @@ import { after, test } from 'node:test';
 import { hashSync, verifySync } from '@node-rs/bcrypt';
 import { keyBucket } from '../../../test/support/storage/etcd-data-dir.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
-import { nodeDisk } from '../io/node-disk.ts';
+import { withBbolt } from '../bootstrap/conversion/with-bbolt.ts';
 import { decodeUser, encodeUser } from '../proto/generated/authpb.ts';
-import { type BboltSource, planBbolt, streamBbolt } from '../snap/bbolt-writer.ts';
-import { withTrailer, writeChunks } from '../snap/snapshot-file.ts';
-import { withBbolt } from './database.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
+import { type BboltSource, planBbolt, streamBbolt } from '../storage/snap/bbolt-writer.ts';
+import { withTrailer, writeChunks } from '../storage/snap/snapshot-file.ts';
 import { runDb } from './db.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'root-password-'));

@@ -3,13 +3,14 @@ import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { text as streamText } from 'node:stream/consumers';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { messageOf } from '../../base/error-text.ts';
-import { rootName } from '../auth/auth-info.ts';
-import { readAuth, readUsers, writeRevision, writeUser } from '../auth/auth-record.ts';
-import { passwordBytesMax } from '../auth/password-hasher.ts';
-import type { LmdbBackend } from '../backend/lmdb-backend.ts';
+import { messageOf } from '../../base/text/error-text.ts';
 import { limits } from '../config/limits.ts';
-import { type DbCall, DbRefusal, ExitCode, textFlag } from './command.ts';
+import { rootName } from '../state/auth/auth-info.ts';
+import { readAuth, readUsers, writeRevision, writeUser } from '../state/auth/auth-record.ts';
+import { passwordBytesMax } from '../state/auth/password-hasher.ts';
+import type { LmdbBackend } from '../storage/backend/lmdb/lmdb-backend.ts';
+import { DbRefusal, ExitCode } from '../storage/data-dir/refusal.ts';
+import { type DbCall, textFlag } from './command.ts';
 
 const variable = 'ETCD_TS_RESTORE_ROOT_PASSWORD';
 

@@ -3,24 +3,29 @@ import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { equalBytes } from '../../base/bytes.ts';
 import type { Log } from '../../base/log.ts';
-import { endSignals } from '../../base/signals.ts';
-import { readApplied } from '../apply/applied-index.ts';
-import { exportBuckets } from '../apply/state-transfer.ts';
-import type { ReadTxn } from '../backend/backend.ts';
-import { readCheckpoint } from '../backend/checkpoint-file.ts';
-import { LmdbBackend, openLmdbToRead } from '../backend/lmdb-backend.ts';
-import { checkpointName, dataName, metaBytes } from '../backend/prepare-file.ts';
-import { verifyCheckpoint } from '../backend/verify-checkpoint.ts';
-import { DataDir, isOutline } from '../bootstrap/data-dir.ts';
-import { readLearnersMax } from '../bootstrap/learner-limit.ts';
-import { formatRefusal } from '../bootstrap/newer-format.ts';
-import type { Disk, DiskLock } from '../io/disk.ts';
-import { DiskLockedError } from '../io/disk.ts';
-import { makeScratchFolder } from '../io/scratch-folder.ts';
-import { mayHoldOrphans } from '../mvcc/compaction.ts';
-import type { BboltSource } from '../snap/bbolt-writer.ts';
-import { DbInUse, DbRefusal } from './command.ts';
-import { electionTimeoutMsDefault, leaseTtlSecondsMin, readTail, replayLog } from './replay-log.ts';
+import { endSignals } from '../../base/system/signals.ts';
+import {
+  electionTimeoutMsDefault,
+  leaseTtlSecondsMin,
+  readTail,
+  replayLog,
+} from '../bootstrap/conversion/replay-log.ts';
+import { readApplied } from '../state/apply/applied-index.ts';
+import { exportBuckets } from '../state/apply/state-transfer.ts';
+import { mayHoldOrphans } from '../state/mvcc/compaction.ts';
+import type { ReadTxn } from '../storage/backend/backend.ts';
+import { readCheckpoint } from '../storage/backend/lmdb/checkpoint-file.ts';
+import { LmdbBackend, openLmdbToRead } from '../storage/backend/lmdb/lmdb-backend.ts';
+import { checkpointName, dataName, metaBytes } from '../storage/backend/lmdb/prepare-file.ts';
+import { verifyCheckpoint } from '../storage/backend/lmdb/verify-checkpoint.ts';
+import { DataDir, isOutline } from '../storage/data-dir/data-dir.ts';
+import { readLearnersMax } from '../storage/data-dir/learner-limit.ts';
+import { formatRefusal } from '../storage/data-dir/newer-format.ts';
+import { DbInUse, DbRefusal } from '../storage/data-dir/refusal.ts';
+import type { Disk, DiskLock } from '../storage/file-system/disk.ts';
+import { DiskLockedError } from '../storage/file-system/disk.ts';
+import { makeScratchFolder } from '../storage/file-system/scratch-folder.ts';
+import type { BboltSource } from '../storage/snap/bbolt-writer.ts';
 
 export type StoppedMember = {
   /** `--data-dir` and `--wal-dir` of the member. */

@@ -1,15 +1,16 @@
 import type { Stats } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { messageOf } from '../../base/error-text.ts';
-import { readCheckpoint } from '../backend/checkpoint-file.ts';
-import { checkpointName, dataName } from '../backend/prepare-file.ts';
-import { DataDir } from '../bootstrap/data-dir.ts';
-import type { DiskLock } from '../io/disk.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { DbRefusal, textFlag } from './command.ts';
-import type { Findings } from './findings.ts';
-import { LmdbFile } from './lmdb-file.ts';
+import { messageOf } from '../../base/text/error-text.ts';
+import { readCheckpoint } from '../storage/backend/lmdb/checkpoint-file.ts';
+import { checkpointName, dataName } from '../storage/backend/lmdb/prepare-file.ts';
+import { DataDir } from '../storage/data-dir/data-dir.ts';
+import { DbRefusal } from '../storage/data-dir/refusal.ts';
+import type { DiskLock } from '../storage/file-system/disk.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
+import { textFlag } from './command.ts';
+import type { Findings } from './damage/findings.ts';
+import { LmdbFile } from './damage/lmdb-file.ts';
 import { loadedStatePath, lockMember, refuseOutline } from './stopped-member.ts';
 
 /** A data directory, or just its state folder, that no member is using. */

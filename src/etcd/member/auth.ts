@@ -3,12 +3,12 @@ import { readFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
 import { type Log, silentLog } from '../../base/log.ts';
-import type { JwtTokens } from '../auth/jwt-token.ts';
-import type { PasswordHasher, PasswordHasherOptions } from '../auth/password-hasher.ts';
-import { SimpleTokens } from '../auth/simple-token.ts';
+import type { Tokens } from '../api/service/access.ts';
 import type { AuthSettings, TokenSettings } from '../config/auth-settings.ts';
 import { limits } from '../config/limits.ts';
-import type { Tokens } from '../service/access.ts';
+import type { JwtTokens } from '../state/auth/jwt-token.ts';
+import type { PasswordHasher, PasswordHasherOptions } from '../state/auth/password-hasher.ts';
+import { SimpleTokens } from '../state/auth/simple-token.ts';
 
 export type Passwords = Pick<PasswordHasher, 'hash' | 'matches'>;
 
@@ -48,7 +48,7 @@ async function openTokens(
   const { signMethod, ttlMs, publicKeyFile, privateKeyFile } = settings;
   try {
     // The JWT library is loaded only when it is needed.
-    const jwt = await import('../auth/jwt-token.ts');
+    const jwt = await import('../state/auth/jwt-token.ts');
     const open = ([publicKey, privateKey]: Keys) =>
       new jwt.JwtTokens({
         signMethod,

@@ -1,17 +1,17 @@
+import { asRoot } from '../api/service/access.ts';
 import { requestTimeoutMs } from '../config/config.ts';
+import { CorruptionChecker } from '../consensus/leader/corruption-checker.ts';
+import { CorruptionMonitor } from '../consensus/leader/corruption-monitor.ts';
+import { type Leadership, LeaderTasks } from '../consensus/leader/leader-tasks.ts';
+import { VersionMonitor } from '../consensus/leader/version-monitor.ts';
+import { serverVersions } from '../consensus/peer/peer-client.ts';
+import { peerHashes } from '../consensus/peer/peer-hashes.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
-import { CorruptionChecker } from '../leader/corruption-checker.ts';
-import { CorruptionMonitor } from '../leader/corruption-monitor.ts';
-import { type Leadership, LeaderTasks } from '../leader/leader-tasks.ts';
-import { VersionMonitor } from '../leader/version-monitor.ts';
-import { versionForPeers, versionText } from '../membership/etcd-version.ts';
-import type { Member } from '../membership/member.ts';
-import { isStorageBehind, updateStorageVersion } from '../membership/storage-version.ts';
-import { serverVersions } from '../peer/peer-client.ts';
-import { peerHashes } from '../peer/peer-hashes.ts';
 import { AlarmRequest_AlarmAction, AlarmType } from '../proto/generated/etcdserverpb.ts';
 import { formatId } from '../proto/ids.ts';
-import { asRoot } from '../service/access.ts';
+import { versionForPeers, versionText } from '../state/membership/etcd-version.ts';
+import type { Member } from '../state/membership/member.ts';
+import { isStorageBehind, updateStorageVersion } from '../state/membership/storage-version.ts';
 import type { OpenedMember } from './open-member.ts';
 
 /** A member's background work. Most of it runs only while the member leads; see `leader/`. */

@@ -2,14 +2,15 @@ import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import type { Log } from '../../base/log.ts';
 import type { HttpServer } from '../api/http/server.ts';
+import type { ConnectedClients } from '../api/service/connected-clients.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
+import type { ListenAddress } from '../config/urls.ts';
 import { clientAddress, isSecured, type MemberUrl, peerAddress } from '../config/urls.ts';
-import type { ConnectedClients } from '../service/connected-clients.ts';
 import { closeWithReason } from '../transport/close-connection.ts';
 import type { ConnectionLimit } from '../transport/connection-limit.ts';
 import type { GrpcServer, NonGrpcHandler } from '../transport/grpc-server.ts';
 import { bridgeToHttp1 } from '../transport/http2/http1-bridge.ts';
-import { addressText, type ListenAddress } from '../transport/listen.ts';
+import { addressText } from '../transport/listen.ts';
 import {
   type PortAdmission,
   PortMux,

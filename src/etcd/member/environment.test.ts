@@ -7,12 +7,12 @@ import { configOf } from '../../../test/support/member/parsed-command.ts';
 import { type EtcdDataDir, makeEtcdDataDir } from '../../../test/support/storage/etcd-data-dir.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { systemClock } from '../../base/clock.ts';
-import { messageWithCauses } from '../../base/error-text.ts';
 import { silentLog } from '../../base/log.ts';
+import { messageWithCauses } from '../../base/text/error-text.ts';
 import { withStoppedMember } from '../db/stopped-member.ts';
-import { nodeDisk } from '../io/node-disk.ts';
 import { ConfChangeType, encodeConfChange } from '../proto/generated/raftpb.ts';
-import { Wal } from '../wal/wal.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
+import { Wal } from '../storage/wal/wal.ts';
 import { systemEnvironment } from './environment.ts';
 
 function learner(nodeId: bigint) {

@@ -1,25 +1,28 @@
 import { join } from 'node:path';
-import { ownLimits } from '../../base/container-limits.ts';
 import type { Log } from '../../base/log.ts';
 import { plainRandom, type Random, systemRandom } from '../../base/random.ts';
-import { checkAuditOutput } from '../audit/audit-output.ts';
-import { PasswordHasher, type PasswordHasherOptions } from '../auth/password-hasher.ts';
-import { convertEtcd } from '../bootstrap/conversion.ts';
-import { DataDir } from '../bootstrap/data-dir.ts';
-import { checkDataDirKind } from '../bootstrap/data-dir-kind.ts';
+import { ownLimits } from '../../base/system/container-limits.ts';
+import { convertEtcd } from '../bootstrap/conversion/conversion.ts';
 import { checkForceToken, shouldForceNewCluster } from '../bootstrap/force-once.ts';
-import { recordLearnersMax } from '../bootstrap/learner-limit.ts';
 import type { Config } from '../config/config.ts';
-import { AnchoredDisk } from '../io/anchored-disk.ts';
-import type { DiskLock } from '../io/disk.ts';
-import { type VolumeSpace, volumeSpace } from '../io/volume-space.ts';
-import { HttpPeerTransport, type HttpPeerTransportOptions } from '../peer/http-transport.ts';
-import type { PeerTransport } from '../peer/transport.ts';
-import type { ThreadSource } from '../sharing/threads.ts';
+import {
+  HttpPeerTransport,
+  type HttpPeerTransportOptions,
+} from '../consensus/peer/http-transport.ts';
+import type { PeerTransport } from '../consensus/peer/transport.ts';
+import type { ThreadSource } from '../scheduling/threads.ts';
+import { PasswordHasher, type PasswordHasherOptions } from '../state/auth/password-hasher.ts';
 import { type Machine, systemMachine } from '../state/machine.ts';
 import { PageFaultMonitor, processPageStats } from '../state/page-fault-monitor.ts';
 import { fileDescriptors } from '../state/state-meter.ts';
-import { readStorageFacts, type StorageFacts } from '../storage/storage-facts.ts';
+import { DataDir } from '../storage/data-dir/data-dir.ts';
+import { checkDataDirKind } from '../storage/data-dir/data-dir-kind.ts';
+import { recordLearnersMax } from '../storage/data-dir/learner-limit.ts';
+import { AnchoredDisk } from '../storage/file-system/anchored-disk.ts';
+import type { DiskLock } from '../storage/file-system/disk.ts';
+import { type VolumeSpace, volumeSpace } from '../storage/file-system/volume-space.ts';
+import { readStorageFacts, type StorageFacts } from '../storage/volume/storage-facts.ts';
+import { checkAuditOutput } from '../telemetry/audit/audit-output.ts';
 import { clientConnectionsMax } from '../transport/connection-limit.ts';
 import { openAuth, type Passwords } from './auth.ts';
 import type { ClientPorts } from './client-ports.ts';

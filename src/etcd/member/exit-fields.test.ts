@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type ExitReason, exitError } from '../../base/exit-reason.ts';
+import { type ExitReason, exitError } from '../../base/reports/exit-reason.ts';
 import { exitFields } from './exit-fields.ts';
 
 const coded = (code: string | number): Error => Object.assign(new Error('failed'), { code });

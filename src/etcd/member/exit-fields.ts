@@ -1,6 +1,10 @@
-import { causesOf } from '../../base/error-text.ts';
-import { type ExitReason, exitReasonField, type HasExitReason } from '../../base/exit-reason.ts';
 import type { LogFields } from '../../base/log.ts';
+import {
+  type ExitReason,
+  exitReasonField,
+  type HasExitReason,
+} from '../../base/reports/exit-reason.ts';
+import { causesOf } from '../../base/text/error-text.ts';
 
 type Coded = Error & Partial<HasExitReason> & { readonly code?: unknown };
 

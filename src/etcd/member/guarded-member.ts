@@ -1,10 +1,10 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { dataName } from '../backend/prepare-file.ts';
+import type { PeerTransport } from '../consensus/peer/transport.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
-import type { PeerTransport } from '../peer/transport.ts';
 import { AlarmRequest_AlarmAction, AlarmType } from '../proto/generated/etcdserverpb.ts';
-import { type GuardedMember, VolumeGuard } from '../storage/volume-guard.ts';
+import { dataName } from '../storage/backend/lmdb/prepare-file.ts';
+import { type GuardedMember, VolumeGuard } from '../storage/volume/volume-guard.ts';
 import type { OpenedMember } from './open-member.ts';
 
 /** The grace period after startup, in which an unconnected peer does not count as down. */

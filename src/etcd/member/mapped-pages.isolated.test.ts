@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { silentLog } from '../../base/log.ts';
-import { LmdbBackend } from '../backend/lmdb-backend.ts';
-import { nodeDisk } from '../io/node-disk.ts';
+import { LmdbBackend } from '../storage/backend/lmdb/lmdb-backend.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
 import { type MappedFiles, processMappings, StoreUnmapper } from './mapped-pages.ts';
 
 const MIB = 1024 * 1024;

@@ -4,10 +4,10 @@
  * first in line to be reclaimed, and the next access maps it again.
  */
 import { statSync } from 'node:fs';
-import { cFunction } from '../../base/c-library.ts';
 import type { Clock } from '../../base/clock.ts';
-import { type Mapping, readOnlyMappings } from '../backend/file-mapping.ts';
-import { dataName } from '../backend/prepare-file.ts';
+import { cFunction } from '../../base/system/c-library.ts';
+import { type Mapping, readOnlyMappings } from '../storage/backend/lmdb/file-mapping.ts';
+import { dataName } from '../storage/backend/lmdb/prepare-file.ts';
 
 /** Each step unmaps slices for this long at most, so a large working set stays mostly mapped. */
 const WORK_MS = 1;

@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { PeerDialer } from '../peer/peer-dialer.ts';
+import { PeerDialer } from '../consensus/peer/peer-dialer.ts';
 import { OtherVoters } from './other-voters.ts';
 
 /** Member 1 of cluster 7 asks member 2, whose URL gives this answer. */

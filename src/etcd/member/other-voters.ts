@@ -1,8 +1,8 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Consensus } from '../consensus/consensus.ts';
-import type { Member } from '../membership/member.ts';
-import { fetchServing, type ServingAnswer } from '../peer/peer-client.ts';
-import type { PeerDialer } from '../peer/peer-dialer.ts';
+import { fetchServing, type ServingAnswer } from '../consensus/peer/peer-client.ts';
+import type { PeerDialer } from '../consensus/peer/peer-dialer.ts';
+import type { Member } from '../state/membership/member.ts';
 import type { MemberSecurity } from './security.ts';
 
 type OtherVotersParts = Pick<MemberSecurity, 'dialer' | 'clientPortDialer'> & {

@@ -3,27 +3,27 @@ import type { Log } from '../../base/log.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import type { RpcServices } from '../api/grpc/rpcs.ts';
 import { type VersionSource, versionJson } from '../api/http/version.ts';
-import type { Boot } from '../bootstrap/boot-state.ts';
-import { readFirstRevision } from '../bootstrap/first-revision.ts';
 import { peerDialTimeoutMs } from '../config/config.ts';
+import type { Boot } from '../consensus/boot-state.ts';
 import type { ConsensusLoop } from '../consensus/loop.ts';
-import type { ReplicatedLog } from '../consensus/replicated-log.ts';
-import { EtcdError } from '../errors.ts';
-import { versionForPeers } from '../membership/etcd-version.ts';
-import type { Member } from '../membership/member.ts';
 import type {
   DisconnectEvidence,
   PeerHandlers,
   PeerHashKv,
   PeerTransport,
-} from '../peer/transport.ts';
+} from '../consensus/peer/transport.ts';
+import type { ReplicatedLog } from '../consensus/replicated-log.ts';
+import { EtcdError } from '../errors.ts';
 import {
   decodeLeaseTimeToLiveResponse,
   type LeaseTimeToLiveResponseInit,
 } from '../proto/generated/etcdserverpb.ts';
 import type { Message } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
+import { readFirstRevision } from '../state/first-revision.ts';
 import type { LiveState } from '../state/live-state.ts';
+import { versionForPeers } from '../state/membership/etcd-version.ts';
+import type { Member } from '../state/membership/member.ts';
 import type { OpenedMember } from './open-member.ts';
 import { peerListeners } from './security.ts';
 import type { StartupGate } from './startup-gate.ts';

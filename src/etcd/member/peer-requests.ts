@@ -1,17 +1,17 @@
 import type { Clock } from '../../base/clock.ts';
+import type { ClusterServiceOptions } from '../api/service/cluster.ts';
+import type { LeaseServiceOptions } from '../api/service/lease.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
 import type { Consensus } from '../consensus/consensus.ts';
-import type { Member } from '../membership/member.ts';
-import { LeaderUrls } from '../peer/leader-urls.ts';
+import { LeaderUrls } from '../consensus/peer/leader-urls.ts';
 import {
   leaseTimeToLiveOnLeader,
   promoteOnLeader,
   renewLeaseOnLeader,
-} from '../peer/peer-client.ts';
-import type { PeerDialer } from '../peer/peer-dialer.ts';
-import type { PeerTransport } from '../peer/transport.ts';
-import type { ClusterServiceOptions } from '../service/cluster.ts';
-import type { LeaseServiceOptions } from '../service/lease.ts';
+} from '../consensus/peer/peer-client.ts';
+import type { PeerDialer } from '../consensus/peer/peer-dialer.ts';
+import type { PeerTransport } from '../consensus/peer/transport.ts';
+import type { Member } from '../state/membership/member.ts';
 
 /** What services ask of other members. */
 export type PeerRequests = Pick<LeaseServiceOptions, 'renewAtLeader' | 'timeToLiveAtLeader'> &

@@ -1,11 +1,11 @@
 import { silentLog } from '../../base/log.ts';
-import type { DataDir } from '../bootstrap/data-dir.ts';
 import type { Config } from '../config/config.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
+import type { ListenAddress } from '../config/urls.ts';
 import { isSecured, type MemberUrl, peerAddress } from '../config/urls.ts';
-import { isLockedByAnother } from '../db/file-locks.ts';
-import type { Disk } from '../io/disk.ts';
-import type { ListenAddress } from '../transport/listen.ts';
+import type { DataDir } from '../storage/data-dir/data-dir.ts';
+import type { Disk } from '../storage/file-system/disk.ts';
+import { isLockedByAnother } from '../storage/file-system/file-locks.ts';
 import { PortMux } from '../transport/port-mux.ts';
 import { clientPortsOf, listenError, portsOf } from './client-ports.ts';
 

@@ -1,25 +1,25 @@
 import { utf8Bytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { outageReasons } from '../../base/outage.ts';
+import { outageReasons } from '../../base/reports/outage.ts';
 import { rpcTable } from '../api/grpc/rpcs.ts';
 import type { HealthSource } from '../api/http/health.ts';
 import { HttpServer } from '../api/http/server.ts';
 import type { VersionSource } from '../api/http/version.ts';
 import { meteredRpcs } from '../api/metered-rpcs.ts';
-import { AuditLog } from '../audit/audit-log.ts';
-import { openAuditOutput } from '../audit/audit-output.ts';
 import { type Config, requestTimeoutMs } from '../config/config.ts';
 import { limits } from '../config/limits.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
 import type { Consensus } from '../consensus/consensus.ts';
-import type { EtcdMetrics } from '../metrics/etcd-metrics.ts';
 import { decodeRangeRequest, encodeRangeRequest } from '../proto/generated/etcdserverpb.ts';
 import { formatId } from '../proto/ids.ts';
 import type { LiveState } from '../state/live-state.ts';
 import { fileDescriptors } from '../state/state-meter.ts';
-import type { VolumeGuard } from '../storage/volume-guard.ts';
-import type { RequestTiming } from '../timing/timing.ts';
+import type { VolumeGuard } from '../storage/volume/volume-guard.ts';
+import { AuditLog } from '../telemetry/audit/audit-log.ts';
+import { openAuditOutput } from '../telemetry/audit/audit-output.ts';
+import type { EtcdMetrics } from '../telemetry/metrics/etcd-metrics.ts';
+import type { RequestTiming } from '../telemetry/timing/timing.ts';
 import { ConnectionLimit, clientConnectionsMax } from '../transport/connection-limit.ts';
 import { Http2GrpcServer } from '../transport/grpc/http2-grpc-server.ts';
 import { type RpcTable } from '../transport/rpc.ts';
@@ -147,8 +147,8 @@ async function openTelemetry({
 }: MemberPortsParts): Promise<Telemetry | undefined> {
   if (config.tracing === undefined) return undefined;
   const [{ OpenTelemetry }, { tracedRpcs }] = await Promise.all([
-    import('../tracing/otel.ts'),
-    import('../tracing/traced-rpcs.ts'),
+    import('../api/tracing/otel.ts'),
+    import('../api/tracing/traced-rpcs.ts'),
   ]);
   const telemetry = new OpenTelemetry(config.tracing, log.child('tracing'), clock);
   const { address, serviceName, instanceId, samplesPerMillion } = config.tracing;

@@ -4,10 +4,10 @@
  */
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { measureMemory, runInNewContext } from 'node:vm';
-import { cFunction, withoutWarnings } from '../../base/c-library.ts';
 import { systemClock } from '../../base/clock.ts';
-import { currentMemoryLimit } from '../../base/container-limits.ts';
-import { readIfThere } from '../../base/read-if-there.ts';
+import { cFunction, withoutWarnings } from '../../base/system/c-library.ts';
+import { currentMemoryLimit } from '../../base/system/container-limits.ts';
+import { readIfThere } from '../../base/system/read-if-there.ts';
 import { processMappings, StoreUnmapper } from './mapped-pages.ts';
 import type { ControlledMemory } from './memory-controller.ts';
 import type { MemoryAction, MemorySample } from './memory-rules.ts';

@@ -1,7 +1,7 @@
 import type { Log } from '../../base/log.ts';
-import { hasSpace, leaseGrantCost, quotaWithHeadroom } from '../alarm/quota.ts';
-import type { State } from '../apply/state.ts';
 import { AlarmType } from '../proto/generated/etcdserverpb.ts';
+import { hasSpace, leaseGrantCost, quotaWithHeadroom } from '../state/alarm/quota.ts';
+import type { State } from '../state/apply/state.ts';
 
 /**
  * Reports a store that is full before it serves, in a cluster that has no NOSPACE alarm. That

@@ -1,8 +1,8 @@
 /** A thread for heavy reads. It must never load lmdb's binding. Any error ends it. */
 import { parentPort } from 'node:worker_threads';
-import { listTask } from '../mvcc/thread-list.ts';
-import { checksumTask } from '../service/snapshot-checksum.ts';
-import { serveTasks } from '../sharing/thread-task.ts';
+import { checksumTask } from '../api/service/snapshot-checksum.ts';
+import { serveTasks } from '../scheduling/thread-task.ts';
+import { listTask } from '../state/mvcc/thread-list.ts';
 
 parentPort?.on(
   'message',

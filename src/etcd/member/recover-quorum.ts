@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { revisionBump } from '../../base/revision-bump.ts';
 import { type BootOptions, boot, continueLogAt } from '../bootstrap/boot.ts';
-import { recordLogIdentity } from '../bootstrap/log-identity.ts';
-import { beginForcedOrigin, writeOrigin } from '../bootstrap/origin.ts';
 import { requireOwnData } from '../bootstrap/own-data.ts';
 import { membersOf } from '../consensus/replicated-log.ts';
 import type { Entry } from '../proto/generated/raftpb.ts';
 import type { LiveState } from '../state/live-state.ts';
+import { recordLogIdentity } from '../state/log-identity.ts';
+import { beginForcedOrigin, writeOrigin } from '../storage/data-dir/origin.ts';
 
 /** Bounds what one transaction holds in memory. */
 const BATCH_ENTRIES_MAX = 64;

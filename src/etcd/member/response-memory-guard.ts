@@ -1,6 +1,6 @@
 import type { Log } from '../../base/log.ts';
 import { MemoryLimitError } from '../errors.ts';
-import type { ResponseMemoryGuard } from '../sharing/memory-account.ts';
+import type { ResponseMemoryGuard } from '../scheduling/memory-account.ts';
 import type { NodeMemory } from './process-memory.ts';
 
 const MIB = 1024 * 1024;

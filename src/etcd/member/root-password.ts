@@ -1,9 +1,9 @@
 /** Enables authentication in a new cluster, for the operator or as Bitnami's image does. */
 import { isLoopback } from '../../base/net/proxy.ts';
-import { rootName } from '../auth/auth-info.ts';
-import { encodeHash } from '../auth/password-hasher.ts';
-import { emptyRevision } from '../bootstrap/first-revision.ts';
 import type { Config } from '../config/config.ts';
+import { rootName } from '../state/auth/auth-info.ts';
+import { encodeHash } from '../state/auth/password-hasher.ts';
+import { emptyRevision } from '../state/first-revision.ts';
 import type { Participant } from './joining.ts';
 import type { OpenedMember } from './open-member.ts';
 

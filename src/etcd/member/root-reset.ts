@@ -1,9 +1,9 @@
 /** The member's side of `etcd-ts db reset-root`. */
-import { messageOf } from '../../base/error-text.ts';
-import { rootName } from '../auth/auth-info.ts';
-import type { AuthStore } from '../auth/auth-store.ts';
-import { consumeResetFile, writeResetFile } from '../bootstrap/root-reset-files.ts';
-import { asRoot } from '../service/access.ts';
+import { messageOf } from '../../base/text/error-text.ts';
+import { asRoot } from '../api/service/access.ts';
+import { rootName } from '../state/auth/auth-info.ts';
+import type { AuthStore } from '../state/auth/auth-store.ts';
+import { consumeResetFile, writeResetFile } from '../storage/data-dir/root-reset-files.ts';
 import type { Participant } from './joining.ts';
 
 type Member = Participant & { readonly authStore: AuthStore };

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { configOf } from '../../../test/support/member/parsed-command.ts';
 import { ecKey, keyPemOf, make, pemOf } from '../../../test/support/network/certificate-maker.ts';
-import { messageWithCauses } from '../../base/error-text.ts';
 import { silentLog } from '../../base/log.ts';
+import { messageWithCauses } from '../../base/text/error-text.ts';
 import { checkSecurity } from './security.ts';
 
 /** Checks the security of a member with https on both ports. `@` in a flag is the files' folder. */

@@ -4,8 +4,8 @@ import { startPeerMember } from '../../../test/support/network/peer-member.ts';
 import { freePort } from '../../../test/support/network/ports.ts';
 import { systemClock } from '../../base/clock.ts';
 import { silentLog } from '../../base/log.ts';
-import type { Member } from '../membership/member.ts';
-import { plaintextDialer } from '../peer/peer-dialer.ts';
+import { plaintextDialer } from '../consensus/peer/peer-dialer.ts';
+import type { Member } from '../state/membership/member.ts';
 import { awaitPeerApproval, StartupGate } from './startup-gate.ts';
 
 const ours = 7n;

@@ -2,10 +2,10 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { ClaimedIdentity } from '../bootstrap/first-start-check.ts';
 import { type PeerReport, PeerVerdicts } from '../bootstrap/peer-verdicts.ts';
-import type { Member } from '../membership/member.ts';
-import { fetchDowngradeEnabled, fetchMembers } from '../peer/peer-client.ts';
-import type { PeerDialer } from '../peer/peer-dialer.ts';
+import { fetchDowngradeEnabled, fetchMembers } from '../consensus/peer/peer-client.ts';
+import type { PeerDialer } from '../consensus/peer/peer-dialer.ts';
 import type { Message } from '../proto/generated/raftpb.ts';
+import type { Member } from '../state/membership/member.ts';
 
 /**
  * Keeps a member out of raft until `awaitPeerApproval` admits it. While the gate is closed, peer

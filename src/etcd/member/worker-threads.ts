@@ -1,4 +1,4 @@
-import type { ThreadSource } from '../sharing/threads.ts';
+import type { ThreadSource } from '../scheduling/threads.ts';
 
 /** Node's worker threads. `cpuLimit` returns the container's limit in cores, and is asked once. */
 export function workerThreads(cpuLimit: () => number): ThreadSource {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { clientOf } from '../calls/client.ts';
+import { clientOf } from '../telemetry/calls/client.ts';
 import { FairGate } from './fair-gate.ts';
 import { Job } from './job.ts';
 import { unmetered } from './meter.ts';

@@ -1,4 +1,4 @@
-import { hostOf } from '../calls/client.ts';
+import { hostOf } from '../telemetry/calls/client.ts';
 import type { Waiter } from './fair-queue.ts';
 import { FairQueue } from './fair-queue.ts';
 import type { Job } from './job.ts';

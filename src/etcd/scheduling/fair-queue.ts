@@ -1,5 +1,5 @@
-import type { Client } from '../calls/client.ts';
 import { EtcdError } from '../errors.ts';
+import type { Client } from '../telemetry/calls/client.ts';
 import type { Job } from './job.ts';
 import type { Metered, Resource } from './meter.ts';
 

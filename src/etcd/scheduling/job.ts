@@ -1,5 +1,5 @@
-import type { Client } from '../calls/client.ts';
 import { EtcdError } from '../errors.ts';
+import type { Client } from '../telemetry/calls/client.ts';
 
 /** The client that background and shared work is charged to. */
 export const internalClient: Client = { user: '', address: '(member)', name: '(member)' };

@@ -1,4 +1,4 @@
-import { type Client, hostOf } from '../calls/client.ts';
+import { type Client, hostOf } from '../telemetry/calls/client.ts';
 
 type ConnectionRow = { readonly client: Client; bytes: number };
 type HostRow = { bytes: number; readonly connections: Map<string, ConnectionRow> };

@@ -3,10 +3,10 @@ import { test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { put, RpcMember } from '../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
-import type { Client } from '../calls/client.ts';
-import { clientOf } from '../calls/client.ts';
 import { limits } from '../config/limits.ts';
 import { methods } from '../proto/generated/descriptors.ts';
+import type { Client } from '../telemetry/calls/client.ts';
+import { clientOf } from '../telemetry/calls/client.ts';
 import type { Backlog } from './memory-account.ts';
 import { unshared } from './sharing.ts';
 

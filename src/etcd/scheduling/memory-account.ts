@@ -1,8 +1,8 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Turns } from '../../base/end-of-turn.ts';
-import { type Client, hostOf } from '../calls/client.ts';
-import type { Endings } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
+import { type Client, hostOf } from '../telemetry/calls/client.ts';
+import type { Endings } from '../telemetry/calls/endings.ts';
 import type { Waiter } from './fair-queue.ts';
 import { FairQueue } from './fair-queue.ts';
 import type { Job } from './job.ts';

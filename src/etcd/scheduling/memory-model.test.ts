@@ -5,8 +5,8 @@ import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { rounds } from '../../../test/support/rounds.ts';
 import { testSeed } from '../../../test/support/seed.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
-import { type Client, clientOf } from '../calls/client.ts';
 import { limits } from '../config/limits.ts';
+import { type Client, clientOf } from '../telemetry/calls/client.ts';
 import { unrefusableJob } from './job.ts';
 import { unshared } from './sharing.ts';
 

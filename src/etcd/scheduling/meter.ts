@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import type { Client } from '../calls/client.ts';
+import type { Client } from '../telemetry/calls/client.ts';
 import type { Job } from './job.ts';
 
 export const resources = ['time', 'memory', 'writes', 'logins'] as const;

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../../test/support/manual-clock.ts';
-import type { Client } from '../calls/client.ts';
-import { clientOf } from '../calls/client.ts';
 import { limits } from '../config/limits.ts';
+import type { Client } from '../telemetry/calls/client.ts';
+import { clientOf } from '../telemetry/calls/client.ts';
 import type { Job } from './job.ts';
 import { internalClient, unrefusableJob } from './job.ts';
 import { unmetered } from './meter.ts';

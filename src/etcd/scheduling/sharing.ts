@@ -1,5 +1,5 @@
 import { atEndOfTurn } from '../../base/end-of-turn.ts';
-import { Endings } from '../calls/endings.ts';
+import { Endings } from '../telemetry/calls/endings.ts';
 import type { AccountParts } from './memory-account.ts';
 import { MemoryAccount } from './memory-account.ts';
 import type { Metered } from './meter.ts';

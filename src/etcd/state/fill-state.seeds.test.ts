@@ -11,21 +11,26 @@ import { emptyBytes, utf8Bytes } from '../../base/bytes.ts';
 import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
-import { type BucketImport, importBuckets } from '../apply/state-import.ts';
-import { exportBuckets } from '../apply/state-transfer.ts';
-import { type Backend, backendKeyBytesMax, buckets, type Entry } from '../backend/backend.ts';
-import { BulkLoad } from '../backend/bulk-load.ts';
-import { dataName } from '../backend/prepare-file.ts';
-import { ValueRef } from '../backend/value-ref.ts';
-import type { Disk } from '../io/disk.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { etcdRevisionKey } from '../mvcc/revision.ts';
+import { checkDir } from '../db/damage/check.ts';
+import { Findings } from '../db/damage/findings.ts';
+import { LmdbFile } from '../db/damage/lmdb-file.ts';
+import { checkStructure } from '../db/damage/lmdb-structure.ts';
 import { encodeKeyValue } from '../proto/generated/mvccpb.ts';
-import { checkDir } from './check.ts';
+import {
+  type Backend,
+  backendKeyBytesMax,
+  buckets,
+  type Entry,
+} from '../storage/backend/backend.ts';
+import { BulkLoad } from '../storage/backend/bulk-load/bulk-load.ts';
+import { dataName } from '../storage/backend/lmdb/prepare-file.ts';
+import { ValueRef } from '../storage/backend/value-ref.ts';
+import type { Disk } from '../storage/file-system/disk.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
+import { type BucketImport, importBuckets } from './apply/state-import.ts';
+import { exportBuckets } from './apply/state-transfer.ts';
 import { fillState } from './fill-state.ts';
-import { Findings } from './findings.ts';
-import { LmdbFile } from './lmdb-file.ts';
-import { checkStructure } from './lmdb-structure.ts';
+import { etcdRevisionKey } from './mvcc/revision.ts';
 
 const seed = testSeed();
 const root = mkdtempSync(`${tmpdir()}/fill-state-`);

@@ -1,21 +1,21 @@
 import { utf8Bytes } from '../../base/bytes.ts';
 import { yieldToLoop } from '../../base/end-of-turn.ts';
 import type { Log } from '../../base/log.ts';
-import { memoryShare } from '../../base/memory-share.ts';
-import { type Applied, writeApplied } from '../apply/applied-index.ts';
-import { BulkTarget } from '../apply/import-target.ts';
-import { loadState } from '../apply/state.ts';
-import { type BucketImport, Importer } from '../apply/state-import.ts';
-import { SimpleTokens } from '../auth/simple-token.ts';
-import type { WriteTxn } from '../backend/backend.ts';
-import { BulkLoad } from '../backend/bulk-load.ts';
-import { LmdbBackend } from '../backend/lmdb-backend.ts';
+import { memoryShare } from '../../base/system/memory-share.ts';
 import { limits } from '../config/limits.ts';
-import type { Disk } from '../io/disk.ts';
-import { unsyncedDisk } from '../io/unsynced-disk.ts';
-import { confStateJson } from '../membership/member-json.ts';
-import { confStateKey } from '../membership/membership.ts';
 import type { ConfState } from '../proto/generated/raftpb.ts';
+import type { WriteTxn } from '../storage/backend/backend.ts';
+import { BulkLoad } from '../storage/backend/bulk-load/bulk-load.ts';
+import { LmdbBackend } from '../storage/backend/lmdb/lmdb-backend.ts';
+import type { Disk } from '../storage/file-system/disk.ts';
+import { unsyncedDisk } from '../storage/file-system/unsynced-disk.ts';
+import { type Applied, writeApplied } from './apply/applied-index.ts';
+import { BulkTarget } from './apply/import-target.ts';
+import { loadState } from './apply/state.ts';
+import { type BucketImport, Importer } from './apply/state-import.ts';
+import { SimpleTokens } from './auth/simple-token.ts';
+import { confStateJson } from './membership/member-json.ts';
+import { confStateKey } from './membership/membership.ts';
 
 /** The most that a step adds to a bulk load's index: a key with its record takes below 5 KiB. */
 const stepBytesMax = limits.bulkLoadStep.records * 5 * 1024;

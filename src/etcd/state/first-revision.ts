@@ -1,6 +1,5 @@
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import type { Backend, ReadTxn } from '../backend/backend.ts';
-import type { Boot } from './boot-state.ts';
+import type { Backend, ReadTxn } from '../storage/backend/backend.ts';
 
 /**
  * The key of the revision that the cluster started with: 1, or that of a restored snapshot. A
@@ -26,10 +25,12 @@ type NotingState = {
   readonly store: { readonly currentRevision: number };
 };
 
+type Start = { readonly hasSeenNoLeader: boolean; readonly firstRevision?: number | undefined };
+
 /** Records the first revision durably before peers are contacted: replay cannot restore it. */
 export async function recordFirstRevision(
   { backend, store }: NotingState,
-  { hasSeenNoLeader, firstRevision }: Pick<Boot, 'hasSeenNoLeader' | 'firstRevision'>,
+  { hasSeenNoLeader, firstRevision }: Start,
 ): Promise<void> {
   const revision = hasSeenNoLeader ? store.currentRevision : firstRevision;
   if (revision === undefined || backend.read(readFirstRevision) === revision) return;

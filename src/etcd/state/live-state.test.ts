@@ -10,18 +10,10 @@ import { confChangeEntry, requestEntry } from '../../../test/support/member/stat
 import { utf8Bytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { noProgress } from '../../base/progress.ts';
-import { exportBuckets } from '../apply/state-transfer.ts';
-import { SimpleTokens } from '../auth/simple-token.ts';
-import { DataDir } from '../bootstrap/data-dir.ts';
-import { readFirstRevision, recordFirstRevision } from '../bootstrap/first-revision.ts';
 import { limits } from '../config/limits.ts';
-import { checkTables } from '../db/check-tables.ts';
-import { fillState } from '../db/fill-state.ts';
-import { Findings } from '../db/findings.ts';
+import { checkTables } from '../db/damage/check-tables.ts';
+import { Findings } from '../db/damage/findings.ts';
 import { LoadingError } from '../errors.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { keyValuesIn } from '../mvcc/entry-run.ts';
-import { historyKey } from '../mvcc/revision.ts';
 import {
   decodeRangeRequest,
   encodeRangeRequest,
@@ -30,11 +22,19 @@ import {
 import { decodeKeyValue } from '../proto/generated/mvccpb.ts';
 import { ConfChangeType, type Snapshot } from '../proto/generated/raftpb.ts';
 import { stringifyBigJson } from '../proto/ids.ts';
-import { openBbolt } from '../snap/bbolt-reader.ts';
-import { planBbolt, streamBbolt } from '../snap/bbolt-writer.ts';
-import { writeChunks } from '../snap/snapshot-file.ts';
+import { DataDir } from '../storage/data-dir/data-dir.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
+import { openBbolt } from '../storage/snap/bbolt-reader.ts';
+import { planBbolt, streamBbolt } from '../storage/snap/bbolt-writer.ts';
+import { writeChunks } from '../storage/snap/snapshot-file.ts';
+import { exportBuckets } from './apply/state-transfer.ts';
+import { SimpleTokens } from './auth/simple-token.ts';
+import { fillState } from './fill-state.ts';
+import { readFirstRevision, recordFirstRevision } from './first-revision.ts';
 import { LiveState } from './live-state.ts';
 import { systemMachine } from './machine.ts';
+import { keyValuesIn } from './mvcc/entry-run.ts';
+import { historyKey } from './mvcc/revision.ts';
 import type { StateSettings } from './open-state.ts';
 import { estimateStoreBytes } from './store-size.ts';
 

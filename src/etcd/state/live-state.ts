@@ -1,16 +1,16 @@
 import { join } from 'node:path';
-import { exitError } from '../../base/exit-reason.ts';
-import { writeApplied } from '../apply/applied-index.ts';
-import type { BucketImport } from '../apply/state-import.ts';
-import type { Backend } from '../backend/backend.ts';
-import { indexOfState } from '../bootstrap/data-dir.ts';
-import { copyFirstRevision } from '../bootstrap/first-revision.ts';
-import { readLogIdentity, recordLogIdentity } from '../bootstrap/log-identity.ts';
-import type { Client } from '../calls/client.ts';
+import { exitError } from '../../base/reports/exit-reason.ts';
 import { EtcdError, LoadingError } from '../errors.ts';
-import { bumpRevision } from '../mvcc/bump-revision.ts';
 import type { Snapshot } from '../proto/generated/raftpb.ts';
-import { BboltCorruptError, type BboltFile } from '../snap/bbolt-reader.ts';
+import type { Backend } from '../storage/backend/backend.ts';
+import { indexOfState } from '../storage/data-dir/data-dir.ts';
+import { BboltCorruptError, type BboltFile } from '../storage/snap/bbolt-reader.ts';
+import type { Client } from '../telemetry/calls/client.ts';
+import { writeApplied } from './apply/applied-index.ts';
+import type { BucketImport } from './apply/state-import.ts';
+import { copyFirstRevision } from './first-revision.ts';
+import { readLogIdentity, recordLogIdentity } from './log-identity.ts';
+import { bumpRevision } from './mvcc/bump-revision.ts';
 import {
   type AppliedPosition,
   type OpenState,

@@ -5,15 +5,17 @@
  */
 import { concatBytes, equalBytes, utf8Bytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
-import type { Backend, ReadTxn } from '../backend/backend.ts';
 import { encodeMetadata } from '../proto/generated/etcdserverpb.ts';
-import type { Identity } from './new-cluster.ts';
+import type { Backend, ReadTxn } from '../storage/backend/backend.ts';
 
 const key = utf8Bytes('logMetadata');
 /** Field 15, with a length. etcd and older releases skip it, and copy it to each new segment. */
 const createdTag = 0x7a;
 
-export function newLogMetadata({ memberId, clusterId }: Identity, clock: Clock): Uint8Array {
+export function newLogMetadata(
+  { memberId, clusterId }: Readonly<Record<'memberId' | 'clusterId', bigint>>,
+  clock: Clock,
+): Uint8Array {
   const created = utf8Bytes(String(clock.wallMs()));
   const ids = encodeMetadata({ NodeID: memberId, ClusterID: clusterId });
   return concatBytes([ids, Uint8Array.of(createdTag, created.length), created]);

@@ -1,15 +1,15 @@
 import { type Clock, systemClock } from '../../base/clock.ts';
 import { systemTurns, type Turns } from '../../base/end-of-turn.ts';
-import type { BucketImport } from '../apply/state-import.ts';
-import type { Backend, CommittingBackend } from '../backend/backend.ts';
-import { LmdbBackend, type LmdbOptions } from '../backend/lmdb-backend.ts';
-import type { FileBackend } from '../backend/replaceable-backend.ts';
 import { type Limits, limits } from '../config/limits.ts';
-import { fillState } from '../db/fill-state.ts';
-import type { Disk } from '../io/disk.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { volumeSpace } from '../io/volume-space.ts';
-import { type BboltFile, openBbolt } from '../snap/bbolt-reader.ts';
+import type { Backend, CommittingBackend } from '../storage/backend/backend.ts';
+import { LmdbBackend, type LmdbOptions } from '../storage/backend/lmdb/lmdb-backend.ts';
+import type { FileBackend } from '../storage/backend/replaceable-backend.ts';
+import type { Disk } from '../storage/file-system/disk.ts';
+import { nodeDisk } from '../storage/file-system/node-disk.ts';
+import { volumeSpace } from '../storage/file-system/volume-space.ts';
+import { type BboltFile, openBbolt } from '../storage/snap/bbolt-reader.ts';
+import type { BucketImport } from './apply/state-import.ts';
+import { fillState } from './fill-state.ts';
 
 /** What a member's state takes from the machine that it runs on. */
 export type Machine = {

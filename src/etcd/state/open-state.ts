@@ -1,18 +1,18 @@
 import type { Log } from '../../base/log.ts';
-import { memoryShare } from '../../base/memory-share.ts';
-import { Applier } from '../apply/applier.ts';
-import { loadState, type State } from '../apply/state.ts';
-import type { SimpleTokens } from '../auth/simple-token.ts';
-import type { LmdbOptions } from '../backend/lmdb-backend.ts';
-import { ReplaceableBackend } from '../backend/replaceable-backend.ts';
-import { WriteBehindBackend } from '../backend/write-behind.ts';
-import { type DataDir, isOutline } from '../bootstrap/data-dir.ts';
-import type { LeaseCheckpoints } from '../lease/lessor.ts';
-import type { CompactionBatch } from '../mvcc/compaction.ts';
-import type { StoreObserver } from '../mvcc/store.ts';
+import { memoryShare } from '../../base/system/memory-share.ts';
 import type { ConfState } from '../proto/generated/raftpb.ts';
-import type { Sharing } from '../sharing/sharing.ts';
+import type { Sharing } from '../scheduling/sharing.ts';
+import type { LmdbOptions } from '../storage/backend/lmdb/lmdb-backend.ts';
+import { ReplaceableBackend } from '../storage/backend/replaceable-backend.ts';
+import { WriteBehindBackend } from '../storage/backend/write-behind/write-behind.ts';
+import { type DataDir, isOutline } from '../storage/data-dir/data-dir.ts';
+import { Applier } from './apply/applier.ts';
+import { loadState, type State } from './apply/state.ts';
+import type { SimpleTokens } from './auth/simple-token.ts';
+import type { LeaseCheckpoints } from './lease/lessor.ts';
 import type { Machine } from './machine.ts';
+import type { CompactionBatch } from './mvcc/compaction.ts';
+import type { StoreObserver } from './mvcc/store.ts';
 import type { StateMeter } from './state-meter.ts';
 
 /** The log position that the state has applied. */

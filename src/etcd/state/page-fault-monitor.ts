@@ -1,10 +1,10 @@
-import { cFunction } from '../../base/c-library.ts';
 import type { Clock } from '../../base/clock.ts';
-import { readIfThere } from '../../base/read-if-there.ts';
-import { cachedStoreBytesMax } from '../backend/page-cache.ts';
-import { loaderReadCount } from '../backend/page-loader.ts';
-import { pageBytes, rewrittenBytes } from '../backend/prepare-file.ts';
+import { cFunction } from '../../base/system/c-library.ts';
+import { readIfThere } from '../../base/system/read-if-there.ts';
 import { limits } from '../config/limits.ts';
+import { pageBytes, rewrittenBytes } from '../storage/backend/lmdb/prepare-file.ts';
+import { cachedStoreBytesMax } from '../storage/backend/prefetch/page-cache.ts';
+import { loaderReadCount } from '../storage/backend/prefetch/page-loader.ts';
 
 type PageFacts = {
   /** Major page faults, and the reads by which a prefetch has avoided them. */

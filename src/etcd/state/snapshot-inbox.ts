@@ -1,12 +1,12 @@
 import { equalBytes } from '../../base/bytes.ts';
-import { humanBytes } from '../../base/human-bytes.ts';
-import { readApplied } from '../apply/applied-index.ts';
-import type { DataDir } from '../bootstrap/data-dir.ts';
-import { finishedCompactKey } from '../mvcc/compaction.ts';
-import { parseEtcdRevisionKey } from '../mvcc/revision.ts';
-import type { BboltFile } from '../snap/bbolt-reader.ts';
-import { writeChunks } from '../snap/snapshot-file.ts';
+import { humanBytes } from '../../base/text/human-bytes.ts';
+import type { DataDir } from '../storage/data-dir/data-dir.ts';
+import type { BboltFile } from '../storage/snap/bbolt-reader.ts';
+import { writeChunks } from '../storage/snap/snapshot-file.ts';
+import { readApplied } from './apply/applied-index.ts';
 import type { Machine } from './machine.ts';
+import { finishedCompactKey } from './mvcc/compaction.ts';
+import { parseEtcdRevisionKey } from './mvcc/revision.ts';
 import type { StateMeter } from './state-meter.ts';
 import { estimateStoreBytes } from './store-size.ts';
 

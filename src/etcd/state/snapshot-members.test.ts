@@ -3,13 +3,13 @@ import { test } from 'node:test';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
-import type { WriteTxn } from '../backend/backend.ts';
-import { idHex, type Member } from '../membership/member.ts';
-import { memberJson } from '../membership/member-json.ts';
-import { confStateKey, Membership } from '../membership/membership.ts';
-import { repairPromotions } from '../membership/roster.ts';
 import { decodeSnapshot, encodeSnapshot } from '../proto/generated/raftpb.ts';
-import { encodeStoreV2 } from '../snap/store-v2.ts';
+import type { WriteTxn } from '../storage/backend/backend.ts';
+import { encodeStoreV2 } from '../storage/snap/store-v2.ts';
+import { idHex, type Member } from './membership/member.ts';
+import { memberJson } from './membership/member-json.ts';
+import { confStateKey, Membership } from './membership/membership.ts';
+import { repairPromotions } from './membership/roster.ts';
 import { applySnapshotMembers } from './snapshot-members.ts';
 
 function member(id: bigint, more: Partial<Member> = {}): Member {

@@ -1,11 +1,11 @@
 import { emptyBytes } from '../../base/bytes.ts';
 import type { Log } from '../../base/log.ts';
-import type { Backend } from '../backend/backend.ts';
-import type { Roster } from '../membership/membership.ts';
-import { repairRoster } from '../membership/roster.ts';
 import type { ConfState, Snapshot } from '../proto/generated/raftpb.ts';
 import { formatId } from '../proto/ids.ts';
-import { maybeDecodeStoreV2 } from '../snap/store-v2.ts';
+import type { Backend } from '../storage/backend/backend.ts';
+import { maybeDecodeStoreV2 } from '../storage/snap/store-v2.ts';
+import type { Roster } from './membership/membership.ts';
+import { repairRoster } from './membership/roster.ts';
 
 /**
  * Gives a database that came with a raft snapshot the members of that snapshot. It changes nothing

@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import type { Clock } from '../../base/clock.ts';
-import type { StateOptions } from '../apply/state.ts';
-import type { CommitMeter } from '../backend/lmdb-backend.ts';
-import { LeaseCounts } from '../lease/lessor.ts';
-import type { EtcdMetrics } from '../metrics/etcd-metrics.ts';
-import { StoreCounts } from '../mvcc/store.ts';
+import type { CommitMeter } from '../storage/backend/lmdb/lmdb-backend.ts';
+import type { EtcdMetrics } from '../telemetry/metrics/etcd-metrics.ts';
+import type { StateOptions } from './apply/state.ts';
+import { LeaseCounts } from './lease/lessor.ts';
+import { StoreCounts } from './mvcc/store.ts';
 
 /** Records the metrics of the state machine and its files, across replacements of the state. */
 export class StateMeter {

@@ -1,19 +1,24 @@
 import type { Clock } from '../../base/clock.ts';
 import { Pace } from '../../base/pace.ts';
-import { exportWithCursors } from '../apply/state-transfer.ts';
-import type { Client } from '../calls/client.ts';
 import { limits } from '../config/limits.ts';
-import type { SnapshotDatabase } from '../peer/transport.ts';
-import { type Job, unrefusableJob } from '../sharing/job.ts';
-import { planBboltInTurns, streamBbolt } from '../snap/bbolt-writer.ts';
-import { hashBucketsInTurns } from '../snap/bucket-hash.ts';
-import { encodeStoreV2 } from '../snap/store-v2.ts';
+import { type Job, unrefusableJob } from '../scheduling/job.ts';
+import { planBboltInTurns, streamBbolt } from '../storage/snap/bbolt-writer.ts';
+import { hashBucketsInTurns } from '../storage/snap/bucket-hash.ts';
+import { encodeStoreV2 } from '../storage/snap/store-v2.ts';
+import type { Client } from '../telemetry/calls/client.ts';
+import { exportWithCursors } from './apply/state-transfer.ts';
 import {
   type AppliedPosition,
   type OpenState,
   positionOf,
   type StateSettings,
 } from './open-state.ts';
+
+export type SnapshotDatabase = {
+  readonly sizeBytes: number;
+  readonly chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+  close(): void;
+};
 
 /** This member's whole state as of `position`, about to be streamed as a bbolt file. */
 export type OpenedDatabase = SnapshotDatabase & {

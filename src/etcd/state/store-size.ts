@@ -1,17 +1,17 @@
-import { type BucketImport, placedEntries } from '../apply/state-import.ts';
-import { verbatimBuckets } from '../apply/state-transfer.ts';
+import { limits } from '../config/limits.ts';
 import {
   bodyBytes,
   nodeBytesMax,
   nodeHeadBytes,
   overflowPagesFor,
   overflowRefBytes,
-} from '../backend/lmdb-page.ts';
-import { pageBytes } from '../backend/prepare-file.ts';
-import { limits } from '../config/limits.ts';
-import { bulkLoadBytesMax } from '../db/fill-state.ts';
-import { KeyValueOffsets } from '../mvcc/key-value.ts';
-import { historyKeyBytes, parseEtcdRevisionKey } from '../mvcc/revision.ts';
+} from '../storage/backend/lmdb/lmdb-page.ts';
+import { pageBytes } from '../storage/backend/lmdb/prepare-file.ts';
+import { type BucketImport, placedEntries } from './apply/state-import.ts';
+import { verbatimBuckets } from './apply/state-transfer.ts';
+import { bulkLoadBytesMax } from './fill-state.ts';
+import { KeyValueOffsets } from './mvcc/key-value.ts';
+import { historyKeyBytes, parseEtcdRevisionKey } from './mvcc/revision.ts';
 
 /** Typical sizes: a history record's pointers to older versions, and a key's index record. */
 const pointerBytes = 8;

@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream';
 import type { LogFields } from '../../base/log.ts';
-import type { EndingReason } from '../calls/ending-reasons.ts';
-import type { Endings } from '../calls/endings.ts';
+import type { EndingReason } from '../telemetry/calls/ending-reasons.ts';
+import type { Endings } from '../telemetry/calls/endings.ts';
 import { socketAddresses } from './socket-addresses.ts';
 
 /** Closes a connection by the member's choice, and reports why unless it is closed already. */

@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net';
 import type { Log } from '../../base/log.ts';
-import { type Client, clientOf } from '../calls/client.ts';
-import type { Endings } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
-import { Ledger } from '../sharing/ledger.ts';
-import type { Sharing } from '../sharing/sharing.ts';
+import { Ledger } from '../scheduling/ledger.ts';
+import type { Sharing } from '../scheduling/sharing.ts';
+import { type Client, clientOf } from '../telemetry/calls/client.ts';
+import type { Endings } from '../telemetry/calls/endings.ts';
 import { closeWithReason } from './close-connection.ts';
 import { socketAddresses } from './socket-addresses.ts';
 

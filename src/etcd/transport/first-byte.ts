@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.ts';
-import { Endings } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
+import { Endings } from '../telemetry/calls/endings.ts';
 import { closeWithReason } from './close-connection.ts';
 
 /** The first byte of every TLS connection: a handshake record. */

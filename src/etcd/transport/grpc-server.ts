@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import type { Sharing } from '../sharing/sharing.ts';
+import type { Sharing } from '../scheduling/sharing.ts';
 import type { RequestFields } from './http2/request-fields.ts';
 import type { Http2Stream, StreamReader } from './http2/stream.ts';
 import type { Rpc } from './rpc.ts';

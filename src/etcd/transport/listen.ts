@@ -2,16 +2,7 @@ import { existsSync } from 'node:fs';
 import { rm, rmdir, stat } from 'node:fs/promises';
 import type { ListenOptions, Server } from 'node:net';
 import { dirname } from 'node:path';
-
-export type ListenAddress =
-  | {
-      readonly kind: 'tcp';
-      readonly host: string;
-      readonly port: number;
-      /** Other processes may listen on the port too; the system spreads the connections. */
-      readonly isShared?: boolean;
-    }
-  | { readonly kind: 'unix'; readonly path: string };
+import type { ListenAddress } from '../config/urls.ts';
 
 /**
  * Resolves when the server listens, or rejects with etcd's message. An existing file at a socket's

@@ -1,12 +1,13 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { type Clock, systemClock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { Endings } from '../calls/endings.ts';
 import { limits } from '../config/limits.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
+import type { ListenAddress } from '../config/urls.ts';
+import { Endings } from '../telemetry/calls/endings.ts';
 import { closeOnError, closeWithReason } from './close-connection.ts';
 import { routeByFirstByte, tlsHandshake } from './first-byte.ts';
-import { type ListenAddress, listenOn } from './listen.ts';
+import { listenOn } from './listen.ts';
 import { serveOnlyProbe } from './probe-only.ts';
 import { TlsAcceptor } from './tls/tls-acceptor.ts';
 import { mendTypedProbe } from './typed-probe.ts';

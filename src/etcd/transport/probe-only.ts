@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { Clock } from '../../base/clock.ts';
-import type { Endings } from '../calls/endings.ts';
+import type { Endings } from '../telemetry/calls/endings.ts';
 import { closeWithReason } from './close-connection.ts';
 
 const probeRequest = /^(GET|HEAD) \/(health|livez|readyz|metrics|version)\b/;

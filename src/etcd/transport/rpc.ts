@@ -1,5 +1,5 @@
+import { consumed } from '../../base/buffers/lent-buffers.ts';
 import { concatBytes } from '../../base/bytes.ts';
-import { consumed } from '../../base/lent-buffers.ts';
 
 /**
  * A method, identified by its path, that takes and returns bytes. The gRPC server and the JSON
@@ -37,7 +37,7 @@ export interface Reply {
   answer(head: Uint8Array, headEnd: number, body: Uint8Array): void;
   /**
    * Like `answer`, with the body in chunks. Long chunks are sent without copying. They may be lent
-   * (base/lent-buffers.ts), so the caller must not keep them.
+   * (base/buffers/lent-buffers.ts), so the caller must not keep them.
    */
   answerInChunks(head: Uint8Array, headEnd: number, chunks: readonly Uint8Array[]): void;
   fail(error: unknown): void;

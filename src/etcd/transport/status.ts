@@ -1,8 +1,8 @@
 import { InvariantError } from '../../base/assert.ts';
-import { messageOf } from '../../base/error-text.ts';
-import { endedFor } from '../calls/endings.ts';
+import { messageOf } from '../../base/text/error-text.ts';
 import { Code, EtcdError, StatusError } from '../errors.ts';
 import { DecodeError } from '../proto/wire.ts';
+import { endedFor } from '../telemetry/calls/endings.ts';
 
 export type Status = { readonly code: number; readonly message: string };
 

@@ -1,6 +1,6 @@
 import type { V1Deployment, V1StatefulSet } from '@kubernetes/client-node';
 import { stringify } from 'yaml';
-import { printable, printableJson } from '../../base/printable.ts';
+import { printable, printableJson } from '../../base/text/printable.ts';
 import type { TakeoverStatus } from '../../operator/api/cluster/takeover.ts';
 import {
   apiVersion,

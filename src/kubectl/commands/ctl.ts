@@ -1,4 +1,4 @@
-import { printable } from '../../base/printable.ts';
+import { printable } from '../../base/text/printable.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
 import { runCtlIn } from '../../ctl/ctl.ts';
 import { runTopIn } from '../../ctl/top/top.ts';

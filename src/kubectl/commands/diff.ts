@@ -1,4 +1,4 @@
-import { printableJson, printableLines } from '../../base/printable.ts';
+import { printableJson, printableLines } from '../../base/text/printable.ts';
 import { clusterKind } from '../../operator/api/etcd-cluster.ts';
 import type { StoredObject } from '../cluster.ts';
 import { type Command, type CommandContext, printLine } from '../command.ts';

@@ -1,6 +1,6 @@
 import type { V1Job, V1Pod } from '@kubernetes/client-node';
-import { isHistoryId } from '../../base/history-summary.ts';
-import { maybeParseRefusal } from '../../base/restore-refusal.ts';
+import { isHistoryId } from '../../base/reports/history-summary.ts';
+import { maybeParseRefusal } from '../../base/reports/restore-refusal.ts';
 import { readEtcdBackupSchedule } from '../../operator/api/backup/etcd-backup-schedule.ts';
 import { backupContainer, containerOf } from '../../operator/features/backup/backup-pod.ts';
 import { jobResultOf, podPendingReason } from '../../operator/features/backup/backup-status.ts';

@@ -1,6 +1,6 @@
 import type { V1Secret } from '@kubernetes/client-node';
-import { messageOf } from '../../base/error-text.ts';
 import { systemRandom } from '../../base/random.ts';
+import { messageOf } from '../../base/text/error-text.ts';
 import { rootSecret, rootUser } from '../../operator/api/cluster/users.ts';
 import { conditionIn } from '../../operator/api/conditions.ts';
 import { passwordSecret } from '../../operator/features/users/password-secret.ts';

@@ -1,6 +1,6 @@
 /** Turns the flags of `kubectl etcd restore` into a source, and says what that source holds. */
-import { describeHistory, type HistorySummary } from '../../base/history-summary.ts';
-import type { HistoryRange } from '../../base/stream-report.ts';
+import { describeHistory, type HistorySummary } from '../../base/reports/history-summary.ts';
+import type { HistoryRange } from '../../base/reports/stream-report.ts';
 import type { BackupDestination } from '../../operator/api/backup/backup-destination.ts';
 import { readEtcdBackup } from '../../operator/api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../../operator/api/backup/etcd-backup-schedule.ts';

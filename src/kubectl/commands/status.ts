@@ -1,5 +1,5 @@
 import { stringify } from 'yaml';
-import { printable, printableJson } from '../../base/printable.ts';
+import { printable, printableJson } from '../../base/text/printable.ts';
 import { isoSeconds } from '../../operator/api/conditions.ts';
 import { resources } from '../../operator/kubernetes-client/resources.ts';
 import { type Cluster, clusterOf, findCluster, type StoredObject } from '../cluster.ts';

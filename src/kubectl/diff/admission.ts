@@ -1,7 +1,7 @@
 /** Asks the API server whether it would admit the objects of a forecast. It stores none. */
 
 import type { KubernetesObject, V1SelfSubjectAccessReview } from '@kubernetes/client-node';
-import { messageOf } from '../../base/error-text.ts';
+import { messageOf } from '../../base/text/error-text.ts';
 import type { EtcdCluster } from '../../operator/api/etcd-cluster.ts';
 import type { Action } from '../../operator/core/action.ts';
 import type { MemberPlan } from '../../operator/core/member-plan.ts';

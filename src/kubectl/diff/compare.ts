@@ -1,7 +1,7 @@
 /** Compares one object of a manifest with the stored one, and forecasts a changed EtcdCluster. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf } from '../../base/error-text.ts';
+import { messageOf } from '../../base/text/error-text.ts';
 import type { ClientAtRisk } from '../../operator/api/cluster/clients.ts';
 import { willRequireAuth } from '../../operator/api/cluster/users.ts';
 import { clusterKind, type EtcdCluster } from '../../operator/api/etcd-cluster.ts';

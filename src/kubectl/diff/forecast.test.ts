@@ -1,10 +1,10 @@
 /** Each forecast is also compared with what the operator then does in the simulation's world. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { World } from '../../../test/sim/operator/cluster-model.ts';
 import { checkForecast, forecastOf } from '../../../test/sim/operator/forecasts.ts';
 import { Operator } from '../../../test/sim/operator/operator.ts';
 import { windows } from '../../../test/sim/operator/updates.ts';
-import { World } from '../../../test/sim/operator/world.ts';
 import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../../base/random.ts';
 import { recoverAnnotation } from '../../operator/api/cluster/recovery.ts';

@@ -1,4 +1,4 @@
-import { plural } from '../../base/plural.ts';
+import { plural } from '../../base/text/plural.ts';
 import type { BareCondition, Cause } from '../api/conditions.ts';
 import { writeBlockingAlarm } from './alarms.ts';
 import { describeMemberProblems, describeUnhealthy } from './member-reason.ts';

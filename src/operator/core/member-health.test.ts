@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { ExitReason } from '../../base/exit-reason.ts';
+import type { ExitReason } from '../../base/reports/exit-reason.ts';
 import { exitReasonOf } from './member-health.ts';
 
 const failed = 'Error (exit code 1)';

@@ -1,6 +1,6 @@
-import { type ExitReason, exitReasonField, exitReasons } from '../../base/exit-reason.ts';
-import { type OutageCause, outageReasons } from '../../base/outage.ts';
-import { shortened } from '../../base/shortened.ts';
+import { type ExitReason, exitReasonField, exitReasons } from '../../base/reports/exit-reason.ts';
+import { type OutageCause, outageReasons } from '../../base/reports/outage.ts';
+import { shortened } from '../../base/text/shortened.ts';
 import { reconcileLimits } from './limits.ts';
 import type { ObservedVolume } from './observed/storage.ts';
 import type { ListedMember, MemberReport, ObservedInstance, ObservedWorkload } from './observed.ts';

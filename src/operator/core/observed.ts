@@ -1,5 +1,5 @@
 import type { KubernetesObject, V1Toleration } from '@kubernetes/client-node';
-import type { RestoreRefusal } from '../../base/restore-refusal.ts';
+import type { RestoreRefusal } from '../../base/reports/restore-refusal.ts';
 import type { EtcdBackup } from '../api/backup/etcd-backup.ts';
 import type { RestoredStatus } from '../api/etcd-cluster.ts';
 import type { MemberAddress, MemberBootstrap, MemberTemplate, MemberTls } from './member-plan.ts';

@@ -1,4 +1,4 @@
-import type { ClientSummary } from '../../base/client-summary.ts';
+import type { ClientSummary } from '../../base/reports/client-summary.ts';
 import type { PlanInput } from './step.ts';
 
 export type ReportedClients = {

@@ -1,6 +1,6 @@
 /** Suggests the restore that loses the least data. */
 
-import { describeHistory, type HistorySummary } from '../../base/history-summary.ts';
+import { describeHistory, type HistorySummary } from '../../base/reports/history-summary.ts';
 import type { EtcdBackupSchedule } from '../api/backup/etcd-backup-schedule.ts';
 import type { Suggestion } from '../api/cluster/remedies.ts';
 import type { ObservedBackups } from './observed/backup.ts';

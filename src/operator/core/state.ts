@@ -1,4 +1,4 @@
-import type { OutageCause } from '../../base/outage.ts';
+import type { OutageCause } from '../../base/reports/outage.ts';
 import type { Suggestion } from '../api/cluster/remedies.ts';
 import type { MemberStatus } from '../api/etcd-cluster.ts';
 import { type EtcdCluster, reconcileAnnotation } from '../api/etcd-cluster.ts';

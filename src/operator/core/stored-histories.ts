@@ -3,7 +3,7 @@
  * pods that write there.
  */
 
-import type { HistorySummary } from '../../base/history-summary.ts';
+import type { HistorySummary } from '../../base/reports/history-summary.ts';
 import type { BackupDestination } from '../api/backup/backup-destination.ts';
 import type { EtcdBackup } from '../api/backup/etcd-backup.ts';
 import type { EtcdBackupSchedule } from '../api/backup/etcd-backup-schedule.ts';

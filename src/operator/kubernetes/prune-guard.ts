@@ -1,6 +1,6 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
-import { messageOf } from '../../base/error-text.ts';
+import { messageOf } from '../../base/text/error-text.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { type ApiVerbs, hasStatus, nameOf } from '../kubernetes-client/kubernetes-client.ts';
 import type { Resource } from '../kubernetes-client/resources.ts';

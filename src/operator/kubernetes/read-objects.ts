@@ -5,8 +5,8 @@ import type {
   V1Pod,
   V1StatefulSet,
 } from '@kubernetes/client-node';
-import { maybeParseRefusal } from '../../base/restore-refusal.ts';
-import { shortened } from '../../base/shortened.ts';
+import { maybeParseRefusal } from '../../base/reports/restore-refusal.ts';
+import { shortened } from '../../base/text/shortened.ts';
 import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 import { quantityValue } from '../api/quantity.ts';
 import { omitUndefined } from '../api/schema.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { inShell } from '../../base/in-shell.ts';
+import { inShell } from '../../base/text/in-shell.ts';
 import { rootSecret } from '../api/cluster/users.ts';
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { printable, printableLines } from '../../base/printable.ts';
+import { printable, printableLines } from '../../base/text/printable.ts';
 import { lastOutput, sizeOf } from './last-output.ts';
 import type { StartupResult } from './startup-check.ts';
 import { downCommand, type UpOptions, upArguments } from './up-arguments.ts';

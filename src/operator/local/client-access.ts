@@ -1,5 +1,5 @@
-import { inShell } from '../../base/in-shell.ts';
-import { invocationCommand } from '../../base/invocation-command.ts';
+import { invocationCommand } from '../../base/system/invocation-command.ts';
+import { inShell } from '../../base/text/in-shell.ts';
 import { needsRootLogin, rootSecret, rootUser } from '../api/cluster/users.ts';
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';

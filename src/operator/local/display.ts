@@ -1,4 +1,4 @@
-import { printable, printableLines } from '../../base/printable.ts';
+import { printable, printableLines } from '../../base/text/printable.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 
 type PidOf = (memberName: string) => number | undefined;

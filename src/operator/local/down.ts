@@ -1,9 +1,9 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { systemClock } from '../../base/clock.ts';
-import { inShell } from '../../base/in-shell.ts';
-import { printable } from '../../base/printable.ts';
-import { isRunning, type ProcessIdentity } from '../../base/process-identity.ts';
+import { isRunning, type ProcessIdentity } from '../../base/system/process-identity.ts';
+import { inShell } from '../../base/text/in-shell.ts';
+import { printable } from '../../base/text/printable.ts';
 import { readOnlyFlags } from '../../command-line/read-flags.ts';
 import { maybeLock, ownerOf } from './directory-lock.ts';
 import { maybeRecorded, stopProcess } from './process-record.ts';

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
-import { maybeParseRefusal } from '../../base/restore-refusal.ts';
+import { maybeParseRefusal } from '../../base/reports/restore-refusal.ts';
 import type { RestoreSource } from '../api/cluster/restore.ts';
 import type { RestoredStatus } from '../api/etcd-cluster.ts';
 import type { MemberPlan } from '../core/member-plan.ts';

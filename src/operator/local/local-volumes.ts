@@ -10,7 +10,7 @@ import {
   rmSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { inShell } from '../../base/in-shell.ts';
+import { inShell } from '../../base/text/in-shell.ts';
 import type { ReplacedVolume } from '../core/observed/restore.ts';
 import type { ObservedVolume } from '../core/observed/storage.ts';
 import { replaceFile, safeJoin, syncFolder } from './folder-files.ts';

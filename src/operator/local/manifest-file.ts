@@ -1,8 +1,8 @@
 import { createReadStream } from 'node:fs';
 import { type Document, isScalar, LineCounter, parseAllDocuments, visit } from 'yaml';
-import { decodeText } from '../../base/decode-text.ts';
-import { messageOf } from '../../base/error-text.ts';
-import { printable } from '../../base/printable.ts';
+import { decodeText } from '../../base/text/decode-text.ts';
+import { messageOf } from '../../base/text/error-text.ts';
+import { printable } from '../../base/text/printable.ts';
 import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 import { parseEtcdCluster } from '../api/parse.ts';
 import { type Declared, parseDeclared } from '../features/users/parse-declared.ts';

@@ -1,7 +1,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import { identityOf, isRunning, type ProcessIdentity } from '../../base/process-identity.ts';
+import { identityOf, isRunning, type ProcessIdentity } from '../../base/system/process-identity.ts';
 
 export function recordFileOf(dir: string, name: string): string {
   return join(dir, `${name}.pid`);

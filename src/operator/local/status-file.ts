@@ -1,4 +1,4 @@
-import type { ProcessIdentity } from '../../base/process-identity.ts';
+import type { ProcessIdentity } from '../../base/system/process-identity.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { plainUrl, securedUrl } from '../core/member-plan.ts';
 import { progressOf } from './advice.ts';

@@ -1,6 +1,6 @@
 import { relative, resolve } from 'node:path';
-import { inShell } from '../../base/in-shell.ts';
-import { invocationCommand } from '../../base/invocation-command.ts';
+import { invocationCommand } from '../../base/system/invocation-command.ts';
+import { inShell } from '../../base/text/in-shell.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
 import { readOnlyFlags } from '../../command-line/read-flags.ts';
 

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { CertificateAuthority } from '../../../test/support/network/certificates.ts';
-import { messageOf } from '../../base/error-text.ts';
+import { messageOf } from '../../base/text/error-text.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import { MemberChannel } from './member-channel.ts';
 

@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js';
-import { ownUserAgent } from '../../base/client-summary.ts';
 import { type ClientTls, grpcTlsContext } from '../../base/net/grpc-client.ts';
+import { ownUserAgent } from '../../base/reports/client-summary.ts';
 import { Channel, keepAliveMsMin } from '../../client/channel.ts';
 import { isSameTls, type TlsCredentials } from './member-credentials.ts';
 

@@ -5,7 +5,7 @@ import type {
   V1Volume,
   V1VolumeMount,
 } from '@kubernetes/client-node';
-import { siteVariable } from '../../base/backup-site.ts';
+import { siteVariable } from '../../base/reports/backup-site.ts';
 import type { BackupDestination, CloudBucket } from '../api/backup/backup-destination.ts';
 import type { EtcdCluster, RestoredStatus } from '../api/etcd-cluster.ts';
 

@@ -1,4 +1,4 @@
-import { inShell } from '../../base/in-shell.ts';
+import { inShell } from '../../base/text/in-shell.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { Advice } from '../core/step.ts';
 import { labelKeys } from './labels.ts';

@@ -1,5 +1,5 @@
 import type { V1EnvVar, V1Volume, V1VolumeMount } from '@kubernetes/client-node';
-import { ownUserAgent, userAgentVariable } from '../../base/client-summary.ts';
+import { ownUserAgent, userAgentVariable } from '../../base/reports/client-summary.ts';
 import type { TlsStage, TlsSurface } from '../api/cluster/tls.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { MemberTls } from '../core/member-plan.ts';

@@ -1,5 +1,5 @@
 import { status as grpcStatus } from '@grpc/grpc-js';
-import { messageOf } from '../../base/error-text.ts';
+import { messageOf } from '../../base/text/error-text.ts';
 import { loadingMessage } from '../../etcd/errors.ts';
 import { alarmsIn } from '../core/alarms.ts';
 import type { MemberList, MemberReport, MemberView } from '../core/observed.ts';

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
-import { messageOf } from '../../base/error-text.ts';
 import type { Log, LogFields } from '../../base/log.ts';
 import { plainRandom } from '../../base/random.ts';
+import { messageOf } from '../../base/text/error-text.ts';
 import { mentions } from '../../etcd/errors.ts';
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { testSeed } from '../../support/seed.ts';
-import { Campaign, type CampaignOptions, runAlone } from './campaign.ts';
-import { generate, settingOf } from './generate.ts';
-import { type Operation, symbol, toText } from './operation.ts';
-import { reportOf } from './report.ts';
+import { Campaign, type CampaignOptions, runAlone } from '../differential/campaign.ts';
+import { generate, settingOf } from '../differential/generate.ts';
+import { type Operation, symbol, toText } from '../differential/operation.ts';
+import { reportOf } from '../differential/report.ts';
 
 const skip = missingPeers('etcd');
 const seed = testSeed(20261126);

@@ -3,11 +3,9 @@ import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { partialRpcs } from '../../../test/support/member/partial-rpcs.ts';
-import { missingPeers, peerProgram } from '../../../test/support/processes/peers.ts';
-import { systemClock } from '../../base/clock.ts';
-import { silentLog } from '../../base/log.ts';
-import { EtcdError } from '../errors.ts';
+import { systemClock } from '../../../src/base/clock.ts';
+import { silentLog } from '../../../src/base/log.ts';
+import { EtcdError } from '../../../src/etcd/errors.ts';
 import {
   decodeLeaseKeepAliveRequest,
   decodePutRequest,
@@ -18,10 +16,12 @@ import {
   encodePutResponse,
   encodeRangeResponse,
   encodeWatchResponse,
-} from '../proto/generated/etcdserverpb.ts';
-import { Http2GrpcServer } from '../transport/grpc/http2-grpc-server.ts';
-import { PortMux } from '../transport/port-mux.ts';
-import type { Rpc } from '../transport/rpc.ts';
+} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { Http2GrpcServer } from '../../../src/etcd/transport/grpc/http2-grpc-server.ts';
+import { PortMux } from '../../../src/etcd/transport/port-mux.ts';
+import type { Rpc } from '../../../src/etcd/transport/rpc.ts';
+import { partialRpcs } from '../../../test/support/member/partial-rpcs.ts';
+import { missingPeers, peerProgram } from '../../../test/support/processes/peers.ts';
 
 /**
  * Runs unmodified etcdctl against fake methods, to show that Go's client accepts our transport,

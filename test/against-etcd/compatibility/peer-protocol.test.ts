@@ -6,6 +6,14 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import {
+  fetchDowngradeEnabled,
+  fetchHashKv,
+  fetchMembers,
+  fetchVersion,
+} from '../../../src/etcd/consensus/peer/peer-client.ts';
+import { type Entry, type Message, MessageType } from '../../../src/etcd/proto/generated/raftpb.ts';
+import type { Member } from '../../../src/etcd/state/membership/member.ts';
+import {
   message,
   type PeerMember,
   startPeerMember,
@@ -14,9 +22,6 @@ import { freePort } from '../../../test/support/network/ports.ts';
 import { MemberProcess } from '../../../test/support/processes/member-process.ts';
 import { missingPeers, peerProgram } from '../../../test/support/processes/peers.ts';
 import { until } from '../../../test/support/until.ts';
-import type { Member } from '../membership/member.ts';
-import { type Entry, type Message, MessageType } from '../proto/generated/raftpb.ts';
-import { fetchDowngradeEnabled, fetchHashKv, fetchMembers, fetchVersion } from './peer-client.ts';
 
 const run = promisify(execFile);
 const skip = missingPeers('etcd', 'etcdctl');

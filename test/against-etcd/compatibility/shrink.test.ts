@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { fromText, type Operation, type Program, toText } from './operation.ts';
-import type { Difference } from './run.ts';
-import { shrink } from './shrink.ts';
+import { fromText, type Operation, type Program, toText } from '../differential/operation.ts';
+import type { Difference } from '../differential/run.ts';
+import { shrink } from '../differential/shrink.ts';
 
 const budget = { tries: 1_000, milliseconds: 10_000 };
 const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text));

@@ -11,12 +11,12 @@ import { globalFlags } from '../../../src/ctl/session/global-flags.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { kindUnderTest } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
-import { chosenCaseFiles } from './case-file.ts';
-import { type Client, Command, etcdctl } from './command.ts';
-import { CommandWithin } from './command-within.ts';
-import { commandsInHelp, globalFlagsInHelp, type HelpCommand } from './help.ts';
-import { assertAlike, type Comparison } from './run-cases.ts';
-import { commandOf, type Shown } from './side.ts';
+import { chosenCaseFiles } from '../etcdctl/case-file.ts';
+import { type Client, Command, etcdctl } from '../etcdctl/command.ts';
+import { CommandWithin } from '../etcdctl/command-within.ts';
+import { commandsInHelp, globalFlagsInHelp, type HelpCommand } from '../etcdctl/help.ts';
+import { assertAlike, type Comparison } from '../etcdctl/run-cases.ts';
+import { commandOf, type Shown } from '../etcdctl/side.ts';
 
 const skip = missingPeers('etcdctl', ...(kindUnderTest === 'etcd' ? (['etcd'] as const) : []));
 

@@ -1,10 +1,10 @@
 /** Both servers run with their numeric flags at zero, below it and just above it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { flagTable } from '../../src/etcd/config/flag-table.ts';
-import { parse } from '../support/member/parsed-command.ts';
-import { missingPeers } from '../support/processes/peers.ts';
-import { withTwins } from './differential/twins.ts';
+import { flagTable } from '../../../src/etcd/config/flag-table.ts';
+import { parse } from '../../support/member/parsed-command.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import { withTwins } from './twins.ts';
 
 /** With a tiny value, each of these would hide the effect of all others. */
 const crippling = [

@@ -1,6 +1,6 @@
 /** Runs `etcd-ts ctl` in this process, because starting Node.js takes longer than most commands. */
 
-import { textOf } from '../../../src/base/go-text.ts';
+import { textOf } from '../../../src/base/text/go-text.ts';
 import { runCtlIn } from '../../../src/ctl/ctl.ts';
 import type { Input } from '../../../src/ctl/terminal/input.ts';
 import type { CommandOptions, Outcome, RunningCommand } from './command.ts';

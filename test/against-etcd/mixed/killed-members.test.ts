@@ -2,15 +2,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { EtcdClient } from '../support/etcd-client.ts';
-import { missingPeers } from '../support/processes/peers.ts';
-import { withCluster } from '../support/processes/process-cluster.ts';
-import { until } from '../support/until.ts';
-import { Churn } from './churn.ts';
-import { Ledger } from './crash/ledger.ts';
-import { Load } from './crash/load.ts';
-import { RegisterLoad } from './register-load.ts';
-import { faultRandom, faultRounds } from './rounds.ts';
+import { Churn } from '../../faults/churn.ts';
+import { Ledger } from '../../faults/crash/ledger.ts';
+import { Load } from '../../faults/crash/load.ts';
+import { RegisterLoad } from '../../faults/register-load.ts';
+import { faultRandom, faultRounds } from '../../faults/rounds.ts';
+import { EtcdClient } from '../../support/etcd-client.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import { withCluster } from '../../support/processes/process-cluster.ts';
+import { until } from '../../support/until.ts';
 
 const skip = missingPeers('etcd');
 

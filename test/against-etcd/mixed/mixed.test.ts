@@ -1,8 +1,8 @@
 /** Mixed clusters of etcd-ts and Go etcd, migrating member by member in both directions. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { missingPeers } from '../support/processes/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
 
 const skip = missingPeers('etcd', 'etcdctl');
 

@@ -8,7 +8,7 @@ import { MemberProcess } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
 import { until } from '../../support/until.ts';
-import { assertSameHash, assertUsers, Clients, makeUsers } from './clients.ts';
+import { assertSameHash, assertUsers, Clients, makeUsers } from '../mixed/clients.ts';
 
 type OldKind = 'etcd-3.5' | 'etcd-3.6';
 type Kind = OldKind | 'etcd-ts';

@@ -11,11 +11,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
-import { nodeDisk } from '../../../src/etcd/io/node-disk.ts';
-import { etcdRevisionKey } from '../../../src/etcd/mvcc/revision.ts';
 import { encodeKeyValue } from '../../../src/etcd/proto/generated/mvccpb.ts';
-import { type BboltSource, planBbolt, streamBbolt } from '../../../src/etcd/snap/bbolt-writer.ts';
-import { withTrailer, writeChunks } from '../../../src/etcd/snap/snapshot-file.ts';
+import { etcdRevisionKey } from '../../../src/etcd/state/mvcc/revision.ts';
+import { nodeDisk } from '../../../src/etcd/storage/file-system/node-disk.ts';
+import {
+  type BboltSource,
+  planBbolt,
+  streamBbolt,
+} from '../../../src/etcd/storage/snap/bbolt-writer.ts';
+import { withTrailer, writeChunks } from '../../../src/etcd/storage/snap/snapshot-file.ts';
 import { putRequests } from '../../bench/keyspace.ts';
 import { PacedPuts } from '../../bench/load/paced-puts.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';

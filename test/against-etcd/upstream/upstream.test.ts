@@ -14,7 +14,7 @@ import { type TestContext, test } from 'node:test';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { kindUnderTest } from '../../support/processes/member-process.ts';
 import { peerProgram, repositoryRoot } from '../../support/processes/peers.ts';
-import { outcomeOf } from './outcome.ts';
+import { outcomeOf } from '../../support/text/go-test-outcome.ts';
 
 const built = join(repositoryRoot, '.cache/upstream');
 const only = new RegExp(process.env['ONLY'] ?? '');

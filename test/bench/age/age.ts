@@ -8,7 +8,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { checkDir } from '../../../src/etcd/db/check.ts';
+import { checkDir } from '../../../src/etcd/db/damage/check.ts';
 import { repositoryRoot } from '../../support/processes/peers.ts';
 import { testSeed } from '../../support/seed.ts';
 import { goEtcd, install } from '../contender.ts';

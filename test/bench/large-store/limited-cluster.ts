@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { readIfThere } from '../../../src/base/read-if-there.ts';
+import { readIfThere } from '../../../src/base/system/read-if-there.ts';
 import type { StatusResponse } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import { freePort } from '../../support/network/ports.ts';

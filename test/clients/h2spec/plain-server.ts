@@ -2,7 +2,7 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import { systemClock } from '../../../src/base/clock.ts';
-import { unshared } from '../../../src/etcd/sharing/sharing.ts';
+import { unshared } from '../../../src/etcd/scheduling/sharing.ts';
 import { Http2Connection } from '../../../src/etcd/transport/http2/connection.ts';
 import type { HeaderList } from '../../../src/etcd/transport/http2/hpack-encoder.ts';
 import { OutputBlocks } from '../../../src/etcd/transport/http2/output.ts';

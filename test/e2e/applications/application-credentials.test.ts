@@ -6,10 +6,10 @@
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Application, kubectlEtcd, missingApplication, patientMembers } from './application.ts';
-import { command, installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
-import { story } from './story.ts';
-import { longPatienceMs, TestedCluster } from './tested-cluster.ts';
+import { Application, kubectlEtcd, missingApplication, patientMembers } from '../application.ts';
+import { command, installOperator, kubectl, makeNamespace, until } from '../kubernetes.ts';
+import { story } from '../story.ts';
+import { longPatienceMs, TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-application-credentials');
 const here = ['-n', cluster.namespace];

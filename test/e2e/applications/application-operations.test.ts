@@ -5,12 +5,12 @@
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Application, kubectlEtcd, missingApplication, patientMembers } from './application.ts';
-import { installOperator, kubectl, makeClaim, makeNamespace, until } from './kubernetes.ts';
-import { loseVolumes } from './lose-data.ts';
-import { missingNodeShell, signalContainer } from './nodes.ts';
-import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+import { Application, kubectlEtcd, missingApplication, patientMembers } from '../application.ts';
+import { installOperator, kubectl, makeClaim, makeNamespace, until } from '../kubernetes.ts';
+import { loseVolumes } from '../lose-data.ts';
+import { missingNodeShell, signalContainer } from '../nodes.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-application-operations');
 const { namespace } = cluster;

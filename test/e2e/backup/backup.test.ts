@@ -8,16 +8,16 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import type { V1Job, V1Pod } from '@kubernetes/client-node';
-import { utf8Bytes } from '../../src/base/bytes.ts';
-import type { HistoryRange } from '../../src/base/stream-report.ts';
-import type { EtcdBackupStatus } from '../../src/operator/api/backup/etcd-backup.ts';
-import { readEtcdBackupSchedule } from '../../src/operator/api/backup/etcd-backup-schedule.ts';
-import type { EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
-import { matching, resources } from '../../src/operator/kubernetes-client/resources.ts';
-import type { EtcdClient } from '../support/etcd-client.ts';
-import { missingPeers } from '../support/processes/peers.ts';
-import { DbWorld } from '../support/storage/db-world.ts';
-import { ContinuousWriter } from './continuous-writer.ts';
+import { utf8Bytes } from '../../../src/base/bytes.ts';
+import type { HistoryRange } from '../../../src/base/reports/stream-report.ts';
+import type { EtcdBackupStatus } from '../../../src/operator/api/backup/etcd-backup.ts';
+import { readEtcdBackupSchedule } from '../../../src/operator/api/backup/etcd-backup-schedule.ts';
+import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import { matching, resources } from '../../../src/operator/kubernetes-client/resources.ts';
+import type { EtcdClient } from '../../support/etcd-client.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import { DbWorld } from '../../support/storage/db-fixture.ts';
+import { ContinuousWriter } from '../continuous-writer.ts';
 import {
   api,
   applyManifest,
@@ -27,7 +27,7 @@ import {
   makeNamespace,
   operatorNamespace,
   until,
-} from './kubernetes.ts';
+} from '../kubernetes.ts';
 import {
   failNextUpload,
   fileOf,
@@ -40,9 +40,9 @@ import {
   startS3,
   unfinishedUploads,
   withS3Held,
-} from './s3-pod.ts';
-import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+} from '../s3-pod.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-backup');
 const { namespace } = cluster;

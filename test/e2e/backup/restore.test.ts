@@ -1,9 +1,9 @@
 /** Restores, as one story: into a new cluster, and in place. */
 import assert from 'node:assert/strict';
 import type { V1PersistentVolumeClaim, V1Pod, V1StatefulSet } from '@kubernetes/client-node';
-import { utf8Bytes } from '../../src/base/bytes.ts';
-import { readEtcdBackup } from '../../src/operator/api/backup/etcd-backup.ts';
-import { matching, resources } from '../../src/operator/kubernetes-client/resources.ts';
+import { utf8Bytes } from '../../../src/base/bytes.ts';
+import { readEtcdBackup } from '../../../src/operator/api/backup/etcd-backup.ts';
+import { matching, resources } from '../../../src/operator/kubernetes-client/resources.ts';
 import {
   api,
   applyManifest,
@@ -15,9 +15,9 @@ import {
   makeNamespace,
   operatorNamespace,
   until,
-} from './kubernetes.ts';
-import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+} from '../kubernetes.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const namespace = 'e2e-restore';
 const main = new TestedCluster(namespace);

@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { repositoryRoot } from '../support/processes/peers.ts';
-import { applyManifest, installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
-import { TestedCluster } from './tested-cluster.ts';
+import { repositoryRoot } from '../../support/processes/peers.ts';
+import { applyManifest, installOperator, kubectl, makeNamespace, until } from '../kubernetes.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const program = join(repositoryRoot, '.cache/cert-manager/cert-manager');
 const crds = join(repositoryRoot, '.cache/cert-manager/crds');

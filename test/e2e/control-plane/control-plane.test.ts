@@ -10,13 +10,12 @@ import { join } from 'node:path';
 import { after, type TestContext } from 'node:test';
 import type { V1Deployment, V1Pod } from '@kubernetes/client-node';
 import { parseAllDocuments } from 'yaml';
-import { utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
-import { readEtcdBackup } from '../../src/operator/api/backup/etcd-backup.ts';
-import { matching, resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { missingKubeApiserver } from '../bench/load/kube-apiserver.ts';
-import { hasStaticBusybox } from '../run/tools.ts';
-import { repositoryRoot } from '../support/processes/peers.ts';
-import { Tenant, type Versions } from './control-plane/tenant.ts';
+import { utf8Bytes, utf8Text } from '../../../src/base/bytes.ts';
+import { readEtcdBackup } from '../../../src/operator/api/backup/etcd-backup.ts';
+import { matching, resources } from '../../../src/operator/kubernetes-client/resources.ts';
+import { missingKubeApiserver } from '../../bench/load/kube-apiserver.ts';
+import { hasStaticBusybox } from '../../run/tools.ts';
+import { repositoryRoot } from '../../support/processes/peers.ts';
 import {
   api,
   applyManifest,
@@ -27,10 +26,11 @@ import {
   makeNamespace,
   missingLoader,
   until,
-} from './kubernetes.ts';
-import { ClusterNode, missingWorkers, workers } from './nodes.ts';
-import { story } from './story.ts';
-import { longPatienceMs, TestedCluster } from './tested-cluster.ts';
+} from '../kubernetes.ts';
+import { ClusterNode, missingWorkers, workers } from '../nodes.ts';
+import { story } from '../story.ts';
+import { longPatienceMs, TestedCluster } from '../tested-cluster.ts';
+import { Tenant, type Versions } from './tenant.ts';
 
 const namespace = 'e2e-control-plane';
 const cluster = new TestedCluster(namespace, 'store');

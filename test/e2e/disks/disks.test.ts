@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
 import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
-import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { Ledger } from '../faults/crash/ledger.ts';
-import { api, command, installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
-import { longPatienceMs, TestedCluster } from './tested-cluster.ts';
+import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
+import { Ledger } from '../../faults/crash/ledger.ts';
+import { api, command, installOperator, kubectl, makeNamespace, until } from '../kubernetes.ts';
+import { longPatienceMs, TestedCluster } from '../tested-cluster.ts';
 
 const valueBytes = 16_000;
 const writesAtOnce = 32;

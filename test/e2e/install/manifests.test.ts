@@ -9,9 +9,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
-import { crdOf } from '../../src/operator/api/crd.ts';
-import { clusterResource } from '../../src/operator/api/etcd-cluster.ts';
-import { until } from '../support/until.ts';
+import { crdOf } from '../../../src/operator/api/crd.ts';
+import { clusterResource } from '../../../src/operator/api/etcd-cluster.ts';
+import { until } from '../../support/until.ts';
 
 const run = promisify(execFile);
 const namespace = `manifests-${process.pid}`;

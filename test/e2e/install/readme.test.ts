@@ -8,9 +8,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { repositoryRoot } from '../support/processes/peers.ts';
-import { readmeBlocks } from '../support/text/readme.ts';
-import { command, kubectl, loadArchive, missingLoader } from './kubernetes.ts';
+import { repositoryRoot } from '../../support/processes/peers.ts';
+import { readmeBlocks } from '../../support/text/readme.ts';
+import { command, kubectl, loadArchive, missingLoader } from '../kubernetes.ts';
 
 const standIn = `#!/bin/sh
 case "$1 $2" in

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { applyManifest, command, image, kubectl, makeNamespace, until } from './kubernetes.ts';
+import { applyManifest, command, image, kubectl, makeNamespace, until } from '../kubernetes.ts';
 
 const crd = 'crd/etcdclusters.etcd-ts.dev';
 const crdFile = 'crds/etcd-ts.dev_etcdclusters.yaml';

@@ -7,9 +7,9 @@ import { appendFileSync, existsSync, mkdirSync, rmSync, symlinkSync } from 'node
 import { join } from 'node:path';
 import { after } from 'node:test';
 import type { V1SecretList } from '@kubernetes/client-node';
-import { repositoryRoot } from '../support/processes/peers.ts';
-import { missingRelease, releases } from '../support/processes/released.ts';
-import { ContinuousWriter } from './continuous-writer.ts';
+import { repositoryRoot } from '../../support/processes/peers.ts';
+import { missingRelease, releases } from '../../support/processes/released.ts';
+import { ContinuousWriter } from '../continuous-writer.ts';
 import {
   command,
   image,
@@ -21,10 +21,10 @@ import {
   missingLoader,
   operatorNamespace,
   until,
-} from './kubernetes.ts';
-import { applicationOf, declareWriter, security } from './secured-cluster.ts';
-import { story } from './story.ts';
-import { crashingOption, TestedCluster } from './tested-cluster.ts';
+} from '../kubernetes.ts';
+import { applicationOf, declareWriter, security } from '../secured-cluster.ts';
+import { story } from '../story.ts';
+import { crashingOption, TestedCluster } from '../tested-cluster.ts';
 
 const skip = missingRelease() || missingLoader;
 const volume = { pvc: { claimName: 'backups' }, prefix: 'main' };

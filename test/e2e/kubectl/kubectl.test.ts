@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
 import { promisify } from 'node:util';
-import { startConnectProxy } from '../support/network/connect-proxy.ts';
+import { startConnectProxy } from '../../support/network/connect-proxy.ts';
 import {
   applyManifest,
   command,
@@ -18,11 +18,11 @@ import {
   makeNamespace,
   operatorNamespace,
   until,
-} from './kubernetes.ts';
-import { loseVolumes } from './lose-data.ts';
-import { declareWriter, password, security } from './secured-cluster.ts';
-import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+} from '../kubernetes.ts';
+import { loseVolumes } from '../lose-data.ts';
+import { declareWriter, password, security } from '../secured-cluster.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-kubectl');
 const { namespace } = cluster;
@@ -30,7 +30,7 @@ const step = story();
 const folder = mkdtempDisposableSync(join(tmpdir(), 'kubectl-etcd-'));
 after(() => folder.remove());
 const KUBECONFIG = join(folder.path, 'kubeconfig');
-const PATH = `${join(import.meta.dirname, '../../bin')}:${process.env['PATH']}`;
+const PATH = `${join(import.meta.dirname, '../../../bin')}:${process.env['PATH']}`;
 const zoneLabel = 'topology.kubernetes.io/zone';
 
 /** Runs kubectl as the admin, prints what a person would see, and resolves to standard output. */

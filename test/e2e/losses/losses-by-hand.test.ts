@@ -5,9 +5,9 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, type TestContext, test } from 'node:test';
-import { EtcdClient } from '../support/etcd-client.ts';
-import { ContinuousWriter, endpointOf } from './continuous-writer.ts';
-import { applyManifest, image, kubectl, podsOf, until } from './kubernetes.ts';
+import { EtcdClient } from '../../support/etcd-client.ts';
+import { ContinuousWriter, endpointOf } from '../continuous-writer.ts';
+import { applyManifest, image, kubectl, podsOf, until } from '../kubernetes.ts';
 import {
   damageLog,
   killPods,
@@ -15,7 +15,7 @@ import {
   printTime,
   tieToDeadNode,
   volumeHasNode,
-} from './lose-data.ts';
+} from '../lose-data.ts';
 
 const cluster = { namespace: 'e2e-by-hand', name: 'plain' };
 const { namespace } = cluster;

@@ -1,7 +1,7 @@
 /** Lost members and a lost majority, each caused here, while a client outside never stops writing. */
 import assert from 'node:assert/strict';
 import { after, type TestContext } from 'node:test';
-import { ContinuousWriter } from './continuous-writer.ts';
+import { ContinuousWriter } from '../continuous-writer.ts';
 import {
   applyManifest,
   command,
@@ -10,7 +10,7 @@ import {
   makeNamespace,
   operatorNamespace,
   until,
-} from './kubernetes.ts';
+} from '../kubernetes.ts';
 import {
   damageLog,
   killPods,
@@ -18,9 +18,9 @@ import {
   printTime,
   tieToDeadNode,
   volumeHasNode,
-} from './lose-data.ts';
-import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+} from '../lose-data.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-losses');
 const { namespace } = cluster;

@@ -10,11 +10,11 @@ import { join } from 'node:path';
 import { after } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { type Document, parseAllDocuments } from 'yaml';
-import { readEtcdBackupSchedule } from '../../src/operator/api/backup/etcd-backup-schedule.ts';
-import type { EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
-import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { missingPeers, peerProgram, repositoryRoot } from '../support/processes/peers.ts';
-import { kubectlEtcd, patientMembers } from './application.ts';
+import { readEtcdBackupSchedule } from '../../../src/operator/api/backup/etcd-backup-schedule.ts';
+import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
+import { missingPeers, peerProgram, repositoryRoot } from '../../support/processes/peers.ts';
+import { kubectlEtcd, patientMembers } from '../application.ts';
 import {
   api,
   applyManifest,
@@ -24,10 +24,10 @@ import {
   makeClaim,
   makeNamespace,
   until,
-} from './kubernetes.ts';
-import { missingS3Program, s3Bucket, s3Keys, startS3 } from './s3-pod.ts';
-import { story } from './story.ts';
-import { longPatienceMs, TestedCluster } from './tested-cluster.ts';
+} from '../kubernetes.ts';
+import { missingS3Program, s3Bucket, s3Keys, startS3 } from '../s3-pod.ts';
+import { story } from '../story.ts';
+import { longPatienceMs, TestedCluster } from '../tested-cluster.ts';
 
 const [first, second, drill] = ['e2e-site-a', 'e2e-site-b', 'e2e-drill'].map(
   (namespace) => new TestedCluster(namespace),

@@ -2,15 +2,15 @@
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
 import type { V1ConfigMap } from '@kubernetes/client-node';
-import type { dashboard } from '../../src/operator/features/monitoring/dashboard.ts';
-import { matching, resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { hasProgram } from '../run/tools.ts';
-import { patienceMs } from '../support/until.ts';
-import { api, kubectl, until } from './kubernetes.ts';
-import { installMonitoringKinds, type Prometheus, startPrometheus } from './prometheus.ts';
-import { SecuredCluster } from './secured-cluster.ts';
-import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+import type { dashboard } from '../../../src/operator/features/monitoring/dashboard.ts';
+import { matching, resources } from '../../../src/operator/kubernetes-client/resources.ts';
+import { hasProgram } from '../../run/tools.ts';
+import { patienceMs } from '../../support/until.ts';
+import { api, kubectl, until } from '../kubernetes.ts';
+import { installMonitoringKinds, type Prometheus, startPrometheus } from '../prometheus.ts';
+import { SecuredCluster } from '../secured-cluster.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 type Rules = { groups: { rules: { name: string; query: string; health: string }[] }[] };
 

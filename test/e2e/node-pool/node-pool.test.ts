@@ -4,12 +4,12 @@
  */
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
-import { EtcdClient } from '../support/etcd-client.ts';
-import { ContinuousWriter } from './continuous-writer.ts';
-import { installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
-import { missingWorkers, workers } from './nodes.ts';
-import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+import { EtcdClient } from '../../support/etcd-client.ts';
+import { ContinuousWriter } from '../continuous-writer.ts';
+import { installOperator, kubectl, makeNamespace, until } from '../kubernetes.ts';
+import { missingWorkers, workers } from '../nodes.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-pool');
 const get = (...words: readonly string[]) => kubectl('get', '-n', cluster.namespace, ...words);

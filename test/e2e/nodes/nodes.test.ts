@@ -6,9 +6,9 @@
 import assert from 'node:assert/strict';
 import { after, type TestContext } from 'node:test';
 import type { V1Pod } from '@kubernetes/client-node';
-import { mentions } from '../../src/etcd/errors.ts';
-import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { ContinuousWriter } from './continuous-writer.ts';
+import { mentions } from '../../../src/etcd/errors.ts';
+import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
+import { ContinuousWriter } from '../continuous-writer.ts';
 import {
   api,
   installOperator,
@@ -16,11 +16,11 @@ import {
   makeNamespace,
   operatorNamespace,
   until,
-} from './kubernetes.ts';
-import { ClusterNode, missingWorkers, workers } from './nodes.ts';
-import { applicationOf, declareWriter } from './secured-cluster.ts';
-import { story } from './story.ts';
-import { longPatienceMs, TestedCluster } from './tested-cluster.ts';
+} from '../kubernetes.ts';
+import { ClusterNode, missingWorkers, workers } from '../nodes.ts';
+import { applicationOf, declareWriter } from '../secured-cluster.ts';
+import { story } from '../story.ts';
+import { longPatienceMs, TestedCluster } from '../tested-cluster.ts';
 
 const local = new TestedCluster('e2e-local', 'local');
 const network = new TestedCluster('e2e-network', 'network');

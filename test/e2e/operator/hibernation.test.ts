@@ -1,10 +1,10 @@
 /** A cluster with TLS is fenced, hibernated and woken under load, and loses nothing. */
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
-import { ContinuousWriter } from './continuous-writer.ts';
-import { installOperator, kubectl, makeNamespace } from './kubernetes.ts';
-import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+import { ContinuousWriter } from '../continuous-writer.ts';
+import { installOperator, kubectl, makeNamespace } from '../kubernetes.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-hibernation');
 const writer = new ContinuousWriter(cluster, (pod, timeoutMs) => cluster.client(pod, timeoutMs));

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
 import type { V1Pod, V1StatefulSet } from '@kubernetes/client-node';
-import { failoverBounds } from '../../src/operator/features/failover/rate-limit.ts';
-import { matching, resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { apiServerClaims } from '../support/operator/api-server-contract.ts';
-import { ContinuousWriter } from './continuous-writer.ts';
+import { failoverBounds } from '../../../src/operator/features/failover/rate-limit.ts';
+import { matching, resources } from '../../../src/operator/kubernetes-client/resources.ts';
+import { apiServerClaims } from '../../support/operator/api-server-contract.ts';
+import { ContinuousWriter } from '../continuous-writer.ts';
 import {
   api,
   type Cluster,
@@ -15,10 +15,10 @@ import {
   makeNamespace,
   operatorNamespace,
   until,
-} from './kubernetes.ts';
-import { missingNodeShell, signalContainer } from './nodes.ts';
-import { story } from './story.ts';
-import { operatorFailsOver, TestedCluster } from './tested-cluster.ts';
+} from '../kubernetes.ts';
+import { missingNodeShell, signalContainer } from '../nodes.ts';
+import { story } from '../story.ts';
+import { operatorFailsOver, TestedCluster } from '../tested-cluster.ts';
 
 const quickstart = new TestedCluster('e2e', 'quickstart');
 const inMemory = new TestedCluster('e2e', 'in-memory');

@@ -1,9 +1,9 @@
 /** The settings of a member's pod whose effect is up to the kubelet, and resizes in place. */
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
-import { applyManifest, installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
-import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+import { applyManifest, installOperator, kubectl, makeNamespace, until } from '../kubernetes.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-pod-settings');
 const { namespace } = cluster;

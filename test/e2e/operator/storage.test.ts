@@ -4,12 +4,12 @@
  */
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
-import type { Condition, EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
-import type { EtcdClient } from '../support/etcd-client.ts';
-import { ContinuousWriter } from './continuous-writer.ts';
-import { applyManifest, installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
-import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+import type { Condition, EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import type { EtcdClient } from '../../support/etcd-client.ts';
+import { ContinuousWriter } from '../continuous-writer.ts';
+import { applyManifest, installOperator, kubectl, makeNamespace, until } from '../kubernetes.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-storage');
 const { namespace, name } = cluster;

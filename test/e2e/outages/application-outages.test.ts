@@ -5,11 +5,11 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { V1Pod } from '@kubernetes/client-node';
-import { Application, missingApplication } from './application.ts';
-import { installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
-import { onNodeOf, signalContainer } from './nodes.ts';
-import { story } from './story.ts';
-import { isReady, TestedCluster } from './tested-cluster.ts';
+import { Application, missingApplication } from '../application.ts';
+import { installOperator, kubectl, makeNamespace, until } from '../kubernetes.ts';
+import { onNodeOf, signalContainer } from '../nodes.ts';
+import { story } from '../story.ts';
+import { isReady, TestedCluster } from '../tested-cluster.ts';
 
 const leaseSeconds = 10;
 /** A lease that is not renewed ends within this time. */

@@ -5,11 +5,11 @@
 import assert from 'node:assert/strict';
 import { isIP } from 'node:net';
 import type { TestContext } from 'node:test';
-import { command, kubectl, until } from './kubernetes.ts';
-import { loseVolumes } from './lose-data.ts';
-import { SecuredCluster } from './secured-cluster.ts';
-import { story } from './story.ts';
-import { crashingOption } from './tested-cluster.ts';
+import { command, kubectl, until } from '../kubernetes.ts';
+import { loseVolumes } from '../lose-data.ts';
+import { SecuredCluster } from '../secured-cluster.ts';
+import { story } from '../story.ts';
+import { crashingOption } from '../tested-cluster.ts';
 
 const { K8S_VERSION, K8S_IP_FAMILY, K8S_DOMAIN = 'cluster.local' } = process.env;
 const cluster = new SecuredCluster('e2e-platform');

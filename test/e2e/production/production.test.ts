@@ -11,10 +11,10 @@ import { after } from 'node:test';
 import type { V1Pod } from '@kubernetes/client-node';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { parseAllDocuments } from 'yaml';
-import { readEtcdBackupSchedule } from '../../src/operator/api/backup/etcd-backup-schedule.ts';
-import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { repositoryRoot } from '../support/processes/peers.ts';
-import { Application, kubectlEtcd, missingApplication, patientMembers } from './application.ts';
+import { readEtcdBackupSchedule } from '../../../src/operator/api/backup/etcd-backup-schedule.ts';
+import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
+import { repositoryRoot } from '../../support/processes/peers.ts';
+import { Application, kubectlEtcd, missingApplication, patientMembers } from '../application.ts';
 import {
   api,
   applyManifest,
@@ -26,12 +26,12 @@ import {
   makeNamespace,
   operatorNamespace,
   until,
-} from './kubernetes.ts';
-import { isLabOrKind, missingCpu } from './nodes.ts';
-import { installMonitoringKinds } from './prometheus.ts';
-import { filesIn, missingS3Program, s3Bucket, s3Endpoint, s3Keys, startS3 } from './s3-pod.ts';
-import { story } from './story.ts';
-import { longPatienceMs, TestedCluster } from './tested-cluster.ts';
+} from '../kubernetes.ts';
+import { isLabOrKind, missingCpu } from '../nodes.ts';
+import { installMonitoringKinds } from '../prometheus.ts';
+import { filesIn, missingS3Program, s3Bucket, s3Endpoint, s3Keys, startS3 } from '../s3-pod.ts';
+import { story } from '../story.ts';
+import { longPatienceMs, TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-production');
 const { namespace } = cluster;

@@ -1,8 +1,8 @@
 /** Bad updates take themselves back, and volumes change their class, under load and side by side. */
 import assert from 'node:assert/strict';
 import { before, describe, type TestContext, test } from 'node:test';
-import { dataFormat } from '../../src/version.ts';
-import { ContinuousWriter } from './continuous-writer.ts';
+import { dataFormat } from '../../../src/version.ts';
+import { ContinuousWriter } from '../continuous-writer.ts';
 import {
   applyManifest,
   image,
@@ -10,8 +10,8 @@ import {
   kubectl,
   makeClaim,
   makeNamespace,
-} from './kubernetes.ts';
-import { crashingOption, TestedCluster } from './tested-cluster.ts';
+} from '../kubernetes.ts';
+import { crashingOption, TestedCluster } from '../tested-cluster.ts';
 
 const namespace = 'e2e-rollback';
 /** A move between nodes would replace pods that are to stay. */

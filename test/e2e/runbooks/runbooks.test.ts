@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { after } from 'node:test';
 import type { V1Pod } from '@kubernetes/client-node';
 import { parseAllDocuments } from 'yaml';
-import { utf8Bytes } from '../../src/base/bytes.ts';
-import { repositoryRoot } from '../support/processes/peers.ts';
-import { ContinuousWriter } from './continuous-writer.ts';
+import { utf8Bytes } from '../../../src/base/bytes.ts';
+import { repositoryRoot } from '../../support/processes/peers.ts';
+import { ContinuousWriter } from '../continuous-writer.ts';
 import {
   applyManifest,
   command,
@@ -21,10 +21,10 @@ import {
   makeNamespace,
   until,
   whileOperatorIsDown,
-} from './kubernetes.ts';
-import { story } from './story.ts';
+} from '../kubernetes.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 import { askVersion, Stranger } from './stranger.ts';
-import { TestedCluster } from './tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-runbooks');
 const { namespace } = cluster;

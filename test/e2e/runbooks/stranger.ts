@@ -1,7 +1,7 @@
 import { request as plainRequest } from 'node:http';
 import { request as tlsRequest } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Cluster, podsOf } from './kubernetes.ts';
+import { type Cluster, podsOf } from '../kubernetes.ts';
 
 /** A client without credentials that keeps asking both ports of every member, with and without TLS. */
 export class Stranger {

@@ -4,14 +4,14 @@ import { after } from 'node:test';
 import {
   decodeAuthUserRevokeRoleResponse,
   encodeAuthUserRevokeRoleRequest,
-} from '../../src/etcd/proto/generated/etcdserverpb.ts';
-import type { DeclaredStatus } from '../../src/operator/api/users/declared-access.ts';
-import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { ContinuousWriter } from './continuous-writer.ts';
-import { api, installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
-import { applicationOf, declareWriter, password } from './secured-cluster.ts';
-import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import type { DeclaredStatus } from '../../../src/operator/api/users/declared-access.ts';
+import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
+import { ContinuousWriter } from '../continuous-writer.ts';
+import { api, installOperator, kubectl, makeNamespace, until } from '../kubernetes.ts';
+import { applicationOf, declareWriter, password } from '../secured-cluster.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-auth');
 const { namespace } = cluster;

@@ -11,8 +11,8 @@ import {
   kubectl,
   makeNamespace,
   until,
-} from './kubernetes.ts';
-import { TestedCluster } from './tested-cluster.ts';
+} from '../kubernetes.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-own-certificate');
 const { namespace } = cluster;

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import type { V1Pod } from '@kubernetes/client-node';
-import { EtcdClient } from '../support/etcd-client.ts';
-import { command, kubectl, until } from './kubernetes.ts';
-import { password, SecuredCluster, security, tls } from './secured-cluster.ts';
-import { story } from './story.ts';
+import { EtcdClient } from '../../support/etcd-client.ts';
+import { command, kubectl, until } from '../kubernetes.ts';
+import { password, SecuredCluster, security, tls } from '../secured-cluster.ts';
+import { story } from '../story.ts';
 
 const cluster = new SecuredCluster('e2e-secured');
 const { namespace, writer, application } = cluster;

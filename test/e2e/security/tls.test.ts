@@ -7,11 +7,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
-import { ContinuousWriter } from './continuous-writer.ts';
-import { command, installOperator, kubectl, makeNamespace, until } from './kubernetes.ts';
-import { loseVolumes } from './lose-data.ts';
-import { story } from './story.ts';
-import { longPatienceMs, TestedCluster } from './tested-cluster.ts';
+import { ContinuousWriter } from '../continuous-writer.ts';
+import { command, installOperator, kubectl, makeNamespace, until } from '../kubernetes.ts';
+import { loseVolumes } from '../lose-data.ts';
+import { story } from '../story.ts';
+import { longPatienceMs, TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-tls');
 const fresh = new TestedCluster('e2e-tls', 'fresh');

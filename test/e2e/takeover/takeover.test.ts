@@ -10,17 +10,17 @@ import { join } from 'node:path';
 import { before, describe, type TestContext, test } from 'node:test';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import { parse } from 'yaml';
-import { conditionIn } from '../../src/operator/api/conditions.ts';
-import { apiVersion, type EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
-import { resources } from '../../src/operator/kubernetes-client/resources.ts';
-import { hasStaticBusybox } from '../run/tools.ts';
+import { conditionIn } from '../../../src/operator/api/conditions.ts';
+import { apiVersion, type EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
+import { hasStaticBusybox } from '../../run/tools.ts';
 import {
   type OldInstallation,
   type OldOptions,
   objectsOf,
   oldInstallation,
-} from '../support/operator/old-installations.ts';
-import { missingPeers, type PeerProgram, peerProgram } from '../support/processes/peers.ts';
+} from '../../support/operator/old-installations.ts';
+import { missingPeers, type PeerProgram, peerProgram } from '../../support/processes/peers.ts';
 import {
   api,
   applyManifest,
@@ -32,8 +32,8 @@ import {
   missingLoader,
   operatorNamespace,
   until,
-} from './kubernetes.ts';
-import { OldClients } from './old-etcd/old-clients.ts';
+} from '../kubernetes.ts';
+import { OldClients } from '../old-etcd/old-clients.ts';
 
 const skip =
   missingLoader ||

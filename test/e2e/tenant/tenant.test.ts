@@ -1,10 +1,10 @@
 /** One cluster meets the rules of a platform: what admission refuses is told, and corrections heal. */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
-import { image, installOperator, kubectl, makeClaim, makeNamespace, until } from './kubernetes.ts';
-import { declareWriter } from './secured-cluster.ts';
-import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+import { image, installOperator, kubectl, makeClaim, makeNamespace, until } from '../kubernetes.ts';
+import { declareWriter } from '../secured-cluster.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const namespace = 'e2e-tenant';
 const cluster = new TestedCluster(namespace);

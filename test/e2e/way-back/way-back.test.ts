@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import type { V1Pod } from '@kubernetes/client-node';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { readEtcdBackup } from '../../src/operator/api/backup/etcd-backup.ts';
-import { resources } from '../../src/operator/kubernetes-client/resources.ts';
+import { readEtcdBackup } from '../../../src/operator/api/backup/etcd-backup.ts';
+import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
 import {
   api,
   applyManifest,
@@ -17,11 +17,11 @@ import {
   makeNamespace,
   until,
   whileOperatorIsDown,
-} from './kubernetes.ts';
-import { killPods, loseVolumes } from './lose-data.ts';
-import { security } from './secured-cluster.ts';
-import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+} from '../kubernetes.ts';
+import { killPods, loseVolumes } from '../lose-data.ts';
+import { security } from '../secured-cluster.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new TestedCluster('e2e-way-back');
 const { namespace } = cluster;

@@ -1,9 +1,9 @@
 /** A cluster whose pods a platform changes, on nodes that only the changed pods tolerate. */
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
-import { installOperator, kubectl, makeClaim, makeNamespace } from './kubernetes.ts';
-import { story } from './story.ts';
-import { TestedCluster } from './tested-cluster.ts';
+import { installOperator, kubectl, makeClaim, makeNamespace } from '../kubernetes.ts';
+import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 import { addedRequests, addedTaint, installWebhook } from './webhook.ts';
 
 const cluster = new TestedCluster('e2e-webhook');

@@ -5,8 +5,8 @@
 import { mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { CertificateAuthority } from '../support/network/certificates.ts';
-import { applyManifest, image, kubectl, until } from './kubernetes.ts';
+import { CertificateAuthority } from '../../support/network/certificates.ts';
+import { applyManifest, image, kubectl, until } from '../kubernetes.ts';
 
 export const addedTaint = 'example.com/platform';
 export const addedRequests = { cpu: '60m', memory: '200Mi' };

@@ -13,13 +13,13 @@ import {
   AppendStreamDecoder,
   AppendStreamEncoder,
   EntryFrames,
-} from '../../../src/etcd/peer/append-stream.ts';
-import { FrameError, FrameWriter } from '../../../src/etcd/peer/frames.ts';
+} from '../../../src/etcd/consensus/peer/append-stream.ts';
+import { FrameError, FrameWriter } from '../../../src/etcd/consensus/peer/frames.ts';
 import {
   MessageStreamDecoder,
   MessageStreamEncoder,
-} from '../../../src/etcd/peer/message-stream.ts';
-import { receiveSnapshotHead } from '../../../src/etcd/peer/snapshot-transfer.ts';
+} from '../../../src/etcd/consensus/peer/message-stream.ts';
+import { receiveSnapshotHead } from '../../../src/etcd/consensus/peer/snapshot-transfer.ts';
 import {
   decodeMessage,
   type Entry,
@@ -27,11 +27,18 @@ import {
   MessageType,
 } from '../../../src/etcd/proto/generated/raftpb.ts';
 import { DecodeError } from '../../../src/etcd/proto/wire.ts';
-import { BboltCorruptError, BboltFile } from '../../../src/etcd/snap/bbolt-reader.ts';
-import { encodeSnapFileBytes, parseSnapFileBytes } from '../../../src/etcd/snap/snap-file.ts';
-import { checkTrailer, withTrailer, writeChunks } from '../../../src/etcd/snap/snapshot-file.ts';
-import { WalCorruptError } from '../../../src/etcd/wal/replay.ts';
-import { Wal } from '../../../src/etcd/wal/wal.ts';
+import { BboltCorruptError, BboltFile } from '../../../src/etcd/storage/snap/bbolt-reader.ts';
+import {
+  encodeSnapFileBytes,
+  parseSnapFileBytes,
+} from '../../../src/etcd/storage/snap/snap-file.ts';
+import {
+  checkTrailer,
+  withTrailer,
+  writeChunks,
+} from '../../../src/etcd/storage/snap/snapshot-file.ts';
+import { WalCorruptError } from '../../../src/etcd/storage/wal/replay.ts';
+import { Wal } from '../../../src/etcd/storage/wal/wal.ts';
 import { byteSourceOf } from '../../support/storage/byte-source.ts';
 import { MemoryDisk } from '../../support/storage/memory-disk.ts';
 import { damaged, fuzzTest, type Mutation, mutate, mutations, parameters } from './mutation.ts';
@@ -110,7 +117,7 @@ fuzzTest('damaged raft snapshot files are read correctly or refused with a reaso
 
 const golden = JSON.parse(
   readFileSync(
-    join(import.meta.dirname, '../../../src/etcd/snap/testdata/etcd-snapshot.json'),
+    join(import.meta.dirname, '../../../src/etcd/storage/snap/testdata/etcd-snapshot.json'),
     'utf8',
   ),
 ) as { fileGzipBase64: string; totalSize: number };

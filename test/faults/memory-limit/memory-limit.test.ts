@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
 import {
   decodeCompactionResponse,
   decodeDeleteRangeResponse,
@@ -22,21 +22,21 @@ import {
   encodeLeaseRevokeRequest,
   encodeTxnRequest,
   type RequestOpInit,
-} from '../../src/etcd/proto/generated/etcdserverpb.ts';
-import { PlainConnection } from '../bench/bystander/plain-connection.ts';
-import { type Contender, install } from '../bench/contender.ts';
-import { keyAt, loadKeys, putPath, putRequests, txnPath, valueAt } from '../bench/keyspace.ts';
-import { runUnaryLoad } from '../bench/load/unary-load.ts';
-import { Watchers } from '../bench/load/watchers.ts';
-import { median } from '../bench/report.ts';
-import { receiveSnapshot } from '../bench/scenarios/maintenance.ts';
-import { EtcdClient } from '../support/etcd-client.ts';
-import { freePort } from '../support/network/ports.ts';
-import { MemberProcess } from '../support/processes/member-process.ts';
-import { MemoryGroup } from '../support/processes/memory-group.ts';
-import { repositoryRoot } from '../support/processes/peers.ts';
-import { until } from '../support/until.ts';
-import { assertSoundStores } from './sound-stores.ts';
+} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { PlainConnection } from '../../bench/bystander/plain-connection.ts';
+import { type Contender, install } from '../../bench/contender.ts';
+import { keyAt, loadKeys, putPath, putRequests, txnPath, valueAt } from '../../bench/keyspace.ts';
+import { runUnaryLoad } from '../../bench/load/unary-load.ts';
+import { Watchers } from '../../bench/load/watchers.ts';
+import { median } from '../../bench/report.ts';
+import { receiveSnapshot } from '../../bench/scenarios/maintenance.ts';
+import { EtcdClient } from '../../support/etcd-client.ts';
+import { freePort } from '../../support/network/ports.ts';
+import { MemberProcess } from '../../support/processes/member-process.ts';
+import { MemoryGroup } from '../../support/processes/memory-group.ts';
+import { repositoryRoot } from '../../support/processes/peers.ts';
+import { until } from '../../support/until.ts';
+import { assertSoundStores } from '../sound-stores.ts';
 
 const deletePath = '/etcdserverpb.KV/DeleteRange';
 const soakSpeed = Number(process.env['SOAK_SPEED'] ?? 1);

@@ -11,7 +11,7 @@
  * - memory, descriptors, files or latency do not level off (judged from 30 minutes on).
  */
 import assert from 'node:assert/strict';
-import { checkDir } from '../../../src/etcd/db/check.ts';
+import { checkDir } from '../../../src/etcd/db/damage/check.ts';
 import { installBundle } from '../../support/processes/installed-bundle.ts';
 import { MemoryGroup } from '../../support/processes/memory-group.ts';
 import { repositoryRoot } from '../../support/processes/peers.ts';

@@ -1,7 +1,7 @@
 /** Helpers that run `etcd-ts backup` and inspect its results. */
 
 import type { MemberProcess } from '../../support/processes/member-process.ts';
-import type { DbWorld } from '../../support/storage/db-world.ts';
+import type { DbWorld } from '../../support/storage/db-fixture.ts';
 
 export const patience = ['--command-timeout=60s', '--dial-timeout=30s'];
 

@@ -17,9 +17,9 @@ import {
   type Texts,
 } from '../../support/network/scripted-cloud.ts';
 import { repositoryRoot } from '../../support/processes/peers.ts';
-import type { DbWorld } from '../../support/storage/db-world.ts';
+import type { DbWorld } from '../../support/storage/db-fixture.ts';
 import { until } from '../../support/until.ts';
-import { bucket, isListening, missingS3, S3Server } from './s3-world.ts';
+import { bucket, isListening, missingS3, S3Server } from './s3-server.ts';
 
 const azurite = join(repositoryRoot, '.cache/azurite/node_modules/azurite/dist/src/blob/main.js');
 const fakeGcs = join(repositoryRoot, '.cache/fake-gcs/fake-gcs-server');

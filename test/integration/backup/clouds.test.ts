@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import { forward, ScriptedCloud } from '../../support/network/scripted-cloud.ts';
-import { DbWorld } from '../../support/storage/db-world.ts';
+import { DbWorld } from '../../support/storage/db-fixture.ts';
 import { until } from '../../support/until.ts';
-import type { ListedBackup } from './backup-world.ts';
-import { azure, commandVariables, emulators } from './cloud-world.ts';
-import { backupCommand, bucket, ended } from './s3-world.ts';
+import type { ListedBackup } from './backup-commands.ts';
+import { azure, commandVariables, emulators } from './cloud-emulators.ts';
+import { backupCommand, bucket, ended } from './s3-server.ts';
 
 for (const emulator of emulators) {
   test(`every command works on ${emulator.name}`, { skip: emulator.missing }, async (t) => {

@@ -12,10 +12,10 @@ import { EtcdClient } from '../../support/etcd-client.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import type { MemberProcess } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
-import { DbWorld } from '../../support/storage/db-world.ts';
+import { DbWorld } from '../../support/storage/db-fixture.ts';
 import { until } from '../../support/until.ts';
-import { listed, patience } from './backup-world.ts';
-import { startStream, truthAt, txn } from './stream-world.ts';
+import { listed, patience } from './backup-commands.ts';
+import { startStream, truthAt, txn } from './streamed-writes.ts';
 
 const skip =
   missingPeers('etcd', 'etcdctl', 'etcdutl') ||

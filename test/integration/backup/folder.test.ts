@@ -17,9 +17,9 @@ import type { ServerKind } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { withCluster } from '../../support/processes/process-cluster.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';
-import { DbWorld, fill } from '../../support/storage/db-world.ts';
+import { DbWorld, fill } from '../../support/storage/db-fixture.ts';
 import { until } from '../../support/until.ts';
-import { listed, patience, restoreFlags } from './backup-world.ts';
+import { listed, patience, restoreFlags } from './backup-commands.ts';
 
 const skip = missingPeers('etcd', 'etcdctl', 'etcdutl');
 

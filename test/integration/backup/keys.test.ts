@@ -6,8 +6,8 @@ import { EtcdClient } from '../../support/etcd-client.ts';
 import type { MemberProcess } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import type { CommandResult } from '../../support/processes/process-cluster.ts';
-import { DbWorld } from '../../support/storage/db-world.ts';
-import { txn } from './stream-world.ts';
+import { DbWorld } from '../../support/storage/db-fixture.ts';
+import { txn } from './streamed-writes.ts';
 
 const skip = missingPeers('etcdctl');
 

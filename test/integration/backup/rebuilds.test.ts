@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
-import { siteVariable } from '../../../src/base/backup-site.ts';
-import { maybeParseRefusal } from '../../../src/base/restore-refusal.ts';
+import { siteVariable } from '../../../src/base/reports/backup-site.ts';
+import { maybeParseRefusal } from '../../../src/base/reports/restore-refusal.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';
-import { DbWorld } from '../../support/storage/db-world.ts';
-import { listed, patience, restoreFlags } from './backup-world.ts';
+import { DbWorld } from '../../support/storage/db-fixture.ts';
+import { listed, patience, restoreFlags } from './backup-commands.ts';
 
 const skip = missingPeers('etcdctl');
 

@@ -13,7 +13,7 @@ import {
   type CommandSurroundings,
   RunningCommand,
 } from '../../support/processes/running-command.ts';
-import type { DbWorld } from '../../support/storage/db-world.ts';
+import type { DbWorld } from '../../support/storage/db-fixture.ts';
 import { until } from '../../support/until.ts';
 
 const program = join(repositoryRoot, '.cache/versitygw/versitygw');

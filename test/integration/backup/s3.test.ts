@@ -6,8 +6,8 @@ import { type TestContext, test } from 'node:test';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import { CertificateAuthority } from '../../support/network/certificates.ts';
 import type { MemberProcess } from '../../support/processes/member-process.ts';
-import { DbWorld } from '../../support/storage/db-world.ts';
-import type { ListedBackup } from './backup-world.ts';
+import { DbWorld } from '../../support/storage/db-fixture.ts';
+import type { ListedBackup } from './backup-commands.ts';
 import {
   backupCommand,
   bucket,
@@ -17,7 +17,7 @@ import {
   faultyFront,
   missingS3,
   S3Server,
-} from './s3-world.ts';
+} from './s3-server.ts';
 
 const skip = missingS3();
 const place = `s3://${bucket}/main/`;

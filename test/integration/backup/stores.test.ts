@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { test } from 'node:test';
-import { FileExists, type Store } from '../../../src/backup/store.ts';
+import { FileExists, type Store } from '../../../src/backup/destination/store.ts';
 import {
   type Asked,
   forward,
@@ -11,9 +11,9 @@ import {
   ScriptedCloud,
   storeOf,
 } from '../../support/network/scripted-cloud.ts';
-import { DbWorld } from '../../support/storage/db-world.ts';
-import { azureWithSas, type Emulator, emulators } from './cloud-world.ts';
-import { bucket } from './s3-world.ts';
+import { DbWorld } from '../../support/storage/db-fixture.ts';
+import { azureWithSas, type Emulator, emulators } from './cloud-emulators.ts';
+import { bucket } from './s3-server.ts';
 
 const partBytes = 8 * 1024 * 1024;
 const small = randomBytes(1000);

@@ -15,7 +15,7 @@ import { promisify } from 'node:util';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { ProcessCluster } from '../../support/processes/process-cluster.ts';
-import { startStream, writtenRevision } from './stream-world.ts';
+import { startStream, writtenRevision } from './streamed-writes.ts';
 
 const turns = Number(process.argv[2] ?? 7);
 const turnMs = 4_000;

@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { maybeParseRefusal } from '../../../src/base/restore-refusal.ts';
+import { maybeParseRefusal } from '../../../src/base/reports/restore-refusal.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import type { MemberProcess, ServerKind } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
-import { DbWorld } from '../../support/storage/db-world.ts';
+import { DbWorld } from '../../support/storage/db-fixture.ts';
 import { until } from '../../support/until.ts';
-import { listed, patience } from './backup-world.ts';
+import { listed, patience } from './backup-commands.ts';
 import {
   assertRestores,
   compact,
@@ -18,7 +18,7 @@ import {
   truthAt,
   txn,
   untilWritten,
-} from './stream-world.ts';
+} from './streamed-writes.ts';
 
 const skip = missingPeers('etcd', 'etcdctl');
 

@@ -5,9 +5,9 @@ import { test } from 'node:test';
 import { readStreamReport } from '../../../src/operator/features/backup/io/read-stream-report.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import { freePort } from '../../support/network/ports.ts';
-import { DbWorld } from '../../support/storage/db-world.ts';
+import { DbWorld } from '../../support/storage/db-fixture.ts';
 import { until } from '../../support/until.ts';
-import { backupCommand, bucket, ended, faultyFront, missingS3, S3Server } from './s3-world.ts';
+import { backupCommand, bucket, ended, faultyFront, missingS3, S3Server } from './s3-server.ts';
 
 const place = `s3://${bucket}/main/`;
 

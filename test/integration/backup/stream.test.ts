@@ -8,9 +8,9 @@ import { type ProcessCluster, withCluster } from '../../support/processes/proces
 import type { RunningCommand } from '../../support/processes/running-command.ts';
 import { rounds } from '../../support/rounds.ts';
 import { testSeed } from '../../support/seed.ts';
-import { DbWorld } from '../../support/storage/db-world.ts';
+import { DbWorld } from '../../support/storage/db-fixture.ts';
 import { until } from '../../support/until.ts';
-import { listed } from './backup-world.ts';
+import { listed } from './backup-commands.ts';
 import {
   assertRestores,
   compact,
@@ -22,7 +22,7 @@ import {
   txn,
   untilWritten,
   writtenRevision,
-} from './stream-world.ts';
+} from './streamed-writes.ts';
 
 const skip = missingPeers('etcd', 'etcdctl');
 

@@ -15,9 +15,9 @@ import { EtcdClient } from '../../support/etcd-client.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import type { MemberProcess } from '../../support/processes/member-process.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';
-import type { DbWorld } from '../../support/storage/db-world.ts';
+import type { DbWorld } from '../../support/storage/db-fixture.ts';
 import { until } from '../../support/until.ts';
-import { patience } from './backup-world.ts';
+import { patience } from './backup-commands.ts';
 
 /** The source cluster's state at one revision. */
 export type Truth = {

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { parse, parseAllDocuments } from 'yaml';
-import { repositoryRoot } from '../test/support/processes/peers.ts';
-import { assertGolden } from '../test/support/text/golden.ts';
-import { operatorRoles, permissionsOf, takeoverRules } from './chart-rights.ts';
+import { operatorRoles, permissionsOf, takeoverRules } from '../../../tools/chart-rights.ts';
+import { repositoryRoot } from '../../support/processes/peers.ts';
+import { assertGolden } from '../../support/text/golden.ts';
 
 const chart = join(repositoryRoot, 'charts/etcd-operator');
 const helm = helmProgram();

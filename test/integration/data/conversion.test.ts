@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { MemberProcess, type ServerKind } from '../support/processes/member-process.ts';
-import { missingPeers } from '../support/processes/peers.ts';
-import { withCluster } from '../support/processes/process-cluster.ts';
-import { DbWorld, fill } from '../support/storage/db-world.ts';
-import { until } from '../support/until.ts';
+import { MemberProcess, type ServerKind } from '../../support/processes/member-process.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import { withCluster } from '../../support/processes/process-cluster.ts';
+import { DbWorld, fill } from '../../support/storage/db-fixture.ts';
+import { until } from '../../support/until.ts';
 
 /** The same member on the same data and ports, with another program. */
 async function changeBinary(

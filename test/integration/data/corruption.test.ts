@@ -5,11 +5,11 @@ import {
   kindUnderTest,
   type MemberProcess,
   type ServerKind,
-} from '../support/processes/member-process.ts';
-import { missingPeers } from '../support/processes/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
-import { changeStoredBytes } from '../support/storage/damage.ts';
-import { until } from '../support/until.ts';
+} from '../../support/processes/member-process.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
+import { changeStoredBytes } from '../../support/storage/damage.ts';
+import { until } from '../../support/until.ts';
 
 const skip = missingPeers('etcd', 'etcdctl');
 const periodic = ['--corrupt-check-time=300ms'];

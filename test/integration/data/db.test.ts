@@ -13,17 +13,20 @@ import {
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { seededRandom } from '../../src/base/random.ts';
-import { MemberProcess, type ServerKind } from '../support/processes/member-process.ts';
-import { missingPeers } from '../support/processes/peers.ts';
-import { type CommandResult, withCluster } from '../support/processes/process-cluster.ts';
-import { testSeed } from '../support/seed.ts';
-import { DbWorld, fill } from '../support/storage/db-world.ts';
+import { seededRandom } from '../../../src/base/random.ts';
+import { MemberProcess, type ServerKind } from '../../support/processes/member-process.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import { type CommandResult, withCluster } from '../../support/processes/process-cluster.ts';
+import { testSeed } from '../../support/seed.ts';
+import { DbWorld, fill } from '../../support/storage/db-fixture.ts';
 
 const skip = missingPeers('etcd', 'etcdctl', 'etcdutl');
 
 const golden = JSON.parse(
-  readFileSync(new URL('../../src/etcd/snap/testdata/etcd-snapshot.json', import.meta.url), 'utf8'),
+  readFileSync(
+    new URL('../../../src/etcd/storage/snap/testdata/etcd-snapshot.json', import.meta.url),
+    'utf8',
+  ),
 ) as { fileGzipBase64: string };
 
 const directions: readonly [from: ServerKind, to: ServerKind][] = [

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { freePort } from '../support/network/ports.ts';
-import { MemberProcess, type ServerKind } from '../support/processes/member-process.ts';
-import { missingPeers } from '../support/processes/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
-import { until } from '../support/until.ts';
+import { freePort } from '../../support/network/ports.ts';
+import { MemberProcess, type ServerKind } from '../../support/processes/member-process.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
+import { until } from '../../support/until.ts';
 
 const skip = missingPeers('etcd', 'etcd-3.6', 'etcdctl', 'etcdutl');
 

@@ -3,19 +3,22 @@ import assert from 'node:assert/strict';
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { DataDir } from '../../src/etcd/bootstrap/data-dir.ts';
-import { writePlaceholderDatabase } from '../../src/etcd/bootstrap/etcd-database.ts';
-import { lockMember } from '../../src/etcd/db/stopped-member.ts';
-import { nodeDisk } from '../../src/etcd/io/node-disk.ts';
-import { runEtcdutl } from '../../src/etcdutl.ts';
-import { missingPeers } from '../support/processes/peers.ts';
-import type { CommandResult } from '../support/processes/process-cluster.ts';
-import { DbWorld } from '../support/storage/db-world.ts';
+import { lockMember } from '../../../src/etcd/db/stopped-member.ts';
+import { DataDir } from '../../../src/etcd/storage/data-dir/data-dir.ts';
+import { writePlaceholderDatabase } from '../../../src/etcd/storage/data-dir/etcd-database.ts';
+import { nodeDisk } from '../../../src/etcd/storage/file-system/node-disk.ts';
+import { runEtcdutl } from '../../../src/etcdutl.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import type { CommandResult } from '../../support/processes/process-cluster.ts';
+import { DbWorld } from '../../support/storage/db-fixture.ts';
 
 const skip = missingPeers('etcdutl');
 
 const golden = JSON.parse(
-  readFileSync(new URL('../../src/etcd/snap/testdata/etcd-snapshot.json', import.meta.url), 'utf8'),
+  readFileSync(
+    new URL('../../../src/etcd/storage/snap/testdata/etcd-snapshot.json', import.meta.url),
+    'utf8',
+  ),
 ) as { fileGzipBase64: string };
 const snapshot = gunzipSync(Buffer.from(golden.fileGzipBase64, 'base64'));
 

@@ -12,13 +12,13 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { ExitReason } from '../../src/base/exit-reason.ts';
-import * as health from '../../src/operator/core/member-health.ts';
-import { type MemberConfig, MemberProcess } from '../support/processes/member-process.ts';
-import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
-import { missingRelease, releasedTree } from '../support/processes/released.ts';
-import { changeStoredBytes } from '../support/storage/damage.ts';
-import { until } from '../support/until.ts';
+import type { ExitReason } from '../../../src/base/reports/exit-reason.ts';
+import * as health from '../../../src/operator/core/member-health.ts';
+import { type MemberConfig, MemberProcess } from '../../support/processes/member-process.ts';
+import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
+import { missingRelease, releasedTree } from '../../support/processes/released.ts';
+import { changeStoredBytes } from '../../support/storage/damage.ts';
+import { until } from '../../support/until.ts';
 
 const skip = missingRelease();
 const kind = 'etcd-ts';

@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { freePort } from '../support/network/ports.ts';
-import { etcdTs } from '../support/processes/launcher.ts';
-import { MemberProcess, type ServerKind } from '../support/processes/member-process.ts';
-import { missingPeers } from '../support/processes/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
-import { until } from '../support/until.ts';
+import { freePort } from '../../support/network/ports.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
+import { MemberProcess, type ServerKind } from '../../support/processes/member-process.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
+import { until } from '../../support/until.ts';
 
 const ours = process.env['SERVER'] === 'etcd' ? 'Go etcd lets them in' : false;
 const skip = ours === false ? missingPeers('etcd', 'etcdctl') : ours;

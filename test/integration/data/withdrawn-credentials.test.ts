@@ -6,11 +6,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { CertificateAuthority } from '../support/network/certificates.ts';
-import { etcdTs } from '../support/processes/launcher.ts';
-import { missingPeers, peerProgram } from '../support/processes/peers.ts';
-import { etcdctlTls, withCluster } from '../support/processes/process-cluster.ts';
-import { until } from '../support/until.ts';
+import { CertificateAuthority } from '../../support/network/certificates.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
+import { missingPeers, peerProgram } from '../../support/processes/peers.ts';
+import { etcdctlTls, withCluster } from '../../support/processes/process-cluster.ts';
+import { until } from '../../support/until.ts';
 
 const skip = missingPeers('etcdctl');
 const here = ['127.0.0.1', 'localhost'];

@@ -22,7 +22,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { repositoryRoot } from '../../support/processes/peers.ts';
-import { Image } from './container.ts';
+import { Image } from '../image/container.ts';
 
 const work = mkdtempSync(join(tmpdir(), 'dockerfile-'));
 /** A store of the test's own has no cached layer, and no base with older Debian packages. */

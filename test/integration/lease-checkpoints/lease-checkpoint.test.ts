@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ServerKind } from '../support/processes/member-process.ts';
-import { missingPeers } from '../support/processes/peers.ts';
-import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
-import { until } from '../support/until.ts';
+import type { ServerKind } from '../../support/processes/member-process.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
+import { until } from '../../support/until.ts';
 
 const skip = missingPeers('etcd', 'etcdctl');
 const flags = [

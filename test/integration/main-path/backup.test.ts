@@ -2,11 +2,14 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { type BackupReport, maybeParseBackupReport } from '../../../src/base/backup-report.ts';
+import {
+  type BackupReport,
+  maybeParseBackupReport,
+} from '../../../src/base/reports/backup-report.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
-import { DbWorld } from '../../support/storage/db-world.ts';
+import { DbWorld } from '../../support/storage/db-fixture.ts';
 import { until } from '../../support/until.ts';
-import { listed, patience, restoreFlags } from './backup-world.ts';
+import { listed, patience, restoreFlags } from '../backup/backup-commands.ts';
 
 test('a restored backup has what was there at the save, and nothing later', async (t) => {
   const world = new DbWorld(t);

@@ -1,10 +1,10 @@
 /** A three-process cluster under leader changes, membership changes and a lagging member. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { MemberProcess } from '../support/processes/member-process.ts';
-import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
-import { tableRows } from '../support/text/table.ts';
-import { until } from '../support/until.ts';
+import type { MemberProcess } from '../../support/processes/member-process.ts';
+import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
+import { tableRows } from '../../support/text/table.ts';
+import { until } from '../../support/until.ts';
 
 /** A long timeout keeps a slow machine from causing elections in leadership tests. */
 const steady = ['--election-timeout=5000'];

@@ -4,10 +4,10 @@ import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
-import { parseContents } from '../../src/operator/features/ownership/volume-contents.ts';
-import { etcdTs } from '../support/processes/launcher.ts';
-import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';
+import { utf8Bytes, utf8Text } from '../../../src/base/bytes.ts';
+import { parseContents } from '../../../src/operator/features/ownership/volume-contents.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
+import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a command of ours' : false;
 

@@ -1,10 +1,10 @@
 /** The client port's HTTP side: gateway, probes, version, metrics; and gRPC beside it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { freePort } from '../support/network/ports.ts';
-import { missingPeers } from '../support/processes/peers.ts';
-import { sharedCluster } from '../support/processes/process-cluster.ts';
-import { until } from '../support/until.ts';
+import { freePort } from '../../support/network/ports.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import { sharedCluster } from '../../support/processes/process-cluster.ts';
+import { until } from '../../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? missingPeers('etcd') : false;
 const metricsUrl = `http://127.0.0.1:${await freePort()}`;

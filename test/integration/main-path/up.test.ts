@@ -1,8 +1,8 @@
 /** `etcd-ts up`: a manifest as processes on this machine. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { withClient, withUp } from '../support/processes/up-cluster.ts';
-import { until } from '../support/until.ts';
+import { withClient, withUp } from '../../support/processes/up-cluster.ts';
+import { until } from '../../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;
 

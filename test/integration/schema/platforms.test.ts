@@ -30,8 +30,8 @@ import { KubernetesClient } from '../../../src/operator/kubernetes-client/kubern
 import { inNamespace } from '../../../src/operator/kubernetes-client/namespaced-client.ts';
 import { resourceOf, resources } from '../../../src/operator/kubernetes-client/resources.ts';
 import { memberPodTemplate } from '../../../src/operator/resources/member-pod.ts';
+import { World } from '../../sim/operator/cluster-model.ts';
 import { WorldPlatform } from '../../sim/operator/platform.ts';
-import { World } from '../../sim/operator/world.ts';
 import { type LoneApiServer, startLoneApiServer } from '../../support/operator/lone-api-server.ts';
 import { objectsOf, oldInstallation, oldKinds } from '../../support/operator/old-installations.ts';
 import { clusterOf, planOf, podSettings } from '../../support/operator/operator-fixtures.ts';

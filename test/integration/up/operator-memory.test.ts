@@ -8,8 +8,8 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { etcdTs } from '../support/processes/launcher.ts';
-import { until } from '../support/until.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
+import { until } from '../../support/until.ts';
 
 type Flood = {
   readonly plural: string;

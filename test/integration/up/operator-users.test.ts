@@ -7,22 +7,22 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import type { KubernetesObject, V1Secret, V1StatefulSet } from '@kubernetes/client-node';
-import type { EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
-import type { DeclaredStatus } from '../../src/operator/api/users/declared-access.ts';
+import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import type { DeclaredStatus } from '../../../src/operator/api/users/declared-access.ts';
 import {
   type ObjectName,
   objectPath,
   type Resource,
   resources,
-} from '../../src/operator/kubernetes-client/resources.ts';
-import { freePort } from '../support/network/ports.ts';
-import { type ServedApi, serveApi } from '../support/operator/fake-api-http.ts';
-import { FakeApiServer } from '../support/operator/fake-api-server.ts';
-import { loopbackPod } from '../support/operator/loopback-pod.ts';
-import { etcdTs } from '../support/processes/launcher.ts';
-import { missingPeers, peerProgram } from '../support/processes/peers.ts';
-import { RunningCommand } from '../support/processes/running-command.ts';
-import { until } from '../support/until.ts';
+} from '../../../src/operator/kubernetes-client/resources.ts';
+import { freePort } from '../../support/network/ports.ts';
+import { type ServedApi, serveApi } from '../../support/operator/fake-api-http.ts';
+import { FakeApiServer } from '../../support/operator/fake-api-server.ts';
+import { loopbackPod } from '../../support/operator/loopback-pod.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
+import { missingPeers, peerProgram } from '../../support/processes/peers.ts';
+import { RunningCommand } from '../../support/processes/running-command.ts';
+import { until } from '../../support/until.ts';
 
 const limit = { skip: missingPeers('etcd', 'etcdctl'), timeout: 600_000 };
 const run = promisify(execFile);

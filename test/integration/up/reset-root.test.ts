@@ -5,12 +5,12 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { encodeHash, PasswordHasher } from '../../src/etcd/auth/password-hasher.ts';
-import { etcdTs } from '../support/processes/launcher.ts';
-import { missingPeers, peerProgram } from '../support/processes/peers.ts';
-import { withCluster } from '../support/processes/process-cluster.ts';
-import { withUp } from '../support/processes/up-cluster.ts';
-import { until } from '../support/until.ts';
+import { encodeHash, PasswordHasher } from '../../../src/etcd/state/auth/password-hasher.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
+import { missingPeers, peerProgram } from '../../support/processes/peers.ts';
+import { withCluster } from '../../support/processes/process-cluster.ts';
+import { withUp } from '../../support/processes/up-cluster.ts';
+import { until } from '../../support/until.ts';
 
 const limit = { skip: missingPeers('etcd', 'etcdctl'), timeout: 600_000 };
 const run = promisify(execFile);

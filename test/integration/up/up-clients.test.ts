@@ -5,9 +5,9 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
-import { missingPeers, peerProgram } from '../support/processes/peers.ts';
-import { type UpCluster, withUp } from '../support/processes/up-cluster.ts';
-import { until } from '../support/until.ts';
+import { missingPeers, peerProgram } from '../../support/processes/peers.ts';
+import { type UpCluster, withUp } from '../../support/processes/up-cluster.ts';
+import { until } from '../../support/until.ts';
 
 const skip =
   process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : missingPeers('etcdctl');

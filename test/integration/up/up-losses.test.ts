@@ -5,12 +5,12 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import type { EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
-import { SecuredClient } from '../support/network/secured-client.ts';
-import { etcdTs } from '../support/processes/launcher.ts';
-import { type UpCluster, type UpMember, withUp } from '../support/processes/up-cluster.ts';
-import { changeStoredBytes } from '../support/storage/damage.ts';
-import { until } from '../support/until.ts';
+import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import { SecuredClient } from '../../support/network/secured-client.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
+import { type UpCluster, type UpMember, withUp } from '../../support/processes/up-cluster.ts';
+import { changeStoredBytes } from '../../support/storage/damage.ts';
+import { until } from '../../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;
 const spec = [

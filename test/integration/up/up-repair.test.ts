@@ -5,10 +5,10 @@ import { spawn, spawnSync } from 'node:child_process';
 import { readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { etcdTs } from '../support/processes/launcher.ts';
-import { type UpCluster, withClient, withUp } from '../support/processes/up-cluster.ts';
-import { changeStoredBytes } from '../support/storage/damage.ts';
-import { until } from '../support/until.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
+import { type UpCluster, withClient, withUp } from '../../support/processes/up-cluster.ts';
+import { changeStoredBytes } from '../../support/storage/damage.ts';
+import { until } from '../../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;
 

@@ -6,13 +6,13 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { etcdTs } from '../support/processes/launcher.ts';
-import type { ServerKind } from '../support/processes/member-process.ts';
-import { missingPeers } from '../support/processes/peers.ts';
-import { UpCluster } from '../support/processes/up-cluster.ts';
-import { DbWorld, fill } from '../support/storage/db-world.ts';
-import { until } from '../support/until.ts';
-import { listed, patience } from './backup/backup-world.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
+import type { ServerKind } from '../../support/processes/member-process.ts';
+import { missingPeers } from '../../support/processes/peers.ts';
+import { UpCluster } from '../../support/processes/up-cluster.ts';
+import { DbWorld, fill } from '../../support/storage/db-fixture.ts';
+import { until } from '../../support/until.ts';
+import { listed, patience } from '../backup/backup-commands.ts';
 import {
   backupCommand,
   bucket,
@@ -20,8 +20,8 @@ import {
   missingS3,
   S3Server,
   s3Variables,
-} from './backup/s3-world.ts';
-import { lastTime, startStream, untilWritten } from './backup/stream-world.ts';
+} from '../backup/s3-server.ts';
+import { lastTime, startStream, untilWritten } from '../backup/streamed-writes.ts';
 
 const skip =
   process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : missingPeers('etcd', 'etcdctl');

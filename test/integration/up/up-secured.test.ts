@@ -5,15 +5,15 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
-import { seededRandom } from '../../src/base/random.ts';
-import { Ledger } from '../faults/crash/ledger.ts';
-import { Load } from '../faults/crash/load.ts';
-import { SecuredClient } from '../support/network/secured-client.ts';
-import { etcdTs } from '../support/processes/launcher.ts';
-import { missingPeers, peerProgram } from '../support/processes/peers.ts';
-import { UpCluster } from '../support/processes/up-cluster.ts';
-import { testSeed } from '../support/seed.ts';
-import { patienceMs, until } from '../support/until.ts';
+import { seededRandom } from '../../../src/base/random.ts';
+import { Ledger } from '../../faults/crash/ledger.ts';
+import { Load } from '../../faults/crash/load.ts';
+import { SecuredClient } from '../../support/network/secured-client.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
+import { missingPeers, peerProgram } from '../../support/processes/peers.ts';
+import { UpCluster } from '../../support/processes/up-cluster.ts';
+import { testSeed } from '../../support/seed.ts';
+import { patienceMs, until } from '../../support/until.ts';
 
 const skip =
   process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : missingPeers('etcdctl');

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { SecuredClient } from '../support/network/secured-client.ts';
-import { withUp } from '../support/processes/up-cluster.ts';
-import { until } from '../support/until.ts';
+import { SecuredClient } from '../../support/network/secured-client.ts';
+import { withUp } from '../../support/processes/up-cluster.ts';
+import { until } from '../../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;
 const spec = ['tls: { client: { provider: auto } }', 'auth: { enabled: true }'];

@@ -6,12 +6,16 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { identityOf, isRunning, type ProcessIdentity } from '../../src/base/process-identity.ts';
-import { maybeLock } from '../../src/operator/local/directory-lock.ts';
-import { EtcdClient } from '../support/etcd-client.ts';
-import { freePorts } from '../support/network/ports.ts';
-import { etcdTs } from '../support/processes/launcher.ts';
-import { patienceMs, until } from '../support/until.ts';
+import {
+  identityOf,
+  isRunning,
+  type ProcessIdentity,
+} from '../../../src/base/system/process-identity.ts';
+import { maybeLock } from '../../../src/operator/local/directory-lock.ts';
+import { EtcdClient } from '../../support/etcd-client.ts';
+import { freePorts } from '../../support/network/ports.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
+import { patienceMs, until } from '../../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;
 

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { freePorts } from '../support/network/ports.ts';
-import { etcdTs } from '../support/processes/launcher.ts';
-import { patienceMs, until } from '../support/until.ts';
+import { freePorts } from '../../support/network/ports.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
+import { patienceMs, until } from '../../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;
 const run = promisify(execFile);

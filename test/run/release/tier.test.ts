@@ -28,7 +28,7 @@ test("a changed README repeats the README's story, but not the others or the sim
     assert.ok(job, words);
     return inputs.of(job)('README.md');
   };
-  const readers = ['e2e/readme', 'integration/readme', 'tools/gen.ts', 'biome'];
+  const readers = ['e2e/install/readme', 'integration/readme', 'tools/gen.ts', 'biome'];
   const others = ['e2e/main-path', 'sim:operator', 'sim:pairs', 'sim -- '];
   assert.deepEqual([...readers, ...others].filter(readsReadme), readers);
 });

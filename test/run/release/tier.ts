@@ -1,6 +1,6 @@
 /** The suites of the release check. A new suite of any tier is among them unless it is named here. */
 import { availableParallelism } from 'node:os';
-import { pasts } from '../../sim/operator/mistakes/pasts.ts';
+import { pasts } from '../../sim/operator/mistakes/earlier-events.ts';
 import { firstPast } from '../../sim/operator/mistakes/production.ts';
 import { stories } from '../../sim/operator/pairs.ts';
 import { takeoverStories } from '../../sim/operator/takeover-pairs.ts';
@@ -28,8 +28,8 @@ const onceFailed: Suite = {
   name: 'once-failed',
   turn: 'background',
   commands: [
-    'SEED=137295391 node src/etcd/db/damage.test.ts',
-    'SEED=1057430526 node src/etcd/db/surgery.test.ts',
+    'SEED=137295391 node src/etcd/db/damage/damage.seeds.test.ts',
+    'SEED=1057430526 node src/etcd/db/damage/surgery.seeds.test.ts',
     'npm run --silent sim -- 100788',
     'npm run --silent sim -- 517198552',
   ],

@@ -1,16 +1,20 @@
 /** The truth: one life of a cluster, with every state that it has had. */
 import { createHash } from 'node:crypto';
 import { latin1Text, utf8Bytes } from '../../../src/base/bytes.ts';
-import { leaseIdBytes } from '../../../src/etcd/backend/lease-keys.ts';
-import { scheduledCompactKey } from '../../../src/etcd/mvcc/compaction.ts';
-import { etcdRevisionKey, parseEtcdRevisionKey } from '../../../src/etcd/mvcc/revision.ts';
 import { encodeLease } from '../../../src/etcd/proto/generated/leasepb.ts';
 import {
   decodeKeyValue,
   encodeKeyValue,
   type KeyValue,
 } from '../../../src/etcd/proto/generated/mvccpb.ts';
-import { type BboltSource, planBbolt, streamBbolt } from '../../../src/etcd/snap/bbolt-writer.ts';
+import { scheduledCompactKey } from '../../../src/etcd/state/mvcc/compaction.ts';
+import { etcdRevisionKey, parseEtcdRevisionKey } from '../../../src/etcd/state/mvcc/revision.ts';
+import { leaseIdBytes } from '../../../src/etcd/storage/backend/lease-keys.ts';
+import {
+  type BboltSource,
+  planBbolt,
+  streamBbolt,
+} from '../../../src/etcd/storage/snap/bbolt-writer.ts';
 
 /** An entry of etcd's bucket `key`. */
 export type Entry = readonly [Uint8Array, Uint8Array];

@@ -3,12 +3,12 @@
 import { CallError } from '../../../src/client/call-error.ts';
 import type { Connection } from '../../../src/client/connection.ts';
 import type { Session } from '../../../src/ctl/session/session.ts';
-import type { Origin } from '../../../src/etcd/bootstrap/origin.ts';
-import { hashKvOfBuckets } from '../../../src/etcd/db/bucket-stats.ts';
+import { hashKvOfBuckets } from '../../../src/etcd/db/inspect/bucket-stats.ts';
 import { Code, etcdMessage } from '../../../src/etcd/errors.ts';
-import { parseEtcdRevisionKey } from '../../../src/etcd/mvcc/revision.ts';
 import { decodeKeyValue } from '../../../src/etcd/proto/generated/mvccpb.ts';
-import type { Process, World } from '../world.ts';
+import { parseEtcdRevisionKey } from '../../../src/etcd/state/mvcc/revision.ts';
+import type { Origin } from '../../../src/etcd/storage/data-dir/origin.ts';
+import type { Process, World } from '../event-queue.ts';
 import { bucketsOf, type Data, type Line, liveAt, snapshotOf } from './line.ts';
 
 export type Member = {

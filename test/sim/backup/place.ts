@@ -1,12 +1,12 @@
 /** The place, the scratch files and the keys of a backup, in memory. */
-import { DamagedBackup } from '../../../src/backup/backups.ts';
-import type { Encryption } from '../../../src/backup/encryption.ts';
+import { DamagedBackup } from '../../../src/backup/destination/backups.ts';
+import type { Encryption } from '../../../src/backup/destination/encryption.ts';
+import { FileExists, type Store } from '../../../src/backup/destination/store.ts';
 import type { OfHistory } from '../../../src/backup/history/record.ts';
 import type { Scratch } from '../../../src/backup/scratch.ts';
-import { FileExists, type Store } from '../../../src/backup/store.ts';
-import { BboltFile } from '../../../src/etcd/snap/bbolt-reader.ts';
+import { BboltFile } from '../../../src/etcd/storage/snap/bbolt-reader.ts';
 import { byteSourceOf } from '../../support/storage/byte-source.ts';
-import type { World } from '../world.ts';
+import type { World } from '../event-queue.ts';
 import type { Line } from './line.ts';
 import type { Caller } from './members.ts';
 

@@ -1,5 +1,5 @@
 /** What a place promises, held against the truth. No program writes to it while these run. */
-import { type Backup, isIntact, snapshotFile } from '../../../src/backup/backups.ts';
+import { type Backup, isIntact, snapshotFile } from '../../../src/backup/destination/backups.ts';
 import { readCatalog } from '../../../src/backup/history/catalog.ts';
 import { lossesOf, rangesOf } from '../../../src/backup/history/coverage.ts';
 import type { History } from '../../../src/backup/history/histories.ts';

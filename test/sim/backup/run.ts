@@ -12,12 +12,12 @@
  */
 import { currentOf } from '../../../src/backup/history/lines.ts';
 import { reachOf } from '../../../src/backup/history/reach.ts';
-import { ReportFile } from '../../../src/backup/report-file.ts';
-import { runSave } from '../../../src/backup/save.ts';
+import { ReportFile } from '../../../src/backup/save/report-file.ts';
+import { runSave } from '../../../src/backup/save/save.ts';
 import type { StatusServer } from '../../../src/backup/stream/status-server.ts';
 import { keepStreaming } from '../../../src/backup/stream/stream.ts';
-import { noOrigin } from '../../../src/etcd/bootstrap/origin.ts';
-import { World } from '../world.ts';
+import { noOrigin } from '../../../src/etcd/storage/data-dir/origin.ts';
+import { World } from '../event-queue.ts';
 import { bumped, type Change, type Line, noData } from './line.ts';
 import { hasQuorum, type Member } from './members.ts';
 import {

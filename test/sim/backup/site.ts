@@ -1,17 +1,17 @@
 /** A cluster with its place for backups, and the programs that run there. */
 import type { Choice, Wanted } from '../../../src/backup/history/select.ts';
-import { restoreWanted } from '../../../src/backup/restore.ts';
+import { restoreWanted } from '../../../src/backup/restore/restore.ts';
 import type { Source } from '../../../src/backup/source.ts';
 import type { Work } from '../../../src/backup/work.ts';
 import { noProgress } from '../../../src/base/progress.ts';
-import { importBuckets } from '../../../src/etcd/apply/state-import.ts';
-import { noOrigin, type Origin } from '../../../src/etcd/bootstrap/origin.ts';
-import { grantLeases } from '../../../src/etcd/db/later-history.ts';
-import { RestoredBuckets } from '../../../src/etcd/db/restore.ts';
-import { parseEtcdRevisionKey } from '../../../src/etcd/mvcc/revision.ts';
+import { grantLeases } from '../../../src/etcd/db/restore/later-history.ts';
+import { RestoredBuckets } from '../../../src/etcd/db/restore/restore.ts';
 import { decodeLease } from '../../../src/etcd/proto/generated/leasepb.ts';
+import { importBuckets } from '../../../src/etcd/state/apply/state-import.ts';
+import { parseEtcdRevisionKey } from '../../../src/etcd/state/mvcc/revision.ts';
+import { noOrigin, type Origin } from '../../../src/etcd/storage/data-dir/origin.ts';
 import { MemoryBackend } from '../../support/storage/memory-backend.ts';
-import { Process, type World } from '../world.ts';
+import { Process, type World } from '../event-queue.ts';
 import { type Data, Line, noData } from './line.ts';
 import { type Caller, type Members, sessionFor } from './members.ts';
 import { keys, memoryScratch, Place } from './place.ts';

@@ -8,7 +8,7 @@ import { backupJob } from '../../../src/operator/features/backup/backup-job.ts';
 import { sourceOf } from '../../../src/operator/features/backup/io/backup-reconciler.ts';
 import { operatorSecret } from '../../../src/operator/features/users/desired-access.ts';
 import type { Declared } from '../../../src/operator/features/users/parse-declared.ts';
-import type { World } from './world.ts';
+import type { World } from './cluster-model.ts';
 
 const clusterRef = 'main';
 

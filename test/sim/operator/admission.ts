@@ -6,9 +6,9 @@ import type {
   V1StatefulSet,
 } from '@kubernetes/client-node';
 import { KubernetesError } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
+import type { World } from './cluster-model.ts';
 import type { Volume } from './objects.ts';
 import { storageClasses } from './scheduler.ts';
-import type { World } from './world.ts';
 
 export class Admission {
   quota = { pods: Infinity, claims: Infinity };

@@ -5,8 +5,8 @@ import type { Random } from '../../../src/base/random.ts';
 import { replaceCaAnnotation } from '../../../src/operator/api/cluster/tls.ts';
 import { readCertificates } from '../../../src/operator/features/tls/certificate-text.ts';
 import { caIds, caIdsToReplace } from '../../../src/operator/features/tls/trust-record.ts';
+import type { World } from './cluster-model.ts';
 import { chance, pick } from './draw.ts';
-import type { World } from './world.ts';
 
 const membersSecrets = { peer: 'main-peer-tls', client: 'main-server-tls' } as const;
 

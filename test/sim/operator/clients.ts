@@ -1,7 +1,7 @@
 /** Applications that never follow a change. They must hold up nothing but an awaited rotation. */
-import type { ClientSummary } from '../../../src/base/client-summary.ts';
+import type { ClientSummary } from '../../../src/base/reports/client-summary.ts';
+import type { World } from './cluster-model.ts';
 import type { Instance } from './objects.ts';
-import type { World } from './world.ts';
 
 /** Every protocol that the member serves has a client, and every trusted CA an expired one. */
 export function clientsOf({ cluster }: World, { tls }: Instance): ClientSummary {

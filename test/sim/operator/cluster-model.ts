@@ -180,7 +180,7 @@ export class World {
     this.cluster = { ...this.cluster, metadata: { ...metadata, annotations } };
   }
 
-  /** All that answer as members; old-world.ts adds foreign ones. */
+  /** All that answer as members; takeover-model.ts adds foreign ones. */
   get processes(): ReadonlyMap<string, Instance> {
     return this.instances;
   }

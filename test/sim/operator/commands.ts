@@ -2,10 +2,10 @@
 
 import type { RemedyStatus } from '../../../src/operator/api/cluster/remedies.ts';
 import { resetRoot } from './access.ts';
+import type { World } from './cluster-model.ts';
 import { zoneLabel } from './nodes.ts';
 import { largerQuotaOption } from './store-model.ts';
 import { correctUpdate } from './updates.ts';
-import type { World } from './world.ts';
 
 export type Command = {
   readonly name: string;

@@ -5,13 +5,13 @@ import { AlarmType } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { ForgetLeaderResponse_Outcome } from '../../../src/etcd/proto/generated/etcdtspb.ts';
 import { plainUrl } from '../../../src/operator/core/member-plan.ts';
 import { addressOf } from '../../support/operator/operator-fixtures.ts';
+import type { World } from './cluster-model.ts';
 import { chance } from './draw.ts';
 import { downAmong } from './facts.ts';
 import { endAsRemoved, quorum } from './objects.ts';
-import { OldWorld } from './old-world.ts';
 import { judgeReplacement } from './placement.ts';
 import { type Handler, on, refuse } from './rpc.ts';
-import type { World } from './world.ts';
+import { OldWorld } from './takeover-model.ts';
 
 const { Cluster, Failover, KV, Maintenance } = methods;
 

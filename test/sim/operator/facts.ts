@@ -6,7 +6,7 @@
  * the operator has another voter down.
  */
 import { replaceAnnotation } from '../../../src/operator/core/operations/remedy.ts';
-import type { World } from './world.ts';
+import type { World } from './cluster-model.ts';
 
 export type Fact =
   | keyof ReturnType<typeof clusterFacts>

@@ -9,12 +9,12 @@ import { nextWindowMs } from '../../../src/operator/features/maintenance/windows
 import { annotationKeys } from '../../../src/operator/resources/labels.ts';
 import { memberPodTemplate } from '../../../src/operator/resources/member-pod.ts';
 import { podSettings } from '../../support/operator/operator-fixtures.ts';
+import type { World } from './cluster-model.ts';
 import { pick } from './draw.ts';
 import type { Operator } from './operator.ts';
 import { WorldPlatform } from './platform.ts';
 import { checkSafety } from './rest.ts';
 import { storageClasses } from './scheduler.ts';
-import type { World } from './world.ts';
 
 /**
  * The order of members and the names of new ones depend on elections and on how fast a claim goes,

@@ -1,6 +1,6 @@
 import { founderVariables } from '../../../src/operator/resources/founder-password.ts';
+import type { World } from './cluster-model.ts';
 import type { Instance } from './objects.ts';
-import type { World } from './world.ts';
 
 /** What a starting member does with the password in its pod. False if it ends for lack of one. */
 export function enableAuthAsFounder({ api, auth }: World, instance: Instance): boolean {

@@ -5,9 +5,9 @@ import type { ReconcileResult } from '../../../src/operator/core/pass.ts';
 import { ownMembers } from '../../../src/operator/core/state.ts';
 import { checkAccess, checkBackupLogin } from './access.ts';
 import { checkAuthorities } from './authorities.ts';
+import type { World } from './cluster-model.ts';
 import { hasNeedlessMajority } from './placement.ts';
 import { checkUpdates } from './updates.ts';
-import type { World } from './world.ts';
 
 /** Returns whether the manifest keeps members stopped, and checks that they are, with their data. */
 export function checkStopped({

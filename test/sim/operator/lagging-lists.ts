@@ -1,6 +1,7 @@
 /** The member lists of voters that have missed a change of members. */
+
+import type { World } from './cluster-model.ts';
 import { type Listed, quorum } from './objects.ts';
-import type { World } from './world.ts';
 
 export class LaggingLists {
   readonly #world: World;

@@ -26,14 +26,14 @@ import type {
 } from '../../../src/operator/runner/member-connections.ts';
 import type { MemberTarget } from '../../../src/operator/runner/platform.ts';
 import { clientsOf } from './clients.ts';
+import type { World } from './cluster-model.ts';
 import { clusterHandlers } from './etcd-calls.ts';
 import { type Instance, listOf } from './objects.ts';
-import { OldWorld } from './old-world.ts';
 import type { Wire } from './platform.ts';
 import { revisionOf } from './revisions.ts';
 import { refuse } from './rpc.ts';
+import { OldWorld } from './takeover-model.ts';
 import { formatOf } from './updates.ts';
-import type { World } from './world.ts';
 
 /**
  * What the operator sees of members with users while it has no token. `released` members show

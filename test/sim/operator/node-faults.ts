@@ -1,9 +1,9 @@
 /** Draws a seed's nodes, and what happens to them. */
 import { clusterSelector } from '../../../src/operator/resources/labels.ts';
+import type { World } from './cluster-model.ts';
 import { chance, pick } from './draw.ts';
 import { hostLabel, type Node, zoneLabel } from './nodes.ts';
 import { quorum } from './objects.ts';
-import type { World } from './world.ts';
 
 /** Creates the nodes, and returns scheduling rules for the manifest that they can satisfy. */
 export function drawNodes({ nodes, random, cluster, admission }: World): object {

@@ -1,7 +1,7 @@
 /** Machines, their Node objects, and what Kubernetes' controllers do about their pods. */
 import type { V1Node, V1PodDisruptionBudget } from '@kubernetes/client-node';
+import type { World } from './cluster-model.ts';
 import { type Instance, quorum } from './objects.ts';
-import type { World } from './world.ts';
 
 export const hostLabel = 'kubernetes.io/hostname';
 export const zoneLabel = 'topology.kubernetes.io/zone';

@@ -1,4 +1,4 @@
-/** The objects of the model in world.ts. */
+/** The objects of the model in cluster-model.ts. */
 
 import type { V1PodTemplateSpec, V1StatefulSet } from '@kubernetes/client-node';
 import type { RestoreSource } from '../../../src/operator/api/cluster/restore.ts';

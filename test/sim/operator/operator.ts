@@ -8,12 +8,12 @@ import type { FleetWork } from '../../../src/operator/features/maintenance/io/st
 import { withTakeovers } from '../../../src/operator/features/takeover/io/takeover-platform.ts';
 import { ActionError, Runner } from '../../../src/operator/runner/runner.ts';
 import { podSettings } from '../../support/operator/operator-fixtures.ts';
+import type { World } from './cluster-model.ts';
 import { chance, pick } from './draw.ts';
 import { type Reach, WorldMembers } from './members.ts';
-import { OldWorld } from './old-world.ts';
 import { Person } from './person.ts';
 import { type Wire, WorldPlatform } from './platform.ts';
-import type { World } from './world.ts';
+import { OldWorld } from './takeover-model.ts';
 
 /** A point at which a call can go wrong: before it arrives, or after a write has taken effect. */
 export type Moment = 'before read' | 'before write' | 'after write';

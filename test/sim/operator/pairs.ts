@@ -7,6 +7,7 @@ import { seededRandom } from '../../../src/base/random.ts';
 import { replaceAnnotation } from '../../../src/operator/core/operations/remedy.ts';
 import { clusterSelector } from '../../../src/operator/resources/labels.ts';
 import { clusterOf } from '../../support/operator/operator-fixtures.ts';
+import { World } from './cluster-model.ts';
 import { hostLabel } from './nodes.ts';
 import type { Listed } from './objects.ts';
 import { Operator } from './operator.ts';
@@ -15,7 +16,6 @@ import { upgradeEvent, upgradeOperator } from './released-status.ts';
 import { comeToRest, traceOf } from './rest.ts';
 import { canLose, strike, troubles } from './troubles.ts';
 import { windows } from './updates.ts';
-import { World } from './world.ts';
 
 /** Returns false if it cannot happen now. */
 type Incident = (world: World, victim: Listed, operator: Operator) => unknown;

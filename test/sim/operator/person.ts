@@ -1,8 +1,8 @@
 import type { RemedyStatus } from '../../../src/operator/api/cluster/remedies.ts';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import type { World } from './cluster-model.ts';
 import { type Command, commands, corrections } from './commands.ts';
-import type { World } from './world.ts';
 
 /** What the manifest stops is no fault, and is ended without being asked for. */
 const meant = ['Hibernated', 'Fenced'];

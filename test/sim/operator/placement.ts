@@ -3,10 +3,10 @@ import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { replaceAnnotation } from '../../../src/operator/core/operations/remedy.ts';
 import { isRollingOut, lastGoodOf } from '../../../src/operator/core/template/last-good.ts';
+import type { World } from './cluster-model.ts';
 import { hostLabel, type Node, zoneLabel } from './nodes.ts';
 import { quorum } from './objects.ts';
 import { isRepelling, reaches, takes } from './scheduler.ts';
-import type { World } from './world.ts';
 
 /** The nodes or zones without which the voters are no quorum. */
 function singlePoints(world: World, label: string): readonly string[] {

@@ -1,7 +1,7 @@
 /**
  * What the operator's writes to Kubernetes do in the world. A refused write throws.
  *
- * The checks of actions, here and in the files that world.ts names, make these allowances:
+ * The checks of actions, here and in the files that cluster-model.ts names, make these allowances:
  * - a late write that is refused is not judged (it has changed nothing),
  * - a learner or a member that does not run may restart at any time (no quorum counts it),
  * - once too few voters have data, any member may be restarted or stopped (no quorum is left to
@@ -38,12 +38,12 @@ import type { MemberPlan } from '../../../src/operator/core/member-plan.ts';
 import { secretOf } from '../../../src/operator/features/tls/io/secret-of.ts';
 import { KubernetesError } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
 import { writeSecret } from './authorities.ts';
+import type { World } from './cluster-model.ts';
 import { downAmong, type Fact } from './facts.ts';
 import { emptyVolume, quorum, type Volume, type Workload, workloadOf } from './objects.ts';
 import { judgeReplacement } from './placement.ts';
 import { hasNodeFor } from './scheduler.ts';
 import { noteImage, saveBackup } from './updates.ts';
-import type { World } from './world.ts';
 
 /** `stored` is what admission has made of the object that the action applies. */
 export function execute(world: World, action: PlatformAction, stored: KubernetesObject = {}): void {

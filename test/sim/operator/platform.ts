@@ -25,6 +25,7 @@ import type {
   Snapshot,
 } from '../../../src/operator/runner/platform.ts';
 import { volumeRefusal } from './admission.ts';
+import type { World } from './cluster-model.ts';
 import { nodeObject } from './nodes.ts';
 import type { Workload } from './objects.ts';
 import { containerOf, type Instance, type Volume } from './objects.ts';
@@ -33,7 +34,6 @@ import { conflict, execute } from './platform-actions.ts';
 import { updateRevisionOf } from './stateful-sets.ts';
 import { judgeStatus, judgeWait } from './truth.ts';
 import { judgeUpdate, schedules } from './updates.ts';
-import type { World } from './world.ts';
 
 /** Carries every call of the operator. A call may fail, and the operator may die in it. */
 export type Wire = Readonly<

@@ -3,8 +3,8 @@ import type { TlsStage } from '../../../src/operator/api/cluster/tls.ts';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { annotationKeys } from '../../../src/operator/resources/labels.ts';
+import type { World } from './cluster-model.ts';
 import type { Instance } from './objects.ts';
-import type { World } from './world.ts';
 
 type Opening = {
   readonly name: string;

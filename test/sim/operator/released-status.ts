@@ -1,6 +1,6 @@
 import type { TakeoverStatus } from '../../../src/operator/api/cluster/takeover.ts';
+import type { World } from './cluster-model.ts';
 import type { Operator } from './operator.ts';
-import type { World } from './world.ts';
 
 export const upgradeEvent = 'the operator was 0.3.0 until now';
 

@@ -1,11 +1,11 @@
 /** The end of every run: no more faults, and a person who types what the status says. */
 
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
+import type { World } from './cluster-model.ts';
 import { checkGoal, checkStopped } from './goal.ts';
 import type { Operator } from './operator.ts';
 import type { Person } from './person.ts';
 import { hasNeedlessMajority } from './placement.ts';
-import type { World } from './world.ts';
 
 const quietTicksMax = 400;
 /** A fence holds up a rollout, so such a cluster comes to no rest before it is lifted. */

@@ -1,6 +1,6 @@
 /** Removes fields from the manifest, as the revert of the commit that added them does. */
 import { clusterOf } from '../../support/operator/operator-fixtures.ts';
-import type { World } from './world.ts';
+import type { World } from './cluster-model.ts';
 
 /** The dotted paths of all fields, each before those inside it. Keys of maps with dots are left out. */
 export function fieldsOf(spec: object): readonly string[] {

@@ -2,9 +2,10 @@
  * One seed of the operator's simulation. It draws size, storage, TLS, users, backups, nodes and
  * admission, and changes them among faults, failing calls and kills of the operator.
  *
- * The operator must never do anything dangerous (world.ts) or say anything untrue (truth.ts). Once
- * the faults stop, a person who types what the status says (person.ts) must be enough to reach the
- * goal (goal.ts). One more change must then do what `kubectl etcd diff` says (forecasts.ts).
+ * The operator must never do anything dangerous (cluster-model.ts) or say anything untrue
+ * (truth.ts). Once the faults stop, a person who types what the status says (person.ts) must be
+ * enough to reach the goal (goal.ts). One more change must then do what `kubectl etcd diff` says
+ * (forecasts.ts).
  * At last, fields are removed from the manifest (reverts.ts), and the goal must be reached again.
  */
 import { type Random, seededRandom } from '../../../src/base/random.ts';
@@ -18,6 +19,7 @@ import { clusterOf } from '../../support/operator/operator-fixtures.ts';
 import { accessChanges } from './access.ts';
 import { admissionChanges } from './admission.ts';
 import { changeAuthorities } from './authorities.ts';
+import { World } from './cluster-model.ts';
 import { chance, pick } from './draw.ts';
 import { checkForecast, manifestChanges } from './forecasts.ts';
 import { loginKinds } from './members.ts';
@@ -31,7 +33,6 @@ import { storageClasses } from './scheduler.ts';
 import { hasSparingController } from './stateful-sets.ts';
 import { strike, troubles } from './troubles.ts';
 import { changeUpdate } from './updates.ts';
-import { World } from './world.ts';
 
 /** What a seed may have, in per cent of all seeds. */
 const traits = {

@@ -1,9 +1,9 @@
 /** Places the pods that the operator has rendered. It shares no code with the operator's rules. */
 import type { V1LabelSelector, V1PodSpec } from '@kubernetes/client-node';
+import type { World } from './cluster-model.ts';
 import { chance, pick } from './draw.ts';
 import { hostLabel, type Node, zoneLabel } from './nodes.ts';
 import type { Instance, Volume } from './objects.ts';
-import type { World } from './world.ts';
 
 /** The node label that each storage class ties its volumes to. */
 export const storageClasses: Readonly<Record<string, string>> = {

@@ -1,7 +1,7 @@
 /** The StatefulSet controller, for the members' workloads. */
 
+import type { World } from './cluster-model.ts';
 import { emptyVolume, isOutdated, type Workload } from './objects.ts';
-import type { World } from './world.ts';
 
 /** A third of the fresh seeds spare unready pods. The tests' fixed seeds, all small, do not. */
 export function hasSparingController(seed: number): boolean {

@@ -1,7 +1,7 @@
 /** Faults that last a while and destroy nothing: partitions, slow voters, full disks and memory. */
 import type { V1Container } from '@kubernetes/client-node';
+import type { World } from './cluster-model.ts';
 import type { Instance, Volume } from './objects.ts';
-import type { World } from './world.ts';
 
 /**
  * An `unseen` member is cut off from the operator, and an `isolated` one from its peers. In a

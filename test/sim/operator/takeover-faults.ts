@@ -4,8 +4,8 @@ import { readEtcdBackup } from '../../../src/operator/api/backup/etcd-backup.ts'
 import { conditionIn, isoSeconds } from '../../../src/operator/api/conditions.ts';
 import type { Command } from './commands.ts';
 import { type Listed, quorum } from './objects.ts';
-import type { OldWorld } from './old-world.ts';
 import { Person } from './person.ts';
+import type { OldWorld } from './takeover-model.ts';
 
 /** Returns false if it cannot happen now. */
 type Loss = (world: OldWorld) => boolean;

@@ -1,6 +1,6 @@
 /**
  * The world with a foreign installation: its StatefulSet's controller, its start script and hooks,
- * and Helm. Besides the dangers of world.ts it records these:
+ * and Helm. Besides the dangers of cluster-model.ts it records these:
  * - a write before the confirmation,
  * - an old pod that is stopped as the leader, beside a dead voter, or without a comparison,
  * - an old member that is removed while its pod could restart with its data,
@@ -27,11 +27,11 @@ import {
   oldPassword,
 } from '../../support/operator/old-installations.ts';
 import { clusterOf } from '../../support/operator/operator-fixtures.ts';
+import { World } from './cluster-model.ts';
 import { downAmong } from './facts.ts';
 import type { Node } from './nodes.ts';
 import { emptyVolume, type Instance, type Listed, quorum, type Volume } from './objects.ts';
 import { OldApi } from './old-api.ts';
-import { World } from './world.ts';
 
 const claimKind = 'PersistentVolumeClaim';
 

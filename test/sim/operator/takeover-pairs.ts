@@ -2,11 +2,11 @@
 
 import { seededRandom } from '../../../src/base/random.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
-import { OldWorld } from './old-world.ts';
 import type { Operator } from './operator.ts';
 import { events, nameOfPair, type Pair, unborn } from './pairs.ts';
 import { upgradeEvent } from './released-status.ts';
 import { losses, victims } from './takeover-faults.ts';
+import { OldWorld } from './takeover-model.ts';
 import { Story } from './takeover-run.ts';
 
 export const takeoverStories = {

@@ -1,9 +1,9 @@
 /**
- * One seed of a takeover (old-world.ts). The user confirms, and at a random pass gives the cluster
- * back or deletes it, or Helm uninstalls the release. Meanwhile pods restart, nodes lose power,
- * Helm upgrades, the user updates and hibernates, the status is lost, calls fail, stops land late
- * and the operator is killed. Other seeds lose a disk, a node or the quorum for good.
- * A person types only what the status says.
+ * One seed of a takeover (takeover-model.ts). The user confirms, and at a random pass gives the
+ * cluster back or deletes it, or Helm uninstalls the release. Meanwhile pods restart, nodes lose
+ * power, Helm upgrades, the user updates and hibernates, the status is lost, calls fail, stops land
+ * late and the operator is killed. Other seeds lose a disk, a node or the quorum for good. A person
+ * types only what the status says.
  *
  * The checks make these allowances:
  * - no status is judged before the first new member, or after `GivenBack` (the cluster that serves
@@ -29,12 +29,12 @@ import { isDeleted } from '../../../src/operator/features/takeover/progress.ts';
 import { oldKinds } from '../../support/operator/old-installations.ts';
 import { chance, pick } from './draw.ts';
 import { quorum } from './objects.ts';
-import { OldWorld } from './old-world.ts';
 import { type Mishap, type Moment, Operator, type OperatorOptions } from './operator.ts';
 import { isWithdrawal } from './person.ts';
 import { checkSafety, traceOf } from './rest.ts';
 import { hasSparingController } from './stateful-sets.ts';
 import { losses, TakeoverPerson } from './takeover-faults.ts';
+import { OldWorld } from './takeover-model.ts';
 
 const endings = ['finish', 'giveBack', 'giveBack', 'delete', 'uninstall', 'differ'] as const;
 type Ending = (typeof endings)[number];

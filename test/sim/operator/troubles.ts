@@ -1,10 +1,10 @@
 /** Faults that may strike at any moment, also in the middle of an operation. */
 
 import type { Operation } from '../../../src/operator/api/cluster/operation.ts';
+import type { World } from './cluster-model.ts';
 import { pick } from './draw.ts';
 import type { Listed } from './objects.ts';
 import { quorum } from './objects.ts';
-import type { World } from './world.ts';
 
 /** Returns false if it cannot happen now. `ms` is how long it lasts, if it ends by itself. */
 export type Trouble = (world: World, victim: Listed, ms: number) => unknown;

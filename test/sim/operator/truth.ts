@@ -20,10 +20,10 @@ import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { withInheritedSpec } from '../../../src/operator/features/takeover/inherited-spec.ts';
 import { volumeRefusal } from './admission.ts';
+import type { World } from './cluster-model.ts';
 import type { Fact } from './facts.ts';
 import type { Listed } from './objects.ts';
 import { isFaultToleranceTrue, overdueNodes } from './placement.ts';
-import type { World } from './world.ts';
 
 export function judgeStatus(world: World, status: EtcdClusterStatus): void {
   const { status: before } = world.cluster;

@@ -9,10 +9,10 @@ import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.t
 import { lastGoodOf } from '../../../src/operator/core/template/last-good.ts';
 import { newerFormatExitCode } from '../../../src/version.ts';
 import { podSettings } from '../../support/operator/operator-fixtures.ts';
+import type { World } from './cluster-model.ts';
 import { chance, pick } from './draw.ts';
 import type { Instance, Volume } from './objects.ts';
 import { largerQuotaOption } from './store-model.ts';
-import type { World } from './world.ts';
 
 /** No other image opens what this one has written. */
 const newer = 'registry.example/etcd-ts:v0.99.0';

@@ -1,4 +1,4 @@
-import type { Endings } from '../../../src/etcd/calls/endings.ts';
+import type { Endings } from '../../../src/etcd/telemetry/calls/endings.ts';
 
 /** The reasons that have occurred, with their counts. */
 export function ended({ totals }: Endings): Record<string, number> {

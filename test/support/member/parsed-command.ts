@@ -1,6 +1,6 @@
 /** Parses a command line, an environment and a configuration file as the server does. */
 import assert from 'node:assert/strict';
-import { decodeText } from '../../../src/base/decode-text.ts';
+import { decodeText } from '../../../src/base/text/decode-text.ts';
 import type { Config } from '../../../src/etcd/config/config.ts';
 import { parseServerCommand, type ServerCommand } from '../../../src/etcd/config/server-command.ts';
 

@@ -8,9 +8,8 @@ import { systemTurns } from '../../../src/base/end-of-turn.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { seededRandom, systemRandom } from '../../../src/base/random.ts';
 import { type RpcServices, rpcTable } from '../../../src/etcd/api/grpc/rpcs.ts';
-import { PasswordHasher } from '../../../src/etcd/auth/password-hasher.ts';
-import { noOrigin } from '../../../src/etcd/bootstrap/origin.ts';
-import type { CallObserver } from '../../../src/etcd/calls/observer.ts';
+import type { Tokens } from '../../../src/etcd/api/service/access.ts';
+import { Contention } from '../../../src/etcd/api/top/contention.ts';
 import type { Config } from '../../../src/etcd/config/config.ts';
 import { limits } from '../../../src/etcd/config/limits.ts';
 import type { Caller } from '../../../src/etcd/consensus/caller.ts';
@@ -23,8 +22,6 @@ import type {
 } from '../../../src/etcd/consensus/consensus.ts';
 import { EtcdError } from '../../../src/etcd/errors.ts';
 import { createRpcServices } from '../../../src/etcd/member/services.ts';
-import type { Member } from '../../../src/etcd/membership/member.ts';
-import { EtcdMetrics } from '../../../src/etcd/metrics/etcd-metrics.ts';
 import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
 import {
   decodeCompactionResponse,
@@ -35,10 +32,14 @@ import {
   type LeaseTimeToLiveResponseInit,
   type PutResponse,
 } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
-import type { Tokens } from '../../../src/etcd/service/access.ts';
-import { unshared } from '../../../src/etcd/sharing/sharing.ts';
-import { untimed } from '../../../src/etcd/timing/timing.ts';
-import { Contention } from '../../../src/etcd/top/contention.ts';
+import { unshared } from '../../../src/etcd/scheduling/sharing.ts';
+import { PasswordHasher } from '../../../src/etcd/state/auth/password-hasher.ts';
+import type { Member } from '../../../src/etcd/state/membership/member.ts';
+import { WatchHub } from '../../../src/etcd/state/watch/watch-hub.ts';
+import { noOrigin } from '../../../src/etcd/storage/data-dir/origin.ts';
+import type { CallObserver } from '../../../src/etcd/telemetry/calls/observer.ts';
+import { EtcdMetrics } from '../../../src/etcd/telemetry/metrics/etcd-metrics.ts';
+import { untimed } from '../../../src/etcd/telemetry/timing/timing.ts';
 import {
   type Call,
   callUnary,
@@ -47,7 +48,6 @@ import {
   type StreamRpc,
 } from '../../../src/etcd/transport/rpc.ts';
 import { statusOf } from '../../../src/etcd/transport/status.ts';
-import { WatchHub } from '../../../src/etcd/watch/watch-hub.ts';
 import { ManualClock, turns } from '../manual-clock.ts';
 import { MemoryBackend } from '../storage/memory-backend.ts';
 import { alwaysHealthy } from './health.ts';

@@ -1,13 +1,5 @@
 import type { Clock } from '../../../src/base/clock.ts';
 import { type Log, silentLog } from '../../../src/base/log.ts';
-import { type AppliedEntry, Applier } from '../../../src/etcd/apply/applier.ts';
-import { loadState, type State } from '../../../src/etcd/apply/state.ts';
-import { SimpleTokens } from '../../../src/etcd/auth/simple-token.ts';
-import type { Backend } from '../../../src/etcd/backend/backend.ts';
-import type { LeaseCheckpoints } from '../../../src/etcd/lease/lessor.ts';
-import type { BlockCacheBounds } from '../../../src/etcd/mvcc/block-cache.ts';
-import type { CompactionBatch, CompactionMeter } from '../../../src/etcd/mvcc/compaction.ts';
-import type { ReadBounds } from '../../../src/etcd/mvcc/store.ts';
 import {
   encodeInternalRaftRequest,
   type InternalRaftRequestInit,
@@ -17,7 +9,15 @@ import {
   type Entry,
   encodeConfChange,
 } from '../../../src/etcd/proto/generated/raftpb.ts';
-import type { Sharing } from '../../../src/etcd/sharing/sharing.ts';
+import type { Sharing } from '../../../src/etcd/scheduling/sharing.ts';
+import { type AppliedEntry, Applier } from '../../../src/etcd/state/apply/applier.ts';
+import { loadState, type State } from '../../../src/etcd/state/apply/state.ts';
+import { SimpleTokens } from '../../../src/etcd/state/auth/simple-token.ts';
+import type { LeaseCheckpoints } from '../../../src/etcd/state/lease/lessor.ts';
+import type { BlockCacheBounds } from '../../../src/etcd/state/mvcc/block-cache.ts';
+import type { CompactionBatch, CompactionMeter } from '../../../src/etcd/state/mvcc/compaction.ts';
+import type { ReadBounds } from '../../../src/etcd/state/mvcc/store.ts';
+import type { Backend } from '../../../src/etcd/storage/backend/backend.ts';
 
 /** A log entry whose waiter is `id`. */
 export function requestEntry(index: number, id: bigint, request: InternalRaftRequestInit): Entry {

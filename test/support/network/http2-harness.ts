@@ -1,10 +1,10 @@
 /** Our gRPC server with a few test methods, a manual clock, and one client that sends raw frames. */
 import assert from 'node:assert/strict';
 import { silentLog } from '../../../src/base/log.ts';
-import type { Endings } from '../../../src/etcd/calls/endings.ts';
-import type { MemoryAccount } from '../../../src/etcd/sharing/memory-account.ts';
-import type { Scheduler } from '../../../src/etcd/sharing/scheduler.ts';
-import { unshared } from '../../../src/etcd/sharing/sharing.ts';
+import type { MemoryAccount } from '../../../src/etcd/scheduling/memory-account.ts';
+import type { Scheduler } from '../../../src/etcd/scheduling/scheduler.ts';
+import { unshared } from '../../../src/etcd/scheduling/sharing.ts';
+import type { Endings } from '../../../src/etcd/telemetry/calls/endings.ts';
 import { Http2GrpcServer } from '../../../src/etcd/transport/grpc/http2-grpc-server.ts';
 import type { Keepalive } from '../../../src/etcd/transport/grpc-server.ts';
 import type { Rpc, RpcStream } from '../../../src/etcd/transport/rpc.ts';

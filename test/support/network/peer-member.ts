@@ -1,19 +1,22 @@
 import { type Clock, systemClock } from '../../../src/base/clock.ts';
 import { type Log, silentLog } from '../../../src/base/log.ts';
-import { Endings } from '../../../src/etcd/calls/endings.ts';
-import { HttpPeerTransport, type PeerListener } from '../../../src/etcd/peer/http-transport.ts';
-import { type PeerDialer, plaintextDialer } from '../../../src/etcd/peer/peer-dialer.ts';
+import {
+  HttpPeerTransport,
+  type PeerListener,
+} from '../../../src/etcd/consensus/peer/http-transport.ts';
+import { type PeerDialer, plaintextDialer } from '../../../src/etcd/consensus/peer/peer-dialer.ts';
 import type {
   DisconnectEvidence,
   PeerHandlers,
   PeerMetrics,
-} from '../../../src/etcd/peer/transport.ts';
+} from '../../../src/etcd/consensus/peer/transport.ts';
 import {
   decodeMessage,
   encodeMessage,
   type Message,
   type MessageInit,
 } from '../../../src/etcd/proto/generated/raftpb.ts';
+import { Endings } from '../../../src/etcd/telemetry/calls/endings.ts';
 
 const noPeerMetrics: PeerMetrics = {
   sentBytes: () => {},

@@ -1,5 +1,5 @@
 /** Builds complete EtcdClusters and observations from a test's overrides. */
-import type { OutageCause } from '../../../src/base/outage.ts';
+import type { OutageCause } from '../../../src/base/reports/outage.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { parseEtcdCluster } from '../../../src/operator/api/parse.ts';
 import type {

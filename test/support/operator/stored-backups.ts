@@ -1,5 +1,5 @@
 /** EtcdBackups and schedules of the cluster `main`, as they report a destination. */
-import type { HistorySummary } from '../../../src/base/history-summary.ts';
+import type { HistorySummary } from '../../../src/base/reports/history-summary.ts';
 
 const metadata = (name: string) => ({ metadata: { namespace: 'db', name } });
 const destinationAt = (claimName: string) => ({ pvc: { claimName } });

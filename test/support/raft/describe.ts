@@ -1,4 +1,7 @@
 import { utf8Text } from '../../../src/base/bytes.ts';
+import { idText } from '../../../src/etcd/consensus/raft/core.ts';
+import type { Ready } from '../../../src/etcd/consensus/raft/ready.ts';
+import type { ProgressStatus } from '../../../src/etcd/consensus/raft/status.ts';
 import {
   ConfChangeType,
   type ConfState,
@@ -9,9 +12,6 @@ import {
   type Message,
   MessageType,
 } from '../../../src/etcd/proto/generated/raftpb.ts';
-import { idText } from '../../../src/etcd/raft/core.ts';
-import type { Ready } from '../../../src/etcd/raft/ready.ts';
-import type { ProgressStatus } from '../../../src/etcd/raft/status.ts';
 
 /* Formats raft values for scenario files, one per line. Positions are term/index. */
 

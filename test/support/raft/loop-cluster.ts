@@ -3,8 +3,11 @@ import { systemTurns } from '../../../src/base/end-of-turn.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { ConsensusLoop } from '../../../src/etcd/consensus/loop.ts';
+import type { PeerTransport } from '../../../src/etcd/consensus/peer/transport.ts';
 import { Proposals } from '../../../src/etcd/consensus/proposals.ts';
-import type { PeerTransport } from '../../../src/etcd/peer/transport.ts';
+import { bootstrapLog } from '../../../src/etcd/consensus/raft/bootstrap.ts';
+import { etcdRaftConfig } from '../../../src/etcd/consensus/raft/config.ts';
+import { Raft } from '../../../src/etcd/consensus/raft/raft.ts';
 import { decodeInternalRaftRequest } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import {
   decodeConfChange,
@@ -13,10 +16,7 @@ import {
   type HardState,
   type Message,
 } from '../../../src/etcd/proto/generated/raftpb.ts';
-import { bootstrapLog } from '../../../src/etcd/raft/bootstrap.ts';
-import { etcdRaftConfig } from '../../../src/etcd/raft/config.ts';
-import { Raft } from '../../../src/etcd/raft/raft.ts';
-import type { Wal } from '../../../src/etcd/wal/wal.ts';
+import type { Wal } from '../../../src/etcd/storage/wal/wal.ts';
 import { ManualClock, turns } from '../manual-clock.ts';
 import { noConfState } from './raft-member.ts';
 

@@ -1,6 +1,18 @@
 import assert from 'node:assert/strict';
 import type { Random } from '../../../src/base/random.ts';
 import {
+  etcdRaftConfig,
+  type RaftConfig,
+  type RestoredState,
+} from '../../../src/etcd/consensus/raft/config.ts';
+import { Raft } from '../../../src/etcd/consensus/raft/raft.ts';
+import type {
+  AppendWork,
+  ApplyWork,
+  ReadState,
+  Ready,
+} from '../../../src/etcd/consensus/raft/ready.ts';
+import {
   type ConfState,
   decodeConfChange,
   type Entry,
@@ -9,13 +21,6 @@ import {
   type Message,
   type Snapshot,
 } from '../../../src/etcd/proto/generated/raftpb.ts';
-import {
-  etcdRaftConfig,
-  type RaftConfig,
-  type RestoredState,
-} from '../../../src/etcd/raft/config.ts';
-import { Raft } from '../../../src/etcd/raft/raft.ts';
-import type { AppendWork, ApplyWork, ReadState, Ready } from '../../../src/etcd/raft/ready.ts';
 
 export const noConfState: ConfState = {
   voters: [],

@@ -1,8 +1,8 @@
 import { emptyBytes, utf8Bytes } from '../../../src/base/bytes.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
+import type { RaftConfig } from '../../../src/etcd/consensus/raft/config.ts';
+import { buildMessage, type MessageFields } from '../../../src/etcd/consensus/raft/message.ts';
 import type { Entry, Message } from '../../../src/etcd/proto/generated/raftpb.ts';
-import type { RaftConfig } from '../../../src/etcd/raft/config.ts';
-import { buildMessage, type MessageFields } from '../../../src/etcd/raft/message.ts';
 import { diskWith, RaftMember } from './raft-member.ts';
 
 /** Entries of the given terms, from index 1 on. */

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { emptyBytes, utf8Bytes } from '../../../src/base/bytes.ts';
 import type { Random } from '../../../src/base/random.ts';
+import type { RaftConfig } from '../../../src/etcd/consensus/raft/config.ts';
+import { buildMessage } from '../../../src/etcd/consensus/raft/message.ts';
 import {
   ConfChangeType,
   type Entry,
@@ -8,8 +10,6 @@ import {
   type Message,
   MessageType,
 } from '../../../src/etcd/proto/generated/raftpb.ts';
-import type { RaftConfig } from '../../../src/etcd/raft/config.ts';
-import { buildMessage } from '../../../src/etcd/raft/message.ts';
 import { argument, type Command } from '../text/datadriven.ts';
 import {
   describeConfState,

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../../src/base/bytes.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
+import { bootstrapLog } from '../../../src/etcd/consensus/raft/bootstrap.ts';
 import {
   ConfChangeType,
   type Entry,
   type Message,
   MessageType,
 } from '../../../src/etcd/proto/generated/raftpb.ts';
-import { bootstrapLog } from '../../../src/etcd/raft/bootstrap.ts';
 import { emptyDisk, type RaftDisk, RaftMember } from './raft-member.ts';
 
 export type SimulationOptions = {

@@ -7,8 +7,8 @@ import {
   backendKeyBytesMax,
   countPartially,
   type ReadTxn,
-} from '../../../src/etcd/backend/backend.ts';
-import { ValueRef } from '../../../src/etcd/backend/value-ref.ts';
+} from '../../../src/etcd/storage/backend/backend.ts';
+import { ValueRef } from '../../../src/etcd/storage/backend/value-ref.ts';
 
 const b = utf8Bytes;
 const wanted = ['again', '', 'absent', 'D'];

@@ -1,4 +1,4 @@
-import type { ByteSource } from '../../../src/etcd/io/file-source.ts';
+import type { ByteSource } from '../../../src/etcd/storage/file-system/file-source.ts';
 
 export function byteSourceOf(bytes: Uint8Array): ByteSource {
   return {

@@ -1,5 +1,10 @@
 import type { Random } from '../../../src/base/random.ts';
-import type { Disk, DiskFile, DiskLock, OpenMode } from '../../../src/etcd/io/disk.ts';
+import type {
+  Disk,
+  DiskFile,
+  DiskLock,
+  OpenMode,
+} from '../../../src/etcd/storage/file-system/disk.ts';
 
 export class CrashError extends Error {
   override readonly name = 'CrashError';

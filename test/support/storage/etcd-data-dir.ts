@@ -2,7 +2,6 @@
 import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
-import { nodeDisk } from '../../../src/etcd/io/node-disk.ts';
 import {
   encodeInternalRaftRequest,
   encodeMetadata,
@@ -10,11 +9,16 @@ import {
 } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { encodeKeyValue } from '../../../src/etcd/proto/generated/mvccpb.ts';
 import { encodeConfChange } from '../../../src/etcd/proto/generated/raftpb.ts';
-import { type BboltSource, planBbolt, streamBbolt } from '../../../src/etcd/snap/bbolt-writer.ts';
-import { writeSnapFile } from '../../../src/etcd/snap/snap-file.ts';
-import { writeChunks } from '../../../src/etcd/snap/snapshot-file.ts';
-import { encodeStoreV2 } from '../../../src/etcd/snap/store-v2.ts';
-import { Wal } from '../../../src/etcd/wal/wal.ts';
+import { nodeDisk } from '../../../src/etcd/storage/file-system/node-disk.ts';
+import {
+  type BboltSource,
+  planBbolt,
+  streamBbolt,
+} from '../../../src/etcd/storage/snap/bbolt-writer.ts';
+import { writeSnapFile } from '../../../src/etcd/storage/snap/snap-file.ts';
+import { writeChunks } from '../../../src/etcd/storage/snap/snapshot-file.ts';
+import { encodeStoreV2 } from '../../../src/etcd/storage/snap/store-v2.ts';
+import { Wal } from '../../../src/etcd/storage/wal/wal.ts';
 
 export const memberId = 0x8e9e05c52164694dn;
 const clusterId = 0xcdf818194e3a8c32n;

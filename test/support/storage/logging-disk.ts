@@ -1,4 +1,4 @@
-import type { Disk } from '../../../src/etcd/io/disk.ts';
+import type { Disk } from '../../../src/etcd/storage/file-system/disk.ts';
 
 /**
  * Records one line for each operation that changes the disk, in call order. Used for scenario

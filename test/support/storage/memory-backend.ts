@@ -14,8 +14,8 @@ import {
   type RangeToLoad,
   type ReadTxn,
   type WriteTxn,
-} from '../../../src/etcd/backend/backend.ts';
-import type { ValueRef } from '../../../src/etcd/backend/value-ref.ts';
+} from '../../../src/etcd/storage/backend/backend.ts';
+import type { ValueRef } from '../../../src/etcd/storage/backend/value-ref.ts';
 
 /** Sorted by key. Never changed in place once it is shared with a pin or a checkpoint. */
 type Table = Entry[];

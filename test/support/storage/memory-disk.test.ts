@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { readWholeFile } from '../../../src/etcd/io/disk.ts';
+import { readWholeFile } from '../../../src/etcd/storage/file-system/disk.ts';
 import { MemoryDisk } from './memory-disk.ts';
 
 /** A file of two durable sectors, after an overwrite of the second has failed to sync. */

@@ -5,7 +5,7 @@ import {
   type DiskLock,
   DiskLockedError,
   type OpenMode,
-} from '../../../src/etcd/io/disk.ts';
+} from '../../../src/etcd/storage/file-system/disk.ts';
 
 const SECTOR_BYTES = 512;
 

@@ -3,13 +3,17 @@ import { join } from 'node:path';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
-import { LmdbBackend } from '../../../src/etcd/backend/lmdb-backend.ts';
-import { flagsOf, overflowPagesOf, pageFlag } from '../../../src/etcd/backend/lmdb-page.ts';
-import { dataName } from '../../../src/etcd/backend/prepare-file.ts';
-import { LmdbFile } from '../../../src/etcd/db/lmdb-file.ts';
-import { usedPages } from '../../../src/etcd/db/lmdb-structure.ts';
-import { nodeDisk } from '../../../src/etcd/io/node-disk.ts';
+import { LmdbFile } from '../../../src/etcd/db/damage/lmdb-file.ts';
+import { usedPages } from '../../../src/etcd/db/damage/lmdb-structure.ts';
 import type { InternalRaftRequestInit } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { LmdbBackend } from '../../../src/etcd/storage/backend/lmdb/lmdb-backend.ts';
+import {
+  flagsOf,
+  overflowPagesOf,
+  pageFlag,
+} from '../../../src/etcd/storage/backend/lmdb/lmdb-page.ts';
+import { dataName } from '../../../src/etcd/storage/backend/lmdb/prepare-file.ts';
+import { nodeDisk } from '../../../src/etcd/storage/file-system/node-disk.ts';
 import { confChangeEntry, StateMachine } from '../member/state-machine.ts';
 
 const leases = 5;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import { dataName } from '../../../src/etcd/backend/prepare-file.ts';
-import { Findings } from '../../../src/etcd/db/findings.ts';
-import { LmdbFile } from '../../../src/etcd/db/lmdb-file.ts';
-import { checkStructure } from '../../../src/etcd/db/lmdb-structure.ts';
+import { Findings } from '../../../src/etcd/db/damage/findings.ts';
+import { LmdbFile } from '../../../src/etcd/db/damage/lmdb-file.ts';
+import { checkStructure } from '../../../src/etcd/db/damage/lmdb-structure.ts';
+import { dataName } from '../../../src/etcd/storage/backend/lmdb/prepare-file.ts';
 
 /**
  * Asserts that a store's trees are intact, and that each page is used once or free once. It checks

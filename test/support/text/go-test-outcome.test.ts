@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { outcomeOf } from './outcome.ts';
+import { outcomeOf } from './go-test-outcome.ts';
 
 for (const [what, results, expected] of [
   ['passes', ['PASS: TestA'], 'passed'],

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { parse } from 'yaml';
 import { openApiDocument } from '../../../src/etcd/api/http/openapi.ts';
 import { flagTable } from '../../../src/etcd/config/flag-table.ts';
-import { EtcdMetrics } from '../../../src/etcd/metrics/etcd-metrics.ts';
 import { services } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { EtcdMetrics } from '../../../src/etcd/telemetry/metrics/etcd-metrics.ts';
 import { type ReasonTable, reasonTables } from '../../../src/operator/api/reasons.ts';
 import { repositoryRoot } from '../processes/peers.ts';
 import { programs } from './shown-commands.ts';
@@ -144,7 +144,7 @@ async function metrics(): Promise<readonly string[]> {
   const ofMember = await new EtcdMetrics({ isExtensive: true }).text();
   return [
     ...matches(ofMember, /^# TYPE (?!process_|nodejs_)(\S+)/gm),
-    ...matches(codeOf('src/etcd/metrics/*.ts'), /\.\w+\(\s*'((?:etcd|grpc)_\w+)'/g),
+    ...matches(codeOf('src/etcd/telemetry/metrics/*.ts'), /\.\w+\(\s*'((?:etcd|grpc)_\w+)'/g),
     ...matches(operatorCode, /'(etcd_ts_operator_\w+)'/g),
   ];
 }

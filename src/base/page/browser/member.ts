@@ -1,4 +1,4 @@
-import { humanBytes } from '../../human-bytes.ts';
+import { humanBytes } from '../../text/human-bytes.ts';
 import { roundTop } from '../chart-shape.ts';
 import { countText, durationText, rateText } from '../format.ts';
 import type {

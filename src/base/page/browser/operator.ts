@@ -1,4 +1,4 @@
-import { humanBytes } from '../../human-bytes.ts';
+import { humanBytes } from '../../text/human-bytes.ts';
 import { countText, listText } from '../format.ts';
 import type { OperatorState, ShownCluster, ShownEvent } from '../operator-state.ts';
 import type { Verdict } from '../verdict.ts';

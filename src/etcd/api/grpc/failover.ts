@@ -1,6 +1,6 @@
 import type { ObserveRequest } from '../../proto/generated/etcdtspb.ts';
-import type { FailoverService } from '../../service/failover.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
+import type { FailoverService } from '../service/failover.ts';
 import type { ResponseHeader } from './response-header.ts';
 
 /**

@@ -5,8 +5,8 @@ import {
   type HealthCheckRequest,
   HealthCheckResponse_ServingStatus as Status,
 } from '../../proto/generated/healthpb.ts';
-import type { ServingStatus } from '../../service/serving-status.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
+import type { ServingStatus } from '../service/serving-status.ts';
 
 /** The only service name that etcd knows; it stands for the whole server. */
 const wholeServer = '';

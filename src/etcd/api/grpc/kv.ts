@@ -9,8 +9,6 @@ import {
   rangeStreamResponse,
   writeRangeBody,
 } from '../../proto/kv-response.ts';
-import type { KvService, RangeResult } from '../../service/kv.ts';
-import { type PageSource, rangeInPages } from '../../service/range-stream.ts';
 import {
   type Call,
   type Cancelable,
@@ -19,6 +17,8 @@ import {
   type RpcStream,
 } from '../../transport/rpc.ts';
 import { type ObservedCalls, ObservedStream } from '../observed-calls.ts';
+import type { KvService, RangeResult } from '../service/kv.ts';
+import { type PageSource, rangeInPages } from '../service/range-stream.ts';
 import { innerCall } from './local-client.ts';
 import { type ResponseHeader, SHORT_RESPONSE_BYTES } from './response-header.ts';
 

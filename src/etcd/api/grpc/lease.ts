@@ -2,9 +2,9 @@ import { emptyBytes } from '../../../base/bytes.ts';
 import { limits } from '../../config/limits.ts';
 import { FIELD_BYTES_MAX, writeBigField, writeNumberField } from '../../proto/fields.ts';
 import { decodeLeaseKeepAliveRequest } from '../../proto/generated/etcdserverpb.ts';
-import type { LeaseService } from '../../service/lease.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
 import type { ObservedStream } from '../observed-calls.ts';
+import type { LeaseService } from '../service/lease.ts';
 import { decodeMessage } from './interceptors.ts';
 import { HEADER_BYTES_MAX, type ResponseHeader } from './response-header.ts';
 

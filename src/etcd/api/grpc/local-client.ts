@@ -17,7 +17,6 @@ import {
   type WatchCreateRequestInit,
   type WatchResponse,
 } from '../../proto/generated/etcdserverpb.ts';
-import type { LocalClient, WatchedEvents } from '../../service/local-client.ts';
 import {
   type Call,
   callUnary,
@@ -26,6 +25,7 @@ import {
   type StreamRpc,
   type UnaryRpc,
 } from '../../transport/rpc.ts';
+import type { LocalClient, WatchedEvents } from '../service/local-client.ts';
 
 /** Calls the member's own methods on a client's behalf, with the same rights, limits and errors. */
 export class InProcessClient implements LocalClient {

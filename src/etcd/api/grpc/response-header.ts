@@ -4,13 +4,13 @@ import type { Answer, Caller, Consensus } from '../../consensus/consensus.ts';
 import { responseTooLarge } from '../../errors.ts';
 import { writeNumberField } from '../../proto/fields.ts';
 import { encodeResponseHeader } from '../../proto/generated/etcdserverpb.ts';
-import type { TxnAnswer } from '../../service/txn-read.ts';
 import {
   type Call,
   type Cancelable,
   REPLY_HEADROOM_BYTES,
   type Reply,
 } from '../../transport/rpc.ts';
+import type { TxnAnswer } from '../service/txn-read.ts';
 
 /** Every response's field 1, length-delimited. */
 const HEADER_TAG = 0x0a;

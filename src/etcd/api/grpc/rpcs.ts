@@ -3,7 +3,7 @@
  * answers it. A method without a row, or a row without `rights`, does not compile. The columns are
  * defined in interceptors.ts.
  */
-import type { CallObserver } from '../../calls/observer.ts';
+
 import type { Answer } from '../../consensus/consensus.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import {
@@ -17,24 +17,25 @@ import {
   encodeResignResponse,
 } from '../../proto/generated/v3electionpb.ts';
 import { encodeLockResponse, encodeUnlockResponse } from '../../proto/generated/v3lockpb.ts';
-import type { AbandonedKeys } from '../../service/abandoned-keys.ts';
-import type { Access } from '../../service/access.ts';
-import type { AuthService } from '../../service/auth.ts';
-import type { ClusterService } from '../../service/cluster.ts';
-import type { ConnectedClients } from '../../service/connected-clients.ts';
-import type { DowngradeService } from '../../service/downgrade.ts';
-import { campaign, leader, observe, proclaim, resign } from '../../service/election.ts';
-import type { FailoverService } from '../../service/failover.ts';
-import type { KvService } from '../../service/kv.ts';
-import type { LeaseService } from '../../service/lease.ts';
-import type { MaintenanceService } from '../../service/maintenance.ts';
-import { lock, unlock } from '../../service/mutex.ts';
-import type { OutageDrain } from '../../service/outage-drain.ts';
-import type { ServingStatus } from '../../service/serving-status.ts';
-import type { WatchService } from '../../service/watch.ts';
-import type { TopService } from '../../top/top.ts';
+import type { CallObserver } from '../../telemetry/calls/observer.ts';
 import type { Call, Rpc, RpcTable } from '../../transport/rpc.ts';
 import { ObservedCalls, ObservedStream } from '../observed-calls.ts';
+import type { AbandonedKeys } from '../service/abandoned-keys.ts';
+import type { Access } from '../service/access.ts';
+import type { AuthService } from '../service/auth.ts';
+import type { ClusterService } from '../service/cluster.ts';
+import type { ConnectedClients } from '../service/connected-clients.ts';
+import type { DowngradeService } from '../service/downgrade.ts';
+import { campaign, leader, observe, proclaim, resign } from '../service/election.ts';
+import type { FailoverService } from '../service/failover.ts';
+import type { KvService } from '../service/kv.ts';
+import type { LeaseService } from '../service/lease.ts';
+import type { MaintenanceService } from '../service/maintenance.ts';
+import { lock, unlock } from '../service/mutex.ts';
+import type { OutageDrain } from '../service/outage-drain.ts';
+import type { ServingStatus } from '../service/serving-status.ts';
+import type { WatchService } from '../service/watch.ts';
+import type { TopService } from '../top/top.ts';
 import { serveObserve } from './failover.ts';
 import { checkHealth, listHealth, watchHealth } from './health.ts';
 import { type InterceptorOptions, Interceptors, type RowOf } from './interceptors.ts';

@@ -1,9 +1,9 @@
 import type { Clock } from '../../../base/clock.ts';
-import { endedFor } from '../../calls/endings.ts';
 import { EtcdError } from '../../errors.ts';
-import type { Access } from '../../service/access.ts';
+import { endedFor } from '../../telemetry/calls/endings.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
 import { AbortableStream } from '../forwarded-stream.ts';
+import type { Access } from '../service/access.ts';
 
 const CHECK_MS = 1_000;
 /** A client that keeps opening watches must not keep its stream for good. */

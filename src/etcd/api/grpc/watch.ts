@@ -1,4 +1,3 @@
-import { endedFor } from '../../calls/endings.ts';
 import { limits } from '../../config/limits.ts';
 import { Code, type EtcdError, StatusError, statusText } from '../../errors.ts';
 import { FIELD_BYTES_MAX } from '../../proto/fields.ts';
@@ -8,9 +7,10 @@ import {
   type WatchCreateRequest,
   type WatchRequest,
 } from '../../proto/generated/etcdserverpb.ts';
-import type { WatchCreate, WatchService, WatchStream } from '../../service/watch.ts';
+import { endedFor } from '../../telemetry/calls/endings.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
 import type { ObservedStream } from '../observed-calls.ts';
+import type { WatchCreate, WatchService, WatchStream } from '../service/watch.ts';
 import { decodeMessage } from './interceptors.ts';
 import { HEADER_BYTES_MAX, type ResponseHeader } from './response-header.ts';
 import { UserStream } from './user-streams.ts';

@@ -5,13 +5,13 @@ import { sizeOf } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { whenAllIsRead, yieldToLoop } from '../../../base/end-of-turn.ts';
 import type { Log } from '../../../base/log.ts';
-import type { Client } from '../../calls/client.ts';
 import { limits } from '../../config/limits.ts';
 import { Code, isRefusal } from '../../errors.ts';
 import type { MethodDescriptor } from '../../proto/descriptor.ts';
 import { methods, services } from '../../proto/generated/descriptors.ts';
-import { unrefusableJob } from '../../sharing/job.ts';
-import type { Sharing } from '../../sharing/sharing.ts';
+import { unrefusableJob } from '../../scheduling/job.ts';
+import type { Sharing } from '../../scheduling/sharing.ts';
+import type { Client } from '../../telemetry/calls/client.ts';
 import type { Call } from '../../transport/rpc.ts';
 import {
   callInParts,

@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Clock } from '../../../base/clock.ts';
-import { messageOf } from '../../../base/error-text.ts';
 import type { Log } from '../../../base/log.ts';
+import { messageOf } from '../../../base/text/error-text.ts';
 import { OutageError } from '../../errors.ts';
 import { AlarmType } from '../../proto/generated/etcdserverpb.ts';
 import { methodNotAllowed, send, type TextResponse } from './text-response.ts';

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
-import { createServer } from '../../../base/node-http.ts';
+import { createServer } from '../../../base/system/node-http.ts';
 import { limits } from '../../config/limits.ts';
 import { closeWithReason } from '../../transport/close-connection.ts';
 import { RefusalLog } from '../../transport/tls/refusal-log.ts';

@@ -1,8 +1,8 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
-import type { Client } from '../../calls/client.ts';
-import type { Endings } from '../../calls/endings.ts';
-import type { Sharing } from '../../sharing/sharing.ts';
+import type { Sharing } from '../../scheduling/sharing.ts';
+import type { Client } from '../../telemetry/calls/client.ts';
+import type { Endings } from '../../telemetry/calls/endings.ts';
 import type { Call, RpcTable } from '../../transport/rpc.ts';
 import type { DebugSource } from './debug-vars.ts';
 import type { HealthObserver, HealthSource } from './health.ts';

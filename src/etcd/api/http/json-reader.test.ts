@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
-import { clientOf } from '../../calls/client.ts';
-import { type Sharing, unshared } from '../../sharing/sharing.ts';
+import { type Sharing, unshared } from '../../scheduling/sharing.ts';
+import { clientOf } from '../../telemetry/calls/client.ts';
 import { JsonReader } from './json-reader.ts';
 
 const MIB = 2 ** 20;

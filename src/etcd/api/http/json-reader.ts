@@ -1,11 +1,11 @@
 import type { Readable } from 'node:stream';
-import type { Client } from '../../calls/client.ts';
-import { endedFor } from '../../calls/endings.ts';
 import { limits } from '../../config/limits.ts';
 import { EtcdError } from '../../errors.ts';
-import { type Job, unrefusableJob } from '../../sharing/job.ts';
-import type { InboundMemory } from '../../sharing/memory-account.ts';
-import type { Sharing } from '../../sharing/sharing.ts';
+import { type Job, unrefusableJob } from '../../scheduling/job.ts';
+import type { InboundMemory } from '../../scheduling/memory-account.ts';
+import type { Sharing } from '../../scheduling/sharing.ts';
+import type { Client } from '../../telemetry/calls/client.ts';
+import { endedFor } from '../../telemetry/calls/endings.ts';
 import { JsonSplitter } from './json-stream.ts';
 
 export type JsonReaderParts = {

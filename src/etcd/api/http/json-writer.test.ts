@@ -3,8 +3,8 @@ import { Writable } from 'node:stream';
 import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { limits } from '../../config/limits.ts';
-import { unrefusableJob } from '../../sharing/job.ts';
-import { unshared } from '../../sharing/sharing.ts';
+import { unrefusableJob } from '../../scheduling/job.ts';
+import { unshared } from '../../scheduling/sharing.ts';
 import { JsonWriter } from './json-writer.ts';
 
 /** A client that takes one chunk whenever the test calls `read`. */

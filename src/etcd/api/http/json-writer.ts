@@ -1,11 +1,11 @@
 import type { Writable } from 'node:stream';
-import { drained } from '../../../base/node-http.ts';
+import { drained } from '../../../base/system/node-http.ts';
 import { limits } from '../../config/limits.ts';
-import type { Job } from '../../sharing/job.ts';
-import type { Backlog, MemoryHold } from '../../sharing/memory-account.ts';
-import type { Scheduler } from '../../sharing/scheduler.ts';
-import type { SharedBytes } from '../../sharing/shared-bytes.ts';
-import type { Sharing } from '../../sharing/sharing.ts';
+import type { Job } from '../../scheduling/job.ts';
+import type { Backlog, MemoryHold } from '../../scheduling/memory-account.ts';
+import type { Scheduler } from '../../scheduling/scheduler.ts';
+import type { SharedBytes } from '../../scheduling/shared-bytes.ts';
+import type { Sharing } from '../../scheduling/sharing.ts';
 
 /** Text that is made as it is sent. `bytes` is the size of the message that it is made from. */
 type Pending = {

@@ -1,6 +1,6 @@
 import type { Server } from 'node:http';
 import type { Duplex } from 'node:stream';
-import type { EndingReason } from '../../calls/ending-reasons.ts';
+import type { EndingReason } from '../../telemetry/calls/ending-reasons.ts';
 import { socketAddresses } from '../../transport/socket-addresses.ts';
 import type { HttpServerOptions } from './http-options.ts';
 

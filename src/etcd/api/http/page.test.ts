@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { ask, withServer } from '../../../../test/support/member/http-harness.ts';
 import { EtcdError } from '../../errors.ts';
-import type { ServiceCall } from '../../service/access.ts';
+import type { ServiceCall } from '../service/access.ts';
 import type { PageOptions } from './page.ts';
 
 /** The Accept header of a browser. */

@@ -14,7 +14,7 @@ import { until } from '../../../../test/support/until.ts';
 import { emptyBytes } from '../../../base/bytes.ts';
 import { limits } from '../../config/limits.ts';
 import { encodePutResponse, encodeWatchResponse } from '../../proto/generated/etcdserverpb.ts';
-import { unshared } from '../../sharing/sharing.ts';
+import { unshared } from '../../scheduling/sharing.ts';
 import type { Rpc } from '../../transport/rpc.ts';
 import { callCanceled } from '../../transport/status.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import { type Counts, RecentHistory } from './history.ts';
 
 function kept(start: Partial<Counts> = {}) {

@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.ts';
-import type { History } from '../../base/page/member-page-data.ts';
-import { limits } from '../config/limits.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { History } from '../../../base/page/member-page-data.ts';
+import { limits } from '../../config/limits.ts';
 
 /** Running totals since startup, except for the size. */
 export type Counts = {

@@ -1,14 +1,14 @@
-import type { Clock } from '../../base/clock.ts';
-import type { MemberPageData, ShownMember, Trouble } from '../../base/page/member-page-data.ts';
-import { etcdTsVersion, servedEtcdVersion } from '../../version.ts';
-import type { PageSource } from '../api/http/page.ts';
-import { limits } from '../config/limits.ts';
-import type { Consensus } from '../consensus/consensus.ts';
-import type { Member } from '../membership/member.ts';
-import { AlarmType } from '../proto/generated/etcdserverpb.ts';
-import { formatId } from '../proto/ids.ts';
-import type { LiveState } from '../state/live-state.ts';
-import type { WatchHub } from '../watch/watch-hub.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { MemberPageData, ShownMember, Trouble } from '../../../base/page/member-page-data.ts';
+import { etcdTsVersion, servedEtcdVersion } from '../../../version.ts';
+import { limits } from '../../config/limits.ts';
+import type { Consensus } from '../../consensus/consensus.ts';
+import { AlarmType } from '../../proto/generated/etcdserverpb.ts';
+import { formatId } from '../../proto/ids.ts';
+import type { LiveState } from '../../state/live-state.ts';
+import type { Member } from '../../state/membership/member.ts';
+import type { WatchHub } from '../../state/watch/watch-hub.ts';
+import type { PageSource } from '../http/page.ts';
 import { RecentHistory } from './history.ts';
 import { displayName, RecentEvents } from './recent-events.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Member } from '../membership/member.ts';
+import type { Member } from '../../state/membership/member.ts';
 import { type ClusterSample, RecentEvents } from './recent-events.ts';
 
 const member = (id: bigint, name = `m${id}`): Member => ({

@@ -1,7 +1,7 @@
-import type { RecentEvent } from '../../base/page/member-page-data.ts';
-import { limits } from '../config/limits.ts';
-import type { Member } from '../membership/member.ts';
-import { formatId } from '../proto/ids.ts';
+import type { RecentEvent } from '../../../base/page/member-page-data.ts';
+import { limits } from '../../config/limits.ts';
+import { formatId } from '../../proto/ids.ts';
+import type { Member } from '../../state/membership/member.ts';
 
 /** The state that is compared between samples. */
 export type ClusterSample = {

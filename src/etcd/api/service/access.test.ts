@@ -1,16 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { turns } from '../../../test/support/manual-clock.ts';
+import { turns } from '../../../../test/support/manual-clock.ts';
 import {
   RpcMember,
   type RpcMemberOptions,
   type TestStream,
-} from '../../../test/support/member/rpc-member.ts';
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { JwtTokens } from '../auth/jwt-token.ts';
-import { EtcdError } from '../errors.ts';
-import type { RangeQuery } from '../mvcc/store.ts';
-import { methods, services } from '../proto/generated/descriptors.ts';
+} from '../../../../test/support/member/rpc-member.ts';
+import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { EtcdError } from '../../errors.ts';
+import { methods, services } from '../../proto/generated/descriptors.ts';
 import {
   decodeAuthenticateResponse,
   decodeRangeResponse,
@@ -22,8 +20,10 @@ import {
   encodePutRequest,
   encodeRangeRequest,
   encodeWatchRequest,
-} from '../proto/generated/etcdserverpb.ts';
-import { encodeForgetLeaderRequest, encodeObserveRequest } from '../proto/generated/etcdtspb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { encodeForgetLeaderRequest, encodeObserveRequest } from '../../proto/generated/etcdtspb.ts';
+import { JwtTokens } from '../../state/auth/jwt-token.ts';
+import type { RangeQuery } from '../../state/mvcc/store.ts';
 
 const b = utf8Bytes;
 const kv = '/etcdserverpb.KV';

@@ -1,18 +1,18 @@
 import { createHash } from 'node:crypto';
-import type { Clock } from '../../base/clock.ts';
-import type { LogFields } from '../../base/log.ts';
-import { type AuthInfo, anonymous, rootName } from '../auth/auth-info.ts';
-import type { AuthStore } from '../auth/auth-store.ts';
-import type { JwtTokens } from '../auth/jwt-token.ts';
-import type { AttachedKeys, AuthContext } from '../auth/request-permission.ts';
-import { type SimpleTokens, simpleTokenIndex } from '../auth/simple-token.ts';
-import type { Client } from '../calls/client.ts';
-import { clientOf } from '../calls/client.ts';
-import { limits } from '../config/limits.ts';
-import { type Caller, type Cancelable, callAsPromise } from '../consensus/caller.ts';
-import type { Answer, Consensus, DecodedRequest } from '../consensus/consensus.ts';
-import { EtcdError, isEtcdError } from '../errors.ts';
-import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { LogFields } from '../../../base/log.ts';
+import { limits } from '../../config/limits.ts';
+import { type Caller, type Cancelable, callAsPromise } from '../../consensus/caller.ts';
+import type { Answer, Consensus, DecodedRequest } from '../../consensus/consensus.ts';
+import { EtcdError, isEtcdError } from '../../errors.ts';
+import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
+import { type AuthInfo, anonymous, rootName } from '../../state/auth/auth-info.ts';
+import type { AuthStore } from '../../state/auth/auth-store.ts';
+import type { JwtTokens } from '../../state/auth/jwt-token.ts';
+import type { AttachedKeys, AuthContext } from '../../state/auth/request-permission.ts';
+import { type SimpleTokens, simpleTokenIndex } from '../../state/auth/simple-token.ts';
+import type { Client } from '../../telemetry/calls/client.ts';
+import { clientOf } from '../../telemetry/calls/client.ts';
 
 /**
  * The `call` in every service's `(request, call)`: the client's credentials and its abort signal. A

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { turns } from '../../../test/support/manual-clock.ts';
-import { RpcMember, testCall } from '../../../test/support/member/rpc-member.ts';
-import { utf8Text } from '../../base/bytes.ts';
-import { limits } from '../config/limits.ts';
-import { methods } from '../proto/generated/descriptors.ts';
+import { turns } from '../../../../test/support/manual-clock.ts';
+import { RpcMember, testCall } from '../../../../test/support/member/rpc-member.ts';
+import { utf8Text } from '../../../base/bytes.ts';
+import { limits } from '../../config/limits.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 
 const { Auth } = methods;
 const bcryptMs = 60;

@@ -1,22 +1,22 @@
-import type { Clock } from '../../base/clock.ts';
-import type { Random } from '../../base/random.ts';
-import type { AuthStore } from '../auth/auth-store.ts';
-import type { PasswordHasher } from '../auth/password-hasher.ts';
-import { encodeHash } from '../auth/password-hasher.ts';
-import { newTokenPrefix } from '../auth/simple-token.ts';
-import { VerifiedPasswords } from '../auth/verified-passwords.ts';
-import { limits } from '../config/limits.ts';
-import type { Answer, Consensus } from '../consensus/consensus.ts';
-import { EtcdError } from '../errors.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Random } from '../../../base/random.ts';
+import { limits } from '../../config/limits.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
+import { EtcdError } from '../../errors.ts';
 import {
   type AuthenticateRequest,
   type AuthUserAddRequest,
   type AuthUserChangePasswordRequest,
   encodeAuthenticateResponse,
-} from '../proto/generated/etcdserverpb.ts';
-import { FairGate } from '../sharing/fair-gate.ts';
-import { Job } from '../sharing/job.ts';
-import type { Sharing } from '../sharing/sharing.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { FairGate } from '../../scheduling/fair-gate.ts';
+import { Job } from '../../scheduling/job.ts';
+import type { Sharing } from '../../scheduling/sharing.ts';
+import type { AuthStore } from '../../state/auth/auth-store.ts';
+import type { PasswordHasher } from '../../state/auth/password-hasher.ts';
+import { encodeHash } from '../../state/auth/password-hasher.ts';
+import { newTokenPrefix } from '../../state/auth/simple-token.ts';
+import { VerifiedPasswords } from '../../state/auth/verified-passwords.ts';
 import type { Access, SampledLogger, ServiceCall, Tokens } from './access.ts';
 
 export type AuthServiceOptions = {

@@ -1,10 +1,8 @@
-import { utf8Bytes } from '../../base/bytes.ts';
-import type { Clock } from '../../base/clock.ts';
-import { parseUrlList } from '../config/urls.ts';
-import type { Answer, Consensus } from '../consensus/consensus.ts';
-import { EtcdError, isEtcdError } from '../errors.ts';
-import { type Member, memberIdFor, sortMembers } from '../membership/member.ts';
-import { memberJson, promotionJson } from '../membership/member-json.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { parseUrlList } from '../../config/urls.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
+import { EtcdError, isEtcdError } from '../../errors.ts';
 import {
   encodeMemberAddResponse,
   encodeMemberListResponse,
@@ -14,8 +12,10 @@ import {
   type MemberPromoteRequest,
   type MemberRemoveRequest,
   type MemberUpdateRequest,
-} from '../proto/generated/etcdserverpb.ts';
-import { ConfChangeType } from '../proto/generated/raftpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { ConfChangeType } from '../../proto/generated/raftpb.ts';
+import { type Member, memberIdFor, sortMembers } from '../../state/membership/member.ts';
+import { memberJson, promotionJson } from '../../state/membership/member-json.ts';
 import { type Access, type ServiceCall, tokenOf } from './access.ts';
 import { type LeaderAttempt, retryOnLeader } from './leader-retry.ts';
 import {

@@ -1,12 +1,12 @@
+import type { Clock } from '../../../base/clock.ts';
 import {
   type ClientCertificate,
   type ClientGroup,
   type ClientSummary,
   ownUserAgent,
   summaryBounds,
-} from '../../base/client-summary.ts';
-import type { Clock } from '../../base/clock.ts';
-import { clientOf } from '../calls/client.ts';
+} from '../../../base/reports/client-summary.ts';
+import { clientOf } from '../../telemetry/calls/client.ts';
 import { type Access, type ServiceCall, tokenOf } from './access.ts';
 
 /** A closed connection counts this long, so that a client that connects for each call is seen. */

@@ -1,17 +1,17 @@
-import type { Clock } from '../../base/clock.ts';
-import { memoryShare } from '../../base/memory-share.ts';
-import type { Client } from '../calls/client.ts';
-import { limits } from '../config/limits.ts';
-import type { Caller, Cancelable } from '../consensus/caller.ts';
-import type { Answer, DecodedRequest } from '../consensus/consensus.ts';
-import { EtcdError } from '../errors.ts';
-import type { Write } from '../mvcc/key-visit-estimator.ts';
-import type { MvccStore } from '../mvcc/store.ts';
-import type { RequestOp } from '../proto/generated/etcdserverpb.ts';
-import type { Release } from '../sharing/fair-gate.ts';
-import { FairGate } from '../sharing/fair-gate.ts';
-import { Job } from '../sharing/job.ts';
-import type { Sharing } from '../sharing/sharing.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { memoryShare } from '../../../base/system/memory-share.ts';
+import { limits } from '../../config/limits.ts';
+import type { Caller, Cancelable } from '../../consensus/caller.ts';
+import type { Answer, DecodedRequest } from '../../consensus/consensus.ts';
+import { EtcdError } from '../../errors.ts';
+import type { RequestOp } from '../../proto/generated/etcdserverpb.ts';
+import type { Release } from '../../scheduling/fair-gate.ts';
+import { FairGate } from '../../scheduling/fair-gate.ts';
+import { Job } from '../../scheduling/job.ts';
+import type { Sharing } from '../../scheduling/sharing.ts';
+import type { Write } from '../../state/mvcc/key-visit-estimator.ts';
+import type { MvccStore } from '../../state/mvcc/store.ts';
+import type { Client } from '../../telemetry/calls/client.ts';
 import type { Access, ServiceCall } from './access.ts';
 
 type CostlyWritesOptions = {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { RpcMember, testCall } from '../../../test/support/member/rpc-member.ts';
+import { RpcMember, testCall } from '../../../../test/support/member/rpc-member.ts';
 import {
   DowngradeRequest_DowngradeAction as Action,
   decodeDowngradeResponse,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 
 function setUp({ hasVersion = true } = {}) {
   const { machine, consensus, services } = new RpcMember();

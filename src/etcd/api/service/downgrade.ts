@@ -1,6 +1,11 @@
-import type { Log } from '../../base/log.ts';
-import type { Answer, Consensus } from '../consensus/consensus.ts';
-import { EtcdError } from '../errors.ts';
+import type { Log } from '../../../base/log.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
+import { EtcdError } from '../../errors.ts';
+import {
+  DowngradeRequest_DowngradeAction as Action,
+  type DowngradeRequest,
+  encodeDowngradeResponse,
+} from '../../proto/generated/etcdserverpb.ts';
 import {
   type EtcdVersion,
   isDowngrade,
@@ -8,13 +13,8 @@ import {
   maybeParseVersion,
   shortVersion,
   versionText,
-} from '../membership/etcd-version.ts';
-import type { Downgrade } from '../membership/membership.ts';
-import {
-  DowngradeRequest_DowngradeAction as Action,
-  type DowngradeRequest,
-  encodeDowngradeResponse,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../state/membership/etcd-version.ts';
+import type { Downgrade } from '../../state/membership/membership.ts';
 import type { ServiceCall } from './access.ts';
 
 export type DowngradeServiceOptions = {

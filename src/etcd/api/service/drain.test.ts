@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { silentLog } from '../../base/log.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
+import { silentLog } from '../../../base/log.ts';
 import { Drain } from './drain.ts';
 
 test('a member is unready before its clients reconnect, and ready again if it stays', async () => {

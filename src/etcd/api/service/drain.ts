@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log } from '../../../base/log.ts';
 
 /** A load balancer notices a failing `/readyz` later than the deletion of a pod. */
 const PROBES_MS = 2_000;

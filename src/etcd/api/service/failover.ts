@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
-import type { ClientSummary } from '../../base/client-summary.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Random } from '../../base/random.ts';
-import { dataFormat } from '../../version.ts';
-import type { Answer, Consensus, ForgetLeaderOutcome } from '../consensus/consensus.ts';
-import { EtcdError } from '../errors.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Random } from '../../../base/random.ts';
+import type { ClientSummary } from '../../../base/reports/client-summary.ts';
+import { dataFormat } from '../../../version.ts';
+import type { Answer, Consensus, ForgetLeaderOutcome } from '../../consensus/consensus.ts';
+import { EtcdError } from '../../errors.ts';
 import {
   encodeDrainResponse,
   encodeForgetLeaderResponse,
@@ -15,7 +15,7 @@ import {
   type ObserveResponseInit,
   ForgetLeaderResponse_Outcome as Outcome,
   type ReportServingRequest,
-} from '../proto/generated/etcdtspb.ts';
+} from '../../proto/generated/etcdtspb.ts';
 import type { Drain } from './drain.ts';
 import type { OutageDrain } from './outage-drain.ts';
 

@@ -1,18 +1,18 @@
-import { putCost, txnCost } from '../alarm/quota.ts';
-import { checkRangeAllowed, checkTxnAllowed } from '../auth/request-permission.ts';
-import { escapedName } from '../calls/names.ts';
-import { type Caller, type Cancelable } from '../consensus/caller.ts';
-import type { Answer, Consensus } from '../consensus/consensus.ts';
-import type { RangeResult, ReadSteps } from '../mvcc/store.ts';
+import { type Caller, type Cancelable } from '../../consensus/caller.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
 import type {
   CompactionRequest,
   DeleteRangeRequest,
   PutRequest,
   RangeRequest,
   TxnRequest,
-} from '../proto/generated/etcdserverpb.ts';
-import { Job } from '../sharing/job.ts';
-import { type RequestTiming, untimed } from '../timing/timing.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { Job } from '../../scheduling/job.ts';
+import { putCost, txnCost } from '../../state/alarm/quota.ts';
+import { checkRangeAllowed, checkTxnAllowed } from '../../state/auth/request-permission.ts';
+import type { RangeResult, ReadSteps } from '../../state/mvcc/store.ts';
+import { escapedName } from '../../telemetry/calls/names.ts';
+import { type RequestTiming, untimed } from '../../telemetry/timing/timing.ts';
 import type { Access, ServiceCall } from './access.ts';
 import type { CostlyWrites } from './costly-writes.ts';
 import type { SpaceGuard } from './space-guard.ts';

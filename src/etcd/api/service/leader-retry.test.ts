@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { turns } from '../../../test/support/manual-clock.ts';
-import { RpcMember } from '../../../test/support/member/rpc-member.ts';
-import { methods } from '../proto/generated/descriptors.ts';
+import { turns } from '../../../../test/support/manual-clock.ts';
+import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 
 const { Lease, Cluster } = methods;
 

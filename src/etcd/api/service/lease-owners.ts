@@ -1,8 +1,8 @@
-import { type Client, clientOf, hostOf } from '../calls/client.ts';
-import { endedFor } from '../calls/endings.ts';
-import { limits } from '../config/limits.ts';
-import { EtcdError } from '../errors.ts';
-import type { MemoryAccount } from '../sharing/memory-account.ts';
+import { limits } from '../../config/limits.ts';
+import { EtcdError } from '../../errors.ts';
+import type { MemoryAccount } from '../../scheduling/memory-account.ts';
+import { type Client, clientOf, hostOf } from '../../telemetry/calls/client.ts';
+import { endedFor } from '../../telemetry/calls/endings.ts';
 
 type Leases = { readonly size: number; has(id: bigint): boolean };
 

@@ -1,20 +1,11 @@
-import { concatBytes } from '../../base/bytes.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Budget, Steps } from '../../base/steps.ts';
-import { leaseGrantCost } from '../alarm/quota.ts';
-import {
-  type AuthContext,
-  checkLeaseReadAllowed,
-  checkLeaseWriteAllowed,
-} from '../auth/request-permission.ts';
-import type { Client } from '../calls/client.ts';
-import { limits } from '../config/limits.ts';
-import { callAsPromise } from '../consensus/caller.ts';
-import type { Answer, Consensus } from '../consensus/consensus.ts';
-import { SequentialIds } from '../consensus/sequential-ids.ts';
-import { EtcdError, isEtcdError } from '../errors.ts';
-import { byExpiry, type LeaseExpiry, type RenewResult } from '../lease/lessor.ts';
-import { SlicedSort } from '../mvcc/sliced-sort.ts';
+import { concatBytes } from '../../../base/bytes.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Budget, Steps } from '../../../base/steps.ts';
+import { limits } from '../../config/limits.ts';
+import { callAsPromise } from '../../consensus/caller.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
+import { SequentialIds } from '../../consensus/sequential-ids.ts';
+import { EtcdError, isEtcdError } from '../../errors.ts';
 import {
   encodeLeaseKeepAliveResponse,
   encodeLeaseLeasesResponse,
@@ -25,9 +16,18 @@ import {
   type LeaseRevokeRequest,
   type LeaseTimeToLiveRequest,
   type LeaseTimeToLiveResponseInit,
-} from '../proto/generated/etcdserverpb.ts';
-import { internalClient, Job } from '../sharing/job.ts';
-import type { Sharing } from '../sharing/sharing.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { internalClient, Job } from '../../scheduling/job.ts';
+import type { Sharing } from '../../scheduling/sharing.ts';
+import { leaseGrantCost } from '../../state/alarm/quota.ts';
+import {
+  type AuthContext,
+  checkLeaseReadAllowed,
+  checkLeaseWriteAllowed,
+} from '../../state/auth/request-permission.ts';
+import { byExpiry, type LeaseExpiry, type RenewResult } from '../../state/lease/lessor.ts';
+import { SlicedSort } from '../../state/mvcc/sliced-sort.ts';
+import type { Client } from '../../telemetry/calls/client.ts';
 import type { Access, ServiceCall } from './access.ts';
 import type { CostlyWrites } from './costly-writes.ts';
 import { type LeaderAttempt, retryOnLeader } from './leader-retry.ts';

@@ -1,10 +1,9 @@
 import { createHash } from 'node:crypto';
-import { emptyBytes } from '../../base/bytes.ts';
-import { messageOf } from '../../base/error-text.ts';
-import { outageReasons } from '../../base/outage.ts';
-import type { Client } from '../calls/client.ts';
-import { limits } from '../config/limits.ts';
-import type { Answer, Consensus } from '../consensus/consensus.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
+import { outageReasons } from '../../../base/reports/outage.ts';
+import { messageOf } from '../../../base/text/error-text.ts';
+import { limits } from '../../config/limits.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
 import {
   Code,
   EtcdError,
@@ -12,11 +11,8 @@ import {
   loadingMessage,
   outageMessage,
   StatusError,
-} from '../errors.ts';
-import type { Member } from '../membership/member.ts';
-import type { Downgrade } from '../membership/membership.ts';
-import type { HashKvAnswer } from '../mvcc/store.ts';
-import { FIELD_BYTES_MAX, writeFieldHead } from '../proto/fields.ts';
+} from '../../errors.ts';
+import { FIELD_BYTES_MAX, writeFieldHead } from '../../proto/fields.ts';
 import {
   AlarmRequest_AlarmAction as Action,
   type AlarmMember,
@@ -29,8 +25,12 @@ import {
   type HashKVRequest,
   type HashRequest,
   type MoveLeaderRequest,
-} from '../proto/generated/etcdserverpb.ts';
-import type { Threads } from '../sharing/threads.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import type { Threads } from '../../scheduling/threads.ts';
+import type { Member } from '../../state/membership/member.ts';
+import type { Downgrade } from '../../state/membership/membership.ts';
+import type { HashKvAnswer } from '../../state/mvcc/store.ts';
+import type { Client } from '../../telemetry/calls/client.ts';
 import type { ServiceCall } from './access.ts';
 import { checksumTask, ThreadChecksum } from './snapshot-checksum.ts';
 

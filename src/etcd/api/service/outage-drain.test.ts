@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { turns } from '../../../test/support/manual-clock.ts';
-import { LoopCluster } from '../../../test/support/raft/loop-cluster.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
-import { silentLog } from '../../base/log.ts';
+import { turns } from '../../../../test/support/manual-clock.ts';
+import { LoopCluster } from '../../../../test/support/raft/loop-cluster.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
+import { silentLog } from '../../../base/log.ts';
 import { OutageDrain } from './outage-drain.ts';
 
 /** Member 1 leads, and member 2 has the drain. The times in `seen` count from now. */

@@ -1,12 +1,12 @@
-import { concatBytes, prefixEnd, utf8Bytes } from '../../base/bytes.ts';
+import { concatBytes, prefixEnd, utf8Bytes } from '../../../base/bytes.ts';
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
   type ResponseHeader,
-} from '../proto/generated/etcdserverpb.ts';
-import { Event_EventType } from '../proto/generated/mvccpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { Event_EventType } from '../../proto/generated/mvccpb.ts';
 import type { LocalClient } from './local-client.ts';
 
 /*

@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StateMachine } from '../../../test/support/member/state-machine.ts';
-import { rounds } from '../../../test/support/rounds.ts';
-import { testSeed } from '../../../test/support/seed.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { afterKey, sizeOf, utf8Bytes } from '../../base/bytes.ts';
-import { type Random, seededRandom } from '../../base/random.ts';
-import { keyValuesIn } from '../mvcc/entry-run.ts';
-import { keyOf } from '../mvcc/key-value.ts';
-import type { MvccStore, RangeResult } from '../mvcc/store.ts';
+import { StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { rounds } from '../../../../test/support/rounds.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { afterKey, sizeOf, utf8Bytes } from '../../../base/bytes.ts';
+import { type Random, seededRandom } from '../../../base/random.ts';
 import {
   decodeRangeRequest,
   encodeRangeRequest,
   type RangeRequest,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { keyValuesIn } from '../../state/mvcc/entry-run.ts';
+import { keyOf } from '../../state/mvcc/key-value.ts';
+import type { MvccStore, RangeResult } from '../../state/mvcc/store.ts';
 import { type PageSource, rangeInPages } from './range-stream.ts';
 
 const keyCount = 300;

@@ -1,14 +1,14 @@
-import { afterKey, sizeOf } from '../../base/bytes.ts';
-import { Code, StatusError } from '../errors.ts';
-import { keyValuesIn, takeEntries } from '../mvcc/entry-run.ts';
-import { keyOf } from '../mvcc/key-value.ts';
-import { hasFilters } from '../mvcc/list-order.ts';
-import type { RangeQuery, RangeResult } from '../mvcc/store.ts';
+import { afterKey, sizeOf } from '../../../base/bytes.ts';
+import { Code, StatusError } from '../../errors.ts';
 import {
   type RangeRequest,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { keyValuesIn, takeEntries } from '../../state/mvcc/entry-run.ts';
+import { keyOf } from '../../state/mvcc/key-value.ts';
+import { hasFilters } from '../../state/mvcc/list-order.ts';
+import type { RangeQuery, RangeResult } from '../../state/mvcc/store.ts';
 import { checkRange } from './txn-check.ts';
 
 /** etcd's first page size. Later pages adapt to between half and twice the request size limit. */

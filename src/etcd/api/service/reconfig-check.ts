@@ -1,5 +1,5 @@
-import { EtcdError } from '../errors.ts';
-import type { Member } from '../membership/member.ts';
+import { EtcdError } from '../../errors.ts';
+import type { Member } from '../../state/membership/member.ts';
 
 /** etcd counts a peer as active only after it has been connected for this long. */
 const ACTIVE_MS_MIN = 5_000;

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import type { Task } from '../sharing/thread-task.ts';
-import type { ThreadSlot } from '../sharing/threads.ts';
+import type { Task } from '../../scheduling/thread-task.ts';
+import type { ThreadSlot } from '../../scheduling/threads.ts';
 
 type Bytes = Uint8Array<ArrayBuffer>;
 

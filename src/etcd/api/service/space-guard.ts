@@ -1,9 +1,12 @@
-import { hasSpace } from '../alarm/quota.ts';
-import { limits } from '../config/limits.ts';
-import type { Consensus } from '../consensus/consensus.ts';
-import { checkPendingLimits, type PendingLimits } from '../consensus/too-many-requests.ts';
-import { EtcdError } from '../errors.ts';
-import { AlarmRequest_AlarmAction as Action, AlarmType } from '../proto/generated/etcdserverpb.ts';
+import { limits } from '../../config/limits.ts';
+import type { Consensus } from '../../consensus/consensus.ts';
+import { checkPendingLimits, type PendingLimits } from '../../consensus/too-many-requests.ts';
+import { EtcdError } from '../../errors.ts';
+import {
+  AlarmRequest_AlarmAction as Action,
+  AlarmType,
+} from '../../proto/generated/etcdserverpb.ts';
+import { hasSpace } from '../../state/alarm/quota.ts';
 
 /** The same bound as for pending proposals. */
 const bound: PendingLimits = {

@@ -1,14 +1,14 @@
-import { hashBytes, latin1Text } from '../../base/bytes.ts';
-import { limits } from '../config/limits.ts';
-import { EtcdError } from '../errors.ts';
+import { hashBytes, latin1Text } from '../../../base/bytes.ts';
+import { limits } from '../../config/limits.ts';
+import { EtcdError } from '../../errors.ts';
 import type {
   DeleteRangeRequest,
   PutRequest,
   RangeRequest,
   RequestOp,
   TxnRequest,
-} from '../proto/generated/etcdserverpb.ts';
-import { RangeTree } from '../watch/range-tree.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { RangeTree } from '../../state/watch/range-tree.ts';
 
 /** The largest known value of RangeRequest's SortOrder and SortTarget. */
 const SORT_ORDER_MAX = 2;

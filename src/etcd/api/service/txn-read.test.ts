@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StateMachine } from '../../../test/support/member/state-machine.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { concatBytes, utf8Bytes } from '../../base/bytes.ts';
+import { StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { concatBytes, utf8Bytes } from '../../../base/bytes.ts';
 import {
   decodeRangeRequest,
   decodeTxnRequest,
@@ -12,7 +12,7 @@ import {
   encodeTxnResponse,
   type TxnRequest,
   type TxnRequestInit,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 import { type TxnAnswer, txnSteps } from './txn-read.ts';
 
 const b = utf8Bytes;

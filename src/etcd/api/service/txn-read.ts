@@ -1,18 +1,15 @@
-import { emptyBytes } from '../../base/bytes.ts';
-import { limits } from '../config/limits.ts';
-import type { Answer } from '../consensus/consensus.ts';
-import { EtcdError, responseTooLarge } from '../errors.ts';
-import { compareHolds } from '../mvcc/compare.ts';
-import { keyValuesIn } from '../mvcc/entry-run.ts';
-import type { ReadSteps } from '../mvcc/store.ts';
-import type { Compare } from '../proto/generated/etcdserverpb.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
+import { limits } from '../../config/limits.ts';
+import type { Answer } from '../../consensus/consensus.ts';
+import { EtcdError, responseTooLarge } from '../../errors.ts';
+import type { Compare } from '../../proto/generated/etcdserverpb.ts';
 import {
   decodeRangeRequest,
   type RequestOp,
   type TxnRequest,
-} from '../proto/generated/etcdserverpb.ts';
-import { decodeKeyValue, type KeyValue } from '../proto/generated/mvccpb.ts';
-import type { ResponseParts } from '../proto/kv-response.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { decodeKeyValue, type KeyValue } from '../../proto/generated/mvccpb.ts';
+import type { ResponseParts } from '../../proto/kv-response.ts';
 import {
   type OpResponse,
   OpTag,
@@ -20,7 +17,10 @@ import {
   rangeResponse,
   responseParts,
   txnResponse,
-} from '../proto/kv-response.ts';
+} from '../../proto/kv-response.ts';
+import { compareHolds } from '../../state/mvcc/compare.ts';
+import { keyValuesIn } from '../../state/mvcc/entry-run.ts';
+import type { ReadSteps } from '../../state/mvcc/store.ts';
 
 /**
  * A read-only transaction is served from the local store and needs no log entry. Both branches must

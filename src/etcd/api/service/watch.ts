@@ -1,6 +1,6 @@
-import { EtcdError } from '../errors.ts';
-import type { WatchHub } from '../watch/watch-hub.ts';
-import type { WatchCreate, WatchSink, WatchStream } from '../watch/watch-stream.ts';
+import { EtcdError } from '../../errors.ts';
+import type { WatchHub } from '../../state/watch/watch-hub.ts';
+import type { WatchCreate, WatchSink, WatchStream } from '../../state/watch/watch-stream.ts';
 
 import type { Access, ServiceCall } from './access.ts';
 

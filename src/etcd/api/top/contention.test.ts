@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { silentLog } from '../../base/log.ts';
-import { clientOf } from '../calls/client.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { silentLog } from '../../../base/log.ts';
+import { clientOf } from '../../telemetry/calls/client.ts';
 import { Contention } from './contention.ts';
 
 test('the log and a later report name who waited and who caused it, for an hour', () => {

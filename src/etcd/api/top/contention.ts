@@ -1,11 +1,11 @@
-import type { Clock } from '../../base/clock.ts';
-import type { Log, LogFields } from '../../base/log.ts';
-import type { Client } from '../calls/client.ts';
-import type { Share } from '../proto/generated/etcdtspb.ts';
-import type { Job } from '../sharing/job.ts';
-import { internalClient } from '../sharing/job.ts';
-import type { Resource, SharingMeter } from '../sharing/meter.ts';
-import { resources } from '../sharing/meter.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log, LogFields } from '../../../base/log.ts';
+import type { Share } from '../../proto/generated/etcdtspb.ts';
+import type { Job } from '../../scheduling/job.ts';
+import { internalClient } from '../../scheduling/job.ts';
+import type { Resource, SharingMeter } from '../../scheduling/meter.ts';
+import { resources } from '../../scheduling/meter.ts';
+import type { Client } from '../../telemetry/calls/client.ts';
 import { HeavyHitters, largest } from './heavy-hitters.ts';
 
 /** An hour is kept, in at most 3,072 rows. */

@@ -1,14 +1,14 @@
-import type { Clock } from '../../base/clock.ts';
-import type { Client } from '../calls/client.ts';
-import type { EndedCall } from '../calls/observer.ts';
-import type { Lessor } from '../lease/lessor.ts';
+import type { Clock } from '../../../base/clock.ts';
 import {
   decodeLeaseGrantResponse,
   type LeaseKeepAliveRequest,
-} from '../proto/generated/etcdserverpb.ts';
-import type { Holder } from '../proto/generated/etcdtspb.ts';
-import type { WatchHub } from '../watch/watch-hub.ts';
-import type { WatchStream } from '../watch/watch-stream.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import type { Holder } from '../../proto/generated/etcdtspb.ts';
+import type { Lessor } from '../../state/lease/lessor.ts';
+import type { WatchHub } from '../../state/watch/watch-hub.ts';
+import type { WatchStream } from '../../state/watch/watch-stream.ts';
+import type { Client } from '../../telemetry/calls/client.ts';
+import type { EndedCall } from '../../telemetry/calls/observer.ts';
 import { HeavyHitters, largest } from './heavy-hitters.ts';
 
 type HolderParts = {

@@ -1,5 +1,5 @@
 /** Groups truncated keys (calls/names.ts) by prefix. */
-import { escapedKey, nameBytesMax } from '../calls/names.ts';
+import { escapedKey, nameBytesMax } from '../../telemetry/calls/names.ts';
 
 export const depthByDefault = 3;
 

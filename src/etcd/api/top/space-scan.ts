@@ -1,13 +1,13 @@
-import { afterKey, prefixEnd } from '../../base/bytes.ts';
-import type { ReadTxn } from '../backend/backend.ts';
-import { ValueRef } from '../backend/value-ref.ts';
-import { escapedKey, truncatedKey } from '../calls/names.ts';
-import { isTombstone, keyValueOffset, readHistoryHeader } from '../mvcc/history-record.ts';
-import { IndexHead } from '../mvcc/index-record.ts';
-import type { KeyIndex } from '../mvcc/key-index.ts';
-import { keyRange } from '../mvcc/read-point.ts';
-import { historyKey, type Revision } from '../mvcc/revision.ts';
-import type { SpaceReport, SpaceUsage } from '../proto/generated/etcdtspb.ts';
+import { afterKey, prefixEnd } from '../../../base/bytes.ts';
+import type { SpaceReport, SpaceUsage } from '../../proto/generated/etcdtspb.ts';
+import { isTombstone, keyValueOffset, readHistoryHeader } from '../../state/mvcc/history-record.ts';
+import { IndexHead } from '../../state/mvcc/index-record.ts';
+import type { KeyIndex } from '../../state/mvcc/key-index.ts';
+import { keyRange } from '../../state/mvcc/read-point.ts';
+import { historyKey, type Revision } from '../../state/mvcc/revision.ts';
+import type { ReadTxn } from '../../storage/backend/backend.ts';
+import { ValueRef } from '../../storage/backend/value-ref.ts';
+import { escapedKey, truncatedKey } from '../../telemetry/calls/names.ts';
 import { largest, rowsShownMax } from './heavy-hitters.ts';
 import { prefixesOf, shownPrefix } from './prefixes.ts';
 

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { StateMachine } from '../../../test/support/member/state-machine.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { utf8Bytes as b } from '../../base/bytes.ts';
-import { yieldToLoop } from '../../base/end-of-turn.ts';
-import type { SpaceReport } from '../proto/generated/etcdtspb.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
+import { StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { utf8Bytes as b } from '../../../base/bytes.ts';
+import { yieldToLoop } from '../../../base/end-of-turn.ts';
+import type { SpaceReport } from '../../proto/generated/etcdtspb.ts';
 import { Space } from './space.ts';
 
 /** 1,500 small prefixes, one that is large by its many keys, and a key with 1,200 versions. */

@@ -1,10 +1,14 @@
-import type { Clock } from '../../base/clock.ts';
-import { Pace } from '../../base/pace.ts';
-import { nameBytesMax, truncatedKey } from '../calls/names.ts';
-import { limits } from '../config/limits.ts';
-import { Code, EtcdError, LoadingError, StatusError } from '../errors.ts';
-import type { MvccStore } from '../mvcc/store.ts';
-import type { SpaceReport, SpaceRequest, SpaceResponseInit } from '../proto/generated/etcdtspb.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { Pace } from '../../../base/pace.ts';
+import { limits } from '../../config/limits.ts';
+import { Code, EtcdError, LoadingError, StatusError } from '../../errors.ts';
+import type {
+  SpaceReport,
+  SpaceRequest,
+  SpaceResponseInit,
+} from '../../proto/generated/etcdtspb.ts';
+import type { MvccStore } from '../../state/mvcc/store.ts';
+import { nameBytesMax, truncatedKey } from '../../telemetry/calls/names.ts';
 import { depthByDefault } from './prefixes.ts';
 import { SpaceScan } from './space-scan.ts';
 import { idleTimeoutMs } from './traffic.ts';

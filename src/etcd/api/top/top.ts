@@ -1,16 +1,16 @@
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
-import { escapedName } from '../calls/names.ts';
-import type { Answer } from '../consensus/consensus.ts';
-import type { Lessor } from '../lease/lessor.ts';
-import type { MvccStore } from '../mvcc/store.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log } from '../../../base/log.ts';
+import type { Answer } from '../../consensus/consensus.ts';
 import {
   encodeSpaceResponse,
   encodeTrafficResponse,
   type SpaceRequest,
   type TrafficRequest,
-} from '../proto/generated/etcdtspb.ts';
-import type { WatchHub } from '../watch/watch-hub.ts';
+} from '../../proto/generated/etcdtspb.ts';
+import type { Lessor } from '../../state/lease/lessor.ts';
+import type { MvccStore } from '../../state/mvcc/store.ts';
+import type { WatchHub } from '../../state/watch/watch-hub.ts';
+import { escapedName } from '../../telemetry/calls/names.ts';
 import type { Contention } from './contention.ts';
 import { Holders } from './holders.ts';
 import { Space } from './space.ts';

@@ -1,10 +1,10 @@
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
-import type { Client } from '../calls/client.ts';
-import { isWrite, type KeyOperation } from '../calls/key-operations.ts';
-import { escapedKey, truncatedKey } from '../calls/names.ts';
-import type { CallObserver, EndedCall } from '../calls/observer.ts';
-import type { TrafficRequest, TrafficResponseInit, Usage } from '../proto/generated/etcdtspb.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log } from '../../../base/log.ts';
+import type { TrafficRequest, TrafficResponseInit, Usage } from '../../proto/generated/etcdtspb.ts';
+import type { Client } from '../../telemetry/calls/client.ts';
+import { isWrite, type KeyOperation } from '../../telemetry/calls/key-operations.ts';
+import { escapedKey, truncatedKey } from '../../telemetry/calls/names.ts';
+import type { CallObserver, EndedCall } from '../../telemetry/calls/observer.ts';
 import { HeavyHitters, largest } from './heavy-hitters.ts';
 import type { Holders } from './holders.ts';
 import { depthByDefault, prefixesOf, rangeName, shownPrefix } from './prefixes.ts';

@@ -21,11 +21,11 @@ import {
   TraceIdRatioBasedSampler,
   TracerProvider,
 } from '@opentelemetry/sdk-trace';
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
-import { bypassProxyForLoopback } from '../../base/net/grpc-client.ts';
-import { limits } from '../config/limits.ts';
-import type { TracingSettings } from '../config/tracing-settings.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log } from '../../../base/log.ts';
+import { bypassProxyForLoopback } from '../../../base/net/grpc-client.ts';
+import { limits } from '../../config/limits.ts';
+import type { TracingSettings } from '../../config/tracing-settings.ts';
 
 /** The instrumentation scopes of etcd's RPC spans and inner spans. */
 const rpcScope = 'go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc';

@@ -1,5 +1,4 @@
-import { ForwardedStream } from '../api/forwarded-stream.ts';
-import { EtcdError, type EtcdErrorName } from '../errors.ts';
+import { EtcdError, type EtcdErrorName } from '../../errors.ts';
 import type {
   Call,
   Reply,
@@ -8,8 +7,9 @@ import type {
   RpcTable,
   StreamRpc,
   UnaryRpc,
-} from '../transport/rpc.ts';
-import { statusOf } from '../transport/status.ts';
+} from '../../transport/rpc.ts';
+import { statusOf } from '../../transport/status.ts';
+import { ForwardedStream } from '../forwarded-stream.ts';
 import { innerSpans } from './inner-spans.ts';
 import type { CallSpan, InnerSpan, OpenTelemetry, SpanAttributes } from './otel.ts';
 

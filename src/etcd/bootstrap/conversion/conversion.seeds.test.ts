@@ -4,21 +4,24 @@ import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { CrashError, CrashingDisk } from '../../../test/support/storage/crashing-disk.ts';
-import { type EtcdDataDir, makeEtcdDataDir } from '../../../test/support/storage/etcd-data-dir.ts';
-import { loggingDisk } from '../../../test/support/storage/logging-disk.ts';
-import { utf8Text } from '../../base/bytes.ts';
-import { messageWithCauses } from '../../base/error-text.ts';
-import { silentLog } from '../../base/log.ts';
-import { seededRandom } from '../../base/random.ts';
-import { withStoppedMember } from '../db/stopped-member.ts';
-import type { Disk } from '../io/disk.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { decodeKeyValue } from '../proto/generated/mvccpb.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { CrashError, CrashingDisk } from '../../../../test/support/storage/crashing-disk.ts';
+import {
+  type EtcdDataDir,
+  makeEtcdDataDir,
+} from '../../../../test/support/storage/etcd-data-dir.ts';
+import { loggingDisk } from '../../../../test/support/storage/logging-disk.ts';
+import { utf8Text } from '../../../base/bytes.ts';
+import { silentLog } from '../../../base/log.ts';
+import { seededRandom } from '../../../base/random.ts';
+import { messageWithCauses } from '../../../base/text/error-text.ts';
+import { withStoppedMember } from '../../db/stopped-member.ts';
+import { decodeKeyValue } from '../../proto/generated/mvccpb.ts';
+import { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { hasEtcdDatabase } from '../../storage/data-dir/etcd-database.ts';
+import type { Disk } from '../../storage/file-system/disk.ts';
+import { nodeDisk } from '../../storage/file-system/node-disk.ts';
 import { convertEtcd } from './conversion.ts';
-import { DataDir } from './data-dir.ts';
-import { hasEtcdDatabase } from './etcd-database.ts';
 
 function folder(t: TestContext): string {
   const dir = mkdtempSync(join(tmpdir(), 'conversion-'));

@@ -3,22 +3,22 @@ import { cpSync, mkdtempSync, renameSync, rmSync, utimesSync, writeFileSync } fr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { makeEtcdDataDir, memberId } from '../../../test/support/storage/etcd-data-dir.ts';
-import { loggingDisk } from '../../../test/support/storage/logging-disk.ts';
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { silentLog } from '../../base/log.ts';
-import { withStoppedMember } from '../db/stopped-member.ts';
-import type { Disk } from '../io/disk.ts';
-import { nodeDisk } from '../io/node-disk.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { makeEtcdDataDir, memberId } from '../../../../test/support/storage/etcd-data-dir.ts';
+import { loggingDisk } from '../../../../test/support/storage/logging-disk.ts';
+import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { silentLog } from '../../../base/log.ts';
+import { withStoppedMember } from '../../db/stopped-member.ts';
 import {
   encodeInternalRaftRequest,
   type InternalRaftRequestInit,
-} from '../proto/generated/etcdserverpb.ts';
-import { decodeKeyValue } from '../proto/generated/mvccpb.ts';
-import { Wal } from '../wal/wal.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { decodeKeyValue } from '../../proto/generated/mvccpb.ts';
+import { DataDir } from '../../storage/data-dir/data-dir.ts';
+import type { Disk } from '../../storage/file-system/disk.ts';
+import { nodeDisk } from '../../storage/file-system/node-disk.ts';
+import { Wal } from '../../storage/wal/wal.ts';
 import { convertEtcd } from './conversion.ts';
-import { DataDir } from './data-dir.ts';
 
 async function start(dir: DataDir, disk: Disk = nodeDisk): Promise<readonly string[]> {
   const warnings: string[] = [];

@@ -1,14 +1,14 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import type { Log } from '../../base/log.ts';
-import { maybeDecodeRequest } from '../apply/entry-request.ts';
-import { type Disk, readWholeFile, replaceFile } from '../io/disk.ts';
-import { type Entry, EntryType } from '../proto/generated/raftpb.ts';
-import { type RequestKind, requestKindOf } from '../proto/request-kind.ts';
-import { segmentsAmong } from '../wal/segment.ts';
-import { Wal } from '../wal/wal.ts';
-import { type DataDir, isEtcdBackupName } from './data-dir.ts';
+import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import type { Log } from '../../../base/log.ts';
+import { type Entry, EntryType } from '../../proto/generated/raftpb.ts';
+import { type RequestKind, requestKindOf } from '../../proto/request-kind.ts';
+import { maybeDecodeRequest } from '../../state/apply/entry-request.ts';
+import { type DataDir, isEtcdBackupName } from '../../storage/data-dir/data-dir.ts';
+import { type Disk, readWholeFile, replaceFile } from '../../storage/file-system/disk.ts';
+import { segmentsAmong } from '../../storage/wal/segment.ts';
+import { Wal } from '../../storage/wal/wal.ts';
 import { compareWithEtcd } from './two-stores.ts';
 
 /**

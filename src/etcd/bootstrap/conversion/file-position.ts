@@ -1,8 +1,8 @@
-import { emptyBytes, utf8Text } from '../../base/bytes.ts';
-import type { Applied } from '../apply/applied-index.ts';
-import type { LmdbBackend } from '../backend/lmdb-backend.ts';
-import { mainOf } from '../mvcc/revision.ts';
-import type { BboltFile } from '../snap/bbolt-reader.ts';
+import { emptyBytes, utf8Text } from '../../../base/bytes.ts';
+import type { Applied } from '../../state/apply/applied-index.ts';
+import { mainOf } from '../../state/mvcc/revision.ts';
+import type { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import type { BboltFile } from '../../storage/snap/bbolt-reader.ts';
 
 /** The last log entry applied to an etcd database. The term is 0 before etcd 3.5. */
 export function positionOf(file: BboltFile): Applied {

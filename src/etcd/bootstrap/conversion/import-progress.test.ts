@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { byteSourceOf } from '../../../test/support/storage/byte-source.ts';
-import { type ProgressState, shownProgress } from '../../base/progress.ts';
-import { placedEntries } from '../apply/state-import.ts';
-import { BboltFile } from '../snap/bbolt-reader.ts';
-import { planBbolt, streamBbolt } from '../snap/bbolt-writer.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { byteSourceOf } from '../../../../test/support/storage/byte-source.ts';
+import { type ProgressState, shownProgress } from '../../../base/progress.ts';
+import { placedEntries } from '../../state/apply/state-import.ts';
+import { BboltFile } from '../../storage/snap/bbolt-reader.ts';
+import { planBbolt, streamBbolt } from '../../storage/snap/bbolt-writer.ts';
 import { withProgress } from './import-progress.ts';
 
 function databaseOf(buckets: Readonly<Record<string, number>>): BboltFile {

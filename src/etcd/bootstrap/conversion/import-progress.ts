@@ -1,9 +1,9 @@
-import type { Clock } from '../../base/clock.ts';
-import type { PlacedCursor } from '../../base/cursor.ts';
-import type { Log } from '../../base/log.ts';
-import { type Progress, shownProgress } from '../../base/progress.ts';
-import { type BucketImport, placedEntries } from '../apply/state-import.ts';
-import type { BboltFile } from '../snap/bbolt-reader.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { PlacedCursor } from '../../../base/cursor.ts';
+import type { Log } from '../../../base/log.ts';
+import { type Progress, shownProgress } from '../../../base/progress.ts';
+import { type BucketImport, placedEntries } from '../../state/apply/state-import.ts';
+import type { BboltFile } from '../../storage/snap/bbolt-reader.ts';
 
 /** Wraps the buckets so that importing them reports progress, in pages of the file. */
 export function withProgress(

@@ -3,20 +3,20 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { publishedData } from '../../../test/support/member/v2-entries.ts';
+import { publishedData } from '../../../../test/support/member/v2-entries.ts';
 import {
   type EtcdDataDir,
   makeEtcdDataDir,
   memberId,
-} from '../../../test/support/storage/etcd-data-dir.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
-import { messageWithCauses } from '../../base/error-text.ts';
-import { silentLog } from '../../base/log.ts';
-import { readApplied } from '../apply/applied-index.ts';
-import { LmdbBackend } from '../backend/lmdb-backend.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { Membership } from '../membership/membership.ts';
-import { ConfChangeType, encodeConfChange } from '../proto/generated/raftpb.ts';
+} from '../../../../test/support/storage/etcd-data-dir.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
+import { silentLog } from '../../../base/log.ts';
+import { messageWithCauses } from '../../../base/text/error-text.ts';
+import { ConfChangeType, encodeConfChange } from '../../proto/generated/raftpb.ts';
+import { readApplied } from '../../state/apply/applied-index.ts';
+import { Membership } from '../../state/membership/membership.ts';
+import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import { nodeDisk } from '../../storage/file-system/node-disk.ts';
 import { importEtcd } from './import-etcd.ts';
 
 async function imported(t: TestContext, etcd: Partial<EtcdDataDir>, without?: string) {

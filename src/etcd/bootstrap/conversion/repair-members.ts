@@ -1,25 +1,30 @@
 import { join } from 'node:path';
-import type { Log } from '../../base/log.ts';
-import { readApplied, writeApplied } from '../apply/applied-index.ts';
-import { confChangeIn, maybeDecodeRequest } from '../apply/entry-request.ts';
-import type { ReadTxn } from '../backend/backend.ts';
-import type { LmdbBackend } from '../backend/lmdb-backend.ts';
-import { EtcdError } from '../errors.ts';
-import { readWholeFile } from '../io/disk.ts';
-import { nodeDisk } from '../io/node-disk.ts';
+import type { Log } from '../../../base/log.ts';
+import { EtcdError } from '../../errors.ts';
+import {
+  ConfChangeType,
+  type Entry,
+  EntryType,
+  type Snapshot,
+} from '../../proto/generated/raftpb.ts';
+import type { Snapshot as WalSnapshot } from '../../proto/generated/walpb.ts';
+import { readApplied, writeApplied } from '../../state/apply/applied-index.ts';
+import { confChangeIn, maybeDecodeRequest } from '../../state/apply/entry-request.ts';
 import {
   compareVersions,
   type EtcdVersion,
   maybeParseVersion,
-} from '../membership/etcd-version.ts';
-import { Membership, type MembershipWriter } from '../membership/membership.ts';
-import { effectiveRoster } from '../membership/roster.ts';
-import { readStorageVersion } from '../membership/storage-version.ts';
-import { ConfChangeType, type Entry, EntryType, type Snapshot } from '../proto/generated/raftpb.ts';
-import type { Snapshot as WalSnapshot } from '../proto/generated/walpb.ts';
-import { parseSnapFileBytes, snapFileName } from '../snap/snap-file.ts';
-import { applyMembers, storeV2Of } from '../state/snapshot-members.ts';
-import { Wal } from '../wal/wal.ts';
+} from '../../state/membership/etcd-version.ts';
+import { Membership, type MembershipWriter } from '../../state/membership/membership.ts';
+import { effectiveRoster } from '../../state/membership/roster.ts';
+import { readStorageVersion } from '../../state/membership/storage-version.ts';
+import { applyMembers, storeV2Of } from '../../state/snapshot-members.ts';
+import type { ReadTxn } from '../../storage/backend/backend.ts';
+import type { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import { readWholeFile } from '../../storage/file-system/disk.ts';
+import { nodeDisk } from '../../storage/file-system/node-disk.ts';
+import { parseSnapFileBytes, snapFileName } from '../../storage/snap/snap-file.ts';
+import { Wal } from '../../storage/wal/wal.ts';
 
 /** The first etcd version that reads the cluster's members from its database. */
 const firstWithGoodMembers: EtcdVersion = { major: 3, minor: 6 };

@@ -1,15 +1,15 @@
-import { yieldToLoop } from '../../base/end-of-turn.ts';
-import type { Applied } from '../apply/applied-index.ts';
-import { Applier } from '../apply/applier.ts';
-import { loadState, type State } from '../apply/state.ts';
-import { SimpleTokens } from '../auth/simple-token.ts';
-import type { Backend } from '../backend/backend.ts';
-import { limits } from '../config/limits.ts';
-import type { Disk } from '../io/disk.ts';
-import { decodeMetadata } from '../proto/generated/etcdserverpb.ts';
-import type { Entry } from '../proto/generated/raftpb.ts';
-import { Wal } from '../wal/wal.ts';
-import { DbRefusal } from './command.ts';
+import { yieldToLoop } from '../../../base/end-of-turn.ts';
+import { limits } from '../../config/limits.ts';
+import { decodeMetadata } from '../../proto/generated/etcdserverpb.ts';
+import type { Entry } from '../../proto/generated/raftpb.ts';
+import type { Applied } from '../../state/apply/applied-index.ts';
+import { Applier } from '../../state/apply/applier.ts';
+import { loadState, type State } from '../../state/apply/state.ts';
+import { SimpleTokens } from '../../state/auth/simple-token.ts';
+import type { Backend } from '../../storage/backend/backend.ts';
+import { DbRefusal } from '../../storage/data-dir/refusal.ts';
+import type { Disk } from '../../storage/file-system/disk.ts';
+import { Wal } from '../../storage/wal/wal.ts';
 
 /** The part of a stopped member's log that is newer than its store. */
 export type LogTail = {

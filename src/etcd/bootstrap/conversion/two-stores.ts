@@ -1,24 +1,24 @@
 import { join } from 'node:path';
-import { emptyBytes, equalBytes } from '../../base/bytes.ts';
-import type { Log } from '../../base/log.ts';
-import { readApplied } from '../apply/applied-index.ts';
-import type { Bucket, ReadTxn } from '../backend/backend.ts';
-import { LmdbBackend } from '../backend/lmdb-backend.ts';
-import { DbRefusal } from '../db/command.ts';
-import { withBbolt } from '../db/database.ts';
-import { positionOf } from '../db/file-position.ts';
-import type { Disk } from '../io/disk.ts';
-import { finishedCompactKey } from '../mvcc/compaction.ts';
-import { isTombstone, keyValueOf } from '../mvcc/history-record.ts';
+import { emptyBytes, equalBytes } from '../../../base/bytes.ts';
+import type { Log } from '../../../base/log.ts';
+import { readApplied } from '../../state/apply/applied-index.ts';
+import { finishedCompactKey } from '../../state/mvcc/compaction.ts';
+import { isTombstone, keyValueOf } from '../../state/mvcc/history-record.ts';
 import {
   etcdRevisionKey,
   historyKey,
   mainOf,
   parseEtcdRevisionKey,
   subOf,
-} from '../mvcc/revision.ts';
-import { BboltCorruptError, type BboltFile } from '../snap/bbolt-reader.ts';
-import { type DataDir, indexOfState } from './data-dir.ts';
+} from '../../state/mvcc/revision.ts';
+import type { Bucket, ReadTxn } from '../../storage/backend/backend.ts';
+import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import { type DataDir, indexOfState } from '../../storage/data-dir/data-dir.ts';
+import { DbRefusal } from '../../storage/data-dir/refusal.ts';
+import type { Disk } from '../../storage/file-system/disk.ts';
+import { BboltCorruptError, type BboltFile } from '../../storage/snap/bbolt-reader.ts';
+import { positionOf } from './file-position.ts';
+import { withBbolt } from './with-bbolt.ts';
 
 type Parts = { readonly dir: DataDir; readonly disk: Disk; readonly log: Log };
 

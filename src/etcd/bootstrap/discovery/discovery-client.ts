@@ -1,16 +1,16 @@
 import { readFileSync } from 'node:fs';
 import type { ServiceError } from '@grpc/grpc-js';
-import { prefixEnd, utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import type { Clock } from '../../base/clock.ts';
-import { type ClientTls, grpcTlsContext } from '../../base/net/grpc-client.ts';
-import { clientSocketFile, parseSocketUrl } from '../../base/socket-url.ts';
-import { Channel, keepAliveMsMin, type Method } from '../../client/channel.ts';
-import type { ServiceDiscovery } from '../config/discovery-settings.ts';
-import { limits } from '../config/limits.ts';
-import { mentions } from '../errors.ts';
-import { methods } from '../proto/generated/descriptors.ts';
-import type { WatchResponse } from '../proto/generated/etcdserverpb.ts';
-import type { KeyValue } from '../proto/generated/mvccpb.ts';
+import { prefixEnd, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { type ClientTls, grpcTlsContext } from '../../../base/net/grpc-client.ts';
+import { clientSocketFile, parseSocketUrl } from '../../../base/socket-url.ts';
+import { Channel, keepAliveMsMin, type Method } from '../../../client/channel.ts';
+import type { ServiceDiscovery } from '../../config/discovery-settings.ts';
+import { limits } from '../../config/limits.ts';
+import { mentions } from '../../errors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import type { WatchResponse } from '../../proto/generated/etcdserverpb.ts';
+import type { KeyValue } from '../../proto/generated/mvccpb.ts';
 import type { DiscoveryService, RegisteredMember } from './discovery.ts';
 
 /** A client of the discovery cluster. Tries its endpoints in turn until one answers. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { silentLog } from '../../base/log.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
+import { silentLog } from '../../../base/log.ts';
 import { type DiscoveryService, joinDiscovered, type RegisteredMember } from './discovery.ts';
 
 const sizeKey = '/_etcd/registry/t/_config/size';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { silentLog } from '../../base/log.ts';
-import { parseServerCommand } from '../config/server-command.ts';
+import { silentLog } from '../../../base/log.ts';
+import { parseServerCommand } from '../../config/server-command.ts';
 import { type DnsResolver, dnsCluster } from './dns-discovery.ts';
 
 type Records = Readonly<Record<string, readonly (readonly [name: string, port: number])[]>>;

@@ -1,8 +1,8 @@
 import { Resolver } from 'node:dns/promises';
-import type { Log } from '../../base/log.ts';
-import { LookupError, nameLookup } from '../../base/net/name-lookup.ts';
-import type { Config } from '../config/config.ts';
-import { type NamedPeerUrls, parseInitialCluster } from '../config/urls.ts';
+import type { Log } from '../../../base/log.ts';
+import { LookupError, nameLookup } from '../../../base/net/name-lookup.ts';
+import type { Config } from '../../config/config.ts';
+import { type NamedPeerUrls, parseInitialCluster } from '../../config/urls.ts';
 
 /** The DNS lookups that discovery needs. */
 export type DnsResolver = {

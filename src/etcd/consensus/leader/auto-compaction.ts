@@ -1,4 +1,4 @@
-import type { AutoCompaction } from '../config/config.ts';
+import type { AutoCompaction } from '../../config/config.ts';
 
 const HOUR_MS = 3_600_000;
 /** etcd's interval in revision mode. */

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StateMachine } from '../../../test/support/member/state-machine.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
-import { silentLog } from '../../base/log.ts';
-import { EtcdError } from '../errors.ts';
-import type { HashKvAnswer, HashKvResult } from '../mvcc/store.ts';
+import { StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
+import { silentLog } from '../../../base/log.ts';
+import { EtcdError } from '../../errors.ts';
+import type { HashKvAnswer, HashKvResult } from '../../state/mvcc/store.ts';
 import { CorruptionChecker, type PeerHash } from './corruption-checker.ts';
 
 const self = 1n;

@@ -1,8 +1,8 @@
-import { exitError } from '../../base/exit-reason.ts';
-import type { Log } from '../../base/log.ts';
-import { EtcdError } from '../errors.ts';
-import type { HashKvAnswer, HashKvResult } from '../mvcc/store.ts';
-import { formatId } from '../proto/ids.ts';
+import type { Log } from '../../../base/log.ts';
+import { exitError } from '../../../base/reports/exit-reason.ts';
+import { EtcdError } from '../../errors.ts';
+import { formatId } from '../../proto/ids.ts';
+import type { HashKvAnswer, HashKvResult } from '../../state/mvcc/store.ts';
 
 /** What another member answered, or why it did not. */
 export type PeerHash = {

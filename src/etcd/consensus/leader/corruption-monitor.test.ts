@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { silentLog } from '../../base/log.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
+import { silentLog } from '../../../base/log.ts';
 import { CorruptionMonitor } from './corruption-monitor.ts';
 
 function setUp(changes: Partial<ConstructorParameters<typeof CorruptionMonitor>[0]>) {

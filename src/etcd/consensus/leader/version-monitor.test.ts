@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { silentLog } from '../../base/log.ts';
-import { EtcdError } from '../errors.ts';
-import type { EtcdVersion } from '../membership/etcd-version.ts';
-import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
+import { silentLog } from '../../../base/log.ts';
+import { EtcdError } from '../../errors.ts';
+import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
+import type { EtcdVersion } from '../../state/membership/etcd-version.ts';
 import { nextClusterVersion, VersionMonitor } from './version-monitor.ts';
 
 const v = (minor: number, major = 3): EtcdVersion => ({ major, minor });

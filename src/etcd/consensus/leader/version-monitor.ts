@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
-import { servedEtcdVersion } from '../../version.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log } from '../../../base/log.ts';
+import { servedEtcdVersion } from '../../../version.ts';
 import {
   compareVersions,
   type EtcdVersion,
@@ -10,8 +10,8 @@ import {
   oldestClusterVersion,
   shortVersion,
   versionText,
-} from '../membership/etcd-version.ts';
-import type { Downgrade } from '../membership/membership.ts';
+} from '../../state/membership/etcd-version.ts';
+import type { Downgrade } from '../../state/membership/membership.ts';
 import type { Leadership } from './leader-tasks.ts';
 
 type VersionMonitorOptions = Leadership & {

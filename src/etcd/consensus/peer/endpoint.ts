@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
-import type { RefusalLog } from '../transport/tls/refusal-log.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log } from '../../../base/log.ts';
+import type { RefusalLog } from '../../transport/tls/refusal-log.ts';
 import type { StreamKind } from './peer-link.ts';
 import type { PeerAddress, PeerHandlers, PeerIdentity, PeerMetrics } from './transport.ts';
 

@@ -5,9 +5,9 @@ import {
   message,
   type PeerMember,
   startPeerMember,
-} from '../../../test/support/network/peer-member.ts';
-import { until } from '../../../test/support/until.ts';
-import { type Message, MessageType } from '../proto/generated/raftpb.ts';
+} from '../../../../test/support/network/peer-member.ts';
+import { until } from '../../../../test/support/until.ts';
+import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
 import { FrameWriter } from './frames.ts';
 import { MessageStreamEncoder } from './message-stream.ts';
 import type { PeerHandlers } from './transport.ts';

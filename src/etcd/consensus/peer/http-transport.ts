@@ -5,18 +5,20 @@ import {
   type Socket,
   type Server as TcpServer,
 } from 'node:net';
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
-import { createServer } from '../../base/node-http.ts';
-import type { Endings } from '../calls/endings.ts';
-import { limits } from '../config/limits.ts';
-import type { TlsSettings } from '../config/tls-settings.ts';
-import { type Message, MessageType } from '../proto/generated/raftpb.ts';
-import { formatId } from '../proto/ids.ts';
-import { routeByFirstByte } from '../transport/first-byte.ts';
-import { type ListenAddress, listenOn } from '../transport/listen.ts';
-import { RefusalLog } from '../transport/tls/refusal-log.ts';
-import { TlsAcceptor } from '../transport/tls/tls-acceptor.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log } from '../../../base/log.ts';
+import { createServer } from '../../../base/system/node-http.ts';
+import { limits } from '../../config/limits.ts';
+import type { TlsSettings } from '../../config/tls-settings.ts';
+import type { ListenAddress } from '../../config/urls.ts';
+import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { formatId } from '../../proto/ids.ts';
+import type { SnapshotDatabase } from '../../state/state-readers.ts';
+import type { Endings } from '../../telemetry/calls/endings.ts';
+import { routeByFirstByte } from '../../transport/first-byte.ts';
+import { listenOn } from '../../transport/listen.ts';
+import { RefusalLog } from '../../transport/tls/refusal-log.ts';
+import { TlsAcceptor } from '../../transport/tls/tls-acceptor.ts';
 import { EntryFrames } from './append-stream.ts';
 import type { PeerEndpointContext } from './endpoint.ts';
 import { readBody } from './http-responses.ts';
@@ -30,7 +32,6 @@ import type {
   PeerIdentity,
   PeerMetrics,
   PeerTransport,
-  SnapshotDatabase,
 } from './transport.ts';
 import { linkTickMs } from './transport.ts';
 import { UrlPicker } from './url-picker.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
-import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { EtcdError } from '../errors.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
+import { EtcdError } from '../../errors.ts';
 import { LeaderUrls } from './leader-urls.ts';
 
 /** A URL's name says how it behaves. */

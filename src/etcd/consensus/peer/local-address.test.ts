@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { silentLog } from '../../base/log.ts';
+import { silentLog } from '../../../base/log.ts';
 import { findLocalAddress } from './local-address.ts';
 import { PeerDialer } from './peer-dialer.ts';
 

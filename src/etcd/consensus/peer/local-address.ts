@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import type { Log } from '../../base/log.ts';
+import type { Log } from '../../../base/log.ts';
 
 /**
  * The source address for peer connections under etcd's SetMemberLocalAddr gate: the first routable

@@ -1,4 +1,4 @@
-import type { EndingReason } from '../calls/ending-reasons.ts';
+import type { EndingReason } from '../../telemetry/calls/ending-reasons.ts';
 
 /** This member ended the connection by its own choice. Other errors come from the network. */
 export class LocalCloseError extends Error {

@@ -1,21 +1,21 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { utf8Text } from '../../base/bytes.ts';
-import type { Clock } from '../../base/clock.ts';
-import { limits } from '../config/limits.ts';
-import { EtcdError, mentions } from '../errors.ts';
-import { type EtcdVersion, maybeParseVersion } from '../membership/etcd-version.ts';
-import type { Member } from '../membership/member.ts';
-import { strings } from '../membership/member-json.ts';
+import { utf8Text } from '../../../base/bytes.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { limits } from '../../config/limits.ts';
+import { EtcdError, mentions } from '../../errors.ts';
 import {
   decodeLeaseKeepAliveResponse,
   encodeLeaseKeepAliveRequest,
   type LeaseTimeToLiveResponse,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 import {
   decodeLeaseInternalResponse,
   encodeLeaseInternalRequest,
-} from '../proto/generated/leasepb.ts';
-import { formatId, maybeParseId, parseBigJson } from '../proto/ids.ts';
+} from '../../proto/generated/leasepb.ts';
+import { formatId, maybeParseId, parseBigJson } from '../../proto/ids.ts';
+import { type EtcdVersion, maybeParseVersion } from '../../state/membership/etcd-version.ts';
+import type { Member } from '../../state/membership/member.ts';
+import { strings } from '../../state/membership/member-json.ts';
 import { readBody } from './http-responses.ts';
 import { type PeerDialer, plaintextDialer } from './peer-dialer.ts';
 import { header } from './peer-headers.ts';
@@ -30,7 +30,7 @@ export type FetchedMembers = {
   readonly from?: bigint | undefined;
   /** The term of its last log entry. Go etcd does not send it. */
   readonly logTerm?: number | undefined;
-  /** See bootstrap/first-revision.ts. */
+  /** See state/first-revision.ts. */
   readonly firstRevision?: number | undefined;
 };
 

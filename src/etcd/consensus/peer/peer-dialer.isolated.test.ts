@@ -8,18 +8,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { configOf } from '../../../test/support/member/parsed-command.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { configOf } from '../../../../test/support/member/parsed-command.ts';
 import {
   keyPemOf,
   make,
   pemOf,
   type Recipe,
   extensions as x,
-} from '../../../test/support/network/certificate-maker.ts';
-import { behindProxy, notLoopback, proxyIn } from '../../../test/support/network/http-proxy.ts';
-import { until } from '../../../test/support/until.ts';
-import { type LogFields, silentLog } from '../../base/log.ts';
+} from '../../../../test/support/network/certificate-maker.ts';
+import { behindProxy, notLoopback, proxyIn } from '../../../../test/support/network/http-proxy.ts';
+import { until } from '../../../../test/support/until.ts';
+import { type LogFields, silentLog } from '../../../base/log.ts';
 import { PeerDialer } from './peer-dialer.ts';
 
 const own = make({

@@ -4,21 +4,25 @@ import type { Agent as HttpsAgent } from 'node:https';
 import { connect, type LookupFunction } from 'node:net';
 import type { ConnectionOptions, TLSSocket } from 'node:tls';
 import { urlToHttpOptions } from 'node:url';
-import { utf8Text } from '../../base/bytes.ts';
-import { type Clock, systemClock } from '../../base/clock.ts';
-import { type Log, silentLog } from '../../base/log.ts';
-import { nameLookup } from '../../base/net/name-lookup.ts';
-import { type HostPort, type Proxy, tunnel } from '../../base/net/proxy.ts';
-import { TlsContext } from '../../base/net/tls-context.ts';
-import { Agent as HttpAgent, request as httpRequest, nodeHttps } from '../../base/node-http.ts';
-import { parseSocketUrl, peerSocketFile } from '../../base/socket-url.ts';
-import { limits } from '../config/limits.ts';
-import type { TlsSettings } from '../config/tls-settings.ts';
-import { CertificateFiles } from '../transport/tls/certificate-files.ts';
-import { logFailedDial } from '../transport/tls/dial-refusals.ts';
-import { OpenConnections } from '../transport/tls/open-connections.ts';
-import { allowListProblem } from '../transport/tls/peer-certificate.ts';
-import { RefusalLog } from '../transport/tls/refusal-log.ts';
+import { utf8Text } from '../../../base/bytes.ts';
+import { type Clock, systemClock } from '../../../base/clock.ts';
+import { type Log, silentLog } from '../../../base/log.ts';
+import { nameLookup } from '../../../base/net/name-lookup.ts';
+import { type HostPort, type Proxy, tunnel } from '../../../base/net/proxy.ts';
+import { TlsContext } from '../../../base/net/tls-context.ts';
+import { parseSocketUrl, peerSocketFile } from '../../../base/socket-url.ts';
+import {
+  Agent as HttpAgent,
+  request as httpRequest,
+  nodeHttps,
+} from '../../../base/system/node-http.ts';
+import { limits } from '../../config/limits.ts';
+import type { TlsSettings } from '../../config/tls-settings.ts';
+import { CertificateFiles } from '../../transport/tls/certificate-files.ts';
+import { logFailedDial } from '../../transport/tls/dial-refusals.ts';
+import { OpenConnections } from '../../transport/tls/open-connections.ts';
+import { allowListProblem } from '../../transport/tls/peer-certificate.ts';
+import { RefusalLog } from '../../transport/tls/refusal-log.ts';
 import { readBody } from './http-responses.ts';
 import { ProxyRoutes } from './proxy-routes.ts';
 

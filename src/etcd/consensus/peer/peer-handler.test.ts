@@ -6,11 +6,11 @@ import {
   message,
   type PeerMember,
   startPeerMember,
-} from '../../../test/support/network/peer-member.ts';
-import { EtcdError } from '../errors.ts';
-import type { Member } from '../membership/member.ts';
-import { decodeLeaseInternalResponse } from '../proto/generated/leasepb.ts';
-import { encodeMessage, MessageType } from '../proto/generated/raftpb.ts';
+} from '../../../../test/support/network/peer-member.ts';
+import { EtcdError } from '../../errors.ts';
+import { decodeLeaseInternalResponse } from '../../proto/generated/leasepb.ts';
+import { encodeMessage, MessageType } from '../../proto/generated/raftpb.ts';
+import type { Member } from '../../state/membership/member.ts';
 import {
   fetchDowngradeEnabled,
   fetchHashKv,

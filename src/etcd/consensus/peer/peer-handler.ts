@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Endings } from '../calls/endings.ts';
-import { limits } from '../config/limits.ts';
-import { formatId } from '../proto/ids.ts';
-import { socketAddresses } from '../transport/socket-addresses.ts';
+import { limits } from '../../config/limits.ts';
+import { formatId } from '../../proto/ids.ts';
+import type { Endings } from '../../telemetry/calls/endings.ts';
+import { socketAddresses } from '../../transport/socket-addresses.ts';
 import type { Endpoint, PeerEndpointContext } from './endpoint.ts';
 import { sendError, sendMethodNotAllowed, sendNotFound, sendResponse } from './http-responses.ts';
 import { serveLeaseRenewal, serveLeaseTimeToLive } from './lease-endpoints.ts';

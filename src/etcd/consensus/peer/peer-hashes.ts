@@ -1,8 +1,8 @@
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log } from '../../../base/log.ts';
+import { formatId } from '../../proto/ids.ts';
+import type { Member } from '../../state/membership/member.ts';
 import type { PeerHash } from '../leader/corruption-checker.ts';
-import type { Member } from '../membership/member.ts';
-import { formatId } from '../proto/ids.ts';
 import { fetchHashKv } from './peer-client.ts';
 import type { PeerDialer } from './peer-dialer.ts';
 

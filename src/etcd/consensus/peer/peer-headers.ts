@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http';
-import { formatId, maybeParseId } from '../proto/ids.ts';
+import { formatId, maybeParseId } from '../../proto/ids.ts';
 import type { PeerIdentity } from './transport.ts';
 
 /** The oldest cluster version that any 3.x server supports. */

@@ -1,9 +1,10 @@
 import type { ServerResponse } from 'node:http';
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
-import type { Endings } from '../calls/endings.ts';
-import { type Message, MessageType } from '../proto/generated/raftpb.ts';
-import { formatId } from '../proto/ids.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log } from '../../../base/log.ts';
+import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { formatId } from '../../proto/ids.ts';
+import type { SnapshotDatabase } from '../../state/state-readers.ts';
+import type { Endings } from '../../telemetry/calls/endings.ts';
 import { AppendStreamDecoder, AppendStreamEncoder, type EntryFrames } from './append-stream.ts';
 import { LocalCloseError } from './local-close-error.ts';
 import { MessageStreamDecoder, MessageStreamEncoder } from './message-stream.ts';
@@ -19,7 +20,6 @@ import {
   type PeerHandlers,
   type PeerIdentity,
   type PeerMetrics,
-  type SnapshotDatabase,
 } from './transport.ts';
 import { UrlPicker } from './url-picker.ts';
 

@@ -2,16 +2,16 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { configOf } from '../../../test/support/member/parsed-command.ts';
-import { CertificateAuthority } from '../../../test/support/network/certificates.ts';
+import { configOf } from '../../../../test/support/member/parsed-command.ts';
+import { CertificateAuthority } from '../../../../test/support/network/certificates.ts';
 import {
   message,
   type PeerMember,
   startPeerMember,
-} from '../../../test/support/network/peer-member.ts';
-import { until } from '../../../test/support/until.ts';
-import { silentLog } from '../../base/log.ts';
-import { MessageType } from '../proto/generated/raftpb.ts';
+} from '../../../../test/support/network/peer-member.ts';
+import { until } from '../../../../test/support/until.ts';
+import { silentLog } from '../../../base/log.ts';
+import { MessageType } from '../../proto/generated/raftpb.ts';
 import { PeerDialer } from './peer-dialer.ts';
 
 test('while a cluster changes to TLS one port takes plain and secured members', async (t) => {

@@ -1,7 +1,8 @@
-import { limits } from '../config/limits.ts';
-import type { Member } from '../membership/member.ts';
-import type { LeaseTimeToLiveResponseInit } from '../proto/generated/etcdserverpb.ts';
-import { type Message, MessageType } from '../proto/generated/raftpb.ts';
+import { limits } from '../../config/limits.ts';
+import type { LeaseTimeToLiveResponseInit } from '../../proto/generated/etcdserverpb.ts';
+import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import type { Member } from '../../state/membership/member.ts';
+import type { SnapshotDatabase } from '../../state/state-readers.ts';
 
 /**
  * The transport between members. Delivery is best effort: raft tolerates lost, repeated and
@@ -26,12 +27,6 @@ export interface PeerTransport {
 }
 
 export type PeerAddress = { readonly id: bigint; readonly peerUrls: readonly string[] };
-
-export type SnapshotDatabase = {
-  readonly sizeBytes: number;
-  readonly chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
-  close(): void;
-};
 
 /** The transport's calls into its member. Errors are EtcdErrors where etcd has one. */
 export interface PeerHandlers {
@@ -82,7 +77,7 @@ export type PeerIdentity = {
   /** Three-part version of the etcd we claim to be; peers crash on anything else. */
   readonly serverVersion: string;
   readonly advertisePeerUrls: readonly string[];
-  /** See bootstrap/first-revision.ts. */
+  /** See state/first-revision.ts. */
   readonly firstRevision?: () => number | undefined;
 };
 

@@ -1,7 +1,7 @@
 import type { ClientRequest } from 'node:http';
-import type { Clock } from '../../base/clock.ts';
-import { drained } from '../../base/node-http.ts';
-import type { EndingReason } from '../calls/ending-reasons.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { drained } from '../../../base/system/node-http.ts';
+import type { EndingReason } from '../../telemetry/calls/ending-reasons.ts';
 import { LocalCloseError } from './local-close-error.ts';
 
 /** Bytes are handed to a socket in slices, because Node reports only a finished write. */

@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts';
+import { assert } from '../../../base/assert.ts';
 
 /** Picks a peer's URL: the same one until it fails, then the next. */
 export class UrlPicker {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { diskWith, noConfState } from '../../../test/support/raft/raft-member.ts';
+import { diskWith, noConfState } from '../../../../test/support/raft/raft-member.ts';
 import {
   exchange,
   logOf,
@@ -8,10 +8,10 @@ import {
   networkOf,
   RaftNetwork,
   termsOf,
-} from '../../../test/support/raft/raft-network.ts';
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { seededRandom } from '../../base/random.ts';
-import { ConfChangeType, MessageType } from '../proto/generated/raftpb.ts';
+} from '../../../../test/support/raft/raft-network.ts';
+import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { seededRandom } from '../../../base/random.ts';
+import { ConfChangeType, MessageType } from '../../proto/generated/raftpb.ts';
 import { buildMessage } from './message.ts';
 
 /*

@@ -1,6 +1,6 @@
 import { test } from 'node:test';
-import { RaftScenario } from '../../../test/support/raft/raft-scenario.ts';
-import { runScenario, scenarioFiles } from '../../../test/support/text/datadriven.ts';
+import { RaftScenario } from '../../../../test/support/raft/raft-scenario.ts';
+import { runScenario, scenarioFiles } from '../../../../test/support/text/datadriven.ts';
 
 /*
  * testdata/*.txt read as the specification of raft. The commands are those of

@@ -3,11 +3,11 @@ import { test } from 'node:test';
 import {
   RaftSimulation,
   type SimulationOptions,
-} from '../../../test/support/raft/raft-simulation.ts';
-import { rounds } from '../../../test/support/rounds.ts';
+} from '../../../../test/support/raft/raft-simulation.ts';
+import { rounds } from '../../../../test/support/rounds.ts';
 
 /*
- * `RAFT_SEED=123 node --test src/etcd/raft/simulation.test.ts` runs one seed; `RAFT_SEEDS=5000`
+ * `RAFT_SEED=123 node --test src/etcd/consensus/raft/simulation.isolated.test.ts` runs one seed; `RAFT_SEEDS=5000`
  * that many from a fresh start.
  */
 const single = process.env['RAFT_SEED'];

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { networkOf, type RaftNetwork } from '../../../test/support/raft/raft-network.ts';
+import { networkOf, type RaftNetwork } from '../../../../test/support/raft/raft-network.ts';
 
 function ledByOne(size: number, preVote = true): RaftNetwork {
   const network = networkOf(size, { preVote });

@@ -1,17 +1,23 @@
-import { compareBytes, concatBytes, emptyBytes, equalBytes } from '../../base/bytes.ts';
-import { messageOf } from '../../base/error-text.ts';
-import { plural } from '../../base/plural.ts';
-import type { Progress } from '../../base/progress.ts';
-import type { Entry, ReadTxn } from '../backend/backend.ts';
-import { isAttached, leaseIdBytes } from '../backend/lease-keys.ts';
-import { mayHoldOrphans } from '../mvcc/compaction.ts';
-import { keyValueOf, readHistoryHeader } from '../mvcc/history-record.ts';
-import { decodeTrees, IndexUpdate, isTombstoneRecord } from '../mvcc/index-record.ts';
-import { KeyIndex } from '../mvcc/key-index.ts';
-import { type KeyValueFields, keyOf, parseKeyValue } from '../mvcc/key-value.ts';
-import { type LongEntry, parseLong, shortKeyBytesMax } from '../mvcc/long-keys.ts';
-import { historyKey, historyKeyBytes, mainOf, type Revision, subOf } from '../mvcc/revision.ts';
-import { versionAt } from '../mvcc/version-walk.ts';
+import { compareBytes, concatBytes, emptyBytes, equalBytes } from '../../../base/bytes.ts';
+import type { Progress } from '../../../base/progress.ts';
+import { messageOf } from '../../../base/text/error-text.ts';
+import { plural } from '../../../base/text/plural.ts';
+import { mayHoldOrphans } from '../../state/mvcc/compaction.ts';
+import { keyValueOf, readHistoryHeader } from '../../state/mvcc/history-record.ts';
+import { decodeTrees, IndexUpdate, isTombstoneRecord } from '../../state/mvcc/index-record.ts';
+import { KeyIndex } from '../../state/mvcc/key-index.ts';
+import { type KeyValueFields, keyOf, parseKeyValue } from '../../state/mvcc/key-value.ts';
+import { type LongEntry, parseLong, shortKeyBytesMax } from '../../state/mvcc/long-keys.ts';
+import {
+  historyKey,
+  historyKeyBytes,
+  mainOf,
+  type Revision,
+  subOf,
+} from '../../state/mvcc/revision.ts';
+import { versionAt } from '../../state/mvcc/version-walk.ts';
+import type { Entry, ReadTxn } from '../../storage/backend/backend.ts';
+import { isAttached, leaseIdBytes } from '../../storage/backend/lease-keys.ts';
 import { type Findings, printable } from './findings.ts';
 
 export type KeyStats = {

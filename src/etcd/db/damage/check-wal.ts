@@ -1,12 +1,12 @@
-import type { Disk } from '../io/disk.ts';
-import { decodeMetadata } from '../proto/generated/etcdserverpb.ts';
-import { decodeEntry, decodeHardState } from '../proto/generated/raftpb.ts';
-import { decodeSnapshot } from '../proto/generated/walpb.ts';
-import { formatId } from '../proto/ids.ts';
-import { inspectTail } from '../wal/lost-records.ts';
-import { RecordType } from '../wal/record.ts';
-import { type Segment, segmentsAmong } from '../wal/segment.ts';
-import { SegmentReader } from '../wal/segment-reader.ts';
+import { decodeMetadata } from '../../proto/generated/etcdserverpb.ts';
+import { decodeEntry, decodeHardState } from '../../proto/generated/raftpb.ts';
+import { decodeSnapshot } from '../../proto/generated/walpb.ts';
+import { formatId } from '../../proto/ids.ts';
+import type { Disk } from '../../storage/file-system/disk.ts';
+import { inspectTail } from '../../storage/wal/lost-records.ts';
+import { RecordType } from '../../storage/wal/record.ts';
+import { type Segment, segmentsAmong } from '../../storage/wal/segment.ts';
+import { SegmentReader } from '../../storage/wal/segment-reader.ts';
 import type { FindingLocation, Findings } from './findings.ts';
 
 export type WalStats = {

@@ -3,18 +3,18 @@ import { copyFileSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { rounds } from '../../../test/support/rounds.ts';
-import { testSeed } from '../../../test/support/seed.ts';
+import { rounds } from '../../../../test/support/rounds.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
 import {
   makeSampleState,
   openState,
   pagesWithHeader,
-} from '../../../test/support/storage/sample-state.ts';
-import { type Random, seededRandom } from '../../base/random.ts';
-import type { Bucket, Entry, ReadTxn, WriteTxn } from '../backend/backend.ts';
-import { childAt, isLeaf, nodeAt } from '../backend/lmdb-page.ts';
-import { pageBytes } from '../backend/prepare-file.ts';
-import { historyKey } from '../mvcc/revision.ts';
+} from '../../../../test/support/storage/sample-state.ts';
+import { type Random, seededRandom } from '../../../base/random.ts';
+import { historyKey } from '../../state/mvcc/revision.ts';
+import type { Bucket, Entry, ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
+import { childAt, isLeaf, nodeAt } from '../../storage/backend/lmdb/lmdb-page.ts';
+import { pageBytes } from '../../storage/backend/lmdb/prepare-file.ts';
 import { type CheckReport, checkDir } from './check.ts';
 import { LmdbFile } from './lmdb-file.ts';
 

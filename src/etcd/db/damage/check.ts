@@ -1,29 +1,30 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf } from '../../base/error-text.ts';
-import { plural } from '../../base/plural.ts';
-import { noProgress, type Progress } from '../../base/progress.ts';
-import type { Meta } from '../backend/lmdb-page.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { openBbolt } from '../snap/bbolt-reader.ts';
-import { parseSnapFileBytes } from '../snap/snap-file.ts';
-import { Wal } from '../wal/wal.ts';
-import { checkLayout, checkTables, type TableStats } from './check-tables.ts';
-import { checkAppliedAgainstWal, checkWal, type WalStats } from './check-wal.ts';
-import { type DbCommand, DbRefusal, ExitCode, operand } from './command.ts';
-import { walDirFlag } from './database.ts';
-import { type Finding, Findings, locationText } from './findings.ts';
-import type { LmdbFile } from './lmdb-file.ts';
-import { LmdbReads } from './lmdb-reads.ts';
-import { checkStructure, type StructureStats } from './lmdb-structure.ts';
-import type { Result } from './output.ts';
+import { noProgress, type Progress } from '../../../base/progress.ts';
+import { messageOf } from '../../../base/text/error-text.ts';
+import { plural } from '../../../base/text/plural.ts';
+import type { Meta } from '../../storage/backend/lmdb/lmdb-page.ts';
+import { DbRefusal, ExitCode } from '../../storage/data-dir/refusal.ts';
+import { nodeDisk } from '../../storage/file-system/node-disk.ts';
+import { openBbolt } from '../../storage/snap/bbolt-reader.ts';
+import { parseSnapFileBytes } from '../../storage/snap/snap-file.ts';
+import { Wal } from '../../storage/wal/wal.ts';
+import { type DbCommand, operand } from '../command.ts';
+import { walDirFlag } from '../database.ts';
+import type { Result } from '../output.ts';
 import {
   type MetaChoice,
   metaFlag,
   openStateFile,
   openStoreDir,
   parseMetaChoice,
-} from './store-dir.ts';
+} from '../store-dir.ts';
+import { checkLayout, checkTables, type TableStats } from './check-tables.ts';
+import { checkAppliedAgainstWal, checkWal, type WalStats } from './check-wal.ts';
+import { type Finding, Findings, locationText } from './findings.ts';
+import type { LmdbFile } from './lmdb-file.ts';
+import { LmdbReads } from './lmdb-reads.ts';
+import { checkStructure, type StructureStats } from './lmdb-structure.ts';
 
 /** The result of `db check`. */
 export type CheckReport = {

@@ -4,13 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { rounds } from '../../../test/support/rounds.ts';
-import { testSeed } from '../../../test/support/seed.ts';
-import { type Random, seededRandom } from '../../base/random.ts';
-import { runDb } from './db.ts';
+import { rounds } from '../../../../test/support/rounds.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
+import { type Random, seededRandom } from '../../../base/random.ts';
+import { runDb } from '../db.ts';
 
 const golden = JSON.parse(
-  readFileSync(new URL('../snap/testdata/etcd-snapshot.json', import.meta.url), 'utf8'),
+  readFileSync(new URL('../../storage/snap/testdata/etcd-snapshot.json', import.meta.url), 'utf8'),
 ) as { fileGzipBase64: string };
 const snapshot = gunzipSync(Buffer.from(golden.fileGzipBase64, 'base64'));
 

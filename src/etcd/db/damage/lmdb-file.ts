@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import { type KeyBounds, type Meta, readMeta } from '../backend/lmdb-page.ts';
-import { metaBytes, pageBytes } from '../backend/prepare-file.ts';
+import { type KeyBounds, type Meta, readMeta } from '../../storage/backend/lmdb/lmdb-page.ts';
+import { metaBytes, pageBytes } from '../../storage/backend/lmdb/prepare-file.ts';
 
 /** A page does not match the reference that leads to it. */
 export class DamagedPage extends Error {

@@ -1,5 +1,5 @@
-import { compareBytes } from '../../base/bytes.ts';
-import type { Bucket, Entry, RangeOptions, ReadTxn } from '../backend/backend.ts';
+import { compareBytes } from '../../../base/bytes.ts';
+import type { Bucket, Entry, RangeOptions, ReadTxn } from '../../storage/backend/backend.ts';
 import {
   childAt,
   childBounds,
@@ -23,8 +23,8 @@ import {
   tableNameAt,
   valueLengthAt,
   valueStartAt,
-} from '../backend/lmdb-page.ts';
-import type { ValueRef } from '../backend/value-ref.ts';
+} from '../../storage/backend/lmdb/lmdb-page.ts';
+import type { ValueRef } from '../../storage/backend/value-ref.ts';
 import { DamagedPage, type LmdbFile } from './lmdb-file.ts';
 
 /** lmdb's own bound for the depth of a tree. */

@@ -1,5 +1,5 @@
-import { compareBytes } from '../../base/bytes.ts';
-import { noProgress, type Progress } from '../../base/progress.ts';
+import { compareBytes } from '../../../base/bytes.ts';
+import { noProgress, type Progress } from '../../../base/progress.ts';
 import {
   childAt,
   childBounds,
@@ -23,7 +23,7 @@ import {
   u64,
   valueLengthAt,
   valueStartAt,
-} from '../backend/lmdb-page.ts';
+} from '../../storage/backend/lmdb/lmdb-page.ts';
 import { type FindingLocation, Findings } from './findings.ts';
 import { DamagedPage, type LmdbFile } from './lmdb-file.ts';
 import { type ChildPage, depthMax, readOverflow, tablesName } from './lmdb-reads.ts';

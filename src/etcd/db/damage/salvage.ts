@@ -1,24 +1,24 @@
-import { compareBytes } from '../../base/bytes.ts';
-import { messageOf } from '../../base/error-text.ts';
-import { plural } from '../../base/plural.ts';
-import { noProgress, type Progress } from '../../base/progress.ts';
-import { importBuckets } from '../apply/state-import.ts';
+import { compareBytes } from '../../../base/bytes.ts';
+import { noProgress, type Progress } from '../../../base/progress.ts';
+import { messageOf } from '../../../base/text/error-text.ts';
+import { plural } from '../../../base/text/plural.ts';
+import { limits } from '../../config/limits.ts';
+import { importBuckets } from '../../state/apply/state-import.ts';
+import { mayHoldOrphans, skipOrphanSweep } from '../../state/mvcc/compaction.ts';
+import { isTombstone, keyValueOf } from '../../state/mvcc/history-record.ts';
+import { etcdRevisionKey, historyKeyBytes, mainOf, subOf } from '../../state/mvcc/revision.ts';
 import {
   type Backend,
   type Bucket,
   backendKeyBytesMax,
   buckets,
   derivedBuckets,
-} from '../backend/backend.ts';
-import { partialKey, partialMark } from '../backend/commit-parts.ts';
-import type { Meta } from '../backend/lmdb-page.ts';
-import { limits } from '../config/limits.ts';
-import { mayHoldOrphans, skipOrphanSweep } from '../mvcc/compaction.ts';
-import { isTombstone, keyValueOf } from '../mvcc/history-record.ts';
-import { etcdRevisionKey, historyKeyBytes, mainOf, subOf } from '../mvcc/revision.ts';
+} from '../../storage/backend/backend.ts';
+import type { Meta } from '../../storage/backend/lmdb/lmdb-page.ts';
+import { partialKey, partialMark } from '../../storage/backend/write-behind/commit-parts.ts';
+import { DbRefusal } from '../../storage/data-dir/refusal.ts';
 import { parseHistoryRecord } from './check-keys.ts';
 import { checkTables } from './check-tables.ts';
-import { DbRefusal } from './command.ts';
 import { Findings, printable } from './findings.ts';
 import type { LmdbFile } from './lmdb-file.ts';
 import { LmdbReads, type SkippedElements } from './lmdb-reads.ts';

@@ -14,29 +14,29 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { StateMachine } from '../../../test/support/member/state-machine.ts';
-import { rounds } from '../../../test/support/rounds.ts';
-import { testSeed } from '../../../test/support/seed.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { rounds } from '../../../../test/support/rounds.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
 import {
   makeSampleState,
   openState,
   pagesWithHeader,
-} from '../../../test/support/storage/sample-state.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
-import { silentLog } from '../../base/log.ts';
-import { seededRandom } from '../../base/random.ts';
-import { exportBuckets } from '../apply/state-transfer.ts';
-import type { Changes } from '../backend/backend.ts';
-import { LmdbBackend } from '../backend/lmdb-backend.ts';
-import { childAt, isLeaf, keyCountOf, nodeAt } from '../backend/lmdb-page.ts';
-import { pageBytes } from '../backend/prepare-file.ts';
-import { WriteBehindBackend } from '../backend/write-behind.ts';
-import { limits } from '../config/limits.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { historyKey } from '../mvcc/revision.ts';
+} from '../../../../test/support/storage/sample-state.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
+import { silentLog } from '../../../base/log.ts';
+import { seededRandom } from '../../../base/random.ts';
+import { limits } from '../../config/limits.ts';
+import { exportBuckets } from '../../state/apply/state-transfer.ts';
+import { historyKey } from '../../state/mvcc/revision.ts';
+import type { Changes } from '../../storage/backend/backend.ts';
+import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import { childAt, isLeaf, keyCountOf, nodeAt } from '../../storage/backend/lmdb/lmdb-page.ts';
+import { pageBytes } from '../../storage/backend/lmdb/prepare-file.ts';
+import { WriteBehindBackend } from '../../storage/backend/write-behind/write-behind.ts';
+import { nodeDisk } from '../../storage/file-system/node-disk.ts';
+import { runDb } from '../db.ts';
 import { checkDir } from './check.ts';
-import { runDb } from './db.ts';
 import { LmdbFile } from './lmdb-file.ts';
 import { LmdbReads } from './lmdb-reads.ts';
 

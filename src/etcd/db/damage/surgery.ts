@@ -1,32 +1,38 @@
 import { lstat, mkdir, open, readdir, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { yieldToLoop } from '../../base/end-of-turn.ts';
-import { silentLog } from '../../base/log.ts';
-import { plural } from '../../base/plural.ts';
-import type { Flag } from '../../command-line/flag-values.ts';
-import { type Bucket, buckets } from '../backend/backend.ts';
-import { writeCheckpoint } from '../backend/checkpoint-file.ts';
-import { partialMark } from '../backend/commit-parts.ts';
-import { LmdbBackend } from '../backend/lmdb-backend.ts';
-import type { Meta } from '../backend/lmdb-page.ts';
-import { checkpointName, dataName, metaBytes, pageBytes } from '../backend/prepare-file.ts';
-import { stagingName } from '../bootstrap/data-dir.ts';
-import { copyFile } from '../io/copy-file.ts';
-import { copyFolder, syncFolder } from '../io/copy-folder.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { checkDir, checkResult } from './check.ts';
-import { type DbCall, type DbCommand, DbRefusal, ExitCode, operand, textFlag } from './command.ts';
-import { Findings } from './findings.ts';
-import type { LmdbFile } from './lmdb-file.ts';
-import { LmdbReads, type SkippedElements } from './lmdb-reads.ts';
-import { type SalvagePlan, type SalvageResult, salvage } from './salvage.ts';
+import { yieldToLoop } from '../../../base/end-of-turn.ts';
+import { silentLog } from '../../../base/log.ts';
+import { plural } from '../../../base/text/plural.ts';
+import type { Flag } from '../../../command-line/flag-values.ts';
+import { type Bucket, buckets } from '../../storage/backend/backend.ts';
+import { writeCheckpoint } from '../../storage/backend/lmdb/checkpoint-file.ts';
+import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import type { Meta } from '../../storage/backend/lmdb/lmdb-page.ts';
+import {
+  checkpointName,
+  dataName,
+  metaBytes,
+  pageBytes,
+} from '../../storage/backend/lmdb/prepare-file.ts';
+import { partialMark } from '../../storage/backend/write-behind/commit-parts.ts';
+import { stagingName } from '../../storage/data-dir/data-dir.ts';
+import { DbRefusal, ExitCode } from '../../storage/data-dir/refusal.ts';
+import { copyFile } from '../../storage/file-system/copy-file.ts';
+import { copyFolder, syncFolder } from '../../storage/file-system/copy-folder.ts';
+import { nodeDisk } from '../../storage/file-system/node-disk.ts';
+import { type DbCall, type DbCommand, operand, textFlag } from '../command.ts';
 import {
   metaFlag,
   openStateFile,
   openStoreDir,
   parseMetaChoice,
   type StoreDir,
-} from './store-dir.ts';
+} from '../store-dir.ts';
+import { checkDir, checkResult } from './check.ts';
+import { Findings } from './findings.ts';
+import type { LmdbFile } from './lmdb-file.ts';
+import { LmdbReads, type SkippedElements } from './lmdb-reads.ts';
+import { type SalvagePlan, type SalvageResult, salvage } from './salvage.ts';
 
 const outputFlag = textFlag(
   'output',

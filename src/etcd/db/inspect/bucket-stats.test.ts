@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StateMachine } from '../../../test/support/member/state-machine.ts';
-import { testSeed } from '../../../test/support/seed.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
-import { type Random, seededRandom } from '../../base/random.ts';
-import { exportBuckets } from '../apply/state-transfer.ts';
+import { StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
+import { type Random, seededRandom } from '../../../base/random.ts';
 import {
   decodeRangeResponse,
   type InternalRaftRequestInit,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { exportBuckets } from '../../state/apply/state-transfer.ts';
 import { bucketStats, hashKvOfBuckets } from './bucket-stats.ts';
 
 function randomRequest(random: Random, revision: number): InternalRaftRequestInit {

@@ -1,11 +1,11 @@
 import { crc32c } from '@node-rs/crc32';
-import { compareBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { bareMessage } from '../errors.ts';
-import { keyOf } from '../mvcc/key-value.ts';
-import { KvHasher } from '../mvcc/kv-hasher.ts';
-import { type EtcdRevision, parseEtcdRevisionKey } from '../mvcc/revision.ts';
-import type { BboltSource } from '../snap/bbolt-writer.ts';
-import { DbRefusal } from './command.ts';
+import { compareBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { bareMessage } from '../../errors.ts';
+import { keyOf } from '../../state/mvcc/key-value.ts';
+import { KvHasher } from '../../state/mvcc/kv-hasher.ts';
+import { type EtcdRevision, parseEtcdRevisionKey } from '../../state/mvcc/revision.ts';
+import { DbRefusal } from '../../storage/data-dir/refusal.ts';
+import type { BboltSource } from '../../storage/snap/bbolt-writer.ts';
 import { KeyTable } from './key-table.ts';
 import { NewestRecords } from './newest-records.ts';
 

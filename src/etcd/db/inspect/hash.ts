@@ -1,6 +1,6 @@
+import type { DbCommand } from '../command.ts';
+import { walDirFlag, withDatabase } from '../database.ts';
 import { hashKvOfBuckets } from './bucket-stats.ts';
-import type { DbCommand } from './command.ts';
-import { walDirFlag, withDatabase } from './database.ts';
 
 /** Prints the HashKV of a member with this data, like `etcdutl hashkv`. */
 export const hashCommand: DbCommand = {

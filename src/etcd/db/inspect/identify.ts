@@ -1,19 +1,20 @@
 import { readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { MemberData } from '../../base/member-data.ts';
-import { readApplied } from '../apply/applied-index.ts';
-import { DataDir } from '../bootstrap/data-dir.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { Membership } from '../membership/membership.ts';
-import { readRevisionMarks } from '../mvcc/compaction.ts';
-import { decodeMetadata } from '../proto/generated/etcdserverpb.ts';
-import { formatId } from '../proto/ids.ts';
-import { segmentsAmong } from '../wal/segment.ts';
-import { type DbCall, type DbCommand, DbRefusal, operand, textFlag } from './command.ts';
-import { locateData, walDirFlag } from './database.ts';
-import type { Result } from './output.ts';
-import { readTail } from './replay-log.ts';
-import { withStoppedMember } from './stopped-member.ts';
+import type { MemberData } from '../../../base/reports/member-data.ts';
+import { readTail } from '../../bootstrap/conversion/replay-log.ts';
+import { decodeMetadata } from '../../proto/generated/etcdserverpb.ts';
+import { formatId } from '../../proto/ids.ts';
+import { readApplied } from '../../state/apply/applied-index.ts';
+import { Membership } from '../../state/membership/membership.ts';
+import { readRevisionMarks } from '../../state/mvcc/compaction.ts';
+import { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { DbRefusal } from '../../storage/data-dir/refusal.ts';
+import { nodeDisk } from '../../storage/file-system/node-disk.ts';
+import { segmentsAmong } from '../../storage/wal/segment.ts';
+import { type DbCall, type DbCommand, operand, textFlag } from '../command.ts';
+import { locateData, walDirFlag } from '../database.ts';
+import type { Result } from '../output.ts';
+import { withStoppedMember } from '../stopped-member.ts';
 
 export const identifyCommand: DbCommand = {
   name: 'identify',

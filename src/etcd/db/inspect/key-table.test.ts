@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testSeed } from '../../../test/support/seed.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
-import { seededRandom } from '../../base/random.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
+import { seededRandom } from '../../../base/random.ts';
 import { KeyTable } from './key-table.ts';
 
 test('the key table agrees with a Map', (t) => {

@@ -1,6 +1,6 @@
 import { crc32c } from '@node-rs/crc32';
-import { equalBytes } from '../../base/bytes.ts';
-import type { Revision } from '../mvcc/revision.ts';
+import { equalBytes } from '../../../base/bytes.ts';
+import type { Revision } from '../../state/mvcc/revision.ts';
 
 /*
  * Maps every key in a history to its newest revision so far, outside the JavaScript heap:

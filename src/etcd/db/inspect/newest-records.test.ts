@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testSeed } from '../../../test/support/seed.ts';
-import { seededRandom } from '../../base/random.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
+import { seededRandom } from '../../../base/random.ts';
 import { NewestRecords } from './newest-records.ts';
 
 test("a record is its key's newest exactly if none follows it, also beyond the first filter", (t) => {

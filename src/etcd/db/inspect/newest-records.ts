@@ -1,6 +1,6 @@
-import { hashBytes } from '../../base/bytes.ts';
-import { KeyFilter } from '../backend/key-filter.ts';
-import type { Revision } from '../mvcc/revision.ts';
+import { hashBytes } from '../../../base/bytes.ts';
+import type { Revision } from '../../state/mvcc/revision.ts';
+import { KeyFilter } from '../../storage/backend/bulk-load/key-filter.ts';
 import { KeyTable } from './key-table.ts';
 
 /** An odd size, so that all bits of a hash choose its word. Each further filter is twice as large. */

@@ -1,8 +1,8 @@
-import { humanBytes } from '../../base/human-bytes.ts';
+import { humanBytes } from '../../../base/text/human-bytes.ts';
+import type { DbCommand } from '../command.ts';
+import { walDirFlag, withDatabase } from '../database.ts';
+import type { Result } from '../output.ts';
 import { bucketStats } from './bucket-stats.ts';
-import type { DbCommand } from './command.ts';
-import { walDirFlag, withDatabase } from './database.ts';
-import type { Result } from './output.ts';
 
 export const statusCommand: DbCommand = {
   name: 'status',

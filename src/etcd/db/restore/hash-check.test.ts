@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
-import { type Log, silentLog } from '../../base/log.ts';
-import { noProgress } from '../../base/progress.ts';
-import { nodeDisk } from '../io/node-disk.ts';
+import { type Log, silentLog } from '../../../base/log.ts';
+import { noProgress } from '../../../base/progress.ts';
+import { nodeDisk } from '../../storage/file-system/node-disk.ts';
 import { type HashedFile, withHashCheck } from './hash-check.ts';
 
 const root = mkdtempSync(`${tmpdir()}/hash-check-`);

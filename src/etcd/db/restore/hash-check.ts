@@ -1,12 +1,16 @@
 import { statSync } from 'node:fs';
-import { messageOf } from '../../base/error-text.ts';
-import type { Log } from '../../base/log.ts';
-import { memoryLimit } from '../../base/memory-share.ts';
-import type { Progress } from '../../base/progress.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { openBbolt } from '../snap/bbolt-reader.ts';
-import { checkTrailer, checkTrailerInWorker, type SnapshotCheck } from '../snap/snapshot-file.ts';
-import { DbRefusal } from './command.ts';
+import type { Log } from '../../../base/log.ts';
+import type { Progress } from '../../../base/progress.ts';
+import { memoryLimit } from '../../../base/system/memory-share.ts';
+import { messageOf } from '../../../base/text/error-text.ts';
+import { DbRefusal } from '../../storage/data-dir/refusal.ts';
+import { nodeDisk } from '../../storage/file-system/node-disk.ts';
+import { openBbolt } from '../../storage/snap/bbolt-reader.ts';
+import {
+  checkTrailer,
+  checkTrailerInWorker,
+  type SnapshotCheck,
+} from '../../storage/snap/snapshot-file.ts';
 
 /** A smaller file is hashed before a thread would have started. */
 const asideFileBytesMin = 32 * 1024 * 1024;

@@ -1,21 +1,18 @@
-import type { Flag } from '../../command-line/flag-values.ts';
-import { limits } from '../config/limits.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { maybeParseId } from '../proto/ids.ts';
+import type { Flag } from '../../../command-line/flag-values.ts';
+import { type Imported, importEtcd } from '../../bootstrap/conversion/import-etcd.ts';
 import {
-  type DbCall,
-  type DbCommand,
-  DbRefusal,
-  operand,
-  skipHashCheckFlag,
-  textFlag,
-} from './command.ts';
-import { locateData } from './database.ts';
-import { type Imported, importEtcd } from './import-etcd.ts';
+  electionTimeoutMsDefault,
+  leaseTtlSecondsMin,
+} from '../../bootstrap/conversion/replay-log.ts';
+import { limits } from '../../config/limits.ts';
+import { maybeParseId } from '../../proto/ids.ts';
+import { DbRefusal } from '../../storage/data-dir/refusal.ts';
+import { nodeDisk } from '../../storage/file-system/node-disk.ts';
+import { type DbCall, type DbCommand, operand, skipHashCheckFlag, textFlag } from '../command.ts';
+import { locateData } from '../database.ts';
+import { memberResult } from '../output.ts';
 import { importSnapshot } from './import-snapshot.ts';
 import { NewDataDir } from './new-data-dir.ts';
-import { memberResult } from './output.ts';
-import { electionTimeoutMsDefault, leaseTtlSecondsMin } from './replay-log.ts';
 
 const flags: readonly Flag[] = [
   textFlag('data-dir', 'where the data directory is made (required)'),

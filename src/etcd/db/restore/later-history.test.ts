@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { etcdRevisionKey, parseEtcdRevisionKey } from '../mvcc/revision.ts';
+import { etcdRevisionKey, parseEtcdRevisionKey } from '../../state/mvcc/revision.ts';
 import {
   type HistoryChange,
   HistoryMismatchError,

@@ -1,10 +1,15 @@
-import { equalBytes } from '../../base/bytes.ts';
-import type { WriteTxn } from '../backend/backend.ts';
-import { attachedLeases, leaseIdBytes } from '../backend/lease-keys.ts';
-import { keyOf, keyValueOverheadBytesMax, writeKeyOnly, writeKeyValue } from '../mvcc/key-value.ts';
-import { etcdRevisionKey, parseEtcdRevisionKey } from '../mvcc/revision.ts';
-import { encodeLease } from '../proto/generated/leasepb.ts';
-import { DbRefusal } from './command.ts';
+import { equalBytes } from '../../../base/bytes.ts';
+import { encodeLease } from '../../proto/generated/leasepb.ts';
+import {
+  keyOf,
+  keyValueOverheadBytesMax,
+  writeKeyOnly,
+  writeKeyValue,
+} from '../../state/mvcc/key-value.ts';
+import { etcdRevisionKey, parseEtcdRevisionKey } from '../../state/mvcc/revision.ts';
+import type { WriteTxn } from '../../storage/backend/backend.ts';
+import { attachedLeases, leaseIdBytes } from '../../storage/backend/lease-keys.ts';
+import { DbRefusal } from '../../storage/data-dir/refusal.ts';
 
 /** A change as a watch reports it. A deletion uses only the first three fields. */
 export type HistoryChange = {

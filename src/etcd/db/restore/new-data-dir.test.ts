@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CrashingDisk } from '../../../test/support/storage/crashing-disk.ts';
-import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { seededRandom } from '../../base/random.ts';
-import { DataDir } from '../bootstrap/data-dir.ts';
-import { type Disk, readWholeFile, replaceFile } from '../io/disk.ts';
+import { CrashingDisk } from '../../../../test/support/storage/crashing-disk.ts';
+import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
+import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { seededRandom } from '../../../base/random.ts';
+import { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { type Disk, readWholeFile, replaceFile } from '../../storage/file-system/disk.ts';
 import { NewDataDir } from './new-data-dir.ts';
 
 async function newDisk(): Promise<MemoryDisk> {

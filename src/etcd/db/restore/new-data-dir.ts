@@ -1,16 +1,16 @@
 import { dirname, join, resolve } from 'node:path';
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { messageOf } from '../../base/error-text.ts';
-import { stagingName, stateFolderName } from '../bootstrap/data-dir.ts';
-import { type Origin, writeOrigin } from '../bootstrap/origin.ts';
+import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { messageOf } from '../../../base/text/error-text.ts';
+import { stagingName, stateFolderName } from '../../storage/data-dir/data-dir.ts';
+import { type Origin, writeOrigin } from '../../storage/data-dir/origin.ts';
+import { DbRefusal } from '../../storage/data-dir/refusal.ts';
 import {
   type Disk,
   type DiskLock,
   DiskLockedError,
   readWholeFile,
   replaceFile,
-} from '../io/disk.ts';
-import { DbRefusal } from './command.ts';
+} from '../../storage/file-system/disk.ts';
 
 /** A note in the staging folder that names the external log folder this attempt has created. */
 const madeWalName = 'made-wal-dir';

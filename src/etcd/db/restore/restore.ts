@@ -1,39 +1,33 @@
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { systemClock } from '../../base/clock.ts';
-import { CopyingCursor, type PlacedCursor } from '../../base/cursor.ts';
-import type { Flag } from '../../command-line/flag-values.ts';
-import type { BucketImport } from '../apply/state-import.ts';
-import type { LmdbBackend } from '../backend/lmdb-backend.ts';
-import { newLogMetadata, recordLogIdentity } from '../bootstrap/log-identity.ts';
-import { type Identity, initialLog, newClusterIdentity } from '../bootstrap/new-cluster.ts';
-import { newClusterProblem, resolveUrl } from '../config/bootstrap-checks.ts';
-import { limits } from '../config/limits.ts';
-import { parseInitialCluster, parseUrls } from '../config/urls.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import { idHex } from '../membership/member.ts';
-import { memberJson } from '../membership/member-json.ts';
-import { scheduledCompactKey } from '../mvcc/compaction.ts';
-import { etcdRevisionKey, parseEtcdRevisionKey } from '../mvcc/revision.ts';
-import type { ConfState } from '../proto/generated/raftpb.ts';
-import type { BboltFile } from '../snap/bbolt-reader.ts';
-import { Wal } from '../wal/wal.ts';
-import {
-  type DbCall,
-  type DbCommand,
-  DbRefusal,
-  ExitCode,
-  operand,
-  skipHashCheckFlag,
-  textFlag,
-} from './command.ts';
-import { assertFile, withBbolt } from './database.ts';
-import { fillState, writePosition } from './fill-state.ts';
+import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { systemClock } from '../../../base/clock.ts';
+import { CopyingCursor, type PlacedCursor } from '../../../base/cursor.ts';
+import type { Flag } from '../../../command-line/flag-values.ts';
+import { withProgress } from '../../bootstrap/conversion/import-progress.ts';
+import { withBbolt } from '../../bootstrap/conversion/with-bbolt.ts';
+import { type Identity, initialLog, newClusterIdentity } from '../../bootstrap/new-cluster.ts';
+import { newClusterProblem, resolveUrl } from '../../config/bootstrap-checks.ts';
+import { limits } from '../../config/limits.ts';
+import { parseInitialCluster, parseUrls } from '../../config/urls.ts';
+import type { ConfState } from '../../proto/generated/raftpb.ts';
+import type { BucketImport } from '../../state/apply/state-import.ts';
+import { fillState, writePosition } from '../../state/fill-state.ts';
+import { newLogMetadata, recordLogIdentity } from '../../state/log-identity.ts';
+import { idHex } from '../../state/membership/member.ts';
+import { memberJson } from '../../state/membership/member-json.ts';
+import { scheduledCompactKey } from '../../state/mvcc/compaction.ts';
+import { etcdRevisionKey, parseEtcdRevisionKey } from '../../state/mvcc/revision.ts';
+import type { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import { DbRefusal, ExitCode } from '../../storage/data-dir/refusal.ts';
+import { nodeDisk } from '../../storage/file-system/node-disk.ts';
+import type { BboltFile } from '../../storage/snap/bbolt-reader.ts';
+import { Wal } from '../../storage/wal/wal.ts';
+import { type DbCall, type DbCommand, operand, skipHashCheckFlag, textFlag } from '../command.ts';
+import { assertFile } from '../database.ts';
+import { memberResult } from '../output.ts';
+import { givenRootPassword, rootPasswordFlag, setRootPassword } from '../root-password.ts';
 import { withHashCheck } from './hash-check.ts';
-import { withProgress } from './import-progress.ts';
 import { grantLeases, type LaterHistory, withLaterHistory } from './later-history.ts';
 import { NewDataDir } from './new-data-dir.ts';
-import { memberResult } from './output.ts';
-import { givenRootPassword, rootPasswordFlag, setRootPassword } from './root-password.ts';
 
 const flags: readonly Flag[] = [
   textFlag('data-dir', 'where the data directory is made (default: NAME.etcd)', ''),

@@ -1,11 +1,11 @@
-import { emptyBytes } from '../../base/bytes.ts';
-import type { ReadTxn, WriteTxn } from '../backend/backend.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
 import {
   type AlarmMember,
   AlarmType,
   decodeAlarmMember,
   encodeAlarmMember,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 
 /** The replicated set of alarms by member. An alarm stays active until it is disarmed. */
 export class AlarmStore {

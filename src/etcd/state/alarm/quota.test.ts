@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { humanBytes } from '../../base/human-bytes.ts';
+import { humanBytes } from '../../../base/text/human-bytes.ts';
 import { hasSpace, quotaAfterConversion, quotaNotices } from './quota.ts';
 
 test('a full store accepts requests that cost nothing', () => {

@@ -1,6 +1,6 @@
-import { humanBytes } from '../../base/human-bytes.ts';
-import { limits } from '../config/limits.ts';
-import type { PutRequest, RequestOp, TxnRequest } from '../proto/generated/etcdserverpb.ts';
+import { humanBytes } from '../../../base/text/human-bytes.ts';
+import { limits } from '../../config/limits.ts';
+import type { PutRequest, RequestOp, TxnRequest } from '../../proto/generated/etcdserverpb.ts';
 
 /** The fixed overheads that etcd charges for a put and for a lease. */
 const putOverheadBytes = 256;

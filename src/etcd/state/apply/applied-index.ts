@@ -1,6 +1,6 @@
-import { assert } from '../../base/assert.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
-import type { ReadTxn, WriteTxn } from '../backend/backend.ts';
+import { assert } from '../../../base/assert.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
+import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 
 /** The last applied log position, stored in the same transaction as that entry's effects. */
 export type Applied = { readonly index: number; readonly term: number };

@@ -2,22 +2,17 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
-import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { KvModel, type ModelAnswer, shown } from '../../../test/support/member/kv-model.ts';
-import { requestEntry, StateMachine } from '../../../test/support/member/state-machine.ts';
-import { rounds } from '../../../test/support/rounds.ts';
-import { testSeed } from '../../../test/support/seed.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { emptyBytes } from '../../base/bytes.ts';
-import { systemClock } from '../../base/clock.ts';
-import { silentLog } from '../../base/log.ts';
-import { type Random, seededRandom } from '../../base/random.ts';
-import type { Backend } from '../backend/backend.ts';
-import { LmdbBackend } from '../backend/lmdb-backend.ts';
-import { WriteBehindBackend } from '../backend/write-behind.ts';
-import { limits } from '../config/limits.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import type { Change } from '../mvcc/store.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
+import { KvModel, type ModelAnswer, shown } from '../../../../test/support/member/kv-model.ts';
+import { requestEntry, StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { rounds } from '../../../../test/support/rounds.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
+import { systemClock } from '../../../base/clock.ts';
+import { silentLog } from '../../../base/log.ts';
+import { type Random, seededRandom } from '../../../base/random.ts';
+import { limits } from '../../config/limits.ts';
 import {
   type CompareInit,
   decodeDeleteRangeResponse,
@@ -36,12 +31,17 @@ import {
   type RequestOpInit,
   type ResponseOp,
   type TxnRequestInit,
-} from '../proto/generated/etcdserverpb.ts';
-import { decodeKeyValue, type KeyValue } from '../proto/generated/mvccpb.ts';
-import type { Entry } from '../proto/generated/raftpb.ts';
-import { bytesOf, rangeResponse, responseParts } from '../proto/kv-response.ts';
-import { unrefusableJob } from '../sharing/job.ts';
-import { untimed } from '../timing/timing.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { decodeKeyValue, type KeyValue } from '../../proto/generated/mvccpb.ts';
+import type { Entry } from '../../proto/generated/raftpb.ts';
+import { bytesOf, rangeResponse, responseParts } from '../../proto/kv-response.ts';
+import { unrefusableJob } from '../../scheduling/job.ts';
+import type { Backend } from '../../storage/backend/backend.ts';
+import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import { WriteBehindBackend } from '../../storage/backend/write-behind/write-behind.ts';
+import { nodeDisk } from '../../storage/file-system/node-disk.ts';
+import { untimed } from '../../telemetry/timing/timing.ts';
+import type { Change } from '../mvcc/store.ts';
 import type { AppliedEntry, OwnRequest } from './applier.ts';
 import { importBuckets } from './state-import.ts';
 import { exportBuckets } from './state-transfer.ts';

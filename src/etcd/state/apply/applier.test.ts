@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { requestEntry, StateMachine } from '../../../test/support/member/state-machine.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { jsonLog } from '../../base/log.ts';
-import { limits } from '../config/limits.ts';
+import { requestEntry, StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { emptyBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { jsonLog } from '../../../base/log.ts';
+import { limits } from '../../config/limits.ts';
 import {
   AlarmRequest_AlarmAction as Action,
   AlarmType,
   decodeAlarmResponse,
   decodeLeaseGrantResponse,
   type InternalRaftRequestInit,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 import type { AppliedEntry } from './applier.ts';
 
 const b = utf8Bytes;

@@ -1,15 +1,9 @@
-import { assert, broken } from '../../base/assert.ts';
-import { emptyBytes } from '../../base/bytes.ts';
-import type { Log } from '../../base/log.ts';
-import type { Steps } from '../../base/steps.ts';
-import { hasSpace, leaseGrantCost, putCost, txnCost } from '../alarm/quota.ts';
-import type { WriteTxn } from '../backend/backend.ts';
-import { limits } from '../config/limits.ts';
-import { EtcdError, StatusError } from '../errors.ts';
-import type { Member } from '../membership/member.ts';
-import type { CompactionJob } from '../mvcc/compaction.ts';
-import type { ReadSteps } from '../mvcc/sliced-read.ts';
-import type { Change } from '../mvcc/store.ts';
+import { assert, broken } from '../../../base/assert.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
+import type { Log } from '../../../base/log.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { limits } from '../../config/limits.ts';
+import { EtcdError, StatusError } from '../../errors.ts';
 import {
   type AlarmRequest,
   AlarmRequest_AlarmAction,
@@ -18,13 +12,19 @@ import {
   type InternalRaftRequest,
   type PutRequest,
   type TxnRequest,
-} from '../proto/generated/etcdserverpb.ts';
-import { type ConfChange, type Entry, EntryType } from '../proto/generated/raftpb.ts';
-import { formatId } from '../proto/ids.ts';
-import type { Encoded } from '../proto/kv-response.ts';
-import { responseParts } from '../proto/kv-response.ts';
-import { requestKindOf } from '../proto/request-kind.ts';
-import { type RequestTiming, untimed } from '../timing/timing.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { type ConfChange, type Entry, EntryType } from '../../proto/generated/raftpb.ts';
+import { formatId } from '../../proto/ids.ts';
+import type { Encoded } from '../../proto/kv-response.ts';
+import { responseParts } from '../../proto/kv-response.ts';
+import { requestKindOf } from '../../proto/request-kind.ts';
+import type { WriteTxn } from '../../storage/backend/backend.ts';
+import { type RequestTiming, untimed } from '../../telemetry/timing/timing.ts';
+import { hasSpace, leaseGrantCost, putCost, txnCost } from '../alarm/quota.ts';
+import type { Member } from '../membership/member.ts';
+import type { CompactionJob } from '../mvcc/compaction.ts';
+import type { ReadSteps } from '../mvcc/sliced-read.ts';
+import type { Change } from '../mvcc/store.ts';
 import { type Applied, readApplied, writeApplied } from './applied-index.ts';
 import { checkProposer } from './auth.ts';
 import { ApplyContext } from './context.ts';

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StateMachine, stateOptions } from '../../../test/support/member/state-machine.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { emptyBytes, utf8Bytes } from '../../base/bytes.ts';
+import { StateMachine, stateOptions } from '../../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { emptyBytes, utf8Bytes } from '../../../base/bytes.ts';
 import {
   decodeAuthenticateResponse,
   decodeAuthRoleGetResponse,
   decodeAuthStatusResponse,
   decodeAuthUserListResponse,
   type InternalRaftRequestInit,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 
 const b = utf8Bytes;
 

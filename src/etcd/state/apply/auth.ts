@@ -1,4 +1,14 @@
-import { emptyBytes } from '../../base/bytes.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
+import {
+  encodeAuthenticateResponse,
+  encodeAuthRoleGetResponse,
+  encodeAuthRoleListResponse,
+  encodeAuthStatusResponse,
+  encodeAuthUserGetResponse,
+  encodeAuthUserListResponse,
+  type InternalRaftRequest,
+} from '../../proto/generated/etcdserverpb.ts';
+import { attachedKeys } from '../../storage/backend/lease-keys.ts';
 import type { AuthInfo } from '../auth/auth-info.ts';
 import type { AuthStore } from '../auth/auth-store.ts';
 import {
@@ -9,16 +19,6 @@ import {
   checkRangeAllowed,
   checkTxnAllowed,
 } from '../auth/request-permission.ts';
-import { attachedKeys } from '../backend/lease-keys.ts';
-import {
-  encodeAuthenticateResponse,
-  encodeAuthRoleGetResponse,
-  encodeAuthRoleListResponse,
-  encodeAuthStatusResponse,
-  encodeAuthUserGetResponse,
-  encodeAuthUserListResponse,
-  type InternalRaftRequest,
-} from '../proto/generated/etcdserverpb.ts';
 import type { ApplyContext } from './context.ts';
 
 /**

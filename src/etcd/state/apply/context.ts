@@ -1,10 +1,10 @@
-import type { Steps } from '../../base/steps.ts';
-import { MemoryLimitError, responseTooLarge, StatusError } from '../errors.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { MemoryLimitError, responseTooLarge, StatusError } from '../../errors.ts';
+import type { Encoded } from '../../proto/kv-response.ts';
 import type { RangeQuery } from '../mvcc/read-point.ts';
 import type { RangeResult } from '../mvcc/read-view.ts';
 import type { ReadSteps } from '../mvcc/sliced-read.ts';
 import type { MvccWriteTxn } from '../mvcc/write-txn.ts';
-import type { Encoded } from '../proto/kv-response.ts';
 import type { State } from './state.ts';
 
 /** A response, or the reads that make it from the state just after its entry. */

@@ -1,20 +1,20 @@
-import { emptyBytes, utf8Text } from '../../base/bytes.ts';
-import { messageOf } from '../../base/error-text.ts';
-import { parseAttributesJson, parseMemberJson } from '../membership/member-json.ts';
+import { emptyBytes, utf8Text } from '../../../base/bytes.ts';
+import { messageOf } from '../../../base/text/error-text.ts';
 import {
   decodeInternalRaftRequest,
   decodeV2Request,
   type InternalRaftRequest,
   type V2Request,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 import {
   type ConfChange,
   ConfChangeType,
   decodeConfChange,
   type Entry,
   EntryType,
-} from '../proto/generated/raftpb.ts';
-import { Reader } from '../proto/wire.ts';
+} from '../../proto/generated/raftpb.ts';
+import { Reader } from '../../proto/wire.ts';
+import { parseAttributesJson, parseMemberJson } from '../membership/member-json.ts';
 
 /** A request of etcd's v2 API that leaves the v3 state as it is. */
 export type IgnoredV2Request = 'v2-read' | 'v2-write';

@@ -2,14 +2,14 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
-import { StateMachine } from '../../../test/support/member/state-machine.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
-import { silentLog } from '../../base/log.ts';
-import type { Backend } from '../backend/backend.ts';
-import { LmdbBackend } from '../backend/lmdb-backend.ts';
-import { nodeDisk } from '../io/node-disk.ts';
-import type { InternalRaftRequestInit, RequestOpInit } from '../proto/generated/etcdserverpb.ts';
+import { StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
+import { silentLog } from '../../../base/log.ts';
+import type { InternalRaftRequestInit, RequestOpInit } from '../../proto/generated/etcdserverpb.ts';
+import type { Backend } from '../../storage/backend/backend.ts';
+import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
+import { nodeDisk } from '../../storage/file-system/node-disk.ts';
 
 /** A request and its response, recorded from etcd 3.7.3. */
 type Op = {

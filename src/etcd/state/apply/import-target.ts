@@ -1,8 +1,8 @@
-import { copyBytes } from '../../base/cursor.ts';
-import type { PointTxn, WriteTxn } from '../backend/backend.ts';
-import type { BulkLoad } from '../backend/bulk-load.ts';
-import { hashKey } from '../backend/pending-writes.ts';
-import { ValueRef, viewOf } from '../backend/value-ref.ts';
+import { copyBytes } from '../../../base/cursor.ts';
+import type { PointTxn, WriteTxn } from '../../storage/backend/backend.ts';
+import type { BulkLoad } from '../../storage/backend/bulk-load/bulk-load.ts';
+import { ValueRef, viewOf } from '../../storage/backend/value-ref.ts';
+import { hashKey } from '../../storage/backend/write-behind/pending-writes.ts';
 import { type IndexUpdate, isTombstoneRecord } from '../mvcc/index-record.ts';
 import { type KeyIndex, markTombstone } from '../mvcc/key-index.ts';
 import { shortKeyBytesMax } from '../mvcc/long-keys.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StateMachine } from '../../../test/support/member/state-machine.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
+import { StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
 import type { AppliedEntry } from './applier.ts';
 
 const b = utf8Bytes;

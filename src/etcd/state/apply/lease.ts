@@ -1,13 +1,13 @@
-import { emptyBytes } from '../../base/bytes.ts';
-import type { Steps } from '../../base/steps.ts';
-import { attachedKeys } from '../backend/lease-keys.ts';
-import { EtcdError } from '../errors.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { EtcdError } from '../../errors.ts';
 import {
   encodeLeaseGrantResponse,
   type LeaseCheckpointRequest,
   type LeaseGrantRequest,
   type LeaseRevokeRequest,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { attachedKeys } from '../../storage/backend/lease-keys.ts';
 import type { ApplyContext } from './context.ts';
 
 export function applyLeaseGrant(context: ApplyContext, request: LeaseGrantRequest): Uint8Array {

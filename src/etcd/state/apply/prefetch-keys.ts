@@ -1,11 +1,11 @@
-import { type KeyRange, keyRange } from '../mvcc/read-point.ts';
 import {
   Compare_CompareTarget,
   type InternalRaftRequest,
   type RequestOp,
   type TxnRequest,
-} from '../proto/generated/etcdserverpb.ts';
-import type { Entry } from '../proto/generated/raftpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import type { Entry } from '../../proto/generated/raftpb.ts';
+import { type KeyRange, keyRange } from '../mvcc/read-point.ts';
 import { maybeDecodeRequest } from './entry-request.ts';
 
 /** The keys that entries will read, including both branches of each transaction. */

@@ -1,10 +1,10 @@
-import { assert } from '../../base/assert.ts';
-import { emptyBytes } from '../../base/bytes.ts';
-import { CopyingCursor, type PlacedCursor } from '../../base/cursor.ts';
+import { assert } from '../../../base/assert.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
+import { CopyingCursor, type PlacedCursor } from '../../../base/cursor.ts';
+import { limits } from '../../config/limits.ts';
+import type { Backend, Bucket } from '../../storage/backend/backend.ts';
+import { attachKey, detachKey } from '../../storage/backend/lease-keys.ts';
 import { authRecordKey } from '../auth/auth-record.ts';
-import type { Backend, Bucket } from '../backend/backend.ts';
-import { attachKey, detachKey } from '../backend/lease-keys.ts';
-import { limits } from '../config/limits.ts';
 import { historyHeaderBytesMax, writeHistoryHeader } from '../mvcc/history-record.ts';
 import { IndexUpdate } from '../mvcc/index-record.ts';
 import { KeyIndex } from '../mvcc/key-index.ts';

@@ -1,7 +1,7 @@
-import { emptyBytes } from '../../base/bytes.ts';
-import { type Batch, type Cursor, copyBytes, IterableCursor } from '../../base/cursor.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
+import { type Batch, type Cursor, copyBytes, IterableCursor } from '../../../base/cursor.ts';
+import { type Bucket, cursorsOf, type Entry, type ReadTxn } from '../../storage/backend/backend.ts';
 import { authRecords } from '../auth/auth-record.ts';
-import { type Bucket, cursorsOf, type Entry, type ReadTxn } from '../backend/backend.ts';
 import { isTombstone, keyValueOf, keyValueOffset } from '../mvcc/history-record.ts';
 import {
   etcdKeyBytes,

@@ -1,7 +1,7 @@
+import type { Backend } from '../../storage/backend/backend.ts';
 import { AlarmStore } from '../alarm/alarm-store.ts';
 import { AuthStore } from '../auth/auth-store.ts';
 import type { SimpleTokens } from '../auth/simple-token.ts';
-import type { Backend } from '../backend/backend.ts';
 import { type LeaseCheckpoints, type LeaseMeter, Lessor } from '../lease/lessor.ts';
 import { Membership } from '../membership/membership.ts';
 import { MvccStore, type StoreOptions } from '../mvcc/store.ts';

@@ -1,20 +1,20 @@
-import { assert } from '../../base/assert.ts';
-import { compareBytes, emptyBytes } from '../../base/bytes.ts';
-import type { Steps } from '../../base/steps.ts';
-import { limits } from '../config/limits.ts';
-import { EtcdError, responseTooLarge } from '../errors.ts';
-import { compareHolds } from '../mvcc/compare.ts';
-import type { LiveKey } from '../mvcc/index-record.ts';
-import { parseKeyValue } from '../mvcc/key-value.ts';
-import { keyRange } from '../mvcc/read-point.ts';
-import type { MvccWriteTxn } from '../mvcc/write-txn.ts';
+import { assert } from '../../../base/assert.ts';
+import { compareBytes, emptyBytes } from '../../../base/bytes.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { limits } from '../../config/limits.ts';
+import { EtcdError, responseTooLarge } from '../../errors.ts';
 import type {
   Compare,
   RangeRequest,
   RequestOp,
   TxnRequest,
-} from '../proto/generated/etcdserverpb.ts';
-import { type OpResponse, OpTag, txnResponse } from '../proto/kv-response.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { type OpResponse, OpTag, txnResponse } from '../../proto/kv-response.ts';
+import { compareHolds } from '../mvcc/compare.ts';
+import type { LiveKey } from '../mvcc/index-record.ts';
+import { parseKeyValue } from '../mvcc/key-value.ts';
+import { keyRange } from '../mvcc/read-point.ts';
+import type { MvccWriteTxn } from '../mvcc/write-txn.ts';
 import type { ApplyContext, ResponseBody } from './context.ts';
 import { applyDeleteRange, applyPut, applyRange, checkPut, deferRange } from './kv.ts';
 

@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto';
-import { compareBytes, concatBytes, emptyBytes, utf8Bytes } from '../../base/bytes.ts';
-import type { Entry, ReadTxn, WriteTxn } from '../backend/backend.ts';
+import { compareBytes, concatBytes, emptyBytes, utf8Bytes } from '../../../base/bytes.ts';
 import {
   decodeRole,
   decodeUser,
@@ -8,7 +7,8 @@ import {
   encodeUser,
   type Role,
   type User,
-} from '../proto/generated/authpb.ts';
+} from '../../proto/generated/authpb.ts';
+import type { Entry, ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 
 /*
  *   auth       authEnabled   01 or 00; absent until first enabled

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { compareBytes, utf8Bytes } from '../../base/bytes.ts';
+import { compareBytes, utf8Bytes } from '../../../base/bytes.ts';
 import { IntervalTree, type KeyRange, keyRange } from './interval-tree.ts';
 import { KeyRanges } from './key-ranges.ts';
 

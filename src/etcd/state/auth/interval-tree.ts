@@ -1,4 +1,4 @@
-import { afterKey, compareBytes } from '../../base/bytes.ts';
+import { afterKey, compareBytes } from '../../../base/bytes.ts';
 
 type Side = 'left' | 'right';
 

@@ -1,4 +1,4 @@
-import { compareBytes, isBefore } from '../../base/bytes.ts';
+import { compareBytes, isBefore } from '../../../base/bytes.ts';
 import { IntervalTree, isOpenEnd, type KeyRange } from './interval-tree.ts';
 
 /** A union of key ranges, with overlapping and adjacent ranges merged. */

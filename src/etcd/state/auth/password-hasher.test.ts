@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { utf8Bytes } from '../../base/bytes.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
 import { decodeHash, encodeHash, PasswordHasher } from './password-hasher.ts';
 
 const hasher = (): PasswordHasher => new PasswordHasher({ cost: 4 });

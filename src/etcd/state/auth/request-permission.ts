@@ -1,11 +1,11 @@
-import { emptyBytes } from '../../base/bytes.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
 import type {
   DeleteRangeRequest,
   PutRequest,
   RangeRequest,
   RequestOp,
   TxnRequest,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 import type { AuthInfo } from './auth-info.ts';
 import type { AuthStore } from './auth-store.ts';
 

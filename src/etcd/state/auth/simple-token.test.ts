@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { seededRandom } from '../../base/random.ts';
+import { seededRandom } from '../../../base/random.ts';
 import { newTokenPrefix, SimpleTokens, simpleTokenIndex } from './simple-token.ts';
 
 const options = { ttlMs: 10_000, tokensMax: 3 };

@@ -1,4 +1,4 @@
-import type { Random } from '../../base/random.ts';
+import type { Random } from '../../../base/random.ts';
 
 export type SimpleTokensOptions = {
   /** `--auth-token-ttl`; each use of a token restarts it. */

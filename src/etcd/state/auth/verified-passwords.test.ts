@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { seededRandom } from '../../base/random.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { seededRandom } from '../../../base/random.ts';
 import { VerifiedPasswords } from './verified-passwords.ts';
 
 /** A password is its own hash here. `check` tells the verdict, and whether it cost a bcrypt. */

@@ -1,7 +1,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { latin1Text } from '../../base/bytes.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Random } from '../../base/random.ts';
+import { latin1Text } from '../../../base/bytes.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Random } from '../../../base/random.ts';
 import type { PasswordHasher } from './password-hasher.ts';
 
 type VerifiedPasswordsOptions = {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testSeed } from '../../../test/support/seed.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { seededRandom } from '../../base/random.ts';
-import type { WriteTxn } from '../backend/backend.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { seededRandom } from '../../../base/random.ts';
+import type { WriteTxn } from '../../storage/backend/backend.ts';
 import { ExpiryHeap } from './expiry-heap.ts';
 import { byExpiry, Lessor } from './lessor.ts';
 

@@ -1,10 +1,10 @@
-import { assert } from '../../base/assert.ts';
-import { emptyBytes } from '../../base/bytes.ts';
-import type { ReadTxn, WriteTxn } from '../backend/backend.ts';
-import { leaseIdBytes } from '../backend/lease-keys.ts';
-import { limits } from '../config/limits.ts';
-import { EtcdError } from '../errors.ts';
-import { decodeLease, encodeLease } from '../proto/generated/leasepb.ts';
+import { assert } from '../../../base/assert.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
+import { limits } from '../../config/limits.ts';
+import { EtcdError } from '../../errors.ts';
+import { decodeLease, encodeLease } from '../../proto/generated/leasepb.ts';
+import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
+import { leaseIdBytes } from '../../storage/backend/lease-keys.ts';
 import { ExpiryHeap } from './expiry-heap.ts';
 import { Pauses } from './pauses.ts';
 

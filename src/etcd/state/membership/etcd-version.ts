@@ -1,4 +1,4 @@
-import { servedEtcdVersion } from '../../version.ts';
+import { servedEtcdVersion } from '../../../version.ts';
 
 /**
  * A version as etcd compares it. Servers report three parts; cluster and storage versions always

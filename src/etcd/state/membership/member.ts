@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { sortedBytewise } from '../../base/bytes.ts';
+import { sortedBytewise } from '../../../base/bytes.ts';
 
 export type Member = {
   readonly id: bigint;

@@ -1,6 +1,6 @@
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import type { WriteTxn } from '../backend/backend.ts';
-import type { ConfState } from '../proto/generated/raftpb.ts';
+import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import type { ConfState } from '../../proto/generated/raftpb.ts';
+import type { WriteTxn } from '../../storage/backend/backend.ts';
 import { idHex, type Member, sortMembers } from './member.ts';
 import { confStateJson, memberJson, parseConfStateJson } from './member-json.ts';
 import { confStateKey, Membership, type Roster } from './membership.ts';

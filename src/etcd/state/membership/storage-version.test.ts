@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
 import { versionText } from './etcd-version.ts';
 import { isStorageBehind, readStorageVersion, updateStorageVersion } from './storage-version.ts';
 

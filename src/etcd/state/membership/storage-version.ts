@@ -1,5 +1,5 @@
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import type { ReadTxn, WriteTxn } from '../backend/backend.ts';
+import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 import {
   compareVersions,
   type EtcdVersion,

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StateMachine } from '../../../test/support/member/state-machine.ts';
-import { rounds } from '../../../test/support/rounds.ts';
-import { testSeed } from '../../../test/support/seed.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
-import { type Random, seededRandom } from '../../base/random.ts';
-import { atOnce } from '../../base/steps.ts';
-import { decodeRangeRequest, encodeRangeRequest } from '../proto/generated/etcdserverpb.ts';
+import { StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { rounds } from '../../../../test/support/rounds.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
+import { type Random, seededRandom } from '../../../base/random.ts';
+import { atOnce } from '../../../base/steps.ts';
+import { decodeRangeRequest, encodeRangeRequest } from '../../proto/generated/etcdserverpb.ts';
 import { keyValuesIn } from './entry-run.ts';
 import type { RangeQuery, RangeResult } from './store.ts';
 

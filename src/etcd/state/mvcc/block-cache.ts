@@ -1,4 +1,4 @@
-import { isBefore } from '../../base/bytes.ts';
+import { isBefore } from '../../../base/bytes.ts';
 import { type Change, deltaOf } from './change.ts';
 import {
   BlockList,

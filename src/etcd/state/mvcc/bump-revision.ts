@@ -1,4 +1,4 @@
-import type { WriteTxn } from '../backend/backend.ts';
+import type { WriteTxn } from '../../storage/backend/backend.ts';
 import { readRevisionMarks, scheduledCompactKey } from './compaction.ts';
 import { historyHeaderBytesMax, keyValueOf, writeHistoryHeader } from './history-record.ts';
 import { etcdRevisionKey, historyKey } from './revision.ts';

@@ -1,6 +1,6 @@
-import { emptyBytes } from '../../base/bytes.ts';
-import { Slab } from '../../base/slab.ts';
-import type { ReadTxn } from '../backend/backend.ts';
+import { Slab } from '../../../base/buffers/slab.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
+import type { ReadTxn } from '../../storage/backend/backend.ts';
 import { isTombstone, keyValueOf, readHistoryHeader } from './history-record.ts';
 import type { IndexUpdate, LiveKey } from './index-record.ts';
 import {

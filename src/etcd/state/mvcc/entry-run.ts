@@ -1,7 +1,12 @@
-import { emptyBytes } from '../../base/bytes.ts';
-import { copyBytes } from '../../base/cursor.ts';
-import { cutChunk } from '../../base/lent-buffers.ts';
-import { bytesFieldSize, numberFieldSize, VarintReader, writeFieldHead } from '../proto/fields.ts';
+import { cutChunk } from '../../../base/buffers/lent-buffers.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
+import { copyBytes } from '../../../base/cursor.ts';
+import {
+  bytesFieldSize,
+  numberFieldSize,
+  VarintReader,
+  writeFieldHead,
+} from '../../proto/fields.ts';
 import { leaseFieldSize, writeKeyValue } from './key-value.ts';
 
 /*

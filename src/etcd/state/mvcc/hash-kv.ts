@@ -1,4 +1,4 @@
-import type { PinnedRead, ReadTxn } from '../backend/backend.ts';
+import type { PinnedRead, ReadTxn } from '../../storage/backend/backend.ts';
 import { isTombstone, keyValueOf } from './history-record.ts';
 import type { KeyIndex } from './key-index.ts';
 import { keyOf } from './key-value.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testSeed } from '../../../test/support/seed.ts';
-import { seededRandom } from '../../base/random.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
+import { seededRandom } from '../../../base/random.ts';
 import { decodeLiveKey, decodeTrees, IndexUpdate, type Tree } from './index-record.ts';
 
 /** A direct implementation of the skew-binary list, as a reference. */

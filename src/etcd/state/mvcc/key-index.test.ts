@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { compareBytes, utf8Bytes } from '../../base/bytes.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { compareBytes, utf8Bytes } from '../../../base/bytes.ts';
 import { IndexUpdate } from './index-record.ts';
 import { KeyIndex } from './key-index.ts';
 

@@ -1,7 +1,13 @@
-import { compareBytes, concatBytes, emptyBytes } from '../../base/bytes.ts';
-import type { Entry, PartialCount, PointTxn, RangeOptions, ReadTxn } from '../backend/backend.ts';
-import { countPartially } from '../backend/backend.ts';
-import type { ValueRef } from '../backend/value-ref.ts';
+import { compareBytes, concatBytes, emptyBytes } from '../../../base/bytes.ts';
+import type {
+  Entry,
+  PartialCount,
+  PointTxn,
+  RangeOptions,
+  ReadTxn,
+} from '../../storage/backend/backend.ts';
+import { countPartially } from '../../storage/backend/backend.ts';
+import type { ValueRef } from '../../storage/backend/value-ref.ts';
 import { isTombstoneRecord } from './index-record.ts';
 import { LongKeys, shortKeyBytesMax } from './long-keys.ts';
 

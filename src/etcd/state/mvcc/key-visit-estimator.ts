@@ -1,12 +1,12 @@
-import { emptyBytes } from '../../base/bytes.ts';
-import type { ReadTxn } from '../backend/backend.ts';
-import { attachedKeys } from '../backend/lease-keys.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
 import type {
   InternalRaftRequest,
   RequestOp,
   TxnRequest,
-} from '../proto/generated/etcdserverpb.ts';
-import { Compare_CompareTarget } from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { Compare_CompareTarget } from '../../proto/generated/etcdserverpb.ts';
+import type { ReadTxn } from '../../storage/backend/backend.ts';
+import { attachedKeys } from '../../storage/backend/lease-keys.ts';
 import type { KeyIndex } from './key-index.ts';
 import type { RangeQuery } from './read-point.ts';
 import { keyRange } from './read-point.ts';

@@ -1,4 +1,4 @@
-import { compareBytes, equalBytes, isBefore } from '../../base/bytes.ts';
+import { compareBytes, equalBytes, isBefore } from '../../../base/bytes.ts';
 import type { EntryRun } from './entry-run.ts';
 
 /** Whether entries include values or have the `keys_only` form. */

@@ -1,4 +1,4 @@
-import { compareBytes } from '../../base/bytes.ts';
+import { compareBytes } from '../../../base/bytes.ts';
 import { entriesIn } from './entry-fields.ts';
 import { type EntryChange, type EntryRun, entryOf, RunBuilder } from './entry-run.ts';
 import { parseKeyValue } from './key-value.ts';

@@ -1,6 +1,6 @@
-import { broken } from '../../base/assert.ts';
-import type { ReadTxn } from '../backend/backend.ts';
-import { ValueRef } from '../backend/value-ref.ts';
+import { broken } from '../../../base/assert.ts';
+import type { ReadTxn } from '../../storage/backend/backend.ts';
+import { ValueRef } from '../../storage/backend/value-ref.ts';
 import type { EntryWriter } from './entry-run.ts';
 import { keyValueOf, keyValueOffset } from './history-record.ts';
 import { IndexHead } from './index-record.ts';

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testSeed } from '../../../test/support/seed.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { seededRandom } from '../../base/random.ts';
-import type { PointTxn, ReadTxn } from '../backend/backend.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { emptyBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { seededRandom } from '../../../base/random.ts';
+import type { PointTxn, ReadTxn } from '../../storage/backend/backend.ts';
 import { LongKeys, shortKeyBytesMax } from './long-keys.ts';
 
 /** A name's first letter decides its list. */

@@ -1,7 +1,7 @@
-import { assert } from '../../base/assert.ts';
-import { compareBytes, concatBytes, emptyBytes, equalBytes } from '../../base/bytes.ts';
-import type { Entry, PointTxn, ReadTxn } from '../backend/backend.ts';
-import { VarintReader, varintBytes, writeVarint } from '../proto/fields.ts';
+import { assert } from '../../../base/assert.ts';
+import { compareBytes, concatBytes, emptyBytes, equalBytes } from '../../../base/bytes.ts';
+import { VarintReader, varintBytes, writeVarint } from '../../proto/fields.ts';
+import type { Entry, PointTxn, ReadTxn } from '../../storage/backend/backend.ts';
 
 /**
  * Longer keys do not fit a backend key. They share one entry of `index_long` per first

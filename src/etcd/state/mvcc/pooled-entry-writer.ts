@@ -1,4 +1,9 @@
-import { borrowBuffer, lendUntil, lentBufferBytes, returnBuffer } from '../../base/lent-buffers.ts';
+import {
+  borrowBuffer,
+  lendUntil,
+  lentBufferBytes,
+  returnBuffer,
+} from '../../../base/buffers/lent-buffers.ts';
 import { EntryWriter } from './entry-run.ts';
 
 const noBuffer = Buffer.alloc(0);

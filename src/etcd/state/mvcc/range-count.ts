@@ -1,5 +1,5 @@
-import { compareBytes, isBefore } from '../../base/bytes.ts';
-import type { Steps } from '../../base/steps.ts';
+import { compareBytes, isBefore } from '../../../base/bytes.ts';
+import type { Steps } from '../../../base/steps.ts';
 import { keyValueOf, readHistoryHeader } from './history-record.ts';
 import { keyOf } from './key-value.ts';
 import { copyKey, ListBlock, span } from './list-block.ts';

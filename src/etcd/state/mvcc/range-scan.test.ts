@@ -4,19 +4,19 @@ import {
   requestEntry,
   StateMachine,
   stateOptions,
-} from '../../../test/support/member/state-machine.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
-import { type AppliedEntry, Applier } from '../apply/applier.ts';
-import { loadState } from '../apply/state.ts';
+} from '../../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
 import {
   decodeRangeRequest,
   encodeRangeRequest,
   type InternalRaftRequestInit,
   type RangeRequest,
   type RangeRequestInit,
-} from '../proto/generated/etcdserverpb.ts';
-import { unrefusableJob } from '../sharing/job.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { unrefusableJob } from '../../scheduling/job.ts';
+import { type AppliedEntry, Applier } from '../apply/applier.ts';
+import { loadState } from '../apply/state.ts';
 import { keyValuesIn } from './entry-run.ts';
 import type { RangeResult } from './store.ts';
 

@@ -1,7 +1,7 @@
-import { compareBytes, isBefore } from '../../base/bytes.ts';
-import type { Budget } from '../../base/steps.ts';
-import type { Entry, ReadTxn } from '../backend/backend.ts';
-import { responseTooLarge } from '../errors.ts';
+import { compareBytes, isBefore } from '../../../base/bytes.ts';
+import type { Budget } from '../../../base/steps.ts';
+import { responseTooLarge } from '../../errors.ts';
+import type { Entry, ReadTxn } from '../../storage/backend/backend.ts';
 import { type EntryWriter, RunBuilder } from './entry-run.ts';
 import { copyKey, type EntryForm, ListBlock, span } from './list-block.ts';
 import { refresh, runOf } from './list-refresh.ts';

@@ -1,12 +1,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { requestEntry, StateMachine } from '../../../test/support/member/state-machine.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import type { Bucket, LoadedRange, PinnedRead, RangeToLoad, ReadTxn } from '../backend/backend.ts';
-import { countPartially } from '../backend/backend.ts';
-import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { requestEntry, StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { emptyBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
+import type {
+  Bucket,
+  LoadedRange,
+  PinnedRead,
+  RangeToLoad,
+  ReadTxn,
+} from '../../storage/backend/backend.ts';
+import { countPartially } from '../../storage/backend/backend.ts';
 import type { Change } from './change.ts';
 import type { RangeQuery } from './read-point.ts';
 import type { RangeResult } from './read-view.ts';

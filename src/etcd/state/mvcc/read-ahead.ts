@@ -1,8 +1,8 @@
-import { emptyBytes } from '../../base/bytes.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Backend, Entry } from '../backend/backend.ts';
-import { attachedKeys, leaseIdBytes } from '../backend/lease-keys.ts';
-import { limits } from '../config/limits.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { limits } from '../../config/limits.ts';
+import type { Backend, Entry } from '../../storage/backend/backend.ts';
+import { attachedKeys, leaseIdBytes } from '../../storage/backend/lease-keys.ts';
 import { keyValueOf, readHistoryHeader } from './history-record.ts';
 import { IndexHead } from './index-record.ts';
 import type { KeyIndex } from './key-index.ts';

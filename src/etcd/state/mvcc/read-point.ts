@@ -1,9 +1,9 @@
-import { afterKey, compareBytes } from '../../base/bytes.ts';
-import type { Budget } from '../../base/steps.ts';
-import type { ReadTxn } from '../backend/backend.ts';
-import { EtcdError } from '../errors.ts';
-import type { RangeRequest } from '../proto/generated/etcdserverpb.ts';
-import type { ResponseMemoryGuard } from '../sharing/memory-account.ts';
+import { afterKey, compareBytes } from '../../../base/bytes.ts';
+import type { Budget } from '../../../base/steps.ts';
+import { EtcdError } from '../../errors.ts';
+import type { RangeRequest } from '../../proto/generated/etcdserverpb.ts';
+import type { ResponseMemoryGuard } from '../../scheduling/memory-account.ts';
+import type { ReadTxn } from '../../storage/backend/backend.ts';
 import type { BlockCache, CacheFill } from './block-cache.ts';
 import type { KeyIndex } from './key-index.ts';
 

@@ -1,8 +1,8 @@
-import type { Steps } from '../../base/steps.ts';
-import { atOnce, Budget } from '../../base/steps.ts';
-import type { ReadTxn } from '../backend/backend.ts';
-import { ValueRef } from '../backend/value-ref.ts';
-import { RangeRequest_SortTarget } from '../proto/generated/etcdserverpb.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { atOnce, Budget } from '../../../base/steps.ts';
+import { RangeRequest_SortTarget } from '../../proto/generated/etcdserverpb.ts';
+import type { ReadTxn } from '../../storage/backend/backend.ts';
+import { ValueRef } from '../../storage/backend/value-ref.ts';
 import { entryAt, entryOf } from './entry-run.ts';
 import { IndexHead } from './index-record.ts';
 import type { KeyIndex } from './key-index.ts';

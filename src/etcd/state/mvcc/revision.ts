@@ -1,5 +1,5 @@
-import { broken } from '../../base/assert.ts';
-import { uint32At } from '../../base/bytes.ts';
+import { broken } from '../../../base/assert.ts';
+import { uint32At } from '../../../base/bytes.ts';
 
 /** `main` counts changing requests; `sub` counts the changes of one request from 0. */
 export type Revision = { readonly main: number; readonly sub: number };

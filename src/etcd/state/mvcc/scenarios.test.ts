@@ -1,12 +1,16 @@
 import { basename } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { StateMachine } from '../../../test/support/member/state-machine.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { type Command, runScenario, scenarioFiles } from '../../../test/support/text/datadriven.ts';
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
+import { StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import {
+  type Command,
+  runScenario,
+  scenarioFiles,
+} from '../../../../test/support/text/datadriven.ts';
+import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
 import type { AppliedEntry } from '../apply/applier.ts';
-import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
 import { keyValuesIn } from './entry-run.ts';
 import { parseKeyValue } from './key-value.ts';
 import type { Change } from './store.ts';

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StateMachine } from '../../../test/support/member/state-machine.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
+import { StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { utf8Bytes } from '../../../base/bytes.ts';
 import {
   decodeRangeRequest,
   encodeRangeRequest,
   type RangeRequest,
   type RangeRequestInit,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 import { keyValuesIn } from './entry-run.ts';
 import type { RangeResult, ReadSteps } from './store.ts';
 

@@ -1,9 +1,9 @@
-import { sizeOf } from '../../base/bytes.ts';
-import type { Steps } from '../../base/steps.ts';
-import { Budget } from '../../base/steps.ts';
-import type { ReadTxn } from '../backend/backend.ts';
-import { limits } from '../config/limits.ts';
-import { responseTooLarge } from '../errors.ts';
+import { sizeOf } from '../../../base/bytes.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { Budget } from '../../../base/steps.ts';
+import { limits } from '../../config/limits.ts';
+import { responseTooLarge } from '../../errors.ts';
+import type { ReadTxn } from '../../storage/backend/backend.ts';
 import { type RangeScan } from './range-scan.ts';
 import type { ColdRead, KeyRange, RangeQuery, ReadPoint } from './read-point.ts';
 import { isPointRead, type RangeResult, readKey, readRange } from './read-view.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testSeed } from '../../../test/support/seed.ts';
-import { seededRandom } from '../../base/random.ts';
-import { atOnce, Budget } from '../../base/steps.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
+import { seededRandom } from '../../../base/random.ts';
+import { atOnce, Budget } from '../../../base/steps.ts';
 import { SlicedSort } from './sliced-sort.ts';
 
 test('a sort in slices equals a stable sort, up to any limit', () => {

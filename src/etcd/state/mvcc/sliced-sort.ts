@@ -1,4 +1,4 @@
-import type { Budget, Steps } from '../../base/steps.ts';
+import type { Budget, Steps } from '../../../base/steps.ts';
 
 /** This many comparisons take as long as reading one key. */
 const comparesPerKey = 16;

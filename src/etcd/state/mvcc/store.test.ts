@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { StateMachine } from '../../../test/support/member/state-machine.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { seededRandom } from '../../base/random.ts';
-import type { Bucket, ReadTxn } from '../backend/backend.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
+import { StateMachine } from '../../../../test/support/member/state-machine.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { emptyBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { seededRandom } from '../../../base/random.ts';
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
   decodeRangeRequest,
-} from '../proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import type { Bucket, ReadTxn } from '../../storage/backend/backend.ts';
 import { keyValuesIn } from './entry-run.ts';
 import { KeyIndex } from './key-index.ts';
 import { keyOf, parseKeyValue } from './key-value.ts';

@@ -1,17 +1,17 @@
-import { FreeBuffers } from '../../base/free-buffers.ts';
+import { FreeBuffers } from '../../../base/buffers/free-buffers.ts';
 import {
   borrowBuffer,
   endsLoan,
   lendUntil,
   lentBufferBytes,
   returnBuffer,
-} from '../../base/lent-buffers.ts';
-import { Budget } from '../../base/steps.ts';
-import type { FileCommit, PinnedRead } from '../backend/backend.ts';
-import { FileTxn } from '../backend/file-txn.ts';
-import { limits } from '../config/limits.ts';
-import type { Task } from '../sharing/thread-task.ts';
-import type { ThreadSlot, Threads } from '../sharing/threads.ts';
+} from '../../../base/buffers/lent-buffers.ts';
+import { Budget } from '../../../base/steps.ts';
+import { limits } from '../../config/limits.ts';
+import type { Task } from '../../scheduling/thread-task.ts';
+import type { ThreadSlot, Threads } from '../../scheduling/threads.ts';
+import type { FileCommit, PinnedRead } from '../../storage/backend/backend.ts';
+import { FileTxn } from '../../storage/backend/lmdb/file-txn.ts';
 import { KeyIndex } from './key-index.ts';
 import { RangeScan, type ScanPart, type ScanQuery } from './range-scan.ts';
 import type { ReadBounds } from './sliced-read.ts';

@@ -1,6 +1,6 @@
-import { broken } from '../../base/assert.ts';
-import type { ReadTxn } from '../backend/backend.ts';
-import { ValueRef } from '../backend/value-ref.ts';
+import { broken } from '../../../base/assert.ts';
+import type { ReadTxn } from '../../storage/backend/backend.ts';
+import { ValueRef } from '../../storage/backend/value-ref.ts';
 import { readHistoryHeader } from './history-record.ts';
 import { decodeTrees, IndexHead } from './index-record.ts';
 import { historyKey, type Revision } from './revision.ts';

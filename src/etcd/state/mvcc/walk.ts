@@ -1,5 +1,5 @@
-import type { Budget, Steps } from '../../base/steps.ts';
-import type { Entry } from '../backend/backend.ts';
+import type { Budget, Steps } from '../../../base/steps.ts';
+import type { Entry } from '../../storage/backend/backend.ts';
 
 /**
  * Visits records in slices, each of which opens them anew. Returns false if `visit` has ended the

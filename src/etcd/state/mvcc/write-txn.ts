@@ -1,10 +1,10 @@
-import { ScratchBuffer } from '../../base/scratch-buffer.ts';
-import type { Steps } from '../../base/steps.ts';
-import { Budget } from '../../base/steps.ts';
-import type { WriteTxn } from '../backend/backend.ts';
-import { attachKey, detachKey } from '../backend/lease-keys.ts';
-import { ValueRef } from '../backend/value-ref.ts';
-import type { ResponseMemoryGuard } from '../sharing/memory-account.ts';
+import { ScratchBuffer } from '../../../base/buffers/scratch-buffer.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { Budget } from '../../../base/steps.ts';
+import type { ResponseMemoryGuard } from '../../scheduling/memory-account.ts';
+import type { WriteTxn } from '../../storage/backend/backend.ts';
+import { attachKey, detachKey } from '../../storage/backend/lease-keys.ts';
+import { ValueRef } from '../../storage/backend/value-ref.ts';
 import { type Change, Deletion, growthOf, Put } from './change.ts';
 import { historyHeaderBytesMax, writeHistoryHeader } from './history-record.ts';
 import {

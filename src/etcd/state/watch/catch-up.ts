@@ -1,6 +1,6 @@
-import type { Job } from '../sharing/job.ts';
-import { unrefusableJob } from '../sharing/job.ts';
-import type { Scheduler } from '../sharing/scheduler.ts';
+import type { Job } from '../../scheduling/job.ts';
+import { unrefusableJob } from '../../scheduling/job.ts';
+import type { Scheduler } from '../../scheduling/scheduler.ts';
 import { EventRun } from './event-run.ts';
 import { SharedEvent } from './shared-event.ts';
 import type { WatchedChange, WatchStore } from './watch-store.ts';

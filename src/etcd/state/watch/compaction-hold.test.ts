@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { put, RpcMember } from '../../../test/support/member/rpc-member.ts';
-import { concatBytes, utf8Bytes } from '../../base/bytes.ts';
-import { limits } from '../config/limits.ts';
-import { methods } from '../proto/generated/descriptors.ts';
-import { internalClient } from '../sharing/job.ts';
+import { put, RpcMember } from '../../../../test/support/member/rpc-member.ts';
+import { concatBytes, utf8Bytes } from '../../../base/bytes.ts';
+import { limits } from '../../config/limits.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import { internalClient } from '../../scheduling/job.ts';
 
 const { KV, Watch } = methods;
 const range = { key: utf8Bytes('k'), rangeEnd: utf8Bytes('l') };

@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.ts';
-import { limits } from '../config/limits.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { limits } from '../../config/limits.ts';
 import type { Watcher } from './watcher.ts';
 
 type OwedParts = {

@@ -1,4 +1,4 @@
-import { concatBytes } from '../../base/bytes.ts';
+import { concatBytes } from '../../../base/bytes.ts';
 import { Fragments } from './fragments.ts';
 import type { SharedEvent } from './shared-event.ts';
 

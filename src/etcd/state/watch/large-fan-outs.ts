@@ -1,5 +1,5 @@
-import { unrefusableJob } from '../sharing/job.ts';
-import type { Scheduler } from '../sharing/scheduler.ts';
+import { unrefusableJob } from '../../scheduling/job.ts';
+import type { Scheduler } from '../../scheduling/scheduler.ts';
 import type { Watcher } from './watcher.ts';
 
 type FanOutsParts = {

@@ -1,7 +1,7 @@
-import { emptyBytes, latin1Text } from '../../base/bytes.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Budget, Steps } from '../../base/steps.ts';
-import { limits } from '../config/limits.ts';
+import { emptyBytes, latin1Text } from '../../../base/bytes.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Budget, Steps } from '../../../base/steps.ts';
+import { limits } from '../../config/limits.ts';
 import {
   EtcdError,
   isEtcdError,
@@ -9,11 +9,11 @@ import {
   MemoryLimitError,
   responseTooLarge,
   StatusError,
-} from '../errors.ts';
-import type { Job } from '../sharing/job.ts';
-import { unrefusableJob } from '../sharing/job.ts';
-import type { MemoryHold, ResponseReservation } from '../sharing/memory-account.ts';
-import type { Sharing } from '../sharing/sharing.ts';
+} from '../../errors.ts';
+import type { Job } from '../../scheduling/job.ts';
+import { unrefusableJob } from '../../scheduling/job.ts';
+import type { MemoryHold, ResponseReservation } from '../../scheduling/memory-account.ts';
+import type { Sharing } from '../../scheduling/sharing.ts';
 import type { Events } from './event-run.ts';
 import { Fragments } from './fragments.ts';
 import { SharedEvent } from './shared-event.ts';

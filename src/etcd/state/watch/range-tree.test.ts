@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testSeed } from '../../../test/support/seed.ts';
-import { compareBytes } from '../../base/bytes.ts';
-import { seededRandom } from '../../base/random.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
+import { compareBytes } from '../../../base/bytes.ts';
+import { seededRandom } from '../../../base/random.ts';
 import { type KeyRange, RangeTree } from './range-tree.ts';
 
 type Item = { readonly range: KeyRange; readonly value: number };

@@ -1,5 +1,5 @@
-import { compareBytes, isBefore } from '../../base/bytes.ts';
-import { type Random, seededRandom } from '../../base/random.ts';
+import { compareBytes, isBefore } from '../../../base/bytes.ts';
+import { type Random, seededRandom } from '../../../base/random.ts';
 
 /** Keys from `from` up to, not including, `to`; without `to` all keys from `from` on. */
 export type KeyRange = { readonly from: Uint8Array; readonly to: Uint8Array | undefined };

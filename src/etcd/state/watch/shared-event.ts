@@ -1,11 +1,11 @@
-import { Slab } from '../../base/slab.ts';
+import { Slab } from '../../../base/buffers/slab.ts';
 import {
   bytesFieldSize,
   numberFieldSize,
   writeBytesField,
   writeFieldHead,
   writeNumberField,
-} from '../proto/fields.ts';
+} from '../../proto/fields.ts';
 import type { WatchedChange, WatchStore } from './watch-store.ts';
 
 /** The tags of WatchResponse.events and of the fields of Event. */

@@ -1,9 +1,9 @@
-import { assert } from '../../base/assert.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Random } from '../../base/random.ts';
-import type { Endings } from '../calls/endings.ts';
-import type { MemoryAccount } from '../sharing/memory-account.ts';
-import type { Sharing } from '../sharing/sharing.ts';
+import { assert } from '../../../base/assert.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Random } from '../../../base/random.ts';
+import type { MemoryAccount } from '../../scheduling/memory-account.ts';
+import type { Sharing } from '../../scheduling/sharing.ts';
+import type { Endings } from '../../telemetry/calls/endings.ts';
 import { CatchUp, type CatchUpLimits } from './catch-up.ts';
 import { CompactionHold } from './compaction-hold.ts';
 import { EventRun } from './event-run.ts';

@@ -1,5 +1,5 @@
-import type { Budget, Steps } from '../../base/steps.ts';
-import type { Job } from '../sharing/job.ts';
+import type { Budget, Steps } from '../../../base/steps.ts';
+import type { Job } from '../../scheduling/job.ts';
 
 /** The fields of the store's `Change` that watchers use. */
 export type WatchedChange = {

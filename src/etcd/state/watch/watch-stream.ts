@@ -1,12 +1,12 @@
-import { compareBytes, concatBytes, emptyBytes, latin1Text } from '../../base/bytes.ts';
-import type { Client } from '../calls/client.ts';
-import { type Endings, endedFor } from '../calls/endings.ts';
-import { limits } from '../config/limits.ts';
-import { EtcdError } from '../errors.ts';
-import { encodeWatchResponse, type WatchResponseInit } from '../proto/generated/etcdserverpb.ts';
-import type { Job } from '../sharing/job.ts';
-import { unrefusableJob } from '../sharing/job.ts';
-import type { MemoryAccount } from '../sharing/memory-account.ts';
+import { compareBytes, concatBytes, emptyBytes, latin1Text } from '../../../base/bytes.ts';
+import { limits } from '../../config/limits.ts';
+import { EtcdError } from '../../errors.ts';
+import { encodeWatchResponse, type WatchResponseInit } from '../../proto/generated/etcdserverpb.ts';
+import type { Job } from '../../scheduling/job.ts';
+import { unrefusableJob } from '../../scheduling/job.ts';
+import type { MemoryAccount } from '../../scheduling/memory-account.ts';
+import type { Client } from '../../telemetry/calls/client.ts';
+import { type Endings, endedFor } from '../../telemetry/calls/endings.ts';
 import type { EventRun, Events } from './event-run.ts';
 import { Watcher, type WatcherOptions, type WatchTarget } from './watcher.ts';
 

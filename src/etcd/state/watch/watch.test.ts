@@ -1,26 +1,26 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { rounds } from '../../../test/support/rounds.ts';
-import { testSeed } from '../../../test/support/seed.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
+import { rounds } from '../../../../test/support/rounds.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
 import {
   argument,
   type Command,
   runScenario,
   scenarioFiles,
-} from '../../../test/support/text/datadriven.ts';
-import { concatBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import type { Clock } from '../../base/clock.ts';
-import { type Random, seededRandom } from '../../base/random.ts';
-import { clientOf } from '../calls/client.ts';
-import { MemoryLimitError } from '../errors.ts';
-import { decodeWatchResponse, type WatchResponse } from '../proto/generated/etcdserverpb.ts';
-import { encodeKeyValue } from '../proto/generated/mvccpb.ts';
-import type { Job } from '../sharing/job.ts';
-import { internalClient } from '../sharing/job.ts';
-import type { ResponseMemoryGuard } from '../sharing/memory-account.ts';
-import { unshared } from '../sharing/sharing.ts';
+} from '../../../../test/support/text/datadriven.ts';
+import { concatBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { type Random, seededRandom } from '../../../base/random.ts';
+import { MemoryLimitError } from '../../errors.ts';
+import { decodeWatchResponse, type WatchResponse } from '../../proto/generated/etcdserverpb.ts';
+import { encodeKeyValue } from '../../proto/generated/mvccpb.ts';
+import type { Job } from '../../scheduling/job.ts';
+import { internalClient } from '../../scheduling/job.ts';
+import type { ResponseMemoryGuard } from '../../scheduling/memory-account.ts';
+import { unshared } from '../../scheduling/sharing.ts';
+import { clientOf } from '../../telemetry/calls/client.ts';
 import { WatchHub, type WatchHubOptions } from './watch-hub.ts';
 import type { WatchedChange, WatchedRevision, WatchStore } from './watch-store.ts';
 import type { WatchCreate, WatchSink, WatchStream } from './watch-stream.ts';

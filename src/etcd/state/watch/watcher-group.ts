@@ -1,4 +1,4 @@
-import { latin1Text } from '../../base/bytes.ts';
+import { latin1Text } from '../../../base/bytes.ts';
 import { type KeyRange, RangeTree } from './range-tree.ts';
 import type { Watcher } from './watcher.ts';
 

@@ -1,5 +1,5 @@
-import type { Client } from '../calls/client.ts';
-import { encodeWatchResponse } from '../proto/generated/etcdserverpb.ts';
+import { encodeWatchResponse } from '../../proto/generated/etcdserverpb.ts';
+import type { Client } from '../../telemetry/calls/client.ts';
 import type { EventRun, Events } from './event-run.ts';
 import type { KeyRange } from './range-tree.ts';
 import type { WatchedChange } from './watch-store.ts';

@@ -1,7 +1,7 @@
-import { emptyBytes } from '../../base/bytes.ts';
-import { type Cursor, IterableCursor } from '../../base/cursor.ts';
-import type { Mapping } from './file-mapping.ts';
-import type { Meta } from './lmdb-page.ts';
+import { emptyBytes } from '../../../base/bytes.ts';
+import { type Cursor, IterableCursor } from '../../../base/cursor.ts';
+import type { Mapping } from './lmdb/file-mapping.ts';
+import type { Meta } from './lmdb/lmdb-page.ts';
 import type { ValueRef } from './value-ref.ts';
 
 /**

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testSeed } from '../../../test/support/seed.ts';
-import { seededRandom } from '../../base/random.ts';
-import { ChunkPool, PendingWrites } from './pending-writes.ts';
+import { testSeed } from '../../../../test/support/seed.ts';
+import { seededRandom } from '../../../base/random.ts';
+import { ChunkPool, PendingWrites } from './write-behind/pending-writes.ts';
 
 test('keys sort bytewise, whatever prefixes, lengths and last zeros they have', (t) => {
   const seed = testSeed();

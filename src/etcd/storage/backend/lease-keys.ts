@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { compareBytes, emptyBytes, equalBytes } from '../../base/bytes.ts';
+import { compareBytes, emptyBytes, equalBytes } from '../../../base/bytes.ts';
 import type { PointTxn, ReadTxn } from './backend.ts';
 
 /*

@@ -1,4 +1,4 @@
-import { backendContract } from '../../../test/support/storage/backend-contract.ts';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
+import { backendContract } from '../../../../test/support/storage/backend-contract.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
 
 backendContract('memory', async () => new MemoryBackend());

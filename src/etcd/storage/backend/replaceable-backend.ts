@@ -1,7 +1,7 @@
-import { assert } from '../../base/assert.ts';
-import type { Log } from '../../base/log.ts';
-import { type Limits, limits as usualLimits } from '../config/limits.ts';
-import type { Disk } from '../io/disk.ts';
+import { assert } from '../../../base/assert.ts';
+import type { Log } from '../../../base/log.ts';
+import { type Limits, limits as usualLimits } from '../../config/limits.ts';
+import type { Disk } from '../file-system/disk.ts';
 import {
   type Backend,
   type Bucket,
@@ -12,9 +12,9 @@ import {
   type ReadTxn,
   type WriteTxn,
 } from './backend.ts';
-import { partialKey } from './commit-parts.ts';
 import { CountedPin } from './counted-pin.ts';
-import { slackBytesOf } from './leaf-slack.ts';
+import { slackBytesOf } from './lmdb/leaf-slack.ts';
+import { partialKey } from './write-behind/commit-parts.ts';
 import { WriteJournal } from './write-journal.ts';
 
 /** A backend that has its own folder and can make a compact copy of itself. */

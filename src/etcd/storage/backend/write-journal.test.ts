@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
-import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
+import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
+import { emptyBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import type { Backend } from './backend.ts';
 import { WriteJournal } from './write-journal.ts';
 

@@ -1,4 +1,4 @@
-import { latin1Text } from '../../base/bytes.ts';
+import { latin1Text } from '../../../base/bytes.ts';
 import {
   type Backend,
   type Bucket,

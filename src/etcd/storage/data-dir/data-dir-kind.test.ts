@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
-import { type Log, silentLog } from '../../base/log.ts';
+import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
+import { type Log, silentLog } from '../../../base/log.ts';
 import { checkDataDirKind, StartRefusal } from './data-dir-kind.ts';
 
 /** Returns `ok` or the exit code and message, followed by the names that caused warnings. */

@@ -1,6 +1,6 @@
-import type { Log } from '../../base/log.ts';
-import { newerFormatExitCode } from '../../version.ts';
-import type { Disk } from '../io/disk.ts';
+import type { Log } from '../../../base/log.ts';
+import { newerFormatExitCode } from '../../../version.ts';
+import type { Disk } from '../file-system/disk.ts';
 import { beforeRecoveryName, etcdBackupName, stagingName } from './data-dir.ts';
 import { formatRefusal } from './newer-format.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
+import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import { DataDir } from './data-dir.ts';
 
 const dir = new DataDir('/data', '');

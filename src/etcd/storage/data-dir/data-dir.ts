@@ -1,5 +1,5 @@
 import { basename, dirname, join } from 'node:path';
-import type { Disk, DiskLock } from '../io/disk.ts';
+import type { Disk, DiskLock } from '../file-system/disk.ts';
 
 /**
  * A member's folder, as etcd lays it out, except that the state is an lmdb folder of ours:

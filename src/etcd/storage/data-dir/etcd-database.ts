@@ -1,5 +1,5 @@
-import { equalBytes, utf8Bytes } from '../../base/bytes.ts';
-import { type Disk, replaceFile } from '../io/disk.ts';
+import { equalBytes, utf8Bytes } from '../../../base/bytes.ts';
+import { type Disk, replaceFile } from '../file-system/disk.ts';
 import type { DataDir } from './data-dir.ts';
 
 const firstWords = 'This is no database of etcd: ';

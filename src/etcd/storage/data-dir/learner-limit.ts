@@ -3,9 +3,9 @@
  * member records a limit other than the default, so that `db` replays its log to the same members.
  */
 import { join } from 'node:path';
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { limits } from '../config/limits.ts';
-import { type Disk, readWholeFile, replaceFile } from '../io/disk.ts';
+import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { limits } from '../../config/limits.ts';
+import { type Disk, readWholeFile, replaceFile } from '../file-system/disk.ts';
 import type { DataDir } from './data-dir.ts';
 
 const noteName = 'max-learners';

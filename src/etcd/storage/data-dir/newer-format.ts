@@ -4,9 +4,9 @@
  * where it cannot know whether a newer image has run (docs/guides/upgrades.md).
  */
 import { join } from 'node:path';
-import { utf8Text } from '../../base/bytes.ts';
-import { dataFormat, etcdTsVersion } from '../../version.ts';
-import { type Disk, readWholeFile } from '../io/disk.ts';
+import { utf8Text } from '../../../base/bytes.ts';
+import { dataFormat, etcdTsVersion } from '../../../version.ts';
+import { type Disk, readWholeFile } from '../file-system/disk.ts';
 
 /** Why this release must leave the data directory alone; undefined if it may open it. */
 export async function formatRefusal(disk: Disk, root: string): Promise<string | undefined> {

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
+import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import { copyFile } from './copy-file.ts';
 import { readWholeFile } from './disk.ts';
 import { nodeDisk } from './node-disk.ts';

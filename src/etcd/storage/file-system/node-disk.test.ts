@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type TestContext } from 'node:test';
-import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
+import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import { type Disk, readWholeFile, replaceFile } from './disk.ts';
 import { nodeDisk } from './node-disk.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { loggingDisk } from '../../../test/support/storage/logging-disk.ts';
-import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
+import { loggingDisk } from '../../../../test/support/storage/logging-disk.ts';
+import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import { readWholeFile, replaceFile } from './disk.ts';
 import { unsyncedDisk } from './unsynced-disk.ts';
 

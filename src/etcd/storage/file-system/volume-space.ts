@@ -1,6 +1,6 @@
 import type { StatsFs } from 'node:fs';
 import { statfs } from 'node:fs/promises';
-import { readIfThere } from '../../base/read-if-there.ts';
+import { readIfThere } from '../../../base/system/read-if-there.ts';
 
 export type VolumeSpace = { readonly freeBytes: number; readonly totalBytes: number };
 

@@ -13,7 +13,7 @@
  * only leaf page follows ("inline"). The meta pages 0 and 1 say the same; the valid one with the
  * higher txid counts, where valid means that the FNV-1a of its first 56 bytes is its checksum.
  */
-import { writeU64 } from '../../base/bytes.ts';
+import { writeU64 } from '../../../base/bytes.ts';
 
 export const PAGE_BYTES = 4096;
 export const PAGE_HEADER_BYTES = 16;

@@ -1,7 +1,7 @@
-import { emptyBytes, utf8Text } from '../../base/bytes.ts';
-import { comparePlaced, copyBytes, type PlacedCursor } from '../../base/cursor.ts';
-import { limits } from '../config/limits.ts';
-import { type ByteSource, openFileSource } from '../io/file-source.ts';
+import { emptyBytes, utf8Text } from '../../../base/bytes.ts';
+import { comparePlaced, copyBytes, type PlacedCursor } from '../../../base/cursor.ts';
+import { limits } from '../../config/limits.ts';
+import { type ByteSource, openFileSource } from '../file-system/file-source.ts';
 import {
   BUCKET_ELEMENT,
   BUCKET_HEADER_BYTES,

@@ -1,7 +1,7 @@
-import { assert } from '../../base/assert.ts';
-import { compareBytes, utf8Bytes, writeU64 } from '../../base/bytes.ts';
-import { type Batch, type Cursor, copyBytes, IterableCursor } from '../../base/cursor.ts';
-import { limits } from '../config/limits.ts';
+import { assert } from '../../../base/assert.ts';
+import { compareBytes, utf8Bytes, writeU64 } from '../../../base/bytes.ts';
+import { type Batch, type Cursor, copyBytes, IterableCursor } from '../../../base/cursor.ts';
+import { limits } from '../../config/limits.ts';
 import {
   BUCKET_ELEMENT,
   BUCKET_HEADER_BYTES,

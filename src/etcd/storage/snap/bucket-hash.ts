@@ -1,7 +1,7 @@
 import { crc32c } from '@node-rs/crc32';
-import { compareBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { IterableCursor } from '../../base/cursor.ts';
-import { limits } from '../config/limits.ts';
+import { compareBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { IterableCursor } from '../../../base/cursor.ts';
+import { limits } from '../../config/limits.ts';
 import type { BboltSource } from './bbolt-writer.ts';
 
 /** Keys of bucket `meta` that can differ between consistent members. */

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
-import { utf8Text } from '../../base/bytes.ts';
-import { silentLog } from '../../base/log.ts';
-import type { SnapshotInit } from '../proto/generated/raftpb.ts';
+import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
+import { utf8Text } from '../../../base/bytes.ts';
+import { silentLog } from '../../../base/log.ts';
+import type { SnapshotInit } from '../../proto/generated/raftpb.ts';
 import {
   encodeSnapFileBytes,
   parseSnapFileBytes,

@@ -1,17 +1,17 @@
 import { crc32c } from '@node-rs/crc32';
-import { messageOf } from '../../base/error-text.ts';
-import type { Log } from '../../base/log.ts';
-import { type Disk, readWholeFile, replaceFile } from '../io/disk.ts';
+import type { Log } from '../../../base/log.ts';
+import { messageOf } from '../../../base/text/error-text.ts';
 import {
   decodeSnapshot,
   encodeSnapshot,
   type Snapshot,
   type SnapshotInit,
-} from '../proto/generated/raftpb.ts';
+} from '../../proto/generated/raftpb.ts';
 import {
   decodeSnapshot as decodeSnapFile,
   encodeSnapshot as encodeSnapFile,
-} from '../proto/generated/snappb.ts';
+} from '../../proto/generated/snappb.ts';
+import { type Disk, readWholeFile, replaceFile } from '../file-system/disk.ts';
 
 /**
  * etcd's `.snap` file holds a CRC-32C and a raft snapshot (membership and position, not the keys).

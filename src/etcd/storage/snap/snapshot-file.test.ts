@@ -13,8 +13,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'node:test';
-import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
-import { nodeDisk } from '../io/node-disk.ts';
+import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
+import { nodeDisk } from '../file-system/node-disk.ts';
 import { checkTrailer, withTrailer, writeChunks } from './snapshot-file.ts';
 
 const database = [Buffer.alloc(4096, 1), Buffer.alloc(8192, 2)];

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { dirname } from 'node:path';
-import { equalBytes } from '../../base/bytes.ts';
-import { noProgress } from '../../base/progress.ts';
-import type { Disk } from '../io/disk.ts';
+import { equalBytes } from '../../../base/bytes.ts';
+import { noProgress } from '../../../base/progress.ts';
+import type { Disk } from '../file-system/disk.ts';
 
 /**
  * A snapshot as `etcdctl snapshot save` writes it, and as the Snapshot RPC streams it:

@@ -1,4 +1,4 @@
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
+import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 
 /**
  * The body of a raft snapshot: etcd's former key space, of which only the membership is left. Go

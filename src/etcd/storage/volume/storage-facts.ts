@@ -2,7 +2,7 @@ import { closeSync, openSync, readlinkSync, readSync, realpathSync } from 'node:
 import { statfs } from 'node:fs/promises';
 import { release } from 'node:os';
 import { basename } from 'node:path';
-import { readIfThere } from '../../base/read-if-there.ts';
+import { readIfThere } from '../../../base/system/read-if-there.ts';
 import { mountOf, parseMounts } from './mounts.ts';
 
 /** Facts about the file system that holds a folder. Some are visible only to root. */

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
-import { type Log, type LogFields, silentLog } from '../../base/log.ts';
-import { limits } from '../config/limits.ts';
-import type { Disk } from '../io/disk.ts';
-import { Instruments } from '../metrics/instruments.ts';
+import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
+import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
+import { type Log, type LogFields, silentLog } from '../../../base/log.ts';
+import { limits } from '../../config/limits.ts';
+import { Instruments } from '../../telemetry/metrics/instruments.ts';
+import type { Disk } from '../file-system/disk.ts';
 import type { StorageFacts } from './storage-facts.ts';
 import { StorageMonitor } from './storage-monitor.ts';
 

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
-import { limits } from '../config/limits.ts';
-import type { Disk } from '../io/disk.ts';
-import type { Gauge } from '../metrics/instruments.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log } from '../../../base/log.ts';
+import { limits } from '../../config/limits.ts';
+import type { Gauge } from '../../telemetry/metrics/instruments.ts';
+import type { Disk } from '../file-system/disk.ts';
 import { readStorageFacts, type StorageFacts } from './storage-facts.ts';
 import {
   fileSystemWarnings,

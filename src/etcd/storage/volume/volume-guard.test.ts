@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { yieldToLoop } from '../../base/end-of-turn.ts';
-import { messageOf } from '../../base/error-text.ts';
-import { silentLog } from '../../base/log.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { yieldToLoop } from '../../../base/end-of-turn.ts';
+import { silentLog } from '../../../base/log.ts';
+import { messageOf } from '../../../base/text/error-text.ts';
 import { type GuardedMember, VolumeGuard, withSpaceAdvice } from './volume-guard.ts';
 
 const mib = 1024 * 1024;

@@ -1,9 +1,9 @@
 import { constants } from 'node:os';
-import type { Clock } from '../../base/clock.ts';
-import { humanBytes } from '../../base/human-bytes.ts';
-import type { Log } from '../../base/log.ts';
-import { limits } from '../config/limits.ts';
-import type { VolumeSpace } from '../io/volume-space.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log } from '../../../base/log.ts';
+import { humanBytes } from '../../../base/text/human-bytes.ts';
+import { limits } from '../../config/limits.ts';
+import type { VolumeSpace } from '../file-system/volume-space.ts';
 
 const mib = 1024 * 1024;
 const sqliteFull = 13;

@@ -1,5 +1,5 @@
-import { assert } from '../../base/assert.ts';
-import type { DiskFile } from '../io/disk.ts';
+import { assert } from '../../../base/assert.ts';
+import type { DiskFile } from '../file-system/disk.ts';
 
 const READ_BYTES = 1024 * 1024;
 /** Room in front of each read, for the start of a record that the previous chunk has cut. */

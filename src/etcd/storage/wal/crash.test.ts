@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { rounds } from '../../../test/support/rounds.ts';
-import { CrashError, CrashingDisk } from '../../../test/support/storage/crashing-disk.ts';
-import type { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
+import { rounds } from '../../../../test/support/rounds.ts';
+import { CrashError, CrashingDisk } from '../../../../test/support/storage/crashing-disk.ts';
+import type { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import {
   assertKept,
   type History,
   newDisk,
   newHistory,
   writeHistory,
-} from '../../../test/support/storage/wal-history.ts';
-import { type Random, seededRandom } from '../../base/random.ts';
-import type { Disk } from '../io/disk.ts';
+} from '../../../../test/support/storage/wal-history.ts';
+import { type Random, seededRandom } from '../../../base/random.ts';
+import type { Disk } from '../file-system/disk.ts';
 
 const SEEDS = rounds(4);
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { rounds } from '../../../test/support/rounds.ts';
-import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
-import { silentLog } from '../../base/log.ts';
-import { seededRandom } from '../../base/random.ts';
-import type { Entry } from '../proto/generated/raftpb.ts';
+import { rounds } from '../../../../test/support/rounds.ts';
+import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
+import { silentLog } from '../../../base/log.ts';
+import { seededRandom } from '../../../base/random.ts';
+import type { Entry } from '../../proto/generated/raftpb.ts';
 import { WalLossError } from './replay.ts';
 import { type OpenedWal, Wal, type WalOptions } from './wal.ts';
 

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { rounds } from '../../../test/support/rounds.ts';
-import type { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
+import { rounds } from '../../../../test/support/rounds.ts';
+import type { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import {
   assertKept,
   type History,
   newDisk,
   newHistory,
   writeHistory,
-} from '../../../test/support/storage/wal-history.ts';
-import { type Random, seededRandom } from '../../base/random.ts';
+} from '../../../../test/support/storage/wal-history.ts';
+import { type Random, seededRandom } from '../../../base/random.ts';
 
 /** Two runs over one disk; the second one reads what the first one left. */
 const RUNS = 2;

@@ -1,13 +1,13 @@
-import { equalBytes } from '../../base/bytes.ts';
-import type { HasExitReason } from '../../base/exit-reason.ts';
-import type { Disk } from '../io/disk.ts';
+import { equalBytes } from '../../../base/bytes.ts';
+import type { HasExitReason } from '../../../base/reports/exit-reason.ts';
 import {
   decodeEntry,
   decodeHardState,
   type Entry,
   type HardState,
-} from '../proto/generated/raftpb.ts';
-import { decodeSnapshot, type Snapshot as WalSnapshot } from '../proto/generated/walpb.ts';
+} from '../../proto/generated/raftpb.ts';
+import { decodeSnapshot, type Snapshot as WalSnapshot } from '../../proto/generated/walpb.ts';
+import type { Disk } from '../file-system/disk.ts';
 import { inspectTail } from './lost-records.ts';
 import { RecordType } from './record.ts';
 import type { Segment } from './segment.ts';

@@ -1,6 +1,6 @@
 import { crc32c } from '@node-rs/crc32';
-import type { DiskFile } from '../io/disk.ts';
-import { decodeRecord } from '../proto/generated/walpb.ts';
+import { decodeRecord } from '../../proto/generated/walpb.ts';
+import type { DiskFile } from '../file-system/disk.ts';
 import { ChunkReader } from './chunk-reader.ts';
 import { CrcChainVerifier } from './crc-chain-verifier.ts';
 import { LENGTH_FIELD_BYTES, padField, RecordType } from './record.ts';

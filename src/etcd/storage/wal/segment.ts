@@ -1,4 +1,4 @@
-import type { Disk, DiskFile } from '../io/disk.ts';
+import type { Disk, DiskFile } from '../file-system/disk.ts';
 
 /**
  * A segment's name says its place in the sequence and the first entry index it may hold:

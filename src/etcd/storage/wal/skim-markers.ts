@@ -1,5 +1,5 @@
-import type { Disk, DiskFile } from '../io/disk.ts';
-import { decodeRecord, decodeSnapshot, type Snapshot } from '../proto/generated/walpb.ts';
+import { decodeRecord, decodeSnapshot, type Snapshot } from '../../proto/generated/walpb.ts';
+import type { Disk, DiskFile } from '../file-system/disk.ts';
 import { LENGTH_FIELD_BYTES, RecordType } from './record.ts';
 import { segmentsAmong } from './segment.ts';
 import { SYNCED_MARK_BYTES } from './synced-mark.ts';

@@ -1,7 +1,7 @@
-import type { Log } from '../../base/log.ts';
-import { limits } from '../config/limits.ts';
-import { copyFile } from '../io/copy-file.ts';
-import type { Disk, DiskFile } from '../io/disk.ts';
+import type { Log } from '../../../base/log.ts';
+import { limits } from '../../config/limits.ts';
+import { copyFile } from '../file-system/copy-file.ts';
+import type { Disk, DiskFile } from '../file-system/disk.ts';
 import type { ChunkSink, ReplayResult } from './replay.ts';
 import type { Chunk } from './segment-reader.ts';
 

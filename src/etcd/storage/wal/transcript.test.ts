@@ -1,15 +1,15 @@
 import test from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { turns } from '../../../test/support/manual-clock.ts';
-import { loggingDisk } from '../../../test/support/storage/logging-disk.ts';
-import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
+import { turns } from '../../../../test/support/manual-clock.ts';
+import { loggingDisk } from '../../../../test/support/storage/logging-disk.ts';
+import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import {
   argument,
   type Command,
   runScenario,
   scenarioFiles,
-} from '../../../test/support/text/datadriven.ts';
-import { silentLog } from '../../base/log.ts';
+} from '../../../../test/support/text/datadriven.ts';
+import { silentLog } from '../../../base/log.ts';
 import { Wal } from './wal.ts';
 
 const DIR = '/m/wal';

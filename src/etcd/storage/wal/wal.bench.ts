@@ -1,12 +1,12 @@
 /**
- * WAL benchmark: `node src/etcd/wal/wal.bench.ts [folder]`. The encoder uses only CPU. Appends go
- * to a real disk, so compare their figures only on the same machine at the same time.
+ * WAL benchmark: `node src/etcd/storage/wal/wal.bench.ts [folder]`. The encoder uses only CPU.
+ * Appends go to a real disk, so compare their figures only on the same machine at the same time.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { silentLog } from '../../base/log.ts';
-import { nodeDisk } from '../io/node-disk.ts';
+import { silentLog } from '../../../base/log.ts';
+import { nodeDisk } from '../file-system/node-disk.ts';
 import { RecordEncoder } from './record.ts';
 import { skimMarkers } from './skim-markers.ts';
 import { Wal } from './wal.ts';

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import fc from 'fast-check';
-import { loggingDisk } from '../../../test/support/storage/logging-disk.ts';
-import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
-import { silentLog } from '../../base/log.ts';
-import { seededRandom } from '../../base/random.ts';
-import { limits } from '../config/limits.ts';
-import type { Disk } from '../io/disk.ts';
-import type { Entry, HardState } from '../proto/generated/raftpb.ts';
+import { loggingDisk } from '../../../../test/support/storage/logging-disk.ts';
+import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
+import { silentLog } from '../../../base/log.ts';
+import { seededRandom } from '../../../base/random.ts';
+import { limits } from '../../config/limits.ts';
+import type { Entry, HardState } from '../../proto/generated/raftpb.ts';
+import type { Disk } from '../file-system/disk.ts';
 import { type OpenedWal, Wal, type WalOptions } from './wal.ts';
 
 const DIR = '/member/wal';

@@ -1,16 +1,16 @@
 /** Decides which calls are audited, and builds their log entries. */
-import { messageOf } from '../../base/error-text.ts';
-import { isWrite, type KeyOperation, numberIn } from '../calls/key-operations.ts';
-import { escapedKey, escapedName, nameBytesMax } from '../calls/names.ts';
-import type { EndedCall } from '../calls/observer.ts';
-import { Code, EtcdError, isEtcdError, StatusError } from '../errors.ts';
-import type { methods } from '../proto/generated/descriptors.ts';
+import { messageOf } from '../../../base/text/error-text.ts';
+import { Code, EtcdError, isEtcdError, StatusError } from '../../errors.ts';
+import type { methods } from '../../proto/generated/descriptors.ts';
 import {
   AlarmRequest_AlarmAction as AlarmAction,
   type AlarmRequest,
   decodeLeaseGrantResponse,
-} from '../proto/generated/etcdserverpb.ts';
-import { formatId, formatPaddedId } from '../proto/ids.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { formatId, formatPaddedId } from '../../proto/ids.ts';
+import { isWrite, type KeyOperation, numberIn } from '../calls/key-operations.ts';
+import { escapedKey, escapedName, nameBytesMax } from '../calls/names.ts';
+import type { EndedCall } from '../calls/observer.ts';
 
 type Methods = typeof methods;
 type Audited = Methods['Auth'] &

@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log } from '../../../base/log.ts';
 import type { CallObserver, EndedCall } from '../calls/observer.ts';
 import { auditEntry, isRejection } from './audit-entry.ts';
 import type { AuditOutput } from './audit-output.ts';

@@ -1,7 +1,7 @@
 import { closeSync, statSync, write } from 'node:fs';
 import { promisify } from 'node:util';
-import type { Clock } from '../../base/clock.ts';
-import type { AuditSettings } from '../config/audit-settings.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { AuditSettings } from '../../config/audit-settings.ts';
 import { openToWrite, withoutBlocking } from '../logging/log-outputs.ts';
 import { RotatingFile } from '../logging/rotating-file.ts';
 

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/clock.ts';
+import type { Clock } from '../../../base/clock.ts';
 
 /** About 300 ordinary lines. At this rate one caller needs a day to fill a file of 100 MB. */
 const bytesPerPeriod = 64 * 1024;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { ended } from '../../../test/support/member/ended.ts';
-import { type LogFields, silentLog } from '../../base/log.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { ended } from '../../../../test/support/member/ended.ts';
+import { type LogFields, silentLog } from '../../../base/log.ts';
 import {
   Code,
   EtcdError,
@@ -10,7 +10,7 @@ import {
   MemoryLimitError,
   responseTooLarge,
   StatusError,
-} from '../errors.ts';
+} from '../../errors.ts';
 import { Endings, endedFor } from './endings.ts';
 
 test('every ending is counted, and a flood of one reason is logged only now and then', () => {

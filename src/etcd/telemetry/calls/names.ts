@@ -2,8 +2,8 @@
  * Truncates and escapes keys for `top` and the audit log. A truncated key is a string of one
  * character per byte, so it holds on to no request's buffer.
  */
-import { latin1Text } from '../../base/bytes.ts';
-import { quoted } from '../../base/go-text.ts';
+import { latin1Text } from '../../../base/bytes.ts';
+import { quoted } from '../../../base/text/go-text.ts';
 
 /** Longer keys and names are cut, which bounds every row and line. Kubernetes' keys fit. */
 export const nameBytesMax = 512;

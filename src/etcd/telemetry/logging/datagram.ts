@@ -3,7 +3,7 @@
  * failure returns `false` instead of throwing: the caller has a fallback.
  */
 import { endianness } from 'node:os';
-import { cFunction } from '../../base/c-library.ts';
+import { cFunction } from '../../../base/system/c-library.ts';
 
 // Linux's numbers.
 const AF_UNIX = 1;

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { accessSync } from 'node:fs';
-import type { LogDestination } from '../../base/log.ts';
-import { limits } from '../config/limits.ts';
+import type { LogDestination } from '../../../base/log.ts';
+import { limits } from '../../config/limits.ts';
 
 export type Journal = {
   readonly socketPath: string;

@@ -16,11 +16,11 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { repositoryRoot } from '../../../test/support/processes/peers.ts';
-import { systemClock } from '../../base/clock.ts';
-import { limits } from '../config/limits.ts';
-import type { LogSettings } from '../config/log-settings.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import { repositoryRoot } from '../../../../test/support/processes/peers.ts';
+import { systemClock } from '../../../base/clock.ts';
+import { limits } from '../../config/limits.ts';
+import type { LogSettings } from '../../config/log-settings.ts';
 import { type Journal, openJournal } from './journal.ts';
 import { openLogOutputs } from './log-outputs.ts';
 

@@ -1,7 +1,7 @@
 import { constants, fstatSync, openSync, statSync, writeSync } from 'node:fs';
-import type { Clock } from '../../base/clock.ts';
-import type { LogDestination } from '../../base/log.ts';
-import { journalOutput, type LogSettings } from '../config/log-settings.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { LogDestination } from '../../../base/log.ts';
+import { journalOutput, type LogSettings } from '../../config/log-settings.ts';
 import { type Journal, openJournal, systemJournal } from './journal.ts';
 import { NonblockingOutput } from './nonblocking-output.ts';
 import { RotatingFile } from './rotating-file.ts';

@@ -1,7 +1,7 @@
 import { writeSync } from 'node:fs';
-import type { Clock } from '../../base/clock.ts';
-import type { LogDestination } from '../../base/log.ts';
-import { limits } from '../config/limits.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { LogDestination } from '../../../base/log.ts';
+import { limits } from '../../config/limits.ts';
 
 /**
  * Writes lines without blocking to a pipe, terminal or socket whose reader may stall. Unwritten

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Log, type LogFields, silentLog } from '../../base/log.ts';
+import { type Log, type LogFields, silentLog } from '../../../base/log.ts';
 import { notifyReady } from './notify-ready.ts';
 
 async function told(socket: string | undefined, ...command: [string, ...string[]]) {

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import type { Log } from '../../base/log.ts';
+import type { Log } from '../../../base/log.ts';
 import { sendDatagram } from './datagram.ts';
 
 /** systemd's own program, for a Node.js that cannot send datagrams to a Unix socket. */

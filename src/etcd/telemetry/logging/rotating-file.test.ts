@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
-import type { LogRotation } from '../config/log-settings.ts';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
+import type { LogRotation } from '../../config/log-settings.ts';
 import { RotatingFile } from './rotating-file.ts';
 
 const rotation: LogRotation = {

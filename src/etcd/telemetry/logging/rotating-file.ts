@@ -17,8 +17,8 @@ import { basename, dirname, extname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { createGzip } from 'node:zlib';
-import type { Clock } from '../../base/clock.ts';
-import type { LogRotation } from '../config/log-settings.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { LogRotation } from '../../config/log-settings.ts';
 
 const bytesPerMegabyte = 1024 * 1024;
 const msPerDay = 24 * 3_600_000;

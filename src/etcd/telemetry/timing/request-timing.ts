@@ -1,16 +1,16 @@
-import type { Clock } from '../../base/clock.ts';
-import { CoarseClock } from '../../base/coarse-clock.ts';
-import type { Log } from '../../base/log.ts';
-import type { Random } from '../../base/random.ts';
-import { isEtcdError } from '../errors.ts';
-import type { Distribution } from '../metrics/instruments.ts';
-import type { ServerMetrics } from '../metrics/server-metrics.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { CoarseClock } from '../../../base/coarse-clock.ts';
+import type { Log } from '../../../base/log.ts';
+import type { Random } from '../../../base/random.ts';
+import { isEtcdError } from '../../errors.ts';
 import type {
   InternalRaftRequest,
   RangeRequest,
   TxnRequest,
-} from '../proto/generated/etcdserverpb.ts';
-import { type RequestKind, requestKindOf, requestKinds } from '../proto/request-kind.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { type RequestKind, requestKindOf, requestKinds } from '../../proto/request-kind.ts';
+import type { Distribution } from '../metrics/instruments.ts';
+import type { ServerMetrics } from '../metrics/server-metrics.ts';
 import { SampledLog } from './sampled-log.ts';
 import { SlowRequests } from './slow-requests.ts';
 import type { RequestTiming, TimedAnswer, TimedCall, TimedProposal, TimedRange } from './timing.ts';

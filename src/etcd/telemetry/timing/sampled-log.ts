@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.ts';
-import type { Log, LogFields } from '../../base/log.ts';
-import { limits } from '../config/limits.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log, LogFields } from '../../../base/log.ts';
+import { limits } from '../../config/limits.ts';
 
 /**
  * Samples as etcd's log does: for each message, the first hundred per second and then every

@@ -4,8 +4,8 @@ import type { Clock } from '../../../base/clock.ts';
 import { beforeNextTurn } from '../../../base/end-of-turn.ts';
 import type { Log } from '../../../base/log.ts';
 import { limits } from '../../config/limits.ts';
-import type { Sharing } from '../../sharing/sharing.ts';
-import { unshared } from '../../sharing/sharing.ts';
+import type { Sharing } from '../../scheduling/sharing.ts';
+import { unshared } from '../../scheduling/sharing.ts';
 import type {
   AcceptOptions,
   GrpcServer,

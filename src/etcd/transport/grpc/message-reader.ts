@@ -1,7 +1,7 @@
 import { gunzipSync } from 'node:zlib';
 import { uint32At, uninitializedBytes } from '../../../base/bytes.ts';
-import { endedFor } from '../../calls/endings.ts';
 import { Code, StatusError } from '../../errors.ts';
+import { endedFor } from '../../telemetry/calls/endings.ts';
 import { messageTooLarge } from '../status.ts';
 
 /*

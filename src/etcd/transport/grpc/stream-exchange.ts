@@ -1,7 +1,7 @@
 import { sizeOf } from '../../../base/bytes.ts';
-import { endedFor } from '../../calls/endings.ts';
 import { limits } from '../../config/limits.ts';
 import { Code, EtcdError, StatusError } from '../../errors.ts';
+import { endedFor } from '../../telemetry/calls/endings.ts';
 import type { Http2Stream, StreamReader } from '../http2/stream.ts';
 import type { RpcStream, StreamRpc } from '../rpc.ts';
 import { callDeadlineExceeded, type Status } from '../status.ts';

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { ended } from '../../../../test/support/member/ended.ts';
-import { grpcMessage, Http2Peer } from '../../../../test/support/network/http2-peer.ts';
 import {
   bidiPath,
   echoPath,
@@ -10,9 +9,10 @@ import {
   stuckPath,
   type World,
   withPeer,
-} from '../../../../test/support/network/http2-world.ts';
+} from '../../../../test/support/network/http2-harness.ts';
+import { grpcMessage, Http2Peer } from '../../../../test/support/network/http2-peer.ts';
 import { limits } from '../../config/limits.ts';
-import { unrefusableJob } from '../../sharing/job.ts';
+import { unrefusableJob } from '../../scheduling/job.ts';
 import { ErrorCode } from './errors.ts';
 import { Flag, FrameType, PREFACE } from './frames.ts';
 

@@ -1,10 +1,10 @@
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../../../base/clock.ts';
-import { clientOf } from '../../calls/client.ts';
 import { limits } from '../../config/limits.ts';
-import type { Job } from '../../sharing/job.ts';
-import { unrefusableJob } from '../../sharing/job.ts';
-import type { Sharing } from '../../sharing/sharing.ts';
+import type { Job } from '../../scheduling/job.ts';
+import { unrefusableJob } from '../../scheduling/job.ts';
+import type { Sharing } from '../../scheduling/sharing.ts';
+import { clientOf } from '../../telemetry/calls/client.ts';
 import type { Keepalive } from '../grpc-server.ts';
 import { socketAddresses } from '../socket-addresses.ts';
 import { ConnectionError, ErrorCode } from './errors.ts';

@@ -1,4 +1,4 @@
-import type { EndingReason } from '../../calls/ending-reasons.ts';
+import type { EndingReason } from '../../telemetry/calls/ending-reasons.ts';
 
 /** RFC 9113 section 7: why a stream or a connection ended. */
 export const ErrorCode = {

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
-import { createServer } from '../../../base/node-http.ts';
+import { createServer } from '../../../base/system/node-http.ts';
 import { limits } from '../../config/limits.ts';
 import { ErrorCode } from './errors.ts';
 import { bridgeToHttp1 } from './http1-bridge.ts';

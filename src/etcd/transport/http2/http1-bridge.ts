@@ -1,7 +1,7 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { type Duplex, duplexPair } from 'node:stream';
 import { type Clock, systemClock } from '../../../base/clock.ts';
-import { request as httpRequest } from '../../../base/node-http.ts';
+import { request as httpRequest } from '../../../base/system/node-http.ts';
 import { limits } from '../../config/limits.ts';
 import { inheritAddresses } from '../socket-addresses.ts';
 import { ErrorCode } from './errors.ts';

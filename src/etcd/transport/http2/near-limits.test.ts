@@ -3,14 +3,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { ended } from '../../../../test/support/member/ended.ts';
-import { grpcMessage, type Http2Peer } from '../../../../test/support/network/http2-peer.ts';
 import {
   bidiPath,
   echoPath,
   listPath,
   stuckPath,
   withPeer,
-} from '../../../../test/support/network/http2-world.ts';
+} from '../../../../test/support/network/http2-harness.ts';
+import { grpcMessage, type Http2Peer } from '../../../../test/support/network/http2-peer.ts';
 import { limits } from '../../config/limits.ts';
 import { Flag, FrameType } from './frames.ts';
 

@@ -3,7 +3,7 @@ import { Duplex } from 'node:stream';
 import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { testSeed } from '../../../../test/support/seed.ts';
-import { borrowBuffer, lendUntil } from '../../../base/lent-buffers.ts';
+import { borrowBuffer, lendUntil } from '../../../base/buffers/lent-buffers.ts';
 import { seededRandom } from '../../../base/random.ts';
 import { limits } from '../../config/limits.ts';
 import { Output, OutputBlocks } from './output.ts';

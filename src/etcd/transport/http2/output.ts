@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream';
-import { FreeBuffers } from '../../../base/free-buffers.ts';
-import { consumed, endsLoan } from '../../../base/lent-buffers.ts';
+import { FreeBuffers } from '../../../base/buffers/free-buffers.ts';
+import { consumed, endsLoan } from '../../../base/buffers/lent-buffers.ts';
 import { limits } from '../../config/limits.ts';
 
 /*

@@ -1,6 +1,6 @@
 import { sizeOf } from '../../../base/bytes.ts';
 import { limits } from '../../config/limits.ts';
-import type { SharedBytes } from '../../sharing/shared-bytes.ts';
+import type { SharedBytes } from '../../scheduling/shared-bytes.ts';
 import { ConnectionError, ErrorCode } from './errors.ts';
 import {
   Flag,

@@ -1,15 +1,15 @@
 import type { LogFields } from '../../../base/log.ts';
 import { SlotTable } from '../../../base/slot-table.ts';
-import { type Client, clientOf } from '../../calls/client.ts';
-import type { EndingReason } from '../../calls/ending-reasons.ts';
-import type { Endings } from '../../calls/endings.ts';
 import { limits } from '../../config/limits.ts';
 import type {
   Backlog,
   InboundMemory,
   MemoryAccount,
   MemoryHold,
-} from '../../sharing/memory-account.ts';
+} from '../../scheduling/memory-account.ts';
+import { type Client, clientOf } from '../../telemetry/calls/client.ts';
+import type { EndingReason } from '../../telemetry/calls/ending-reasons.ts';
+import type { Endings } from '../../telemetry/calls/endings.ts';
 import type { SocketAddresses } from '../socket-addresses.ts';
 import { ConnectionError, ErrorCode } from './errors.ts';
 import type { RequestBlock } from './header-blocks.ts';

@@ -1,4 +1,4 @@
-import type { EndingReason } from '../../calls/ending-reasons.ts';
+import type { EndingReason } from '../../telemetry/calls/ending-reasons.ts';
 import type { SocketAddresses } from '../socket-addresses.ts';
 import type { ErrorCode } from './errors.ts';
 import type { HeaderList } from './hpack-encoder.ts';

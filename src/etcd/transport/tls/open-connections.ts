@@ -3,7 +3,7 @@ import { systemClock } from '../../../base/clock.ts';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import type { Log } from '../../../base/log.ts';
 import type { TlsContext } from '../../../base/net/tls-context.ts';
-import { Endings } from '../../calls/endings.ts';
+import { Endings } from '../../telemetry/calls/endings.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 
 const CHECK_MS = 1_000;

@@ -1,8 +1,8 @@
 /** What etcd asks of a trusted certificate besides: its names, its address, no revocation. */
 import { readFile } from 'node:fs/promises';
-import { messageOf } from '../../../base/error-text.ts';
 import type { NameLookup } from '../../../base/net/name-lookup.ts';
 import type { PeerCertificates } from '../../../base/net/tls-context.ts';
+import { messageOf } from '../../../base/text/error-text.ts';
 import type { Certificate } from '../../../base/x509/certificate.ts';
 import { hostProblem, isCertificateFor } from '../../../base/x509/host-names.ts';
 import type { TlsSettings } from '../../config/tls-settings.ts';

@@ -23,7 +23,7 @@ import {
 import { until } from '../../../../test/support/until.ts';
 import { silentLog } from '../../../base/log.ts';
 import { der, derTag } from '../../../base/x509/der.ts';
-import { Endings } from '../../calls/endings.ts';
+import { Endings } from '../../telemetry/calls/endings.ts';
 import { certificateSubject, TlsAcceptor } from './tls-acceptor.ts';
 
 const root = make({ subject: 'root', extensions: [x.authority()] });

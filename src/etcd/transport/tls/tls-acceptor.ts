@@ -1,14 +1,14 @@
 import type { Socket } from 'node:net';
 import type { Server, TLSSocket } from 'node:tls';
-import type { ClientCertificate } from '../../../base/client-summary.ts';
 import type { Log } from '../../../base/log.ts';
 import { nameLookup } from '../../../base/net/name-lookup.ts';
 import type { TlsContext } from '../../../base/net/tls-context.ts';
-import { nodeTls } from '../../../base/node-http.ts';
+import type { ClientCertificate } from '../../../base/reports/client-summary.ts';
+import { nodeTls } from '../../../base/system/node-http.ts';
 import { keyId } from '../../../base/x509/key-id.ts';
-import { Endings } from '../../calls/endings.ts';
 import { limits } from '../../config/limits.ts';
 import type { TlsSettings } from '../../config/tls-settings.ts';
+import { Endings } from '../../telemetry/calls/endings.ts';
 import { closeOnError } from '../close-connection.ts';
 import { plainAddress } from '../socket-addresses.ts';
 import { CertificateFiles } from './certificate-files.ts';

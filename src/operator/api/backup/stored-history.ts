@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { flag, integer, reported, text } from '../schema.ts';
 
-/** The status field with base/history-summary.ts's entries. */
+/** The status field with base/reports/history-summary.ts's entries. */
 export const storedHistories = z
   .array(
     reported('', {

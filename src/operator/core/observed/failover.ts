@@ -1,5 +1,5 @@
-import type { ClientSummary } from '../../../base/client-summary.ts';
-import type { OutageCause } from '../../../base/outage.ts';
+import type { ClientSummary } from '../../../base/reports/client-summary.ts';
+import type { OutageCause } from '../../../base/reports/outage.ts';
 
 /** The Failover.Observe stream to one member. */
 export type ObservedStream = {

@@ -1,10 +1,10 @@
 /** An overdue operation says how it is taken back, and that command makes the cluster ready. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { World } from '../../../../test/sim/operator/cluster-model.ts';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
 import { events } from '../../../../test/sim/operator/pairs.ts';
 import { Person } from '../../../../test/sim/operator/person.ts';
-import { World } from '../../../../test/sim/operator/world.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../../../base/random.ts';
 import { conditionIn } from '../../api/conditions.ts';

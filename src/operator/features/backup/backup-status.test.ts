@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { V1ContainerState, V1Job, V1Pod } from '@kubernetes/client-node';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { formed, run } from '../../../../test/support/operator/reconcile-rows.ts';
-import { type BackupReport, backupReportText } from '../../../base/backup-report.ts';
+import { type BackupReport, backupReportText } from '../../../base/reports/backup-report.ts';
 import { type EtcdBackup, readEtcdBackup } from '../../api/backup/etcd-backup.ts';
 import { backupStatus, loginObstacleOf } from './backup-status.ts';
 

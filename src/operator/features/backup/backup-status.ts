@@ -4,10 +4,10 @@ import {
   type BackupStage,
   maybeParseBackupReport,
   type ReportedBackup,
-} from '../../../base/backup-report.ts';
-import { humanBytes } from '../../../base/human-bytes.ts';
-import { plural } from '../../../base/plural.ts';
-import { shortened } from '../../../base/shortened.ts';
+} from '../../../base/reports/backup-report.ts';
+import { humanBytes } from '../../../base/text/human-bytes.ts';
+import { plural } from '../../../base/text/plural.ts';
+import { shortened } from '../../../base/text/shortened.ts';
 import type { BackupDestination } from '../../api/backup/backup-destination.ts';
 import type {
   BackupCondition,

@@ -1,5 +1,5 @@
 import type { V1ContainerStateTerminated, V1Deployment, V1Pod } from '@kubernetes/client-node';
-import type { Coverage, StreamReport } from '../../../base/stream-report.ts';
+import type { Coverage, StreamReport } from '../../../base/reports/stream-report.ts';
 import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type {
   EtcdBackupSchedule,

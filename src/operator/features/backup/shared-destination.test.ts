@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { run } from '../../../../test/support/operator/reconcile-rows.ts';
 import { historyOf, scheduleWith } from '../../../../test/support/operator/stored-backups.ts';
-import type { HistorySummary } from '../../../base/history-summary.ts';
+import type { HistorySummary } from '../../../base/reports/history-summary.ts';
 import { readEtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { clusterMetrics } from '../../cluster-metrics.ts';

@@ -1,5 +1,5 @@
 /** Warns while a rebuild from a cluster's backups would not simply give that cluster's data. */
-import { type HistorySummary, nameCluster } from '../../../base/history-summary.ts';
+import { type HistorySummary, nameCluster } from '../../../base/reports/history-summary.ts';
 import type { EtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import type { Warning } from '../../api/cluster/warnings.ts';
 import type { ObservedBackups } from '../../core/observed/backup.ts';

@@ -5,8 +5,8 @@ import {
   type ClientGroup,
   type ClientSummary,
   summaryBounds,
-} from '../../../base/client-summary.ts';
-import { printable } from '../../../base/printable.ts';
+} from '../../../base/reports/client-summary.ts';
+import { printable } from '../../../base/text/printable.ts';
 import { CLIENTS_LISTED_MAX, type ClientAtRisk, clientRisks } from '../../api/cluster/clients.ts';
 import { rootUser } from '../../api/cluster/users.ts';
 import { isoSeconds } from '../../api/conditions.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CertificateWorld } from '../../../../test/support/operator/certificate-world.ts';
+import { CertificateWorld } from '../../../../test/support/operator/certificate-model.ts';
 import {
   clusterOf,
   hashOf,
@@ -8,7 +8,7 @@ import {
   streamOf,
 } from '../../../../test/support/operator/operator-fixtures.ts';
 import { formed, Passes, run } from '../../../../test/support/operator/reconcile-rows.ts';
-import type { ClientGroup } from '../../../base/client-summary.ts';
+import type { ClientGroup } from '../../../base/reports/client-summary.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { readCertificates } from '../tls/certificate-text.ts';
 import { caIds } from '../tls/trust-record.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { V1Service } from '@kubernetes/client-node';
+import { World } from '../../../../test/sim/operator/cluster-model.ts';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
-import { World } from '../../../../test/sim/operator/world.ts';
 import { clusterOf, planOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { run } from '../../../../test/support/operator/reconcile-rows.ts';
 import { seededRandom } from '../../../base/random.ts';

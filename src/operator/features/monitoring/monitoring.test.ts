@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { CertificateWorld } from '../../../../test/support/operator/certificate-world.ts';
+import { CertificateWorld } from '../../../../test/support/operator/certificate-model.ts';
 import {
   clusterOf,
   inputOf,

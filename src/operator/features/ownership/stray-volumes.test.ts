@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { V1PersistentVolume } from '@kubernetes/client-node';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
-import type { MemberData } from '../../../base/member-data.ts';
+import type { MemberData } from '../../../base/reports/member-data.ts';
 import { annotationKeys, labelKeys } from '../../resources/labels.ts';
 import { planStrayVolumes, type StrayVolumes } from './stray-volumes.ts';
 

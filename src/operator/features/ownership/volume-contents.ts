@@ -5,7 +5,7 @@
 
 import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import * as z from 'zod';
-import type { MemberData } from '../../../base/member-data.ts';
+import type { MemberData } from '../../../base/reports/member-data.ts';
 import { quorumOf } from '../../core/state.ts';
 import { annotationKeys } from '../../resources/labels.ts';
 

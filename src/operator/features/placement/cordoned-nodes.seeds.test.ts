@@ -1,11 +1,11 @@
 /** Node pools are replaced in the simulation, by a provider that waits for each drain. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { World } from '../../../../test/sim/operator/cluster-model.ts';
 import { hostLabel, type Node } from '../../../../test/sim/operator/nodes.ts';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
 import { Person } from '../../../../test/sim/operator/person.ts';
 import { checkSafety, traceOf } from '../../../../test/sim/operator/rest.ts';
-import { World } from '../../../../test/sim/operator/world.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../../../base/random.ts';
 import { conditionIn } from '../../api/conditions.ts';

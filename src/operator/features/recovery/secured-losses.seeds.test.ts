@@ -5,10 +5,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { World } from '../../../../test/sim/operator/cluster-model.ts';
 import { loginKinds } from '../../../../test/sim/operator/members.ts';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
 import { Person } from '../../../../test/sim/operator/person.ts';
-import { World } from '../../../../test/sim/operator/world.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../../../base/random.ts';
 import type { ObservedInstance } from '../../core/observed.ts';

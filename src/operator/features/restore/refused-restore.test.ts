@@ -8,7 +8,7 @@ import {
 } from '../../../../test/support/operator/operator-fixtures.ts';
 import { settled } from '../../../../test/support/operator/reconcile-rows.ts';
 import { historyOf } from '../../../../test/support/operator/stored-backups.ts';
-import type { RestoreRefusal } from '../../../base/restore-refusal.ts';
+import type { RestoreRefusal } from '../../../base/reports/restore-refusal.ts';
 import { startEmptyAnnotation } from '../../api/cluster/restore.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { readRestored } from '../../core/observed/restore.ts';

@@ -1,6 +1,6 @@
 /** The first member has refused to restore, and has said why by a code. A person must act. */
-import { describeHistory } from '../../../base/history-summary.ts';
-import type { RestoreChoice } from '../../../base/restore-refusal.ts';
+import { describeHistory } from '../../../base/reports/history-summary.ts';
+import type { RestoreChoice } from '../../../base/reports/restore-refusal.ts';
 import { startEmptyAnnotation } from '../../api/cluster/restore.ts';
 import { type Cause, withRemedies } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';

@@ -1,10 +1,10 @@
 /** Restarts in the simulation's world, whose checks report every dangerous action. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { World } from '../../../../test/sim/operator/cluster-model.ts';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
 import { Person } from '../../../../test/sim/operator/person.ts';
 import { misled } from '../../../../test/sim/operator/planted-faults.ts';
-import { World } from '../../../../test/sim/operator/world.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../../../base/random.ts';
 import { conditionIn } from '../../api/conditions.ts';

@@ -1,4 +1,4 @@
-import { shortened } from '../../../base/shortened.ts';
+import { shortened } from '../../../base/text/shortened.ts';
 import { warn } from '../../api/cluster/warnings.ts';
 import {
   type BareCondition,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { OldWorld } from '../../../../test/sim/operator/old-world.ts';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
+import { OldWorld } from '../../../../test/sim/operator/takeover-model.ts';
 import { seededRandom } from '../../../base/random.ts';
 
 for (const mishap of ['late', 'deposed'] as const) {

@@ -2,7 +2,7 @@
  * The recovery steps for a takeover that has lost its quorum and has no new member to recover from.
  */
 
-import { inShell } from '../../../base/in-shell.ts';
+import { inShell } from '../../../base/text/in-shell.ts';
 import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import type { Source } from '../../api/cluster/takeover.ts';

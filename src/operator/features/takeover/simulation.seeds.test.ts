@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { V1EndpointSlice, V1StatefulSet } from '@kubernetes/client-node';
-import { OldWorld } from '../../../../test/sim/operator/old-world.ts';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
 import { misled } from '../../../../test/sim/operator/planted-faults.ts';
+import { OldWorld } from '../../../../test/sim/operator/takeover-model.ts';
 import { runTakeoverPair } from '../../../../test/sim/operator/takeover-pairs.ts';
 import { runTakeover, Story } from '../../../../test/sim/operator/takeover-run.ts';
 import { rounds } from '../../../../test/support/rounds.ts';

@@ -1,4 +1,4 @@
-import { inShell } from '../../../base/in-shell.ts';
+import { inShell } from '../../../base/text/in-shell.ts';
 import type { Phase, Source } from '../../api/cluster/takeover.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { isName } from '../../api/name-rules.ts';

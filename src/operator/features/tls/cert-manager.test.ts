@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CertificateWorld } from '../../../../test/support/operator/certificate-world.ts';
+import { CertificateWorld } from '../../../../test/support/operator/certificate-model.ts';
 import { clusterOf, startMs } from '../../../../test/support/operator/operator-fixtures.ts';
 import { issueCertificate } from '../../../base/x509/issue-certificate.ts';
 

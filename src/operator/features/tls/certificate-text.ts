@@ -1,5 +1,5 @@
 import { createPrivateKey, hash, X509Certificate } from 'node:crypto';
-import { messageOf } from '../../../base/error-text.ts';
+import { messageOf } from '../../../base/text/error-text.ts';
 import { parseCertificate } from '../../../base/x509/certificate.ts';
 import { anchorsOf, type Demands, trustProblem } from '../../../base/x509/verify.ts';
 import type { ObservedSecret } from '../../core/observed/tls.ts';

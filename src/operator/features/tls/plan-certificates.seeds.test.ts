@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { CertificateWorld } from '../../../../test/support/operator/certificate-world.ts';
+import { CertificateWorld } from '../../../../test/support/operator/certificate-model.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { rounds } from '../../../../test/support/rounds.ts';
 import { seededRandom } from '../../../base/random.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CertificateWorld } from '../../../../test/support/operator/certificate-world.ts';
+import { CertificateWorld } from '../../../../test/support/operator/certificate-model.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { replaceCaAnnotation } from '../../api/cluster/tls.ts';
 import { isTrusted, readCertificates } from './certificate-text.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { rootCertificates } from 'node:tls';
-import { CertificateWorld } from '../../../../test/support/operator/certificate-world.ts';
+import { CertificateWorld } from '../../../../test/support/operator/certificate-model.ts';
 import { clusterOf, startMs } from '../../../../test/support/operator/operator-fixtures.ts';
 import { type CertificateOptions, issueCertificate } from '../../../base/x509/issue-certificate.ts';
 import { readCertificates } from './certificate-text.ts';

@@ -1,4 +1,4 @@
-import { inShell } from '../../../base/in-shell.ts';
+import { inShell } from '../../../base/text/in-shell.ts';
 import type { SecretProblem, SecretSource } from '../../core/observed/users.ts';
 
 export type PasswordText =

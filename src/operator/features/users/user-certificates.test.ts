@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { World } from '../../../../test/sim/operator/cluster-model.ts';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
-import { World } from '../../../../test/sim/operator/world.ts';
-import { CertificateWorld } from '../../../../test/support/operator/certificate-world.ts';
+import { CertificateWorld } from '../../../../test/support/operator/certificate-model.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../../../base/random.ts';
 import { type EtcdUser, readEtcdUser } from '../../api/users/etcd-user.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { World } from '../../../../test/sim/operator/cluster-model.ts';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
-import { World } from '../../../../test/sim/operator/world.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../../../base/random.ts';
 

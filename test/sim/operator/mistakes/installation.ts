@@ -9,9 +9,9 @@ import { EventRecorder } from '../../../../src/operator/kubernetes/event-recorde
 import { OperatorMetrics } from '../../../../src/operator/metrics.ts';
 import { ManualClock, turns } from '../../../support/manual-clock.ts';
 import { clusterOf, podSettings } from '../../../support/operator/operator-fixtures.ts';
+import { World } from '../cluster-model.ts';
 import { WorldMembers } from '../members.ts';
 import { checkSafety } from '../rest.ts';
-import { World } from '../world.ts';
 import { runHelperPods } from './helper-pods.ts';
 import { Kubernetes, type Stored } from './kubernetes.ts';
 

@@ -28,8 +28,8 @@ import { contentHash } from '../../../../src/operator/resources/content-hash.ts'
 import { restoreContainerName } from '../../../../src/operator/resources/founder-restore.ts';
 import { annotationKeys, labelKeys } from '../../../../src/operator/resources/labels.ts';
 import { FakeApiServer } from '../../../support/operator/fake-api-server.ts';
+import type { World } from '../cluster-model.ts';
 import { containerOf, emptyVolume, type Instance, workloadOf } from '../objects.ts';
-import type { World } from '../world.ts';
 import { StoredData } from './stored-data.ts';
 
 export type Stored = KubernetesObject & {

@@ -4,8 +4,9 @@
  *
  * After an earlier event, only `--all` deletes pairs, and single objects that hold no data.
  */
+
+import { pasts } from './earlier-events.ts';
 import { mistakesOf, runMistake } from './mistakes.ts';
-import { pasts } from './pasts.ts';
 import { runProduction, withPast } from './production.ts';
 
 const words = process.argv.slice(2);

@@ -1,8 +1,8 @@
 /** The cases that have found a fault. `npm run sim:mistakes` runs all. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { pasts } from './earlier-events.ts';
 import { mistakesOf, runMistake } from './mistakes.ts';
-import { pasts } from './pasts.ts';
 import { firstPast, runProduction, withPast } from './production.ts';
 
 const young = await runProduction();

@@ -3,12 +3,15 @@
  * that read those, and judges whether the best copy that still exists is the one that serves.
  */
 import type { V1Container } from '@kubernetes/client-node';
-import { type HistorySummary, readHistories } from '../../../../src/base/history-summary.ts';
-import type { MemberData } from '../../../../src/base/member-data.ts';
-import type { StreamReport } from '../../../../src/base/stream-report.ts';
+import {
+  type HistorySummary,
+  readHistories,
+} from '../../../../src/base/reports/history-summary.ts';
+import type { MemberData } from '../../../../src/base/reports/member-data.ts';
+import type { StreamReport } from '../../../../src/base/reports/stream-report.ts';
 import { AuthModel } from '../auth-model.ts';
+import type { World } from '../cluster-model.ts';
 import type { Volume } from '../objects.ts';
-import type { World } from '../world.ts';
 
 type Snapshot = { readonly name: string; readonly revision: number };
 type History = { -readonly [Key in keyof HistorySummary]: HistorySummary[Key] } & {

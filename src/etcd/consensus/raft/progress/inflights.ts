@@ -1,4 +1,4 @@
-import { assert } from '../../../base/assert.ts';
+import { assert } from '../../../../base/assert.ts';
 
 export type InflightLimits = {
   /** The maximum number of non-empty MsgApp in flight to one follower. */

@@ -1,4 +1,4 @@
-import { assert, unreachable } from '../../../base/assert.ts';
+import { assert, unreachable } from '../../../../base/assert.ts';
 import { type InflightLimits, Inflights } from './inflights.ts';
 
 /**

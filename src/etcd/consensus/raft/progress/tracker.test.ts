@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { noConfState } from '../../../../test/support/raft/raft-member.ts';
+import { noConfState } from '../../../../../test/support/raft/raft-member.ts';
 import { restoreConfState } from '../conf-state.ts';
 import { Tracker } from './tracker.ts';
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testSeed } from '../../../test/support/seed.ts';
-import { seededRandom } from '../../base/random.ts';
+import { testSeed } from '../../../../../test/support/seed.ts';
+import { seededRandom } from '../../../../base/random.ts';
+import { ValueRef } from '../value-ref.ts';
 import { BulkLoadIndex } from './bulk-load-index.ts';
-import { ValueRef } from './value-ref.ts';
 
 test('a bulk-load index finds the last value of each key, and lists each key once', (t) => {
   const seed = testSeed();

@@ -1,8 +1,8 @@
-import { assert } from '../../base/assert.ts';
-import { hashBytes } from '../../base/bytes.ts';
-import { comparePlaced, copyBytes } from '../../base/cursor.ts';
-import { type NumberedKeys, sortByKey } from './key-sort.ts';
-import type { ValueRef } from './value-ref.ts';
+import { assert } from '../../../../base/assert.ts';
+import { hashBytes } from '../../../../base/bytes.ts';
+import { comparePlaced, copyBytes } from '../../../../base/cursor.ts';
+import { type NumberedKeys, sortByKey } from '../key-sort.ts';
+import type { ValueRef } from '../value-ref.ts';
 
 /*
  * The index of a bulk load. Its time goes into cache misses and page faults, so unlike

@@ -1,9 +1,9 @@
-import { type Disk, withPath } from '../io/disk.ts';
-import { type Bucket, buckets, type PointTxn } from './backend.ts';
+import { type Disk, withPath } from '../../file-system/disk.ts';
+import { type Bucket, buckets, type PointTxn } from '../backend.ts';
+import type { TreeRoot } from '../lmdb/lmdb-page.ts';
+import { ChunkPool, hashKey, PendingWrites } from '../write-behind/pending-writes.ts';
 import { BulkLoadIndex } from './bulk-load-index.ts';
-import type { TreeRoot } from './lmdb-page.ts';
 import { NewStore } from './new-store.ts';
-import { ChunkPool, hashKey, PendingWrites } from './pending-writes.ts';
 import { type AddEntry, SortedRuns } from './sorted-runs.ts';
 import type { TreeBuilder } from './tree-builder.ts';
 

@@ -1,7 +1,7 @@
-import { assert } from '../../base/assert.ts';
-import { type Disk, type DiskFile, readWholeFile } from '../io/disk.ts';
-import type { Bucket } from './backend.ts';
-import { writeCheckpoint } from './checkpoint-file.ts';
+import { assert } from '../../../../base/assert.ts';
+import { type Disk, type DiskFile, readWholeFile } from '../../file-system/disk.ts';
+import type { Bucket } from '../backend.ts';
+import { writeCheckpoint } from '../lmdb/checkpoint-file.ts';
 import {
   keyCountOf,
   type Meta,
@@ -13,8 +13,8 @@ import {
   valueStartAt,
   writeLastPage,
   writeRoot,
-} from './lmdb-page.ts';
-import { checkpointName, dataName, metaBytes, pageBytes } from './prepare-file.ts';
+} from '../lmdb/lmdb-page.ts';
+import { checkpointName, dataName, metaBytes, pageBytes } from '../lmdb/prepare-file.ts';
 import { leafFillOf, NewPages, TreeBuilder } from './tree-builder.ts';
 
 const writeBytesMin = 4 * 1024 * 1024;

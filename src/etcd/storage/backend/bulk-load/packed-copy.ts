@@ -1,15 +1,15 @@
 /** The copy of a defragmentation: the same entries, in trees as full as those of a restore. */
 import { readSync } from 'node:fs';
-import { emptyBytes } from '../../base/bytes.ts';
-import type { TakeEntry } from '../../base/cursor.ts';
-import { yieldToLoop } from '../../base/end-of-turn.ts';
-import { limits } from '../config/limits.ts';
-import { type Bucket, buckets, type FileCommit, type LoadedRange } from './backend.ts';
-import { FileCursor, FileTables } from './file-cursor.ts';
-import { nodeHeadBytes } from './lmdb-page.ts';
+import { emptyBytes } from '../../../../base/bytes.ts';
+import type { TakeEntry } from '../../../../base/cursor.ts';
+import { yieldToLoop } from '../../../../base/end-of-turn.ts';
+import { limits } from '../../../config/limits.ts';
+import { type Bucket, buckets, type FileCommit, type LoadedRange } from '../backend.ts';
+import { FileCursor, FileTables } from '../lmdb/file-cursor.ts';
+import { nodeHeadBytes } from '../lmdb/lmdb-page.ts';
+import type { TreePrefetch } from '../prefetch/tree-prefetch.ts';
 import type { NewStore } from './new-store.ts';
 import type { TreeBuilder } from './tree-builder.ts';
-import type { TreePrefetch } from './tree-prefetch.ts';
 
 /** A step without a prefetch. Its values may be large, and its pages on the disk. */
 const blindStep: LoadedRange = { entries: 16, bytes: 0, next: undefined };

@@ -1,10 +1,9 @@
 import { readSync } from 'node:fs';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
-import { compareBytes, emptyBytes, hashBytes } from '../../base/bytes.ts';
-import { ScratchBuffer } from '../../base/scratch-buffer.ts';
-import type { Bucket } from './backend.ts';
-import { FileCursor, FileTables } from './file-cursor.ts';
-import { KeyFilter } from './key-filter.ts';
+import { ScratchBuffer } from '../../../../base/buffers/scratch-buffer.ts';
+import { compareBytes, emptyBytes, hashBytes } from '../../../../base/bytes.ts';
+import type { Bucket } from '../backend.ts';
+import { FileCursor, FileTables } from '../lmdb/file-cursor.ts';
 import {
   childAt,
   compareKeyAt,
@@ -16,8 +15,9 @@ import {
   type TreeRoot,
   valueLengthAt,
   valueStartAt,
-} from './lmdb-page.ts';
-import { fileMode, pageBytes } from './prepare-file.ts';
+} from '../lmdb/lmdb-page.ts';
+import { fileMode, pageBytes } from '../lmdb/prepare-file.ts';
+import { KeyFilter } from './key-filter.ts';
 import { NewPages, TreeBuilder } from './tree-builder.ts';
 
 /**

@@ -1,7 +1,7 @@
 /** Lays out lmdb's trees from sorted entries, in the format that lmdb-page.ts describes. */
-import { emptyBytes, writeU64 } from '../../base/bytes.ts';
-import { copyBytes } from '../../base/cursor.ts';
-import type { Bucket } from './backend.ts';
+import { emptyBytes, writeU64 } from '../../../../base/bytes.ts';
+import { copyBytes } from '../../../../base/cursor.ts';
+import type { Bucket } from '../backend.ts';
 import {
   bodyBytes,
   headerBytes,
@@ -14,8 +14,8 @@ import {
   overflowRefBytes,
   pageFlag,
   type TreeRoot,
-} from './lmdb-page.ts';
-import { pageBytes } from './prepare-file.ts';
+} from '../lmdb/lmdb-page.ts';
+import { pageBytes } from '../lmdb/prepare-file.ts';
 
 /** History records never change. The others grow, and would split every leaf that is full. */
 export function leafFillOf(bucket: Bucket): number {

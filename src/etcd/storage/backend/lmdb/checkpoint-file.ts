@@ -1,5 +1,10 @@
 import { crc32c } from '@node-rs/crc32';
-import { type Disk, type FileIdentity, readWholeFile, replaceFile } from '../io/disk.ts';
+import {
+  type Disk,
+  type FileIdentity,
+  readWholeFile,
+  replaceFile,
+} from '../../file-system/disk.ts';
 
 /*
  * The file that restores an lmdb file after a power loss (docs/adr/0003-durability.md).

@@ -1,8 +1,9 @@
 import { readSync } from 'node:fs';
-import { utf8Text } from '../../base/bytes.ts';
-import { type Cursor, copyBytes, type TakeEntry } from '../../base/cursor.ts';
-import { ScratchBuffer } from '../../base/scratch-buffer.ts';
-import type { Bucket, OpenCursor } from './backend.ts';
+import { ScratchBuffer } from '../../../../base/buffers/scratch-buffer.ts';
+import { utf8Text } from '../../../../base/bytes.ts';
+import { type Cursor, copyBytes, type TakeEntry } from '../../../../base/cursor.ts';
+import type { Bucket, OpenCursor } from '../backend.ts';
+import type { ScanAhead } from '../prefetch/scan-ahead.ts';
 import type { Read } from './file-mapping.ts';
 import {
   childAt,
@@ -27,7 +28,6 @@ import {
   valueStartAt,
 } from './lmdb-page.ts';
 import { pageBytes } from './prepare-file.ts';
-import type { ScanAhead } from './scan-ahead.ts';
 
 /**
  * Cursors over the commit that `metaPages` describe. They read lmdb's file with read(2) instead of

@@ -4,9 +4,9 @@
  * reach them.
  */
 import { readlinkSync } from 'node:fs';
-import { assert } from '../../base/assert.ts';
-import { cFunction } from '../../base/c-library.ts';
-import { readIfThere } from '../../base/read-if-there.ts';
+import { assert } from '../../../../base/assert.ts';
+import { cFunction } from '../../../../base/system/c-library.ts';
+import { readIfThere } from '../../../../base/system/read-if-there.ts';
 
 export type Mapping = { readonly address: bigint; readonly bytes: number };
 /** As in /proc/self/maps. */

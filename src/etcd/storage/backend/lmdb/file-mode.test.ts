@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { type LogFields, silentLog } from '../../base/log.ts';
+import { type LogFields, silentLog } from '../../../../base/log.ts';
 import { restrictToOwner } from './prepare-file.ts';
 
 test('group and other permissions are removed and logged once', (t) => {

@@ -1,10 +1,11 @@
 import { readSync } from 'node:fs';
-import { assert, broken } from '../../base/assert.ts';
-import { systemClock } from '../../base/clock.ts';
-import { ScratchBuffer } from '../../base/scratch-buffer.ts';
-import { Budget } from '../../base/steps.ts';
-import { limits } from '../config/limits.ts';
-import type { Bucket, Entry, FileCommit, PinnedRead, RangeOptions } from './backend.ts';
+import { assert, broken } from '../../../../base/assert.ts';
+import { ScratchBuffer } from '../../../../base/buffers/scratch-buffer.ts';
+import { systemClock } from '../../../../base/clock.ts';
+import { Budget } from '../../../../base/steps.ts';
+import { limits } from '../../../config/limits.ts';
+import type { Bucket, Entry, FileCommit, PinnedRead, RangeOptions } from '../backend.ts';
+import { ValueRef } from '../value-ref.ts';
 import { FileCursor, FileTables } from './file-cursor.ts';
 import { mappedRead } from './file-mapping.ts';
 import { HistoryPage } from './history-page.ts';
@@ -19,7 +20,6 @@ import {
   valueStartAt,
 } from './lmdb-page.ts';
 import { pageBytes } from './prepare-file.ts';
-import { ValueRef } from './value-ref.ts';
 
 /** A checked page. It equals the file's for as long as the pin of its `reader` is open. */
 type Kept = { readonly page: HistoryPage; number: number; reader: FileTxn | undefined };

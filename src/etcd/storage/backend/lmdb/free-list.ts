@@ -10,9 +10,10 @@
  * pages. `sortFreeList` fixes both. It writes an ordinary free list of the same pages.
  */
 import { readSync } from 'node:fs';
-import { assert } from '../../base/assert.ts';
-import { writeU64 } from '../../base/bytes.ts';
-import type { Changes } from './backend.ts';
+import { assert } from '../../../../base/assert.ts';
+import { writeU64 } from '../../../../base/bytes.ts';
+import type { Changes } from '../backend.ts';
+import { NewPages, TreeBuilder } from '../bulk-load/tree-builder.ts';
 import { FileTables } from './file-cursor.ts';
 import {
   childAt,
@@ -34,7 +35,6 @@ import {
 } from './lmdb-page.ts';
 import type { PageWrite } from './page-writes.ts';
 import { pageBytes, readMetaPages } from './prepare-file.ts';
-import { NewPages, TreeBuilder } from './tree-builder.ts';
 
 /** The binding's `maxFreeSpaceToLoad`. A run takes up to three slots in its memory. */
 export const loadedSlotsMax = 1_000;

@@ -1,4 +1,4 @@
-import { uint32At } from '../../base/bytes.ts';
+import { uint32At } from '../../../../base/bytes.ts';
 import { headerBytes, isLeaf, keyCountOf, nodeHeadBytes } from './lmdb-page.ts';
 import { pageBytes } from './prepare-file.ts';
 

@@ -4,11 +4,11 @@
  */
 import { read, readSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { buckets, type FileCommit } from './backend.ts';
+import { buckets, type FileCommit } from '../backend.ts';
+import { leafFillOf, nodeBytesWithOffset } from '../bulk-load/tree-builder.ts';
 import { FileTables } from './file-cursor.ts';
 import { bodyBytes, childAt, keyCountOf, nodeAt, nodeBytes, type TreeRoot } from './lmdb-page.ts';
 import { pageBytes } from './prepare-file.ts';
-import { leafFillOf, nodeBytesWithOffset } from './tree-builder.ts';
 
 /** The sample is about this many runs of neighbouring leaves, 2 MiB, whatever the store's size. */
 const runsMax = 64;

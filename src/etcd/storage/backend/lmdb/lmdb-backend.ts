@@ -2,15 +2,15 @@ import fs, { closeSync, fstatSync, openSync, statfsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
 import type { open, RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
-import { assert } from '../../base/assert.ts';
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
-import { limits } from '../config/limits.ts';
-import { leadsTo, movedError } from '../io/anchored-disk.ts';
-import { type Disk, type FileIdentity, withPath } from '../io/disk.ts';
-import { unsyncedDisk } from '../io/unsynced-disk.ts';
-import { blockBytes } from '../io/volume-space.ts';
+import { assert } from '../../../../base/assert.ts';
+import { utf8Bytes, utf8Text } from '../../../../base/bytes.ts';
+import type { Clock } from '../../../../base/clock.ts';
+import type { Log } from '../../../../base/log.ts';
+import { limits } from '../../../config/limits.ts';
+import { leadsTo, movedError } from '../../file-system/anchored-disk.ts';
+import { type Disk, type FileIdentity, withPath } from '../../file-system/disk.ts';
+import { unsyncedDisk } from '../../file-system/unsynced-disk.ts';
+import { blockBytes } from '../../file-system/volume-space.ts';
 import {
   type Bucket,
   buckets,
@@ -23,7 +23,13 @@ import {
   type RangeToLoad,
   type ReadTxn,
   type WriteTxn,
-} from './backend.ts';
+} from '../backend.ts';
+import { NewStore } from '../bulk-load/new-store.ts';
+import { copyPacked } from '../bulk-load/packed-copy.ts';
+import { ScanAhead, scanStepBytes } from '../prefetch/scan-ahead.ts';
+import { StorePrefetch } from '../prefetch/store-prefetch.ts';
+import type { FileBackend } from '../replaceable-backend.ts';
+import { bucketNumber } from '../write-behind/pending-writes.ts';
 import { pageCountOf, writeCheckpoint } from './checkpoint-file.ts';
 import { fileCursors } from './file-cursor.ts';
 import { FileGaps } from './file-gaps.ts';
@@ -40,10 +46,7 @@ import {
 } from './lmdb-open.ts';
 import { type Meta, newestMeta } from './lmdb-page.ts';
 import { type Db, type Dbs, LmdbTxn, type Pin } from './lmdb-txn.ts';
-import { NewStore } from './new-store.ts';
-import { copyPacked } from './packed-copy.ts';
 import { type PageWrite, writePages, writePagesSync } from './page-writes.ts';
-import { bucketNumber } from './pending-writes.ts';
 import {
   checkpointName,
   dataName,
@@ -54,10 +57,7 @@ import {
   readMetaPages,
   restrictToOwner,
 } from './prepare-file.ts';
-import type { FileBackend } from './replaceable-backend.ts';
-import { ScanAhead, scanStepBytes } from './scan-ahead.ts';
 import { ensureStoreId } from './store-id.ts';
-import { StorePrefetch } from './store-prefetch.ts';
 import { verifyCheckpoint } from './verify-checkpoint.ts';
 
 const formatVersion = '1';

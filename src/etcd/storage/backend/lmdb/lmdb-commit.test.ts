@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { utf8Bytes } from '../../base/bytes.ts';
+import { utf8Bytes } from '../../../../base/bytes.ts';
+import { ChunkPool, PendingWrites } from '../write-behind/pending-writes.ts';
 import { CommitInstructions } from './lmdb-commit.ts';
-import { ChunkPool, PendingWrites } from './pending-writes.ts';
 
 test('an empty commit never reaches the binding, which would write out of bounds', async () => {
   let startCount = 0;

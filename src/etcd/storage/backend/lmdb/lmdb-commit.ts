@@ -1,4 +1,4 @@
-import type { Bucket, ChangeRef, Changes } from './backend.ts';
+import type { Bucket, ChangeRef, Changes } from '../backend.ts';
 
 /*
  * The instruction format of the binding's writer thread. The binding's own `put` produces the same

@@ -4,9 +4,9 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { type TestContext, test } from 'node:test';
-import { messageWithCauses } from '../../base/error-text.ts';
-import { silentLog } from '../../base/log.ts';
-import { nodeDisk } from '../io/node-disk.ts';
+import { silentLog } from '../../../../base/log.ts';
+import { messageWithCauses } from '../../../../base/text/error-text.ts';
+import { nodeDisk } from '../../file-system/node-disk.ts';
 import { LmdbBackend, openLmdbToRead } from './lmdb-backend.ts';
 import { bindingVersion, checkBindingVersion, prepareOpen } from './lmdb-open.ts';
 import { dataName } from './prepare-file.ts';
@@ -27,9 +27,9 @@ const saying = (text: RegExp) => (error: unknown) => text.test(messageWithCauses
 function withAddressSpace(limitGib: number, dir: string, body: string): string {
   const script = `
     import fs from 'node:fs';
-    import { messageWithCauses } from '../../base/error-text.ts';
-    import { silentLog as log } from '../../base/log.ts';
-    import { nodeDisk as disk } from '../io/node-disk.ts';
+    import { messageWithCauses } from '../../../../base/text/error-text.ts';
+    import { silentLog as log } from '../../../../base/log.ts';
+    import { nodeDisk as disk } from '../../file-system/node-disk.ts';
     import { LmdbBackend } from './lmdb-backend.ts';
     import { newestMeta, writeLastPage } from './lmdb-page.ts';
     const dir = process.argv[1];

@@ -14,11 +14,11 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { assert } from '../../base/assert.ts';
-import { cFunction } from '../../base/c-library.ts';
-import { humanBytes } from '../../base/human-bytes.ts';
-import { readIfThere } from '../../base/read-if-there.ts';
-import { limits } from '../config/limits.ts';
+import { assert } from '../../../../base/assert.ts';
+import { cFunction } from '../../../../base/system/c-library.ts';
+import { readIfThere } from '../../../../base/system/read-if-there.ts';
+import { humanBytes } from '../../../../base/text/human-bytes.ts';
+import { limits } from '../../../config/limits.ts';
 import { mappingOf } from './file-mapping.ts';
 import { newestMeta } from './lmdb-page.ts';
 import { fileMode, metaBytes, pageBytes } from './prepare-file.ts';

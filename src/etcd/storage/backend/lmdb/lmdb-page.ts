@@ -1,5 +1,5 @@
-import { writeU64 } from '../../base/bytes.ts';
-import { comparePlaced } from '../../base/cursor.ts';
+import { writeU64 } from '../../../../base/bytes.ts';
+import { comparePlaced } from '../../../../base/cursor.ts';
 import { pageBytes } from './prepare-file.ts';
 
 /*

@@ -1,8 +1,15 @@
-import { emptyBytes } from '../../base/bytes.ts';
-import { ScratchBuffer } from '../../base/scratch-buffer.ts';
-import type { Bucket, Entry, PartialCount, PinnedRead, RangeOptions, WriteTxn } from './backend.ts';
-import { assertKey } from './pending-writes.ts';
-import type { ValueRef } from './value-ref.ts';
+import { ScratchBuffer } from '../../../../base/buffers/scratch-buffer.ts';
+import { emptyBytes } from '../../../../base/bytes.ts';
+import type {
+  Bucket,
+  Entry,
+  PartialCount,
+  PinnedRead,
+  RangeOptions,
+  WriteTxn,
+} from '../backend.ts';
+import type { ValueRef } from '../value-ref.ts';
+import { assertKey } from '../write-behind/pending-writes.ts';
 
 /** The methods of the binding's table that are used here. */
 export type Db = {

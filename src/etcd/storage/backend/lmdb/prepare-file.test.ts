@@ -3,11 +3,11 @@ import { mkdtempSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
-import { utf8Bytes } from '../../base/bytes.ts';
-import { silentLog } from '../../base/log.ts';
-import type { Disk } from '../io/disk.ts';
-import { nodeDisk } from '../io/node-disk.ts';
+import { MemoryDisk } from '../../../../../test/support/storage/memory-disk.ts';
+import { utf8Bytes } from '../../../../base/bytes.ts';
+import { silentLog } from '../../../../base/log.ts';
+import type { Disk } from '../../file-system/disk.ts';
+import { nodeDisk } from '../../file-system/node-disk.ts';
 import { LmdbBackend } from './lmdb-backend.ts';
 import { checkpointName, dataName, prepareFile } from './prepare-file.ts';
 

@@ -1,9 +1,9 @@
 import { fchmodSync, fstatSync, readSync } from 'node:fs';
-import { assert } from '../../base/assert.ts';
-import { equalBytes } from '../../base/bytes.ts';
-import { exitError } from '../../base/exit-reason.ts';
-import type { Log } from '../../base/log.ts';
-import type { Disk, DiskFile, FileIdentity } from '../io/disk.ts';
+import { assert } from '../../../../base/assert.ts';
+import { equalBytes } from '../../../../base/bytes.ts';
+import type { Log } from '../../../../base/log.ts';
+import { exitError } from '../../../../base/reports/exit-reason.ts';
+import type { Disk, DiskFile, FileIdentity } from '../../file-system/disk.ts';
 import {
   type Checkpoint,
   pageCountOf,

@@ -5,7 +5,7 @@
  *   the identity of the file when it got the id, 16 bytes | CRC-32C u32
  */
 import { crc32c } from '@node-rs/crc32';
-import type { FileIdentity } from '../io/disk.ts';
+import type { FileIdentity } from '../../file-system/disk.ts';
 import { encodeIdentities } from './checkpoint-file.ts';
 import { writePagesSync } from './page-writes.ts';
 import { pageBytes, readMetaPages } from './prepare-file.ts';

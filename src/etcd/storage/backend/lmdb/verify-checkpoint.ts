@@ -6,8 +6,8 @@
 
 import { readSync } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
-import { exitError } from '../../base/exit-reason.ts';
-import { withPath } from '../io/disk.ts';
+import { exitError } from '../../../../base/reports/exit-reason.ts';
+import { withPath } from '../../file-system/disk.ts';
 import { encodeIdentities, readCheckpoint } from './checkpoint-file.ts';
 import { FileTables } from './file-cursor.ts';
 import { freePagesOf } from './free-list.ts';

@@ -1,11 +1,11 @@
 /** Asks the kernel which pages of lmdb's file it holds, and has it read others. */
 import { read } from 'node:fs';
 import { totalmem } from 'node:os';
-import { cFunction } from '../../base/c-library.ts';
-import { memoryLimit } from '../../base/memory-share.ts';
-import { type Mapping, mappingOf } from './file-mapping.ts';
+import { cFunction } from '../../../../base/system/c-library.ts';
+import { memoryLimit } from '../../../../base/system/memory-share.ts';
+import { type Mapping, mappingOf } from '../lmdb/file-mapping.ts';
+import { pageBytes } from '../lmdb/prepare-file.ts';
 import { type PageCache, type PageRun, runPagesMax } from './page-loader.ts';
-import { pageBytes } from './prepare-file.ts';
 
 const MADV_RANDOM = 1;
 const POSIX_FADV_WILLNEED = 3;

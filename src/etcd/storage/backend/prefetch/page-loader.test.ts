@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { pageBytes } from '../lmdb/prepare-file.ts';
 import { type PageCache, PageLoader, type PageRun, runPagesMax } from './page-loader.ts';
-import { pageBytes } from './prepare-file.ts';
 
 /** A disk that serves one queue in order, within a rate of operations and one of bytes. */
 class ModelDisk implements PageCache {

@@ -1,6 +1,6 @@
-import type { Clock } from '../../base/clock.ts';
-import { StepSize } from '../../base/step-size.ts';
-import { limits } from '../config/limits.ts';
+import type { Clock } from '../../../../base/clock.ts';
+import { StepSize } from '../../../../base/step-size.ts';
+import { limits } from '../../../config/limits.ts';
 
 export type PageRun = { readonly page: number; readonly count: number };
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { turns } from '../../../test/support/manual-clock.ts';
+import { turns } from '../../../../../test/support/manual-clock.ts';
 import { ScanAhead, scanStepBytes } from './scan-ahead.ts';
 
 const readBytes = scanStepBytes / 16;

@@ -1,11 +1,11 @@
 import { readSync } from 'node:fs';
-import { systemClock } from '../../base/clock.ts';
-import type { Bucket } from './backend.ts';
-import { FileTables } from './file-cursor.ts';
-import type { Meta } from './lmdb-page.ts';
+import { systemClock } from '../../../../base/clock.ts';
+import type { Bucket } from '../backend.ts';
+import { FileTables } from '../lmdb/file-cursor.ts';
+import type { Meta } from '../lmdb/lmdb-page.ts';
+import { pageBytes } from '../lmdb/prepare-file.ts';
 import { cachedStoreBytesMax, KernelPageCache } from './page-cache.ts';
 import { PageLoader, type PageRun } from './page-loader.ts';
-import { pageBytes } from './prepare-file.ts';
 import { type PrefetchedFile, TreePrefetch } from './tree-prefetch.ts';
 
 /**

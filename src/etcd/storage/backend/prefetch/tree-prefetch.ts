@@ -1,5 +1,5 @@
-import { isBefore } from '../../base/bytes.ts';
-import type { LoadedRange, RangeToLoad } from './backend.ts';
+import { isBefore } from '../../../../base/bytes.ts';
+import type { LoadedRange, RangeToLoad } from '../backend.ts';
 import {
   childAt,
   compareKeyAt,
@@ -14,9 +14,9 @@ import {
   overflowAt,
   pageNumberOf,
   type TreeRoot,
-} from './lmdb-page.ts';
+} from '../lmdb/lmdb-page.ts';
+import { pageBytes } from '../lmdb/prepare-file.ts';
 import type { PageRun } from './page-loader.ts';
-import { pageBytes } from './prepare-file.ts';
 
 /** The file of a store, as a prefetch uses it. */
 export interface PrefetchedFile {

@@ -1,5 +1,5 @@
-import { emptyBytes } from '../../base/bytes.ts';
-import { buckets, type ChangeRef, type Changes, derivedBuckets, type ReadTxn } from './backend.ts';
+import { emptyBytes } from '../../../../base/bytes.ts';
+import { buckets, type ChangeRef, type Changes, derivedBuckets, type ReadTxn } from '../backend.ts';
 import { ChunkPool, PendingWrites } from './pending-writes.ts';
 
 /*

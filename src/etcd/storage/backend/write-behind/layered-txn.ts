@@ -1,4 +1,4 @@
-import { emptyBytes } from '../../base/bytes.ts';
+import { emptyBytes } from '../../../../base/bytes.ts';
 import {
   type Bucket,
   countPartially,
@@ -11,12 +11,12 @@ import {
   type RangeOptions,
   type ReadTxn,
   type WriteTxn,
-} from './backend.ts';
+} from '../backend.ts';
+import { ValueRef } from '../value-ref.ts';
 import type { LaneView } from './lane.ts';
 import { countMerged, MergedCursor, mergeRange } from './merged-range.ts';
 import { hashKey, type PendingWrites } from './pending-writes.ts';
 import type { Layer, ReadCache } from './read-cache.ts';
-import { ValueRef } from './value-ref.ts';
 
 type PinEnds = Pick<PinnedRead, 'laterCommit' | 'close'>;
 

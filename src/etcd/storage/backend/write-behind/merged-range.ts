@@ -1,6 +1,6 @@
-import { compareBytes, emptyBytes } from '../../base/bytes.ts';
-import { type Cursor, copyBytes, type TakeEntry } from '../../base/cursor.ts';
-import type { Bucket, Entry, RangeOptions, ReadTxn } from './backend.ts';
+import { compareBytes, emptyBytes } from '../../../../base/bytes.ts';
+import { type Cursor, copyBytes, type TakeEntry } from '../../../../base/cursor.ts';
+import type { Bucket, Entry, RangeOptions, ReadTxn } from '../backend.ts';
 import type { PendingWrites } from './pending-writes.ts';
 
 /**

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testSeed } from '../../../test/support/seed.ts';
-import { seededRandom } from '../../base/random.ts';
+import { testSeed } from '../../../../../test/support/seed.ts';
+import { seededRandom } from '../../../../base/random.ts';
 import { ChunkPool, chunkBytes, hashKey, PendingWrites } from './pending-writes.ts';
 
 const keys = ['a', 'b', 'c', 'd'].map((key) => Buffer.from(key));

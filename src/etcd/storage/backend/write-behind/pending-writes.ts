@@ -1,16 +1,16 @@
-import { broken } from '../../base/assert.ts';
-import { hashBytes } from '../../base/bytes.ts';
-import { comparePlaced } from '../../base/cursor.ts';
-import { FreeBuffers } from '../../base/free-buffers.ts';
+import { broken } from '../../../../base/assert.ts';
+import { FreeBuffers } from '../../../../base/buffers/free-buffers.ts';
+import { hashBytes } from '../../../../base/bytes.ts';
+import { comparePlaced } from '../../../../base/cursor.ts';
 import {
   type Bucket,
   backendKeyBytesMax,
   buckets,
   type ChangeRef,
   type Changes,
-} from './backend.ts';
-import { sortByKey } from './key-sort.ts';
-import { type ValueRef, viewOf } from './value-ref.ts';
+} from '../backend.ts';
+import { sortByKey } from '../key-sort.ts';
+import { type ValueRef, viewOf } from '../value-ref.ts';
 
 /*
  * The newest change of each key, kept outside the JavaScript heap: with an object for every change

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock } from '../../../test/support/manual-clock.ts';
-import { testSeed } from '../../../test/support/seed.ts';
-import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
-import { seededRandom } from '../../base/random.ts';
+import { ManualClock } from '../../../../../test/support/manual-clock.ts';
+import { testSeed } from '../../../../../test/support/seed.ts';
+import { utf8Bytes, utf8Text } from '../../../../base/bytes.ts';
+import { seededRandom } from '../../../../base/random.ts';
 import { ChunkPool, hashKey } from './pending-writes.ts';
 import { demandPeriodMs, Layer, ReadCache } from './read-cache.ts';
 

@@ -1,5 +1,5 @@
-import type { Clock } from '../../base/clock.ts';
-import type { Bucket } from './backend.ts';
+import type { Clock } from '../../../../base/clock.ts';
+import type { Bucket } from '../backend.ts';
 import { type ChunkPool, PendingWrites } from './pending-writes.ts';
 
 /** A group of writes that is committed together, or that a pin separates from later writes. */

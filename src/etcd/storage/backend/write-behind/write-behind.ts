@@ -1,8 +1,8 @@
-import { assert } from '../../base/assert.ts';
-import type { Clock } from '../../base/clock.ts';
-import { memoryShare } from '../../base/memory-share.ts';
-import { type Limits, limits as usualLimits } from '../config/limits.ts';
-import { EtcdError } from '../errors.ts';
+import { assert } from '../../../../base/assert.ts';
+import type { Clock } from '../../../../base/clock.ts';
+import { memoryShare } from '../../../../base/system/memory-share.ts';
+import { type Limits, limits as usualLimits } from '../../../config/limits.ts';
+import { EtcdError } from '../../../errors.ts';
 import type {
   Bucket,
   CommittingBackend,
@@ -12,15 +12,15 @@ import type {
   RangeToLoad,
   ReadTxn,
   WriteTxn,
-} from './backend.ts';
+} from '../backend.ts';
+import { CountedPin } from '../counted-pin.ts';
+import { pageBytes } from '../lmdb/prepare-file.ts';
+import type { FileBackend } from '../replaceable-backend.ts';
 import { splitCommit } from './commit-parts.ts';
-import { CountedPin } from './counted-pin.ts';
 import { Lane, type LaneView } from './lane.ts';
 import { LayeredTxn } from './layered-txn.ts';
 import { ChunkPool, chunkBytes, type PendingWrites } from './pending-writes.ts';
-import { pageBytes } from './prepare-file.ts';
 import type { Layer } from './read-cache.ts';
-import type { FileBackend } from './replaceable-backend.ts';
 
 /** Which lanes a commit takes. */
 type Scope = 'history' | 'all';

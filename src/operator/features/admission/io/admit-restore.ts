@@ -1,4 +1,4 @@
-import { messageOf } from '../../../../base/error-text.ts';
+import { messageOf } from '../../../../base/text/error-text.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import { bytesOf } from '../../../api/quantity.ts';
 import { activeRestore, requestedRestore } from '../../../core/active-restore.ts';

@@ -1,5 +1,5 @@
 import type { EventsV1Event, V1Job, V1Pod } from '@kubernetes/client-node';
-import { shortened } from '../../../../base/shortened.ts';
+import { shortened } from '../../../../base/text/shortened.ts';
 import { type ObservedVolume, resizeFailureIn } from '../../../core/observed/storage.ts';
 import type { Observed, ObservedInstance } from '../../../core/observed.ts';
 import type { ApiVerbs } from '../../../kubernetes-client/kubernetes-client.ts';

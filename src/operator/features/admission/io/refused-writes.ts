@@ -1,5 +1,5 @@
 import type { Clock } from '../../../../base/clock.ts';
-import { messageOf } from '../../../../base/error-text.ts';
+import { messageOf } from '../../../../base/text/error-text.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import { describeAction, type PlatformAction } from '../../../core/action.ts';
 import type { RefusedWrite } from '../../../core/observed/admission.ts';

@@ -10,9 +10,9 @@ import type {
 import { ManualClock, turns } from '../../../../../test/support/manual-clock.ts';
 import { FakeApiServer } from '../../../../../test/support/operator/fake-api-server.ts';
 import { clusterOf } from '../../../../../test/support/operator/operator-fixtures.ts';
-import { backupReportText } from '../../../../base/backup-report.ts';
 import { silentLog } from '../../../../base/log.ts';
-import type { StreamReport } from '../../../../base/stream-report.ts';
+import { backupReportText } from '../../../../base/reports/backup-report.ts';
+import type { StreamReport } from '../../../../base/reports/stream-report.ts';
 import type { EtcdBackupStatus } from '../../../api/backup/etcd-backup.ts';
 import {
   type EtcdBackupScheduleStatus,

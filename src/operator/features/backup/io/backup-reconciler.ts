@@ -1,6 +1,6 @@
 import type { V1Job } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
-import type { StreamReport } from '../../../../base/stream-report.ts';
+import type { StreamReport } from '../../../../base/reports/stream-report.ts';
 import { type EtcdBackup, readEtcdBackup } from '../../../api/backup/etcd-backup.ts';
 import type { EtcdBackupSchedule } from '../../../api/backup/etcd-backup-schedule.ts';
 import { needsRootLogin, rootSecret } from '../../../api/cluster/users.ts';

@@ -1,5 +1,5 @@
 import { httpGet } from '../../../../base/net/http-get.ts';
-import { parseStreamReport, type StreamReport } from '../../../../base/stream-report.ts';
+import { parseStreamReport, type StreamReport } from '../../../../base/reports/stream-report.ts';
 
 const TIMEOUT_MS = 3_000;
 /** Several times the size of a full report. */

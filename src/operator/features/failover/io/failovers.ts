@@ -1,6 +1,6 @@
 import type { Clock } from '../../../../base/clock.ts';
-import { messageOf } from '../../../../base/error-text.ts';
 import type { Log } from '../../../../base/log.ts';
+import { messageOf } from '../../../../base/text/error-text.ts';
 import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
 import { ForgetLeaderResponse_Outcome } from '../../../../etcd/proto/generated/etcdtspb.ts';
 import type { ForgetLeader } from '../../../core/action.ts';

@@ -1,4 +1,4 @@
-import { messageOf } from '../../../../base/error-text.ts';
+import { messageOf } from '../../../../base/text/error-text.ts';
 import { conditionIn } from '../../../api/conditions.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { EtcdUser } from '../../../api/users/etcd-user.ts';

@@ -3,7 +3,7 @@ import type {
   V1PersistentVolume,
   V1PersistentVolumeClaim,
 } from '@kubernetes/client-node';
-import { messageOf } from '../../../../base/error-text.ts';
+import { messageOf } from '../../../../base/text/error-text.ts';
 import { requestedRestore } from '../../../core/active-restore.ts';
 import type { Obstacle } from '../../../core/status.ts';
 import { hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';

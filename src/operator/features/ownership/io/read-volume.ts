@@ -1,8 +1,8 @@
 /** Reads one claim's volume with a Job, and records the result on the claim. */
 
 import type { V1Job, V1PersistentVolumeClaim, V1Pod } from '@kubernetes/client-node';
-import { messageOf } from '../../../../base/error-text.ts';
-import { shortened } from '../../../../base/shortened.ts';
+import { messageOf } from '../../../../base/text/error-text.ts';
+import { shortened } from '../../../../base/text/shortened.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import { splitReference } from '../../../core/template/image.ts';
 import { type ApiVerbs, hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';

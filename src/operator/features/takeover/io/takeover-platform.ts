@@ -9,7 +9,7 @@ import type {
   V1StatefulSet,
 } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
-import { messageOf } from '../../../../base/error-text.ts';
+import { messageOf } from '../../../../base/text/error-text.ts';
 import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
 import type { Labels, Source } from '../../../api/cluster/takeover.ts';
 import { rootUser } from '../../../api/cluster/users.ts';

@@ -1,5 +1,5 @@
 import type { KubernetesObject, V1Secret } from '@kubernetes/client-node';
-import { messageOf } from '../../../../base/error-text.ts';
+import { messageOf } from '../../../../base/text/error-text.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type {
   ObservedSecret,

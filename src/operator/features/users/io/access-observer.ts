@@ -1,6 +1,6 @@
 import type { V1Secret } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
-import { messageOf } from '../../../../base/error-text.ts';
+import { messageOf } from '../../../../base/text/error-text.ts';
 import { operatorUser, rootRole, rootSecret, rootUser } from '../../../api/cluster/users.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { EtcdRole } from '../../../api/users/etcd-role.ts';

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../../base/clock.ts';
-import { messageOf } from '../../../../base/error-text.ts';
 import { type Random, systemRandom } from '../../../../base/random.ts';
+import { messageOf } from '../../../../base/text/error-text.ts';
 import { mentions } from '../../../../etcd/errors.ts';
 import { operatorUser, rootRole } from '../../../api/cluster/users.ts';
 import { type Cause, isoSeconds } from '../../../api/conditions.ts';
