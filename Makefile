@@ -10,7 +10,8 @@ run := node_modules/.bin/node test/run/run.ts
 # npm writes this file last; older than the lock file means that the packages are stale.
 # Everything runs on the Node.js 26 that this installs, so npm's warnings about an older one are noise.
 $(installed): package-lock.json
-	npm ci --loglevel=error
+	@echo npm ci; npm ci --loglevel=error || { rm -f $@; \
+	  echo 'If the error names libatomic.so.1, install it: sudo apt-get install libatomic1' >&2; exit 1; }
 	@touch $@
 
 help:

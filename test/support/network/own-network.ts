@@ -1,10 +1,18 @@
 import { spawnSync } from 'node:child_process';
 
-/** Flags of `unshare` for a program with its own loopback and ports; its children end with it. */
-export const alone = ['--user', '--map-root-user', '--net', '--pid', '--fork', '--kill-child'];
+const namespaces = ['--net', '--pid', '--fork', '--kill-child'];
+
+/**
+ * Flags of `unshare` for a program with its own loopback and ports; its children end with it. Root
+ * does without a user namespace, in which it could not enter another user's home.
+ */
+export const alone = works(namespaces) ? namespaces : ['--user', '--map-root-user', ...namespaces];
 
 /** For node:test's `skip`: false where those flags work, else the reason. */
 export function missingOwnNetwork(): string | false {
-  const { status } = spawnSync('unshare', [...alone, 'ip', 'link', 'set', 'lo', 'up']);
-  return status === 0 ? false : 'no network namespace can be made here';
+  return works(alone) ? false : 'no network namespace can be made here';
+}
+
+function works(flags: readonly string[]): boolean {
+  return spawnSync('unshare', [...flags, 'ip', 'link', 'set', 'lo', 'up']).status === 0;
 }
