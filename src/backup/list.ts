@@ -1,6 +1,6 @@
 import { systemClock } from '../base/clock.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
-import { formatTable } from '../base/text/table.ts';
+import { alignColumns, formatTable } from '../base/text/table.ts';
 import type { Call, Command } from '../ctl/session/command.ts';
 import { cloudFlags } from './cloud/clouds.ts';
 import { type Backup, snapshotFile } from './destination/backups.ts';
@@ -47,7 +47,7 @@ async function runList(call: Call): Promise<void> {
     const rows = histories.flatMap(({ id, backups }) => {
       return backups.map((backup) => [...cellsOf(backup, nowMs), id]);
     });
-    const table = rows.length === 0 ? [] : columns([headings.map(upper), ...rows]);
+    const table = rows.length === 0 ? [] : alignColumns([headings.map(upper), ...rows]);
     call.session.show({
       simple: () => [...table, ...lines],
       table: () => [formatTable(headings, rows), ...lines].join('\n'),
@@ -103,16 +103,6 @@ function stateOf({ verifiedAt, damage, recipients }: BackupMetadata, isWhole: bo
   if (!isWhole || damage !== undefined) return 'DAMAGED';
   const state = verifiedAt === undefined ? 'saved' : 'verified';
   return recipients === undefined ? state : `${state},encrypted`;
-}
-
-function columns(rows: readonly (readonly string[])[]): readonly string[] {
-  const widths = headings.map((_, at) => Math.max(...rows.map((row) => row[at]?.length ?? 0)));
-  return rows.map((row) =>
-    row
-      .map((cell, at) => cell.padEnd(widths[at] ?? 0))
-      .join('  ')
-      .trimEnd(),
-  );
 }
 
 function upper(text: string): string {

@@ -3,6 +3,7 @@
 import { durationText } from '../base/page/format.ts';
 import type { HistoryRange } from '../base/reports/stream-report.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
+import { alignColumns } from '../base/text/table.ts';
 import type { Overview } from './overview.ts';
 import { findingLines } from './remedies.ts';
 
@@ -153,13 +154,7 @@ function indented(lines: readonly string[]): readonly string[] {
   return lines.map((line) => `  ${line}`);
 }
 
-/** Aligns cells as `kubectl get` does. */
+/** An empty cell shows as a dash. */
 function columns(rows: readonly Row[]): readonly string[] {
-  const widthAt = (at: number): number => Math.max(...rows.map((row) => row[at]?.length ?? 0));
-  return rows.map((row) =>
-    row
-      .map((cell, at) => (cell || '-').padEnd(widthAt(at)))
-      .join('  ')
-      .trimEnd(),
-  );
+  return alignColumns(rows.map((row) => row.map((cell) => cell || '-')));
 }

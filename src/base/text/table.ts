@@ -1,12 +1,28 @@
-/** Formats a bordered table with centred headings and right-aligned values. */
-export function formatTable(
-  headings: readonly string[],
-  rows: readonly (readonly string[])[],
-): string {
-  const tops = headings.map((heading) => heading.toUpperCase());
-  const widths = tops.map((top, at) =>
-    Math.max(top.length, ...rows.map((row) => (row[at] ?? '').length)),
+type Rows = readonly (readonly string[])[];
+
+/** The length of the longest cell in each column. */
+export function columnWidths(rows: Rows): readonly number[] {
+  const widths: number[] = [];
+  for (const row of rows)
+    for (const [at, { length }] of row.entries()) widths[at] = Math.max(widths[at] ?? 0, length);
+  return widths;
+}
+
+/** Aligns cells as `kubectl get` does: to the left, two spaces apart. */
+export function alignColumns(rows: Rows): string[] {
+  const widths = columnWidths(rows);
+  return rows.map((row) =>
+    row
+      .map((cell, at) => cell.padEnd(widths[at] ?? 0))
+      .join('  ')
+      .trimEnd(),
   );
+}
+
+/** Formats a bordered table with centred headings and right-aligned values. */
+export function formatTable(headings: readonly string[], rows: Rows): string {
+  const tops = headings.map((heading) => heading.toUpperCase());
+  const widths = columnWidths([tops, ...rows]).slice(0, tops.length);
   const rule = (left: string, middle: string, right: string): string =>
     left + widths.map((width) => '─'.repeat(width + 2)).join(middle) + right;
   const line = (cells: readonly string[], place: (cell: string, width: number) => string): string =>

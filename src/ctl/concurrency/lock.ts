@@ -42,7 +42,7 @@ async function runLock({ args, flags, session }: Call): Promise<void> {
     const end = await runProgram(command, { ...own, ...session.environment });
     await place.leave();
     if (end === undefined) return;
-    throw new Failure(end.code, end.words);
+    throw new Failure(end.code, end.message);
   }
   const held = await connection.call(methods.KV.Range, { key: bytesOf(place.key) }, Infinity);
   if (held.kvs.length === 0) throw new Failure(exitCodes.error, 'lock lost on init');

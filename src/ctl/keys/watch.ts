@@ -228,6 +228,6 @@ async function runFor(
     ETCD_WATCH_VALUE: quoted(kv?.value ?? ''),
   });
   if (end === undefined) return;
-  output.complaint(`command [${command.map(quoted).join(' ')}] error (${end.words})`);
-  throw new Failure(exitCodes.error, end.words, false);
+  output.complaint(`command [${command.map(quoted).join(' ')}] error (${end.message})`);
+  throw new Failure(exitCodes.error, end.message, false);
 }

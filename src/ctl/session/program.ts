@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { quoted } from '../../base/text/go-text.ts';
 
-export type ProgramEnd = { readonly code: number; readonly words: string };
+export type ProgramEnd = { readonly code: number; readonly message: string };
 
 /** Runs a program with inherited output. Returns Go's error message, or undefined on success. */
 export function runProgram(
@@ -13,12 +13,12 @@ export function runProgram(
   return new Promise((resolve) => {
     child.once('error', (error: NodeJS.ErrnoException) => {
       const isMissing = error.code === 'ENOENT' && !program.includes('/');
-      const words = `exec: ${quoted(program)}: executable file not found in $PATH`;
-      resolve({ code: 1, words: isMissing ? words : error.message });
+      const notFound = `exec: ${quoted(program)}: executable file not found in $PATH`;
+      resolve({ code: 1, message: isMissing ? notFound : error.message });
     });
     child.once('close', (code, signal) => {
-      if (signal !== null) resolve({ code: 1, words: `signal: ${signal}` });
-      else resolve(code === 0 ? undefined : { code: code ?? 1, words: `exit status ${code}` });
+      if (signal !== null) resolve({ code: 1, message: `signal: ${signal}` });
+      else resolve(code === 0 ? undefined : { code: code ?? 1, message: `exit status ${code}` });
     });
   });
 }

@@ -3,6 +3,7 @@
 import { invocationCommand } from '../../base/system/invocation-command.ts';
 import { humanBytes } from '../../base/text/human-bytes.ts';
 import { printableLines } from '../../base/text/printable.ts';
+import { alignColumns, columnWidths } from '../../base/text/table.ts';
 import { readCommandLine } from '../../command-line/command-line.ts';
 import { mentions } from '../../etcd/errors.ts';
 import { formatId, stringifyBigJson } from '../../etcd/proto/ids.ts';
@@ -162,16 +163,12 @@ function table(view: ClusterView): string[] {
   const { compare } = new Intl.Collator('en', { numeric: true });
   const members = view.members.toSorted((a, b) => compare(nameOf(a), nameOf(b)));
   const rows = [titles, ...members.map((member) => cells(view, member))];
-  const widths = titles.map((_, at) => Math.max(...rows.map((row) => row[at]?.length ?? 0)));
-  const [, ...others] = widths;
+  const [, ...others] = columnWidths(rows);
   const nameMax = columnsMax - others.reduce((sum, width) => sum + width + 2, 0);
-  const nameWidth = Math.min(widths[0] ?? 0, nameMax);
-  return rows.map(([name = '', ...rest]) => {
-    // Keep the end of a long name, which is where member names differ.
-    const shown = name.length > nameWidth ? `…${name.slice(name.length - nameWidth + 1)}` : name;
-    const line = rest.map((cell, at) => cell.padEnd(others[at] ?? 0)).join('  ');
-    return `${shown.padEnd(nameWidth)}  ${line}`.trimEnd();
-  });
+  // Keep the end of a long name, which is where member names differ.
+  const fitted = (name: string) =>
+    name.length > nameMax ? `…${name.slice(name.length - nameMax + 1)}` : name;
+  return alignColumns(rows.map(([name = '', ...rest]) => [fitted(name), ...rest]));
 }
 
 function cells(view: ClusterView, member: MemberView): string[] {

@@ -10,7 +10,7 @@ import { volumeSpace } from '../storage/file-system/volume-space.ts';
 import { Wal } from '../storage/wal/wal.ts';
 
 /** The file in `member` that holds the word of the last forced start. */
-const noteName = 'forced-new-cluster';
+const tokenFileName = 'forced-new-cluster';
 const spareBytes = 32 * 1024 * 1024;
 const wordPattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 
@@ -44,11 +44,11 @@ export function checkForceToken(word: string): void {
 
 /** Records the word. Call it after the log is forced and before clients are served. */
 export async function recordForceToken(dir: DataDir, word: string): Promise<void> {
-  await replaceFile(nodeDisk, memberOf(dir), noteName, utf8Bytes(word));
+  await replaceFile(nodeDisk, memberOf(dir), tokenFileName, utf8Bytes(word));
 }
 
 async function forcedBy(dir: DataDir): Promise<string | undefined> {
-  const path = join(memberOf(dir), noteName);
+  const path = join(memberOf(dir), tokenFileName);
   if (!(await nodeDisk.exists(path))) return undefined;
   return utf8Text(await readWholeFile(nodeDisk, path));
 }
@@ -69,7 +69,7 @@ async function keepCopy(dir: DataDir, kept: string): Promise<void> {
   }
   const member = join(begun, 'member');
   // Lock files are not copied: opening one a second time drops the lock.
-  await copyFolder(memberOf(dir), member, ['lock', 'wal.lock', noteName]);
+  await copyFolder(memberOf(dir), member, ['lock', 'wal.lock', tokenFileName]);
   if (isLogElsewhere) await copyFolder(dir.wal, join(member, 'wal'));
   await syncFolder(begun);
   await nodeDisk.rename(begun, kept);

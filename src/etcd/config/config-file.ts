@@ -132,8 +132,8 @@ class FileReader {
 
 /** Sorts keys as etcd's YAML-to-JSON step does, but old names first so that current ones win. */
 function inOrderOfNames(values: object): readonly (readonly [string, unknown])[] {
-  const isPresent = (name: string): number => (name.startsWith(oldPrefix) ? 0 : 1);
-  return Object.entries(values).sort(([a], [b]) => isPresent(a) - isPresent(b) || (a < b ? -1 : 1));
+  const sortRank = (name: string): number => (name.startsWith(oldPrefix) ? 0 : 1);
+  return Object.entries(values).sort(([a], [b]) => sortRank(a) - sortRank(b) || (a < b ? -1 : 1));
 }
 
 function parseDocument(

@@ -3,6 +3,7 @@ import { type Log, type LogFields, silentLog } from '../../base/log.ts';
 import type { Progress } from '../../base/progress.ts';
 import { type ErrorOutput, progressOn } from '../../base/progress-output.ts';
 import { messageWithCauses } from '../../base/text/error-text.ts';
+import { alignColumns } from '../../base/text/table.ts';
 import { DbRefusal, ExitCode } from '../storage/data-dir/refusal.ts';
 import { parseDbArguments } from './arguments.ts';
 import { type DbCommand } from './command.ts';
@@ -140,7 +141,6 @@ function commandUsage({ name, operands, summary, flags }: DbCommand): string {
     }),
     ['-w, --write-out FORMAT', `${outputFormats.join(', ')} (default simple)`],
   ];
-  const width = Math.max(...shown.map(([left = '']) => left.length));
-  const lines = shown.map(([left = '', right]) => `  ${left.padEnd(width)}  ${right}`);
+  const lines = alignColumns(shown).map((line) => `  ${line}`);
   return `usage: etcd-ts db ${name} ${operands} [flags]\n\n${summary}\n\n${lines.join('\n')}\n`;
 }

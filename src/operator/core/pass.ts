@@ -110,12 +110,20 @@ function working(input: PlanInput, { chores, requesters, obstacles }: Parts): Pl
   );
   const [cause] = ruling.outcome.then === 'wait' ? obstacles.flatMap((of) => of(input) ?? []) : [];
   const own = cause ? ({ ...cause, then: 'fail' } as const) : ruling.outcome;
-  const beside = (then: StepOutcome['then']) =>
+  const ofChore = (then: StepOutcome['then']) =>
     [...first, ...rest].find((one) => one.then === then);
-  const outcome =
-    needed ??
-    (own.then === 'act' || own.then === 'fail' ? own : beside('act')) ??
-    (own.then === 'wait' ? own : (beside('wait') ?? beside('fail') ?? proceed));
+  const ownIf = (then: StepOutcome['then']) => (own.then === then ? own : undefined);
+  // The conditions report the first of these that there is.
+  const precedence = [
+    needed,
+    ownIf('act'),
+    ownIf('fail'),
+    ofChore('act'),
+    ownIf('wait'),
+    ofChore('wait'),
+    ofChore('fail'),
+  ];
+  const outcome = precedence.find((one) => one !== undefined) ?? proceed;
   // The operation acts before the rest, while the answers that the gate has judged are fresh.
   return { ...ruling, outcome, outcomes: [...first, ...(needed ? [] : [own]), ...rest] };
 }

@@ -1,4 +1,5 @@
 import { printable, printableLines } from '../../base/text/printable.ts';
+import { alignColumns } from '../../base/text/table.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 
 type PidOf = (memberName: string) => number | undefined;
@@ -96,8 +97,8 @@ export function renderTable(status: EtcdClusterStatus, pidOf: PidOf, width = Inf
 
 /** Pads the cells of each row, and drops columns from the end until the rows fit. */
 function fitting(rows: readonly (readonly string[])[], width: number): readonly string[] {
-  const widthAt = (at: number) => Math.max(...rows.map((row) => row[at]?.length ?? 0));
-  const lines = rows.map((row) => row.map((cell, at) => cell.padEnd(widthAt(at) + 2)).join(''));
+  // Each line ends where the next column, the health, begins.
+  const lines = alignColumns(rows.map((row) => [...row, '|'])).map((line) => line.slice(0, -1));
   if (lines.every(({ length }) => length <= width) || rows[0]?.length === COLUMNS_MIN) return lines;
   const narrower = rows.map((row) => row.slice(0, -1));
   return fitting(narrower, width);

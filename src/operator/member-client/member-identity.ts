@@ -29,14 +29,14 @@ export function foreignReason(
   if (expected.clusterId !== undefined && expected.clusterId !== clusterId) {
     return `${who} answers at its address; ours is cluster ${expected.clusterId.toString(16)}`;
   }
-  if (peerUrls === undefined || peerUrls.some((url) => isSamePlace(url, expected.peerUrl))) {
+  if (peerUrls === undefined || peerUrls.some((url) => isSameAddress(url, expected.peerUrl))) {
     return undefined;
   }
   return `${who} answers at its address; it has no member ${expected.peerUrl}`;
 }
 
 /** Ignores the scheme, which changes when a cluster switches TLS on or off. */
-function isSamePlace(one: string, other: string): boolean {
+function isSameAddress(one: string, other: string): boolean {
   return one.replace(/^https:/, 'http:') === other.replace(/^https:/, 'http:');
 }
 

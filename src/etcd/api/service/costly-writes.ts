@@ -117,7 +117,7 @@ function isRange(keys: { readonly rangeEnd: Uint8Array } | undefined): boolean {
   return keys !== undefined && keys.rangeEnd.length > 0;
 }
 
-/** Leaves the gate with the outcome. */
+/** Releases its slot when answered. */
 class ReleasingCaller implements Caller<Answer> {
   readonly client: Client;
   readonly #caller: Caller<Answer>;

@@ -61,10 +61,10 @@ export async function salvage(
   meta: Meta,
   plan: SalvagePlan,
   backend: Backend,
-  course: SalvageOptions,
+  options: SalvageOptions,
 ): Promise<SalvageResult> {
   if (plan.rebuilds) refuseOrphans(file, meta);
-  const run = new Salvage(file, meta, plan, backend, course);
+  const run = new Salvage(file, meta, plan, backend, options);
   return await run.run();
 }
 
@@ -86,7 +86,7 @@ function refuseOrphans(file: LmdbFile, meta: Meta): void {
 class Salvage {
   readonly #plan: SalvagePlan;
   readonly #backend: Backend;
-  readonly #course: SalvageOptions;
+  readonly #options: SalvageOptions;
   readonly #reads: LmdbReads;
   readonly #losses: Loss[] = [];
   readonly #lostEntries: Record<string, number> = {};
@@ -101,11 +101,11 @@ class Salvage {
     meta: Meta,
     plan: SalvagePlan,
     backend: Backend,
-    course: SalvageOptions,
+    options: SalvageOptions,
   ) {
     this.#plan = plan;
     this.#backend = backend;
-    this.#course = course;
+    this.#options = options;
     this.#reads = new LmdbReads(file, meta, {
       cut: plan.cut,
       onDamage: ({ page, reason, bounds }, table) => {
@@ -155,7 +155,7 @@ class Salvage {
       return !cleared.includes(name) && !(rebuilds && derivedBuckets.includes(name));
     });
     const total = copied.reduce((sum, name) => sum + (this.#reads.root(name)?.entries ?? 0), 0);
-    this.#course.progress.begin('copying', total, 'entries');
+    this.#options.progress.begin('copying', total, 'entries');
   }
 
   #clear(table: Bucket): void {
@@ -178,7 +178,7 @@ class Salvage {
           isDone = next.done === true;
           if (next.done === true) return;
           const [key, value] = next.value;
-          this.#course.progress.advance(1);
+          this.#options.progress.advance(1);
           if (!this.#isKey(table, key)) continue;
           copied += 1;
           // The backend has written the format itself.
@@ -195,7 +195,7 @@ class Salvage {
     if (this.#backend.growthSinceCheckpointBytes() > limits.checkpointGrowthBytesMax) {
       await this.#backend.checkpoint();
     }
-    await this.#course.yieldToLoop();
+    await this.#options.yieldToLoop();
   }
 
   async #rebuild(): Promise<void> {
@@ -204,14 +204,14 @@ class Salvage {
       copied += 1;
     });
     const source = { buckets: () => ['key'], entries: () => records };
-    await importBuckets(this.#backend, source, this.#course.yieldToLoop);
+    await importBuckets(this.#backend, source, this.#options.yieldToLoop);
     this.#lost('history', this.#reads.root('history')?.entries ?? 0, copied);
   }
 
   /** Yields the history in the format of etcd's bucket `key`. */
   *#records(copied: () => void): Iterable<readonly [Uint8Array, Uint8Array]> {
     for (const [key, record] of this.#reads.range('history', new Uint8Array(0), undefined)) {
-      this.#course.progress.advance(1);
+      this.#options.progress.advance(1);
       if (this.#wholeUpTo !== undefined && compareBytes(key, this.#wholeUpTo) > 0) {
         copied();
         continue;

@@ -8,15 +8,15 @@ import { limits } from '../../config/limits.ts';
 import { type Disk, readWholeFile, replaceFile } from '../file-system/disk.ts';
 import type { DataDir } from './data-dir.ts';
 
-const noteName = 'max-learners';
+const fileName = 'max-learners';
 
 export async function recordLearnersMax(dir: DataDir, disk: Disk, count: number): Promise<void> {
   if ((await readLearnersMax(dir, disk)) === count) return;
-  await replaceFile(disk, join(dir.root, 'member'), noteName, utf8Bytes(String(count)));
+  await replaceFile(disk, join(dir.root, 'member'), fileName, utf8Bytes(String(count)));
 }
 
 export async function readLearnersMax({ root }: DataDir, disk: Disk): Promise<number> {
-  const path = join(root, 'member', noteName);
+  const path = join(root, 'member', fileName);
   if (!(await disk.exists(path))) return limits.learnersMax;
   return Number(utf8Text(await readWholeFile(disk, path)));
 }

@@ -40,8 +40,8 @@ export function sizeRequests(
   }
   if (count === size) return [];
   const free = own.filter(({ name }) => !isFenced(others, name)).toReversed();
-  // An exchange names who leaves. It waits for all the others, so one that is down goes instead,
-  // unless a new member would have its trouble too.
+  // A replacement chooses the member to remove. It waits for all the others, so one that is down
+  // goes instead, unless a new member would have its trouble too.
   const surplus =
     free.find((one) => isDown(input, one) && !(isExchanging && mayNeedNewTemplate(one))) ??
     (isExchanging

@@ -47,8 +47,8 @@ export const rollOut: Requester = (input) => {
   const members = keptMembers(state).filter(
     ({ name }) => !cluster.status?.fencedMembers?.includes(name),
   );
-  const ways = Object.groupBy(members, (member) => wayOf(input, member));
-  const { restart = [], exchange: exchanged = [], rebuild: failed = [] } = ways;
+  const byMethod = Object.groupBy(members, (member) => updateMethod(input, member));
+  const { restart = [], exchange: exchanged = [], rebuild: failed = [] } = byMethod;
   const repairs = restart.flatMap((member): readonly OperationRequest[] => {
     const permit = nonVotingPermit(member);
     if (permit === undefined) return [];
@@ -78,7 +78,10 @@ export const rollOut: Requester = (input) => {
  * new template, or if the wanted image cannot open its data. In that last case it first gets all of
  * the template but the image, if the others need its vote or its image is untried.
  */
-function wayOf(input: PlanInput, member: MemberState): 'restart' | 'exchange' | 'rebuild' | 'none' {
+function updateMethod(
+  input: PlanInput,
+  member: MemberState,
+): 'restart' | 'exchange' | 'rebuild' | 'none' {
   const { cluster } = input;
   const inPlace = isRestartDue(input, member) ? 'restart' : 'none';
   const mayLeave = mayRemove(input, member);

@@ -142,8 +142,8 @@ function unfinished(
   const [failed] = objectChanges(progress);
   if (failed !== undefined) return takeoverStep(progress, failed);
   if (phase === 'GivenBack') return proceed;
-  const strike = ownerConflict(progress);
-  if (strike !== undefined) return strike;
+  const conflict = ownerConflict(progress);
+  if (conflict !== undefined) return conflict;
   const { giveBack, finish } = cluster.spec.bootstrap?.adopt ?? {};
   const refuse = (why: string, action: string, adopt: object) =>
     withRemedies(fail('TakeoverRefused', why), {

@@ -71,8 +71,8 @@ export function planMove(progress: Progress): Move {
   const firstGone = set === undefined ? 0 : kept + Number(phase === 'GivingBack');
   const stopped = old.slice(firstGone).find(({ member, mayRun }) => member && !mayRun)?.member;
   if (stopped !== undefined) return remove(progress, stopped, 'its pod has stopped');
-  const strike = ownerConflict(progress);
-  if (strike !== undefined) return move('Waiting', strike);
+  const conflict = ownerConflict(progress);
+  if (conflict !== undefined) return move('Waiting', conflict);
   if (phase === 'Joining') return begin(progress);
   if (phase === 'Retiring') return retire(progress);
   return phase === 'GivingBack' && set ? giveBack(progress, set) : leave(progress);

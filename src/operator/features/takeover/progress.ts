@@ -215,16 +215,16 @@ export function ownerConflict({
   const target = `-n ${cluster.metadata.namespace} statefulset ${source.name}`;
   if (found === undefined || isDeleted(found)) return undefined;
   const who = fieldManagerOf(found, 'replicas');
-  const strike = (what: string, command: string) =>
+  const conflict = (what: string, command: string) =>
     withRemedies(fail('OwnerInterferes', `${who} has ${what}`), {
       object: `statefulset/${source.name}`,
       action: 'Stop that, then',
       command,
     });
   if (set === undefined)
-    return strike(`recreated StatefulSet ${source.name}`, `kubectl delete ${target}`);
+    return conflict(`recreated StatefulSet ${source.name}`, `kubectl delete ${target}`);
   if (set.spec?.replicas === kept) return undefined;
-  return strike(
+  return conflict(
     `scaled StatefulSet ${source.name} to ${set.spec?.replicas}`,
     `kubectl scale ${target} --replicas=${kept}`,
   );
