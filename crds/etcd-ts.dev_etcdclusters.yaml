@@ -4390,7 +4390,7 @@ spec:
                   format: int64
                 ready:
                   type: string
-                  description: Ready members and size, such as 2/3.
+                  description: Ready members and size, such as 2/3; 4/4 while more are ready than the size.
                 memberCount:
                   type: integer
                   description: Members in etcd's own list, learners included.

@@ -67,7 +67,9 @@ export const membershipFields = {
   status: {
     currentReplicas: integer('Members that have a workload, for the scale subresource.').default(0),
     readyReplicas: integer('Members that are ready.').default(0),
-    ready: text('Ready members and size, such as 2/3.').default(''),
+    ready: text(
+      'Ready members and size, such as 2/3; 4/4 while more are ready than the size.',
+    ).default(''),
     memberCount: integer("Members in etcd's own list, learners included.").default(0),
     leaderID: text('Member ID of the leader in hexadecimal; empty while unknown.').default(''),
     clusterID: text('Cluster ID in hexadecimal; empty until the cluster has formed.').default(''),
