@@ -1,7 +1,21 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
+import {
+  type Answer,
+  AUTHORITATIVE_ANSWER,
+  decode,
+  encode,
+  type Packet,
+  RECURSION_AVAILABLE,
+  RECURSION_DESIRED,
+} from 'dns-packet';
 
 export type SrvTarget = { readonly host: string; readonly port: number };
+type Records = Readonly<Record<string, readonly SrvTarget[]>>;
+
+const TTL_SECONDS = 60;
+/** The response code NXDOMAIN. */
+const NO_SUCH_NAME = 3;
 
 /**
  * Answers SRV queries over UDP on loopback and resolves their targets to loopback. It knows no
@@ -13,13 +27,15 @@ export class DnsServer implements AsyncDisposable {
 
   /** `answers` sees every question, and may have it dropped. */
   static async start(
-    records: Readonly<Record<string, readonly SrvTarget[]>>,
+    records: Records,
     answers: (name: string, isForIpv4: boolean, id: number) => boolean = () => true,
   ): Promise<DnsServer> {
-    const socket = createSocket('udp4', (question, from) => {
-      const { name, end } = readName(question, headerBytes);
-      if (!answers(name, question.readUInt16BE(end) === typeA, question.readUInt16BE(0))) return;
-      socket.send(answerTo(question, records), from.port, from.address);
+    const socket = createSocket('udp4', (bytes, from) => {
+      const query = decode(bytes);
+      const [question] = query.questions ?? [];
+      const name = question?.name.toLowerCase() ?? '';
+      if (!answers(name, question?.type === 'A', query.id ?? 0)) return;
+      socket.send(answerTo(query, name, records), from.port, from.address);
     });
     socket.bind(0, '127.0.0.1');
     await once(socket, 'listening');
@@ -36,63 +52,14 @@ export class DnsServer implements AsyncDisposable {
   }
 }
 
-const headerBytes = 12;
-const typeA = 1;
-const typeSrv = 33;
-
-/** RFC 1035: header, the question again, then one record per target. */
-function answerTo(
-  question: Buffer,
-  records: Readonly<Record<string, readonly SrvTarget[]>>,
-): Buffer {
-  const { name, end } = readName(question, headerBytes);
-  const type = question.readUInt16BE(end);
+function answerTo({ id, questions = [] }: Packet, name: string, records: Records): Buffer {
+  const type = questions[0]?.type;
   const isTarget = Object.values(records).some((all) => all.some(({ host }) => host === name));
-  const found = type === typeSrv ? (records[name] ?? []).map(srvRecord) : [];
-  if (type === typeA && isTarget) found.push(loopbackRecord());
-  const header = Buffer.alloc(headerBytes);
-  question.copy(header, 0, 0, 2);
-  const noSuchName = records[name] === undefined && !isTarget ? 3 : 0;
-  header.writeUInt16BE(0x8580 | noSuchName, 2);
-  header.writeUInt16BE(1, 4);
-  header.writeUInt16BE(found.length, 6);
-  const asked = question.subarray(headerBytes, end + 4);
-  return Buffer.concat([header, asked, ...found]);
-}
-
-function srvRecord({ host, port }: SrvTarget): Buffer {
-  const order = Buffer.alloc(6);
-  order.writeUInt16BE(port, 4);
-  return record(typeSrv, Buffer.concat([order, nameBytes(host)]));
-}
-
-function loopbackRecord(): Buffer {
-  return record(typeA, Buffer.of(127, 0, 0, 1));
-}
-
-/** Builds a record whose name points to the question's, with a TTL of one minute. */
-function record(type: number, content: Buffer): Buffer {
-  const head = Buffer.alloc(12);
-  head.writeUInt16BE(0xc000 | headerBytes, 0);
-  head.writeUInt16BE(type, 2);
-  head.writeUInt16BE(1, 4);
-  head.writeUInt32BE(60, 6);
-  head.writeUInt16BE(content.length, 10);
-  return Buffer.concat([head, content]);
-}
-
-function nameBytes(name: string): Buffer {
-  const labels = name.split('.').map((label) => Buffer.from(`${'\0'}${label}`));
-  for (const label of labels) label[0] = label.length - 1;
-  return Buffer.concat([...labels, Buffer.of(0)]);
-}
-
-function readName(bytes: Buffer, from: number): { name: string; end: number } {
-  const labels: string[] = [];
-  let at = from;
-  for (let length = bytes[at] ?? 0; length !== 0; length = bytes[at] ?? 0) {
-    labels.push(bytes.toString('latin1', at + 1, at + 1 + length).toLowerCase());
-    at += 1 + length;
-  }
-  return { name: labels.join('.'), end: at + 1 };
+  const found: Answer[] = [];
+  for (const { host, port } of type === 'SRV' ? (records[name] ?? []) : [])
+    found.push({ type: 'SRV', name, ttl: TTL_SECONDS, data: { target: host, port } });
+  if (type === 'A' && isTarget) found.push({ type, name, ttl: TTL_SECONDS, data: '127.0.0.1' });
+  const code = records[name] === undefined && !isTarget ? NO_SUCH_NAME : 0;
+  const flags = AUTHORITATIVE_ANSWER | RECURSION_DESIRED | RECURSION_AVAILABLE | code;
+  return encode({ type: 'response', id, flags, questions, answers: found });
 }
