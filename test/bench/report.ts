@@ -1,3 +1,4 @@
+import { percentile } from '../support/percentile.ts';
 import { type FigureName, type Figures, type Goal, type Scenario, tables } from './scenario.ts';
 
 export type Side = 'ours' | 'theirs';
@@ -114,8 +115,5 @@ function isMet({ figure, isAbsolute, min = 0, max = Infinity }: Goal, pairs: rea
 }
 
 export function median(values: readonly number[]): number {
-  const sorted = [...values].sort((a, b) => a - b);
-  const middle = sorted.length / 2;
-  if (sorted.length % 2 === 1) return sorted[Math.floor(middle)] ?? NaN;
-  return ((sorted[middle - 1] ?? NaN) + (sorted[middle] ?? NaN)) / 2;
+  return percentile(values, 0.5, 'mean');
 }

@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os';
 import { silentLog } from '../../src/base/log.ts';
 import { LmdbBackend } from '../../src/etcd/storage/backend/lmdb/lmdb-backend.ts';
 import { nodeDisk } from '../../src/etcd/storage/file-system/node-disk.ts';
+import { percentile } from '../support/percentile.ts';
 
 const mib = 1024 * 1024;
 const value = Buffer.alloc(20_000, 'v');
@@ -60,11 +61,10 @@ async function measure(prepare: (store: LmdbBackend) => Promise<void>) {
       times.push(performance.now() - startMs);
       if (commit % commitsPerCheckpoint === 0) await store.checkpoint();
     }
-    times.sort((a, b) => a - b);
     return {
       meanMs: times.reduce((sum, ms) => sum + ms) / commits,
-      medianMs: times[commits / 2],
-      worstMs: times.at(-1),
+      medianMs: percentile(times, 0.5, 'upper'),
+      worstMs: percentile(times, 1),
       grownMib: (store.sizeBytes() - beforeBytes) / mib,
     };
   } finally {

@@ -5,6 +5,8 @@
  *
  * The row `cut` needs `unshare`, `ip` and `ss`. The row `unharmed` shows the machine's noise.
  */
+
+import { percentile } from '../../support/percentile.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { measuredBy, writeMarkedSection } from '../../support/text/marked-section.ts';
 import { writeOverview } from '../overview.ts';
@@ -105,6 +107,5 @@ function formatTable(): string {
 
 function cell(values: readonly number[] | undefined): string {
   if (values === undefined) return 'has no operator';
-  const sorted = values.toSorted((a, b) => a - b).map(Math.round);
-  return `${sorted[Math.floor(sorted.length / 2)]} (${sorted.at(-1)})`;
+  return `${Math.round(percentile(values, 0.5, 'upper'))} (${Math.round(percentile(values, 1))})`;
 }

@@ -1,8 +1,9 @@
+import { percentile } from '../../support/percentile.ts';
+
 /** Collects latencies in milliseconds; made for millions of them. */
 export class Latencies {
   #values = new Float64Array(4096);
   #count = 0;
-  #sorted = true;
 
   get count(): number {
     return this.#count;
@@ -16,13 +17,10 @@ export class Latencies {
     }
     this.#values[this.#count] = milliseconds;
     this.#count += 1;
-    this.#sorted = false;
   }
 
-  /** `share` 0.5 is the median, 1 the worst. NaN when there are none. */
+  /** `share` 0.5 is the median, 1 the worst. It is 0 if there are none. */
   percentile(share: number): number {
-    if (!this.#sorted) this.#values.subarray(0, this.#count).sort();
-    this.#sorted = true;
-    return this.#values[Math.max(0, Math.ceil(share * this.#count) - 1)] ?? NaN;
+    return this.#count === 0 ? 0 : percentile(this.#values.subarray(0, this.#count), share);
   }
 }

@@ -1,4 +1,6 @@
 /** The table of `make ride`: the writers' figures, as medians where a case has several trials. */
+
+import { percentile } from '../../support/percentile.ts';
 import { rideColumns, rideWords } from '../overview.ts';
 import { formatTable } from '../report.ts';
 import { callTimeoutMs, type Kind } from './applications.ts';
@@ -44,7 +46,7 @@ function medianOf(
   const figures = trials.map(({ outcomes }) =>
     figureOf(outcomes.filter(({ kind }) => kinds.includes(kind))),
   );
-  return figures.toSorted((a, b) => a - b)[Math.floor(figures.length / 2)] ?? NaN;
+  return percentile(figures, 0.5, 'upper');
 }
 
 function longestWaitMs(outcomes: readonly Outcome[]): number {

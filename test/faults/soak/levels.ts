@@ -1,5 +1,6 @@
 /** Whether the figures of a soak level off: its last third is compared with the middle one. */
 import { formatTable } from '../../bench/report.ts';
+import { percentile } from '../../support/percentile.ts';
 
 /** What the member that is never killed has at one moment, and what happened since the last. */
 export type Sample = {
@@ -25,10 +26,6 @@ type Level = {
   /** The most that the last third may have. */
   readonly bound: (before: number, slowdown: number) => number;
 };
-
-function percentile(values: readonly number[], share: number): number {
-  return values.toSorted((a, b) => a - b)[Math.ceil(share * values.length) - 1] ?? Number.NaN;
-}
 
 const sum = (values: readonly number[]): number => values.reduce((all, one) => all + one, 0);
 

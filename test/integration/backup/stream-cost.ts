@@ -13,6 +13,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { EtcdClient } from '../../support/etcd-client.ts';
+import { percentile } from '../../support/percentile.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { ProcessCluster } from '../../support/processes/process-cluster.ts';
 import { startStream, writtenRevision } from './streamed-writes.ts';
@@ -45,8 +46,7 @@ async function write(
   return { rate: (count * 1_000) / (performance.now() - startMs), revision };
 }
 
-const median = (values: readonly number[]): number =>
-  values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
+const median = (values: readonly number[]): number => percentile(values, 0.5, 'upper');
 
 const without: number[] = [];
 const withStream: number[] = [];
