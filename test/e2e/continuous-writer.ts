@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { V1Pod } from '@kubernetes/client-node';
 import { Ledger } from '../faults/crash/ledger.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
+import { LedgerWriter } from '../support/ledger-writer.ts';
 import { type Cluster, clientEndpointAt, podsOf } from './kubernetes.ts';
 
 /** The most unanswered writes. */
@@ -26,12 +27,12 @@ export class ContinuousWriter {
   readonly #cluster: Cluster;
   readonly #connect: Connect | undefined;
   readonly #clients = new Map<string, EtcdClient>();
+  readonly #writer = new LedgerWriter(this.ledger);
   readonly #loops: Promise<void>[] = [];
   readonly #refusals = new Map<string, number>();
   /** The errors of the writes that `failuresDuring` watches. */
   #watched: Promise<readonly string[]>[] | undefined;
   #isStopping = false;
-  #outstanding = 0;
   #seen = '';
   #renewedMs = 0;
   #next = 0;
@@ -52,7 +53,15 @@ export class ContinuousWriter {
     this.#isStopping = false;
     await this.#find();
     this.#lastMs = performance.now();
-    this.#loops.push(this.#findLoop(), this.#writeLoop());
+    this.#loops.push(this.#findLoop());
+    if (this.#isStopping) return;
+    this.#writer.start({
+      nextClient: () => [...this.#clients.values()][this.#next++ % this.#clients.size],
+      valueBytes: () => VALUE_BYTES,
+      pauseMs: () => this.everyMs,
+      outstandingMax: OUTSTANDING_MAX,
+      onSent: (write) => this.#watch(write),
+    });
   }
 
   /** The longest time without an acknowledged write since the last call. */
@@ -79,25 +88,12 @@ export class ContinuousWriter {
 
   async stop(): Promise<void> {
     this.#isStopping = true;
-    await Promise.all(this.#loops);
-    while (this.#outstanding > 0) await sleep(20);
+    await Promise.all([...this.#loops, this.#writer.stop()]);
     for (const client of this.#clients.values()) client.close();
     this.#clients.clear();
   }
 
-  async #writeLoop(): Promise<void> {
-    while (!this.#isStopping) {
-      const clients = [...this.#clients.values()];
-      const client = clients[this.#next % Math.max(1, clients.length)];
-      this.#next += 1;
-      if (client !== undefined && this.#outstanding < OUTSTANDING_MAX) this.#write(client);
-      await sleep(this.everyMs);
-    }
-  }
-
-  #write(client: EtcdClient): void {
-    this.#outstanding += 1;
-    const write = this.ledger.writeNext(client, VALUE_BYTES);
+  #watch(write: Promise<void>): void {
     const sent = new Date().toISOString();
     this.#watched?.push(
       write.then(
@@ -111,16 +107,12 @@ export class ContinuousWriter {
         this.#longestGapMs = Math.max(this.#longestGapMs, nowMs - this.#lastMs);
         this.#lastMs = nowMs;
       })
-      // No answer or a refusal: whether the write took place is unknown, so nothing is promised.
       .catch((error: Error) => {
         const why = error.message
           .replace(/[0-9.]+:[0-9]+/g, 'ADDRESS')
           .replace(/ after .*/, '')
           .slice(0, 80);
         this.#refusals.set(why, (this.#refusals.get(why) ?? 0) + 1);
-      })
-      .finally(() => {
-        this.#outstanding -= 1;
       });
   }
 

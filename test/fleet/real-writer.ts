@@ -1,11 +1,11 @@
 /** A client that keeps writing to the real cluster, through each of its members in turn. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { V1Secret } from '@kubernetes/client-node';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { ports } from '../../src/operator/resources/names.ts';
 import { Ledger } from '../faults/crash/ledger.ts';
+import { LedgerWriter } from '../support/ledger-writer.ts';
 import { SecuredClient } from '../support/network/secured-client.ts';
 import { until } from '../support/until.ts';
 import type { Fleet } from './fleet.ts';
@@ -17,12 +17,13 @@ const TIMEOUT_MS = 3_000;
 export class RealWriter implements AsyncDisposable {
   readonly ledger = new Ledger('/fleet/');
   readonly #clients: readonly SecuredClient[];
-  readonly #writing: Promise<unknown>;
-  #isStopped = false;
+  readonly #writer = new LedgerWriter(this.ledger);
 
   private constructor(clients: readonly SecuredClient[]) {
     this.#clients = clients;
-    this.#writing = Promise.all(clients.map((client) => this.#write(client)));
+    const pauseMs = () => PAUSE_MS * clients.length;
+    for (const client of clients)
+      this.#writer.start({ nextClient: () => client, valueBytes: () => 100, pauseMs });
   }
 
   static async start({ plane, kubelets, folder }: Fleet, namespace: string): Promise<RealWriter> {
@@ -50,26 +51,14 @@ export class RealWriter implements AsyncDisposable {
     const { ledger } = this;
     const before = ledger.acknowledgedCount;
     await until('the real cluster takes writes', () => ledger.acknowledgedCount > before + 3);
-    await this.#stop();
+    await this.#writer.stop();
     return await until('the real cluster is read', () =>
       Promise.any(this.#clients.map((client) => ledger.complaints(client))),
     );
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#stop();
+    await this.#writer.stop();
     for (const client of this.#clients) client.close();
-  }
-
-  async #stop(): Promise<void> {
-    this.#isStopped = true;
-    await this.#writing;
-  }
-
-  async #write(client: SecuredClient): Promise<void> {
-    while (!this.#isStopped) {
-      await this.ledger.writeNext(client, 100).catch(() => {});
-      await sleep(PAUSE_MS * this.#clients.length);
-    }
   }
 }
