@@ -246,7 +246,9 @@ export class Story {
         selector,
       });
     }
-    const marked = ['Job', 'StatefulSet', 'EtcdCluster'].flatMap((kind) => old.list(kind));
+    const marked = ['Job', 'StatefulSet', 'EtcdCluster']
+      .flatMap((kind) => old.list(kind))
+      .map((one) => ({ ...one, apiVersion: undefined }));
     assert.doesNotMatch(JSON.stringify(marked), /etcd-ts\.dev/);
   }
 

@@ -294,7 +294,7 @@ function changeField(object: object, { op, path, value }: JsonPatch[number]): vo
 }
 
 /** RFC 7396; null takes a field away. */
-function merged(target: object, patch: object): Fields {
+export function merged(target: object, patch: object): Fields {
   const result: Fields = { ...target };
   for (const [key, value] of Object.entries(patch)) {
     if (value === null) delete result[key];
