@@ -81,7 +81,7 @@ test("an empty destination waits, and only this object's UID allows an empty sta
   const [plan] = refused({ code: 'empty' }, {}, { [startEmptyAnnotation]: uid }).plans;
   const flags = restoreFlags(plan ?? assert.fail(), { dataDir: '', state: '', resultFile: '' });
   assert.ok(flags.includes('--allow-empty'));
-  const place = { dataDir: '', listenPeerUrl: '', listenClientUrl: '' };
+  const place = { dataDir: '', listenPeerUrl: '', listenClientUrl: '', listenMetricsUrl: '' };
   assert.ok(serverFlags(plan ?? assert.fail(), place).includes('--initial-cluster-state=new'));
   assert.equal(readRestored('{"clusterId":"c1","beganEmpty":true}'), undefined);
 });
