@@ -103,7 +103,7 @@ test('a member restarts and works under @system-service', { skip }, async (t) =>
 test('a native call is used only if the filter allows it', { skip }, () => {
   const usual = systemService();
   const without = (...calls: string[]) => usual.filter((call) => !calls.includes(call));
-  const program = `import { findNativeCalls } from './src/base/c-library.ts';
+  const program = `import { findNativeCalls } from './src/base/system/c-library.ts';
     console.log(JSON.stringify(await findNativeCalls()));`;
   for (const [action, calls, unused] of [
     [kill, [...usual, 'mincore'], []],

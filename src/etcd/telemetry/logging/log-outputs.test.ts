@@ -120,7 +120,7 @@ test('a stalled pipe drops lines and reports how many, without blocking the call
 
 test('the last lines of a process wait for a reader that reads', () => {
   const script = `
-    import { openLogOutputs } from './src/etcd/logging/log-outputs.ts';
+    import { openLogOutputs } from './src/etcd/telemetry/logging/log-outputs.ts';
     import { systemClock } from './src/base/clock.ts';
     const log = openLogOutputs({ outputs: ['stderr'] }, systemClock);
     process.on('exit', () => log.finish());
