@@ -122,3 +122,19 @@ test("only a cluster that began empty warns of an earlier cluster's backups", ()
   assert.match(warnings(earlier, drill, empty), new RegExp(`${restored}.*${original}`));
   assert.equal(warnings({ ...earlier, revision: 1 }, own), '');
 });
+
+test("a drill that outlives production is offered after production's own history", () => {
+  const cluster = clusterOf({ size: 1 }, { status: { clusterID: 'c1' } });
+  const [production, empty] = [historyOf(1, 'c0', 90), historyOf(5, 'c1', 5)];
+  const histories = [
+    { ...production, site: 'db/main' },
+    { ...drill, site: 'drill/main' },
+    { ...empty, site: 'db/main' },
+  ];
+  const { status } = run(
+    cluster,
+    { 'main-0': {} },
+    observe({ schedules: [scheduleWith(histories)] }),
+  );
+  assert.match(status.warnings.join(), /--history 0001abcd.*--history 0003abcd/);
+});

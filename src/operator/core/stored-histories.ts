@@ -62,14 +62,18 @@ export function currentHistories(all: Report, clusterID: string): Report {
 
 /**
  * If this history began empty: the other clusters' data that it may have been meant to continue.
- * The one that was continued last comes first, whether it is the original or a restored one.
+ * The one that was continued last comes first, whether it is the original or a restored one. A
+ * history of another site follows all of this one's, because a drill may outlive production.
  */
 export function predecessorsOf(all: Report, history: HistorySummary): Report {
   if (history.began !== 'founded') return [];
   const earlier = all
     .slice(all.indexOf(history) + 1)
     .filter((one) => one.clusterID !== history.clusterID && !one.isGivenUp && one.revision > 1);
-  return earlier.toSorted((a, b) => Date.parse(b.time) - Date.parse(a.time));
+  const isElsewhere = ({ site = history.site }: HistorySummary) => Number(site !== history.site);
+  return earlier.toSorted(
+    (a, b) => isElsewhere(a) - isElsewhere(b) || Date.parse(b.time) - Date.parse(a.time),
+  );
 }
 
 /** The flag of `kubectl etcd restore` that selects this history. */

@@ -153,6 +153,7 @@ export class StoredData {
       id,
       clusterID,
       began,
+      site: 'db/main',
       revision: 1,
       time: this.#now,
       recoveries,
@@ -166,7 +167,11 @@ export class StoredData {
   addDrill(): void {
     const drill = this.#begin('d1', 'restored');
     // It goes further than the cluster ever will, both in revisions and in time.
-    Object.assign(drill, { revision: 100 * bump, time: '2030-01-01T00:00:00.000Z' });
+    Object.assign(drill, {
+      revision: 100 * bump,
+      time: '2030-01-01T00:00:00.000Z',
+      site: 'drill/main',
+    });
   }
 
   #summaries(): readonly HistorySummary[] {
