@@ -94,3 +94,11 @@ test('a backup that does not fit names a size, and never a smaller one than was 
   const large = refused(noSpace, { storageSpec: { volumeSizeRequest: '64Gi' } });
   assert.doesNotMatch(JSON.stringify(large.commands ?? []), /volumeSizeRequest/);
 });
+
+test('the size for a small backup also lets further members join', () => {
+  const tiny = refused(
+    { code: 'no-space', storeBytes: 5e6 },
+    { storageSpec: { volumeSizeRequest: '4Mi' } },
+  );
+  assert.match(tiny.commands?.[0] ?? '', /"volumeSizeRequest":"256Mi"/);
+});

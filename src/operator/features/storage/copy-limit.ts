@@ -12,11 +12,14 @@ export function neededSize({ state }: PlanInput, volumeBytes: number): string | 
   return fits ? undefined : volumeSizeFor(dataBytes);
 }
 
+/** Beside any store, a member needs room for its log, its reserve and a snapshot's margin. */
+const suggestedMibMin = 256;
+
 /** A size on which a store fits twice, with room to grow. */
 export function volumeSizeFor(dataBytes: number): string {
   const neededBytes = volumeBytesFor(dataBytes / usedShareMax);
   // Rounded to a power of two, so that the message does not change with every write.
-  return `${2 ** Math.ceil(Math.log2(Math.max(1, neededBytes / 1_024 ** 2)))}Mi`;
+  return `${2 ** Math.ceil(Math.log2(Math.max(suggestedMibMin, neededBytes / 1_024 ** 2)))}Mi`;
 }
 
 /**
