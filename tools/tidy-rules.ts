@@ -33,7 +33,7 @@ export const serverLayers: readonly (readonly string[])[] = [
 ];
 
 const under = (folder: string, names: string): string => names.replace(/\S+/g, `${folder}/$&`);
-const tables = under('state', 'mvcc lease auth alarm membership');
+const tables = under('state', 'mvcc lease auth alarm membership replica');
 const [backend, fileSystem] = ['storage/backend', 'storage/file-system'];
 const stored = `state/* state/apply ${tables} ${backend} ${fileSystem} ${under('storage', 'wal snap data-dir')}`;
 const endpoints = under('api', '* grpc http');
@@ -63,7 +63,7 @@ const outer = rules('src', '', {
   'old-node.ts': [''],
   'start.ts': ['cli.ts old-node.ts'],
   'cli.ts': [
-    'base version.ts command-choice.ts etcdutl.ts etcd/db/db.ts ctl operator backup kubectl',
+    'base version.ts command-choice.ts etcdutl.ts etcd/db/db.ts ctl operator backup replica kubectl',
     'node:*',
   ],
   'etcdutl.ts': [`base version.ts command-line ${offline}`],
@@ -101,6 +101,7 @@ const clients = rules('src', 'base version.ts command-line client etcd/proto etc
   [inCloud('s3-transport')]: ['backup', 'node:* @smithy/node-http-handler', 'ctl'],
   [inCloud('azure-service azure-failure azure-client')]: ['backup', 'node:* @azure/*', 'ctl'],
   [inCloud('gcs-service gcs-client gcs-upload')]: ['backup', `node:* ${google} ${crc}`, 'ctl'],
+  replica: [`backup ctl ${offline}`, 'node:*'],
   kubectl: [
     'ctl operator/api operator/core operator/features operator/resources operator/kubernetes-client',
     `node:* ${kubernetes} tar-stream ws yaml`,
@@ -168,7 +169,7 @@ const server = rules('src/etcd', serverBasics, {
   'state/apply': [`${backend} ${tables} ${timing}`],
   'state/watch': ['state/mvcc'],
   'state/mvcc': [backend, crc],
-  'state/lease': [backend],
+  'state/lease state/replica': [backend],
   'state/auth': [backend, 'node:crypto @node-rs/bcrypt jose'],
   'state/alarm': [`${backend} state/membership`],
   'state/membership': [backend, 'node:crypto'],
@@ -264,6 +265,7 @@ const programs = [
   'src/client/',
   'src/ctl/',
   'src/backup/',
+  'src/replica/',
   'src/etcd/main.ts',
   'src/operator/main.ts',
   'src/operator/local/',

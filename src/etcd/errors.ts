@@ -225,6 +225,17 @@ export class LoadingError extends StatusError {
   }
 }
 
+export const replicaMessage =
+  'etcdserver: this cluster is a replica, which serves only serializable reads and watches: use ' +
+  'its source, or promote it';
+
+/** The code is that of a learner's refusal, which clients do not retry. */
+export class ReplicaError extends StatusError {
+  constructor() {
+    super(Code.failedPrecondition, replicaMessage);
+  }
+}
+
 /** Also among the errors of a member's Status. */
 export function outageMessage(outage: string): string {
   return `etcdserver: this member cannot serve, because ${outage}`;

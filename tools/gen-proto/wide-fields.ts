@@ -2,21 +2,23 @@
 
 /** These use all 64 bits, and become `bigint`. */
 const identities = namesIn(`
-  ClusterID ID NodeID cluster_id from id leader leader_id learners learners_next lease memberID
-  member_ID member_id node_id targetID to vote voters voters_outgoing watch_id
+  ClusterID ID NodeID cluster_id ended_leases from id leader leader_id learners learners_next lease
+  memberID member_ID member_id node_id revoked_lease source_id targetID to vote voters
+  voters_outgoing watch_id
 `);
 
 /** These become `number`, which is faster. A value beyond 2^53 is clamped when it is read. */
 const quantities = namesIn(`
-  RemainingTTL TTL applied_index authRevision auth_revision bumped_revision bytes_in bytes_out
-  commit commit_index compact_revision count create_revision dbSize dbSizeInUse dbSizeQuota
-  deleted errors first_revision full_volume_bytes grantedTTL hash_revision held_leases history_bytes
-  history_versions index last_index last_revision last_term late_leases limit live_bytes
-  live_keys logTerm longest_wait_ms max_create_revision max_mod_revision micros
+  RemainingTTL TTL applied_index at_ms authRevision auth_revision bumped_revision bytes_in bytes_out
+  commit commit_index compact_revision complete_ms count create_revision dbSize dbSizeInUse
+  dbSizeQuota deleted errors first_revision full_volume_bytes grantedTTL hash_revision held_leases
+  history_bytes history_versions index last_index last_revision last_term late_leases limit
+  live_bytes live_keys logTerm longest_wait_ms max_create_revision max_mod_revision micros
   millis_since_leader min_create_revision min_mod_revision mod_revision not_after_seconds
-  not_before_seconds raftAppliedIndex raftIndex raftTerm raft_term refused rejectHint
-  remaining_TTL remaining_bytes requests rev revision revisions_behind scanned_keys slow_watchers
-  start_revision term type used_ms version waited_ms watchers window_ms writes
+  not_before_seconds promoted_index raftAppliedIndex raftIndex raftTerm raft_term received_ms
+  refused rejectHint remaining_TTL remaining_bytes requests rev revision revisions_behind
+  scanned_keys seeded_ms slow_watchers source_bytes source_revision start_revision store_bytes term
+  type used_ms version waited_ms watchers window_ms writes
 `);
 
 export function isIdentity(name: string): boolean {

@@ -10,6 +10,11 @@ export const limits = Object.freeze({
   requestOverheadBytes: 512 * 1024,
   /** etcd warns above this `--max-request-bytes`: one request then fills many raft messages. */
   requestBytesRecommended: 10 * 1024 * 1024,
+  /**
+   * One call of a replica's follower. Its steps stay well below `commitApplyGapMax`. A revision of
+   * the source is one entry, so it may exceed `--max-request-bytes` up to this size.
+   */
+  replay: Object.freeze({ stepsMax: 1_000, bytesMax: 16 * 1024 * 1024 }),
   /** etcd's `--max-txn-ops`. */
   txnOpsDefault: 128,
   /**

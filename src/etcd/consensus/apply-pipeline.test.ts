@@ -53,6 +53,7 @@ function setUp(results: readonly AppliedEntry[] | Error, alarmRaised = Promise.r
   } as unknown as Applier;
   const pipeline = new ApplyPipeline({
     owner: {
+      revisionBumped: () => {},
       confChangeApplied: ({ nodeId }) => void done.push(`conf change ${nodeId}`),
       leaderEntryApplied: (term) => void done.push(`leader entry ${term}`),
       compactionStarted: ({ revision }) => void done.push(`compaction ${revision}`),
@@ -64,6 +65,7 @@ function setUp(results: readonly AppliedEntry[] | Error, alarmRaised = Promise.r
     state: { loading: undefined, current: { applier, store: { currentRevision: 4 } } as OpenState },
     proposals,
     hub: {
+      restored: () => {},
       prepare: () => {},
       publishPrepared: () => {},
       publish: (changes) => void done.push(`publish ${changes.map(({ main }) => main).join()}`),

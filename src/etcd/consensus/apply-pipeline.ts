@@ -25,6 +25,8 @@ export interface PipelineOwner {
   /** The empty entry that starts a leader's term was applied. */
   leaderEntryApplied(term: number): void;
   compactionStarted(compaction: NonNullable<AppliedEntry['compaction']>): void;
+  /** A forced promotion was applied. */
+  revisionBumped(): void;
   /** An entry exceeded the quota. Resolves once the alarm is raised or cannot be; never rejects. */
   raiseAlarm(alarm: AlarmRequest): Promise<void>;
 }
@@ -33,7 +35,7 @@ type PipelineOptions = {
   readonly owner: PipelineOwner;
   readonly state: Pick<LiveState, 'current' | 'loading'>;
   readonly proposals: Proposals;
-  readonly hub: Pick<WatchHub, 'publish' | 'prepare' | 'publishPrepared'>;
+  readonly hub: Pick<WatchHub, 'publish' | 'prepare' | 'publishPrepared' | 'restored'>;
   readonly policy: Pick<SnapshotPolicy, 'applied'>;
   readonly clock: Clock;
   readonly turns: Pick<Turns, 'yieldToLoop'>;
@@ -132,11 +134,14 @@ export class ApplyPipeline implements StateMachine {
     const { state, hub, policy } = this.#options;
     const { applier, store } = state.current;
     const changes: Change[] = [];
+    let hasBumped = false;
     for (const entry of applied) {
       this.#finish(entry);
+      hasBumped ||= entry.hasBumped;
       for (const change of entry.changes) changes.push(change);
     }
-    if (applied[0]?.hasSpilled === true) hub.publishPrepared(store.currentRevision);
+    if (hasBumped) hub.restored(store);
+    else if (applied[0]?.hasSpilled === true) hub.publishPrepared(store.currentRevision);
     else if (changes.length > 0) hub.publish(changes, store.currentRevision);
     policy.applied(applier.appliedIndex, sumOfBytes(entries.slice(0, applied.length)));
   }
@@ -146,6 +151,7 @@ export class ApplyPipeline implements StateMachine {
     if (entry.confChange !== undefined) owner.confChangeApplied(entry.confChange.change);
     if (entry.leaderNoop) owner.leaderEntryApplied(entry.term);
     if (entry.compaction !== undefined) owner.compactionStarted(entry.compaction);
+    if (entry.hasBumped) owner.revisionBumped();
     if (entry.alarmToRaise === undefined) return this.#tellCaller(entry);
     this.#options.proposals.appliedWithoutAnswer(entry.requestId);
     // As in etcd, the alarm is already raised when the client gets its no-space error.

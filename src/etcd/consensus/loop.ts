@@ -292,7 +292,8 @@ export class ConsensusLoop implements Consensus {
     const requestId = this.#options.proposals.nextRequestId();
     const bytes = decoded ? encodeAnonymous(decoded, requestId) : encodeEntry(request, requestId);
     const { proposals, requestBytesMax } = this.#options;
-    if (bytes.length > requestBytesMax) throw proposals.tooLarge(request);
+    // The transport has limited a replay, which may be as large as a revision of the source.
+    if (bytes.length > requestBytesMax && !request.replay) throw proposals.tooLarge(request);
     this.#queue.add(proposals.wait(requestId, caller, request, bytes, decoded));
     this.#schedule();
   }

@@ -43,6 +43,8 @@ type Events = {
   leadershipEnded: [];
   /** The member list may have changed, by an entry that adds or removes one or by a snapshot. */
   peersUpdated: [];
+  /** This member has applied a forced promotion. */
+  revisionBumped: [];
   /** This member has applied its own removal from the cluster. */
   removed: [];
   /** The disk or the state machine failed, so the member must stop. */
@@ -195,6 +197,10 @@ export class ReplicatedLog
   compactionStarted(compaction: Compaction): void {
     this.#compaction = compaction;
     compaction.done.catch((error: unknown) => this.fail(error));
+  }
+
+  revisionBumped(): void {
+    this.emit('revisionBumped');
   }
 
   async raiseAlarm(alarm: AlarmRequest): Promise<void> {

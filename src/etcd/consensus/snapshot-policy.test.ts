@@ -48,6 +48,8 @@ function setUp(options: { snapshotCount?: number; failAt?: string } = {}) {
           await step(`checkpoint ${state.index}`);
           if (release !== undefined) await held;
         },
+        awaitsMarker: () => false,
+        markerSaved: async () => {},
         growthSinceCheckpointBytes: () => state.growthBytes,
       },
       wal,

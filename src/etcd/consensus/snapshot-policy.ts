@@ -11,7 +11,10 @@ import type { Raft } from './raft/raft.ts';
 
 type PolicyOptions = {
   readonly owner: { fail(error: Error): void };
-  readonly state: Pick<LiveState, 'position' | 'checkpoint' | 'growthSinceCheckpointBytes'>;
+  readonly state: Pick<
+    LiveState,
+    'position' | 'checkpoint' | 'growthSinceCheckpointBytes' | 'awaitsMarker' | 'markerSaved'
+  >;
   readonly raft: Pick<
     Raft,
     | 'role'
@@ -113,7 +116,7 @@ export class SnapshotPolicy {
     const isLong =
       this.#bytesSinceMarker >= REPLICATED_BYTES_MAX ||
       (raft.firstIndex > 1 && position.index - this.#snapshotted >= LAST_MARKER_ENTRIES_MIN);
-    if (!isUnneeded || !isLong) return;
+    if (!(isUnneeded && isLong) && !state.awaitsMarker(position.index)) return;
     try {
       await state.checkpoint();
       await this.#saveMarker(position);
@@ -141,11 +144,12 @@ export class SnapshotPolicy {
    * because a restart ignores a marker beyond the last written commit index.
    */
   async #saveMarker(position: AppliedPosition): Promise<void> {
-    const { raft, wal } = this.#options;
+    const { raft, wal, state } = this.#options;
     const { term, vote } = raft.hardState();
     // The log has usually advanced during the checkpoint, and its commit index must not go back.
     await wal.append([], { term, vote, commit: Math.max(wal.commitIndex, position.index) }, false);
     await wal.saveSnapshot(position);
+    if (state.awaitsMarker(position.index)) await state.markerSaved();
   }
 
   /** Writes the marker of a snapshot that was installed, after any older one that is under way. */
@@ -220,7 +224,8 @@ export class SnapshotPolicy {
     if (position.index <= this.#checkpointed) return;
     this.#checkpointed = position.index;
     const entries = position.index - this.#snapshotted;
-    if (entries < this.#options.config.snapshotCount && bytes < MARKER_BYTES) return;
+    const isDue = entries >= this.#options.config.snapshotCount || bytes >= MARKER_BYTES;
+    if (!isDue && !this.#options.state.awaitsMarker(position.index)) return;
     this.#bytesSinceMarker -= bytes;
     await this.#saveMarker(position);
     this.#snapshotted = position.index;

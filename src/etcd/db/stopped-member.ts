@@ -19,8 +19,8 @@ import { LmdbBackend, openLmdbToRead } from '../storage/backend/lmdb/lmdb-backen
 import { checkpointName, dataName, metaBytes } from '../storage/backend/lmdb/prepare-file.ts';
 import { verifyCheckpoint } from '../storage/backend/lmdb/verify-checkpoint.ts';
 import { DataDir, isOutline } from '../storage/data-dir/data-dir.ts';
+import { formatRefusal } from '../storage/data-dir/format-file.ts';
 import { readLearnersMax } from '../storage/data-dir/learner-limit.ts';
-import { formatRefusal } from '../storage/data-dir/newer-format.ts';
 import { DbInUse, DbRefusal } from '../storage/data-dir/refusal.ts';
 import type { Disk, DiskLock } from '../storage/file-system/disk.ts';
 import { DiskLockedError } from '../storage/file-system/disk.ts';

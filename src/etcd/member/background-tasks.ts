@@ -52,6 +52,7 @@ function createLeaderDuties(member: OpenedMember, replicatedLog: ReplicatedLog):
     isStalled: () => replicatedLog.loop.health.isStalled,
     ensureLeadership: () => replicatedLog.loop.ensureLeadership(),
     currentRevision: () => state.current.store.currentRevision,
+    isReplica: () => state.current.replica.isActive,
     electionTimeoutMs: config.electionTimeoutMs,
     requestTimeoutMs: requestTimeoutMs(config),
     autoCompaction: config.autoCompaction,

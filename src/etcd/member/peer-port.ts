@@ -47,6 +47,7 @@ export function createPeerPort(opened: OpenedMember, owner: PortOwner): PeerTran
       serverVersion: servedEtcdVersion,
       advertisePeerUrls: config.initialAdvertisePeerUrls,
       firstRevision: () => state.current.backend.read(readFirstRevision),
+      isReplica: () => state.current.replica.isActive,
     },
     handlers: new MemberPeerHandlers(opened, owner),
     metrics: metrics.peerMeter(boot.memberId),

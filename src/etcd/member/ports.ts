@@ -11,6 +11,7 @@ import { type Config, requestTimeoutMs } from '../config/config.ts';
 import { limits } from '../config/limits.ts';
 import type { TlsSettings } from '../config/tls-settings.ts';
 import type { Consensus } from '../consensus/consensus.ts';
+import { methods } from '../proto/generated/descriptors.ts';
 import { decodeRangeRequest, encodeRangeRequest } from '../proto/generated/etcdserverpb.ts';
 import { formatId } from '../proto/ids.ts';
 import type { LiveState } from '../state/live-state.ts';
@@ -22,7 +23,7 @@ import type { EtcdMetrics } from '../telemetry/metrics/etcd-metrics.ts';
 import type { RequestTiming } from '../telemetry/timing/timing.ts';
 import { ConnectionLimit, clientConnectionsMax } from '../transport/connection-limit.ts';
 import { Http2GrpcServer } from '../transport/grpc/http2-grpc-server.ts';
-import { type RpcTable } from '../transport/rpc.ts';
+import type { Rpc, RpcTable } from '../transport/rpc.ts';
 import { ClientPorts } from './client-ports.ts';
 import type { MemberServices } from './services.ts';
 
@@ -64,7 +65,7 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
     log,
   };
   const grpc = new Http2GrpcServer({
-    rpcs: rpcs.values(),
+    rpcs: withLargeReplays(rpcs, parts, receiveBytesMax),
     receiveBytesMax,
     concurrentStreamsMax: config.concurrentStreamsMax,
     keepalive: config.keepalive,
@@ -109,6 +110,15 @@ export async function openClientPorts(parts: MemberPortsParts): Promise<ClientPo
     }),
     metricsHttp: new HttpServer({ ...common, client: undefined }),
   });
+}
+
+/** Only a replica accepts a larger Replay: other members must not buffer one for a stranger. */
+function withLargeReplays(rpcs: RpcTable, { state }: MemberPortsParts, usualBytes: number): Rpc[] {
+  const largeBytes = Math.max(usualBytes, limits.replay.bytesMax + limits.requestOverheadBytes);
+  const requestBytesMax = () => (state.current.replica.isActive ? largeBytes : usualBytes);
+  return [...rpcs.values()].map((rpc) =>
+    rpc.path === methods.Replica.Replay.path ? { ...rpc, requestBytesMax } : rpc,
+  );
 }
 
 /** Every method of a member, counted and timed. */

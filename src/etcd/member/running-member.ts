@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { VersionSource } from '../api/http/version.ts';
@@ -12,6 +13,7 @@ import type { LiveState } from '../state/live-state.ts';
 import { versionText } from '../state/membership/etcd-version.ts';
 import { readStorageVersion } from '../state/membership/storage-version.ts';
 import type { WatchHub } from '../state/watch/watch-hub.ts';
+import { bumpedOrigin, type Origin, writeOrigin } from '../storage/data-dir/origin.ts';
 import { type VolumeGuard, withSpaceAdvice } from '../storage/volume/volume-guard.ts';
 import type { RequestTiming } from '../telemetry/timing/timing.ts';
 import { BackgroundTasks, runInitialCorruptCheck } from './background-tasks.ts';
@@ -55,6 +57,8 @@ export class RunningMember implements Participant {
   readonly #hub: WatchHub;
   readonly #backgroundTasks: BackgroundTasks;
   readonly #volume: VolumeGuard | undefined;
+  #origin: Origin;
+  #originWritten: Promise<void> | undefined;
   #ports: OpenPorts | undefined;
   #stopping: Promise<void> | undefined;
   #isServing = false;
@@ -100,6 +104,7 @@ export class RunningMember implements Participant {
     });
     replicatedLog.on('leaderChanged', () => metrics.server.leaderChanges.inc());
     replicatedLog.on('removed', () => this.removed());
+    replicatedLog.on('revisionBumped', () => this.#renewOrigin());
     replicatedLog.on('failed', (error) => this.#fail(error));
     this.config = config;
     this.log = log;
@@ -109,6 +114,7 @@ export class RunningMember implements Participant {
     this.peers = peers;
     this.replicatedLog = replicatedLog;
     this.#opened = opened;
+    this.#origin = opened.origin;
     this.#rootPassword = rootPassword;
     this.#beganEmpty = state.position().index === 0;
     this.#timing = timing;
@@ -127,7 +133,7 @@ export class RunningMember implements Participant {
       members: () => replicatedLog.members(),
       version: this.version,
       compactionDone: (revision) => replicatedLog.compactionDone(revision),
-      origin: opened.origin,
+      origin: () => this.#origin,
       contention: opened.contention,
       storageWarnings: () => opened.storage.warnings,
       volume: this.#volume,
@@ -251,6 +257,7 @@ export class RunningMember implements Participant {
     this.#hub.close(new EtcdError('Stopped'));
     await this.replicatedLog.stop();
     state.current.store.sharing.scheduler.threads?.stop();
+    if (this.#originWritten !== undefined) await this.#originWritten;
     await state.close();
     await boot.wal.close();
     await lock.release();
@@ -280,6 +287,19 @@ export class RunningMember implements Participant {
     // its caller must still get the answer.
     queueMicrotask(() => this.replicatedLog.loop.refuseRequests());
     void this.clock.after(REMOVED_STOP_MS).then(() => this.#ended.resolve({ kind: 'removed' }));
+  }
+
+  /** If the origin is not written, a restore asks which history is meant. */
+  #renewOrigin(): void {
+    const { state, dir, environment } = this.#opened;
+    const { promotion } = state.current.replica.record ?? {};
+    if (promotion === undefined) return;
+    this.#origin = bumpedOrigin(this.#origin, promotion, environment.random);
+    this.#originWritten = writeOrigin(
+      environment.disk,
+      join(dir.root, 'member'),
+      this.#origin,
+    ).catch((error: unknown) => this.log.warn('the origin of the data is not recorded', { error }));
   }
 
   #fail(cause: unknown): void {

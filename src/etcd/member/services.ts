@@ -19,6 +19,7 @@ import { KvService, type KvServiceOptions } from '../api/service/kv.ts';
 import { LeaseService } from '../api/service/lease.ts';
 import { MaintenanceService, type SnapshotSource } from '../api/service/maintenance.ts';
 import { OutageDrain } from '../api/service/outage-drain.ts';
+import { ReplicaService } from '../api/service/replica.ts';
 import { ServingStatus } from '../api/service/serving-status.ts';
 import { SpaceGuard } from '../api/service/space-guard.ts';
 import { WatchService } from '../api/service/watch.ts';
@@ -67,7 +68,7 @@ type ServiceParts = {
   readonly compactionDone: (revision: number) => Promise<void>;
   readonly storageWarnings: () => readonly StorageWarning[];
   readonly volume?: Pick<VolumeGuard, 'refusal' | 'fullVolumeBytes'> | undefined;
-  readonly origin: Origin;
+  readonly origin: () => Origin;
   readonly clock: Clock;
   readonly turns: Turns;
   readonly secretRandom: Random;
@@ -145,6 +146,7 @@ export function createRpcServices(
     access,
     store,
     loaded: () => loaded(parts),
+    isReplica: () => state.current.replica.isActive,
     space,
     writes: createWrites(parts, access),
     txnOpsMax: config.txnOpsMax,
@@ -174,7 +176,8 @@ export function createRpcServices(
     }),
     downgrade: createDowngradeService(parts),
     failover: createFailoverService(parts, clients, drains),
-    origin: () => ({ body: encodeOriginResponse(parts.origin), revision: currentRevision() }),
+    origin: () => ({ body: encodeOriginResponse(parts.origin()), revision: currentRevision() }),
+    replica: createReplicaService(parts, kv),
     top: createTopService(parts),
     auth: createAuthService(parts, access),
     access,
@@ -206,13 +209,14 @@ function createFailoverService(
 
 /** Sizes count in twentieths of the quota, so that ordinary writes change nothing. */
 function stateSummary({ config, state, members }: ServiceParts): string {
-  const { alarms, auth, backend, store } = state.current;
+  const { alarms, auth, backend, store, replica } = state.current;
   if (store.isLoading) return 'loading';
   const sizes = [backend.sizeBytes(), backend.sizeInUseBytes()];
   return [
     members().map(({ id, name, peerUrls, isLearner }) => [id, name, peerUrls, isLearner]),
     alarms.list().map(({ memberID, alarm }) => [memberID, alarm]),
     [auth.isEnabled, auth.revision],
+    [replica.isActive, replica.record?.stop?.reason],
     sizes.map((bytes) => Math.floor((20 * bytes) / (config.quotaBytes ?? Infinity))),
   ].join(';');
 }
@@ -246,6 +250,20 @@ function createDowngradeService({ consensus, state, log }: ServiceParts): Downgr
     downgrade: () => state.current.membership.downgrade,
     currentRevision: () => state.current.store.currentRevision,
     log,
+  });
+}
+
+function createReplicaService(
+  { consensus, state }: ServiceParts,
+  { access, space }: KvServiceOptions,
+): ReplicaService {
+  return new ReplicaService({
+    consensus,
+    access,
+    space,
+    record: () => state.current.replica.record,
+    store: () => state.current.store,
+    storeBytes: () => state.current.backend.sizeBytes(),
   });
 }
 
@@ -284,6 +302,7 @@ function createAccess(parts: ServiceParts, clients: () => ConnectedClients): Acc
     tokens: parts.auth.tokens,
     predatesAuth: (call) => clients().predatesAuth(call),
     appliedIndex: () => state.current.applier.appliedIndex,
+    hasSource: () => state.current.replica.record !== undefined,
     clock,
     requestTimeoutMs: requestTimeoutMs(config),
     log: new SampledLog(parts.log.child('auth'), clock),
@@ -319,7 +338,7 @@ function keysOfLease(
 function createLeaseService(
   parts: ServiceParts,
   peers: PeerRequests,
-  { access, space, writes }: KvServiceOptions,
+  { access, space, writes, isReplica }: KvServiceOptions,
 ): LeaseService {
   const { config, consensus, state, clock } = parts;
   return new LeaseService({
@@ -328,6 +347,7 @@ function createLeaseService(
     lessor: () => state.current.lessor,
     attachedKeys: (id, job) => state.current.store.leaseKeys(id, job),
     currentRevision: () => state.current.store.currentRevision,
+    isReplica,
     space,
     writes,
     sharing: state.current.store.sharing,

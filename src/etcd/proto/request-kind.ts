@@ -32,6 +32,8 @@ const kinds = {
   clusterMemberAttrSet: 'ClusterMemberAttrSet',
   downgradeInfoSet: 'DowngradeInfoSet',
   downgradeVersionTest: 'DowngradeVersionTest',
+  replay: 'Replay',
+  promotion: 'Promotion',
 } as const satisfies Partial<Record<keyof InternalRaftRequestInit, string>>;
 
 export type RequestKind = (typeof kinds)[keyof typeof kinds];

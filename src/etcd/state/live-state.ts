@@ -4,6 +4,11 @@ import { EtcdError, LoadingError } from '../errors.ts';
 import type { Snapshot } from '../proto/generated/raftpb.ts';
 import type { Backend } from '../storage/backend/backend.ts';
 import { indexOfState } from '../storage/data-dir/data-dir.ts';
+import {
+  isMarkedAsReplica,
+  markAsReplica,
+  unmarkAsReplica,
+} from '../storage/data-dir/format-file.ts';
 import { BboltCorruptError, type BboltFile } from '../storage/snap/bbolt-reader.ts';
 import type { Client } from '../telemetry/calls/client.ts';
 import { writeApplied } from './apply/applied-index.ts';
@@ -20,6 +25,7 @@ import {
   storeOptions,
   withApplier,
 } from './open-state.ts';
+import { ReplicaRole } from './replica/replica-role.ts';
 import { SnapshotInbox } from './snapshot-inbox.ts';
 import { applySnapshotMembers, copyMembers } from './snapshot-members.ts';
 import { type OpenedDatabase, StateReaders } from './state-readers.ts';
@@ -50,6 +56,8 @@ export class LiveState {
   /** The room that the received database's load leaves; unknown after a start. */
   #leftBytes: number | undefined;
   #load: Promise<unknown> | undefined;
+  /** Whether the data directory has format 4, which earlier releases refuse. */
+  #isMarked = false;
 
   static async open(settings: StateSettings): Promise<LiveState> {
     const { dir, disk } = settings;
@@ -57,7 +65,10 @@ export class LiveState {
     // The first state's folder is made here, so that its name is synced with the others.
     for (const folder of [dir.snap, path]) await disk.makeDir(folder);
     await dir.removeLeftovers(disk, path);
-    return new LiveState(settings, await openState(settings, path, 0n));
+    const state = new LiveState(settings, await openState(settings, path, 0n));
+    if (state.current.replica.record !== undefined)
+      state.#isMarked = await isMarkedAsReplica(disk, state.#memberFolder);
+    return state;
   }
 
   private constructor(settings: StateSettings, current: OpenState) {
@@ -95,6 +106,23 @@ export class LiveState {
 
   position(): AppliedPosition {
     return positionOf(this.#current);
+  }
+
+  /** True if a WAL marker at `index` is all that a promoted member needs to return to format 3. */
+  awaitsMarker(index: number): boolean {
+    const { isActive, record } = this.#current.replica;
+    return this.#isMarked && !isActive && index >= (record?.promotedIndex ?? 0);
+  }
+
+  /** Call it once that marker is durable. No start reads the replica's entries any more. */
+  async markerSaved(): Promise<void> {
+    await unmarkAsReplica(this.#settings.disk, this.#memberFolder);
+    this.#isMarked = false;
+    this.#settings.log.info('returned to data format 3, which earlier releases open');
+  }
+
+  get #memberFolder(): string {
+    return join(this.#settings.dir.root, 'member');
   }
 
   /** Makes everything applied so far survive a power loss. */
@@ -189,15 +217,21 @@ export class LiveState {
     const old = this.#current;
     await disk.removeDir(filling);
     const file = stores.openBbolt(dir.receivedDatabase(indexOfState(path)));
+    let isReplica = false;
     try {
       const options = { ...storeOptions(this.#settings, filling), signal: this.#closing.signal };
       await stores.fill(options, part(file), (backend) => {
         copyFirstRevision(old.backend, backend);
         recordLogIdentity(backend, old.backend.read(readLogIdentity));
         mend(backend);
+        isReplica = backend.read((txn) => ReplicaRole.load(txn)).isActive;
       });
     } finally {
       file.close();
+    }
+    if (isReplica && !this.#isMarked) {
+      await markAsReplica(disk, this.#memberFolder);
+      this.#isMarked = true;
     }
     await disk.rename(filling, path);
     await disk.syncDir(dir.state);
@@ -217,15 +251,15 @@ export class LiveState {
   /**
    * Durably moves to `revision`, and compacts up to it; call it before the member runs. The change
    * takes a log index that has no entry, as a leader's snapshot does. So no replay can skip it, and
-   * a joining member gets a snapshot.
+   * a joining member gets a snapshot. A replica gives no revision, and only takes that index.
    */
-  async bumpRevision(revision: number): Promise<void> {
+  async bumpRevision(revision: number | undefined): Promise<void> {
     const { backend, store } = this.#whole();
     const { index, term } = this.position();
     await store.stop();
     await backend.drain();
     backend.write((txn) => {
-      bumpRevision(txn, revision);
+      if (revision !== undefined) bumpRevision(txn, revision);
       writeApplied(txn, { index: index + 1, term });
     });
     await backend.close();

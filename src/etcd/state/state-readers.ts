@@ -68,7 +68,7 @@ export class StateReaders {
       sent?.();
     });
     try {
-      const source = await exportWithCursors(pin);
+      const source = await exportWithCursors(pin, reader === 'member');
       assertOpen();
       const job = unrefusableJob('Snapshot', client).until(signal);
       const turn = reader === 'client' ? this.#turnsBetweenWrites(state, job) : turns.yieldToLoop;

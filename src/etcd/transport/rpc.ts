@@ -14,6 +14,8 @@ export type UnaryRpc = {
   readonly kind: 'unary';
   /** `/etcdserverpb.KV/Range` */
   readonly path: string;
+  /** Replaces the server's limit on the size of a request. */
+  readonly requestBytesMax?: () => number;
   /**
    * Returns the encoded response, or undefined if it responds through the reply, now or later.
    * Errors go through `statusOf`.

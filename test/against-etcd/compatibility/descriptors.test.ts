@@ -105,8 +105,8 @@ function linesOfOurs(): readonly string[] {
   ];
 }
 
-/** Only the logs of older etcd have this message. */
-const removedFromEtcd = /^etcdserverpb\.V2Request\b/;
+/** Only the logs of older etcd have this message, and only those of replicas these fields. */
+const notInEtcd = /^etcdserverpb\.(V2Request|InternalRaftRequest\.(replay|promotion))\b/;
 
 /** We capitalize these names differently, which is harmless because they never appear in JSON. */
 function respelled(line: string): string {
@@ -127,7 +127,7 @@ test("proto/ has etcd's messages, fields, enums and methods", {
   assert.deepEqual(
     {
       missing: [...theirs].filter((line) => !ours.has(line)),
-      added: [...ours].filter((line) => !theirs.has(line) && !removedFromEtcd.test(line)),
+      added: [...ours].filter((line) => !theirs.has(line) && !notInEtcd.test(line)),
     },
     { missing: [], added: [] },
   );

@@ -4,7 +4,7 @@ import { globSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { seededRandom } from '../../../src/base/random.ts';
-import { dataFormat, newerFormatExitCode } from '../../../src/version.ts';
+import { dataFormat, newerFormatExitCode, ordinaryFormat } from '../../../src/version.ts';
 import { Ledger } from '../../faults/crash/ledger.ts';
 import { Load } from '../../faults/crash/load.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
@@ -32,7 +32,7 @@ for (const { version, format } of releases) {
   test(`this version's \`up\` resumes the folder of ${version}`, { skip }, () =>
     resumesFolder(version),
   );
-  if (format === dataFormat) {
+  if (format === ordinaryFormat) {
     test(`${version} opens the data of this version, as a rollback needs`, { skip }, (t) =>
       withCluster(t, { size: 1, kind: 'etcd-ts' }, async (cluster) => {
         await cluster.client(cluster.member(0)).put('a', 'kept');

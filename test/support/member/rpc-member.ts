@@ -340,7 +340,7 @@ export class RpcMember {
         version: { clusterVersion: () => '3.7.0', storageVersion: () => '3.7.0' },
         compactionDone: async () => {},
         storageWarnings: () => [],
-        origin: noOrigin,
+        origin: () => noOrigin,
         contention: new Contention(clock, silentLog),
         clock,
         turns: systemTurns,

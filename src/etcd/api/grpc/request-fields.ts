@@ -90,10 +90,27 @@ type HandledOrRefused = {
   ReportServingRequest: 'token' | 'memberId';
   TrafficRequest: 'prefix' | 'depth' | 'windowSeconds';
   SpaceRequest: 'prefix' | 'depth' | 'fresh';
+
+  ReplicaStateRequest: 'serializable';
+  ReplayRequest: 'sourceId' | 'steps';
+  Step: 'revision' | 'leases' | 'compaction' | 'report' | 'check' | 'stop';
+  Revision: 'revision' | 'atMs' | 'changes' | 'deletedRange' | 'revokedLease';
+  Change: 'key' | 'isDeleted' | 'value' | 'lease' | 'version' | 'createRevision';
+  DeletedRange: KeyRange;
+  Leases: 'granted' | 'endedLeases';
+  GrantedLease: 'ID' | 'TTL';
+  Compaction: 'revision';
+  Report: 'atMs' | 'completeMs' | 'sourceRevision' | 'sourceBytes' | 'users' | 'mark' | 'problem';
+  Check: 'revision' | 'atMs' | 'unverified';
+  Stop: 'reason' | 'message';
+  PromoteRequest: 'promotion';
+  Promotion: 'revision' | 'leaseCount' | 'atMs' | 'isForced';
 };
 
-/** These have no effect in etcd either. */
+/** These have no effect, and etcd's have none there either. */
 type Ignored = {
+  /** The applier overwrites it. */
+  Promotion: 'bumpedRevision';
   /** The member overwrites it with the hash of `password`. */
   AuthUserAddRequest: 'hashedPassword';
   /** The key alone identifies a candidate. */

@@ -33,6 +33,7 @@ import type { LeaseService } from '../service/lease.ts';
 import type { MaintenanceService } from '../service/maintenance.ts';
 import { lock, unlock } from '../service/mutex.ts';
 import type { OutageDrain } from '../service/outage-drain.ts';
+import type { ReplicaService } from '../service/replica.ts';
 import type { ServingStatus } from '../service/serving-status.ts';
 import type { WatchService } from '../service/watch.ts';
 import type { TopService } from '../top/top.ts';
@@ -56,6 +57,7 @@ export type RpcServices = {
   readonly downgrade: DowngradeService;
   readonly failover: FailoverService;
   readonly origin: () => Answer;
+  readonly replica: ReplicaService;
   readonly top: TopService;
   readonly auth: AuthService;
   readonly access: Access;
@@ -96,6 +98,7 @@ export function rpcTable(services: RpcServices, options: RpcOptions): RpcTable {
     Health: healthRows(services),
     Failover: failoverRows(services, header),
     Data: { Origin: { rights: 'root', onLearner: () => true, serve: services.origin } },
+    Replica: replicaRows(services),
     Top: {
       Traffic: {
         rights: 'root',
@@ -344,6 +347,18 @@ function healthRows({ serving }: RpcServices): Rows['Health'] {
       rights: 'anyone',
       serve: (request, call, stream) => watchHealth(request, call, stream, serving),
     },
+  };
+}
+
+function replicaRows({ replica }: RpcServices): Rows['Replica'] {
+  return {
+    ReplicaState: {
+      rights: 'user',
+      onLearner: ({ serializable }) => serializable,
+      serve: (request, call) => replica.state(request, call),
+    },
+    Replay: { rights: 'root', serve: (request, call) => replica.replay(request, call) },
+    Promote: { rights: 'root', serve: (request, call) => replica.promote(request, call) },
   };
 }
 

@@ -5,6 +5,7 @@ import { limits } from '../../config/limits.ts';
 import type { Consensus } from '../../consensus/consensus.ts';
 import { AlarmType } from '../../proto/generated/etcdserverpb.ts';
 import { formatId } from '../../proto/ids.ts';
+import { describeReplica } from '../../proto/replica-text.ts';
 import type { LiveState } from '../../state/live-state.ts';
 import type { Member } from '../../state/membership/member.ts';
 import type { WatchHub } from '../../state/watch/watch-hub.ts';
@@ -153,7 +154,15 @@ export class MemberPage implements PageSource {
       text: message,
       commands: [],
     }));
-    return [...alarms, ...storage];
+    return [...this.#role(), ...alarms, ...storage];
+  }
+
+  #role(): readonly Trouble[] {
+    const { isActive, record } = this.#parts.state.current.replica;
+    if (!isActive || record === undefined) return [];
+    const { title, text, isFollowing } = describeReplica(record, this.#parts.clock.wallMs());
+    const tone = isFollowing ? 'look' : 'broken';
+    return [{ tone, title, text, commands: ['etcd-ts replica status'] }];
   }
 }
 

@@ -48,6 +48,8 @@ export type AccessOptions = {
   readonly attachedKeys: AttachedKeys;
   readonly tokens: Tokens;
   readonly appliedIndex: () => number;
+  /** Whether the cluster is or was a replica, whose clients bring the tokens of its source. */
+  readonly hasSource?: () => boolean;
   /** Whether the call's connection was opened while authentication was disabled. */
   readonly predatesAuth?: (call: ServiceCall) => boolean;
   readonly clock: Clock;
@@ -295,6 +297,8 @@ export class Access {
    */
   async #whenApplied(index: number, signal: AbortSignal | undefined): Promise<void> {
     const { consensus, clock, appliedIndex, requestTimeoutMs } = this.#options;
+    // The source's token names an index that this log may not reach for days.
+    if (this.#options.hasSource?.() === true) return await consensus.readBarrier(signal);
     if (this.#waits >= limits.tokenWaitsMax) throw new EtcdError('RequestTooManyRequests');
     const deadlineMs = clock.monotonicMs() + requestTimeoutMs;
     this.#waits += 1;

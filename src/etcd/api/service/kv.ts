@@ -1,5 +1,6 @@
 import { type Caller, type Cancelable } from '../../consensus/caller.ts';
 import type { Answer, Consensus } from '../../consensus/consensus.ts';
+import { ReplicaError } from '../../errors.ts';
 import type {
   CompactionRequest,
   DeleteRangeRequest,
@@ -43,6 +44,8 @@ export type KvServiceOptions = {
   readonly store: () => ReadableStore;
   /** Resolves when the store is no longer loading a snapshot, or rejects after a timeout. */
   readonly loaded: () => Promise<void>;
+  /** Asked after the read barrier, so that no read is refused once a promotion has ended. */
+  readonly isReplica: () => boolean;
   readonly space: SpaceGuard;
   readonly writes: CostlyWrites;
   readonly txnOpsMax: number;
@@ -142,6 +145,7 @@ export class KvService {
 
   #readTxn(request: TxnRequest, call: ServiceCall, caller: Caller<TxnAnswer>): void {
     const { access } = this.#options;
+    if (this.#options.isReplica() && !isSerializable(request)) throw new ReplicaError();
     const tell = (to: Caller<TxnAnswer>): void => {
       const store = this.#options.store();
       const job = new Job(access.clientOf(call), () => 'a read-only Txn');
@@ -162,6 +166,7 @@ export class KvService {
     caller: Caller<RangeResult>,
     startedMs: number,
   ): void {
+    if (!request.serializable && this.#options.isReplica()) throw new ReplicaError();
     let read: RangeResult | Promise<RangeResult>;
     const job = this.#jobFor(request, call);
     try {
@@ -182,6 +187,7 @@ export class KvService {
   /** Checks permission after the barrier, so that an already revoked permission cannot apply. */
   #readRange(request: RangeRequest, call: ServiceCall, caller: TimedRange): void {
     const { access } = this.#options;
+    if (!request.serializable && this.#options.isReplica()) throw new ReplicaError();
     const tell = (to: Caller<RangeResult>): void => {
       caller.readMs = this.#timing.nowMs();
       const job = this.#jobFor(request, call);

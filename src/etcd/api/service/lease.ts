@@ -5,7 +5,7 @@ import { limits } from '../../config/limits.ts';
 import { callAsPromise } from '../../consensus/caller.ts';
 import type { Answer, Consensus } from '../../consensus/consensus.ts';
 import { SequentialIds } from '../../consensus/sequential-ids.ts';
-import { EtcdError, isEtcdError } from '../../errors.ts';
+import { EtcdError, isEtcdError, ReplicaError } from '../../errors.ts';
 import {
   encodeLeaseKeepAliveResponse,
   encodeLeaseLeasesResponse,
@@ -52,6 +52,7 @@ export type LeaseServiceOptions = {
   readonly lessor: () => LeaseView;
   readonly attachedKeys: (id: bigint, job: Job) => Promise<readonly Uint8Array[]>;
   readonly currentRevision: () => number;
+  readonly isReplica: () => boolean;
   readonly space: SpaceGuard;
   readonly writes: CostlyWrites;
   readonly sharing: Sharing;
@@ -126,6 +127,10 @@ export class LeaseService {
 
   /** A lease that does not exist is answered with TTL 0, not with an error. */
   async keepAlive({ ID: id }: LeaseKeepAliveRequest, call: ServiceCall): Promise<Answer> {
+    const { consensus, isReplica } = this.#options;
+    // This member may only have yet to apply the promotion.
+    if (isReplica()) await consensus.readBarrier(call.signal);
+    if (isReplica()) throw new ReplicaError();
     // The revision is read first, as in etcd, so that it is not newer than the renewal.
     const revision = this.#options.currentRevision();
     const TTL = await this.renew(id, call.signal, () => this.#checkRenewal(id, call)).catch(

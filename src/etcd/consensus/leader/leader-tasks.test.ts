@@ -31,6 +31,7 @@ function setUp(changes: Partial<ConstructorParameters<typeof LeaderTasks>[0]> = 
       dueCheckpoints: (_nowMs, limit) => world.dueCheckpoints.splice(0, limit),
     }),
     isLeader: () => world.leads,
+    isReplica: () => false,
     isStalled: () => false,
     appliedIndex: () => world.appliedIndex,
     ensureLeadership: async () => world.confirmsLeadership,

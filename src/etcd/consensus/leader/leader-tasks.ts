@@ -36,6 +36,8 @@ type LeaderDutiesOptions = Leadership & {
   readonly appliedIndex: () => number;
   readonly ensureLeadership: () => Promise<boolean>;
   readonly currentRevision: () => number;
+  /** A replica compacts only where its source has. */
+  readonly isReplica: () => boolean;
   readonly electionTimeoutMs: number;
   /** A revoke that gets no answer within this time is proposed again. */
   readonly requestTimeoutMs: number;
@@ -175,7 +177,7 @@ export class LeaderTasks {
     const due = compactor.due(
       clock.monotonicMs(),
       this.#options.currentRevision(),
-      this.#options.isLeader(),
+      this.#options.isLeader() && !this.#options.isReplica(),
     );
     if (due === undefined) return;
     const fields = { revision: due, ...compactor.retention };

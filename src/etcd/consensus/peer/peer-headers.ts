@@ -1,9 +1,16 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http';
+import { dataFormat } from '../../../version.ts';
 import { formatId, maybeParseId } from '../../proto/ids.ts';
 import type { PeerIdentity } from './transport.ts';
 
 /** The oldest cluster version that any 3.x server supports. */
 const minClusterVersion = '3.0.0';
+/**
+ * Go etcd and releases before 0.8 would ignore the role of a replica, and take writes. A replica
+ * refuses their requests, which lack `X-Data-Format`, and claims to need this version so that they
+ * refuse its own.
+ */
+const replicaMinVersion = '4.0.0';
 
 /** The headers that identify a member in every raft request. */
 export function identityHeaders(identity: PeerIdentity): OutgoingHttpHeaders {
@@ -11,7 +18,8 @@ export function identityHeaders(identity: PeerIdentity): OutgoingHttpHeaders {
     ...firstRevisionHeader(identity),
     'X-Server-From': formatId(identity.memberId),
     'X-Server-Version': identity.serverVersion,
-    'X-Min-Cluster-Version': minClusterVersion,
+    'X-Min-Cluster-Version': identity.isReplica?.() ? replicaMinVersion : minClusterVersion,
+    'X-Data-Format': String(dataFormat),
     'X-Etcd-Cluster-ID': formatId(identity.clusterId),
     'X-PeerURLs': identity.advertisePeerUrls.join(','),
   };
@@ -27,7 +35,8 @@ export function firstRevisionHeader({ firstRevision }: PeerIdentity): OutgoingHt
 export type Incompatibility =
   | 'incompatible version'
   | 'cluster ID mismatch'
-  | 'first revision mismatch';
+  | 'first revision mismatch'
+  | 'a replica needs peers of etcd-ts 0.8 or later';
 
 /**
  * Whether the sender's version, cluster and first revision fit ours. A missing version header means
@@ -38,12 +47,18 @@ export function findIncompatibility(
   identity: PeerIdentity,
 ): Incompatibility | undefined {
   const server = majorMinor(header(headers, 'x-server-version') || '2.0.0');
-  const oldest = majorMinor(header(headers, 'x-min-cluster-version') || '2.0.0');
+  const knowsReplicas = header(headers, 'x-data-format') !== '';
+  const needed = header(headers, 'x-min-cluster-version') || '2.0.0';
+  const oldest = majorMinor(
+    knowsReplicas && needed === replicaMinVersion ? minClusterVersion : needed,
+  );
   const tooOld = server === undefined || server < (majorMinor(minClusterVersion) as number);
   const tooNew = oldest === undefined || oldest > (majorMinor(identity.serverVersion) ?? 0);
   if (tooOld || tooNew) return 'incompatible version';
   const clusterId = header(headers, 'x-etcd-cluster-id');
   if (clusterId !== formatId(identity.clusterId)) return 'cluster ID mismatch';
+  if (!knowsReplicas && identity.isReplica?.())
+    return 'a replica needs peers of etcd-ts 0.8 or later';
   const [theirs, ours] = [header(headers, 'x-first-revision'), identity.firstRevision?.()];
   if (theirs === '' || ours === undefined || Number(theirs) === ours) return undefined;
   return 'first revision mismatch';

@@ -125,6 +125,7 @@ const refusals = {
   'incompatible version': [412, 'failed version compatibility check'],
   'cluster ID mismatch': [412, 'request cluster ID mismatch'],
   'first revision mismatch': [412, 'request first revision mismatch'],
+  'a replica needs peers of etcd-ts 0.8 or later': [412, 'refused a peer that cannot be a replica'],
   'to field mismatch': [412, 'ignored streaming request; ID mismatch'],
   'removed member': [410, 'rejected stream from remote peer because it was removed'],
   'error sender not found': [404, 'failed to find remote peer in cluster'],

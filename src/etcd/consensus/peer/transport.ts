@@ -79,6 +79,7 @@ export type PeerIdentity = {
   readonly advertisePeerUrls: readonly string[];
   /** See state/first-revision.ts. */
   readonly firstRevision?: () => number | undefined;
+  readonly isReplica?: () => boolean;
 };
 
 /** Counters behind etcd_network_*; `id` is always the other member. */

@@ -2,6 +2,7 @@ import { dirname, join, resolve } from 'node:path';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/text/error-text.ts';
 import { stagingName, stateFolderName } from '../../storage/data-dir/data-dir.ts';
+import { markAsReplica } from '../../storage/data-dir/format-file.ts';
 import { type Origin, writeOrigin } from '../../storage/data-dir/origin.ts';
 import { DbRefusal } from '../../storage/data-dir/refusal.ts';
 import {
@@ -90,6 +91,10 @@ export class NewDataDir {
 
   async noteOrigin(origin: Origin): Promise<void> {
     await writeOrigin(this.#disk, this.#staging, origin);
+  }
+
+  async markAsReplica(): Promise<void> {
+    await markAsReplica(this.#disk, this.#staging);
   }
 
   /** Publishes the directory durably. The state and the log must already be closed and synced. */

@@ -1,4 +1,4 @@
-import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { emptyBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import { systemClock } from '../../../base/clock.ts';
 import { CopyingCursor, type PlacedCursor } from '../../../base/cursor.ts';
 import type { Flag } from '../../../command-line/flag-values.ts';
@@ -9,6 +9,8 @@ import { newClusterProblem, resolveUrl } from '../../config/bootstrap-checks.ts'
 import { limits } from '../../config/limits.ts';
 import { parseInitialCluster, parseUrls } from '../../config/urls.ts';
 import type { ConfState } from '../../proto/generated/raftpb.ts';
+import { encodeReplicaRecord, type ReplicaRecordInit } from '../../proto/generated/replicapb.ts';
+import { quotaWithHeadroom } from '../../state/alarm/quota.ts';
 import type { BucketImport } from '../../state/apply/state-import.ts';
 import { fillState, writePosition } from '../../state/fill-state.ts';
 import { newLogMetadata, recordLogIdentity } from '../../state/log-identity.ts';
@@ -16,6 +18,7 @@ import { idHex } from '../../state/membership/member.ts';
 import { memberJson } from '../../state/membership/member-json.ts';
 import { scheduledCompactKey } from '../../state/mvcc/compaction.ts';
 import { etcdRevisionKey, parseEtcdRevisionKey } from '../../state/mvcc/revision.ts';
+import { replicaKey } from '../../state/replica/replica-role.ts';
 import type { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
 import { DbRefusal, ExitCode } from '../../storage/data-dir/refusal.ts';
 import { nodeDisk } from '../../storage/file-system/node-disk.ts';
@@ -76,7 +79,22 @@ export type FromBackup = {
   readonly history: LaterHistory | undefined;
 };
 
-export async function restoreSnapshot(call: DbCall, from?: FromBackup): Promise<void> {
+/** Makes the new cluster a replica. */
+export type Seed = { readonly record: ReplicaRecordInit; readonly quotaBytes: number };
+
+/** A seed would leave too little of its quota. */
+export class QuotaTooSmall extends DbRefusal {
+  readonly storeBytes: number;
+  readonly neededBytes: number;
+
+  constructor(storeBytes: number) {
+    super('the store does not fit the quota');
+    this.storeBytes = storeBytes;
+    this.neededBytes = quotaWithHeadroom(storeBytes);
+  }
+}
+
+export async function restoreSnapshot(call: DbCall, from?: FromBackup, seed?: Seed): Promise<void> {
   const wanted = readFlags(call);
   const path = operand(call, 0);
   const identity = await identityOf(wanted);
@@ -88,7 +106,7 @@ export async function restoreSnapshot(call: DbCall, from?: FromBackup): Promise<
     const { log, progress } = call;
     const file = { path, skipsHashCheck: wanted.skipsHashCheck, log, progress };
     const revision = await withHashCheck(file, (signal) =>
-      fill(call, dir, identity, { bump: wanted.bump, from, rootPassword, metadata }, signal),
+      fill(call, dir, identity, { bump: wanted.bump, from, seed, rootPassword, metadata }, signal),
     );
     const hasFormerIds = await hasMemberOf(path, identity);
     await makeLog(dir, identity, metadata);
@@ -97,6 +115,7 @@ export async function restoreSnapshot(call: DbCall, from?: FromBackup): Promise<
       revision: revision - wanted.bump,
       bumpedRevision: wanted.bump > 0 ? revision : 0,
     });
+    if (seed !== undefined) await dir.markAsReplica();
     await dir.finish();
     if (hasFormerIds) {
       log.warn(
@@ -189,6 +208,7 @@ async function fill(
   dir: NewDataDir,
   { members, clusterId }: Identity,
   changes: KeyChanges & {
+    readonly seed: Seed | undefined;
     readonly rootPassword: string | undefined;
     readonly metadata: Uint8Array;
   },
@@ -217,6 +237,7 @@ async function fill(
         }
         writePosition(txn, { index, term: 1 }, confStateOf(members));
       });
+      setRole(backend, changes.seed);
       recordLogIdentity(backend, changes.metadata);
       return source.latest;
     };
@@ -224,6 +245,19 @@ async function fill(
     return await fillState(options, withProgress(file, source, progress), change);
   });
 }
+
+/** Only a seed makes a replica. The source's alarms would block it, and nothing would lift them. */
+function setRole(backend: LmdbBackend, seed: Seed | undefined): void {
+  if (seed === undefined) return backend.write((txn) => txn.delete('meta', replicaKey));
+  if (backend.sizeBytes() > seededShareMax * seed.quotaBytes)
+    throw new QuotaTooSmall(backend.sizeBytes());
+  backend.write((txn) => {
+    for (const [key] of [...txn.range('alarm', emptyBytes, undefined)]) txn.delete('alarm', key);
+    txn.put('meta', replicaKey, encodeReplicaRecord(seed.record));
+  });
+}
+
+const seededShareMax = 0.9;
 
 /** The file's buckets without the old members, and optionally with a bumped revision. */
 export class RestoredBuckets implements BucketImport {

@@ -1,7 +1,7 @@
 // Made by tools/gen-proto.ts from proto/. Do not edit.
 import type { EnumDescriptor, MessageDescriptor, ServiceDescriptor } from '../descriptor.ts';
 import { decodeAlarmRequest, decodeAlarmResponse, decodeAuthDisableRequest, decodeAuthDisableResponse, decodeAuthEnableRequest, decodeAuthEnableResponse, decodeAuthRoleAddRequest, decodeAuthRoleAddResponse, decodeAuthRoleDeleteRequest, decodeAuthRoleDeleteResponse, decodeAuthRoleGetRequest, decodeAuthRoleGetResponse, decodeAuthRoleGrantPermissionRequest, decodeAuthRoleGrantPermissionResponse, decodeAuthRoleListRequest, decodeAuthRoleListResponse, decodeAuthRoleRevokePermissionRequest, decodeAuthRoleRevokePermissionResponse, decodeAuthStatusRequest, decodeAuthStatusResponse, decodeAuthUserAddRequest, decodeAuthUserAddResponse, decodeAuthUserChangePasswordRequest, decodeAuthUserChangePasswordResponse, decodeAuthUserDeleteRequest, decodeAuthUserDeleteResponse, decodeAuthUserGetRequest, decodeAuthUserGetResponse, decodeAuthUserGrantRoleRequest, decodeAuthUserGrantRoleResponse, decodeAuthUserListRequest, decodeAuthUserListResponse, decodeAuthUserRevokeRoleRequest, decodeAuthUserRevokeRoleResponse, decodeAuthenticateRequest, decodeAuthenticateResponse, decodeCompactionRequest, decodeCompactionResponse, decodeDefragmentRequest, decodeDefragmentResponse, decodeDeleteRangeRequest, decodeDeleteRangeResponse, decodeDowngradeRequest, decodeDowngradeResponse, decodeHashKVRequest, decodeHashKVResponse, decodeHashRequest, decodeHashResponse, decodeLeaseGrantRequest, decodeLeaseGrantResponse, decodeLeaseKeepAliveRequest, decodeLeaseKeepAliveResponse, decodeLeaseLeasesRequest, decodeLeaseLeasesResponse, decodeLeaseRevokeRequest, decodeLeaseRevokeResponse, decodeLeaseTimeToLiveRequest, decodeLeaseTimeToLiveResponse, decodeMemberAddRequest, decodeMemberAddResponse, decodeMemberListRequest, decodeMemberListResponse, decodeMemberPromoteRequest, decodeMemberPromoteResponse, decodeMemberRemoveRequest, decodeMemberRemoveResponse, decodeMemberUpdateRequest, decodeMemberUpdateResponse, decodeMoveLeaderRequest, decodeMoveLeaderResponse, decodePutRequest, decodePutResponse, decodeRangeRequest, decodeRangeResponse, decodeRangeStreamResponse, decodeSnapshotRequest, decodeSnapshotResponse, decodeStatusRequest, decodeStatusResponse, decodeTxnRequest, decodeTxnResponse, decodeWatchRequest, decodeWatchResponse, encodeAlarmRequest, encodeAuthDisableRequest, encodeAuthEnableRequest, encodeAuthRoleAddRequest, encodeAuthRoleDeleteRequest, encodeAuthRoleGetRequest, encodeAuthRoleGrantPermissionRequest, encodeAuthRoleListRequest, encodeAuthRoleRevokePermissionRequest, encodeAuthStatusRequest, encodeAuthUserAddRequest, encodeAuthUserChangePasswordRequest, encodeAuthUserDeleteRequest, encodeAuthUserGetRequest, encodeAuthUserGrantRoleRequest, encodeAuthUserListRequest, encodeAuthUserRevokeRoleRequest, encodeAuthenticateRequest, encodeCompactionRequest, encodeDefragmentRequest, encodeDeleteRangeRequest, encodeDowngradeRequest, encodeHashKVRequest, encodeHashRequest, encodeLeaseGrantRequest, encodeLeaseKeepAliveRequest, encodeLeaseLeasesRequest, encodeLeaseRevokeRequest, encodeLeaseTimeToLiveRequest, encodeMemberAddRequest, encodeMemberListRequest, encodeMemberPromoteRequest, encodeMemberRemoveRequest, encodeMemberUpdateRequest, encodeMoveLeaderRequest, encodePutRequest, encodeRangeRequest, encodeSnapshotRequest, encodeStatusRequest, encodeTxnRequest, encodeWatchRequest } from './etcdserverpb.ts';
-import { decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, decodeReportServingRequest, decodeReportServingResponse, decodeSpaceRequest, decodeSpaceResponse, decodeTrafficRequest, decodeTrafficResponse, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest, encodeReportServingRequest, encodeSpaceRequest, encodeTrafficRequest } from './etcdtspb.ts';
+import { decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, decodePromoteRequest, decodeReplayRequest, decodeReplicaStateRequest, decodeReplicaStateResponse, decodeReportServingRequest, decodeReportServingResponse, decodeSpaceRequest, decodeSpaceResponse, decodeTrafficRequest, decodeTrafficResponse, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest, encodePromoteRequest, encodeReplayRequest, encodeReplicaStateRequest, encodeReportServingRequest, encodeSpaceRequest, encodeTrafficRequest } from './etcdtspb.ts';
 import { decodeHealthCheckRequest, decodeHealthCheckResponse, decodeHealthListRequest, decodeHealthListResponse, encodeHealthCheckRequest, encodeHealthListRequest } from './healthpb.ts';
 import { decodeCampaignRequest, decodeCampaignResponse, decodeLeaderRequest, decodeLeaderResponse, decodeProclaimRequest, decodeProclaimResponse, decodeResignRequest, decodeResignResponse, encodeCampaignRequest, encodeLeaderRequest, encodeProclaimRequest, encodeResignRequest } from './v3electionpb.ts';
 import { decodeLockRequest, decodeLockResponse, decodeUnlockRequest, decodeUnlockResponse, encodeLockRequest, encodeUnlockRequest } from './v3lockpb.ts';
@@ -442,6 +442,8 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'cluster_member_attr_set', jsonName: 'clusterMemberAttrSet', number: 1301, type: 'message', repeated: false, typeName: 'membershippb.ClusterMemberAttrSetRequest' },
     { name: 'downgrade_info_set', jsonName: 'downgradeInfoSet', number: 1302, type: 'message', repeated: false, typeName: 'membershippb.DowngradeInfoSetRequest' },
     { name: 'downgrade_version_test', jsonName: 'downgradeVersionTest', number: 9900, type: 'message', repeated: false, typeName: 'etcdserverpb.DowngradeVersionTestRequest' },
+    { name: 'replay', jsonName: 'replay', number: 15000, type: 'message', repeated: false, typeName: 'replica.v1.Step' },
+    { name: 'promotion', jsonName: 'promotion', number: 15001, type: 'message', repeated: false, typeName: 'replica.v1.Promotion' },
   ],
   'etcdserverpb.EmptyResponse': [],
   'etcdserverpb.InternalAuthenticateRequest': [
@@ -564,6 +566,22 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'source', jsonName: 'source', number: 4, type: 'string', repeated: false },
     { name: 'revision', jsonName: 'revision', number: 5, type: 'int64', repeated: false },
     { name: 'bumped_revision', jsonName: 'bumpedRevision', number: 6, type: 'int64', repeated: false },
+  ],
+  'etcdts.v1.ReplicaStateRequest': [
+    { name: 'serializable', jsonName: 'serializable', number: 1, type: 'bool', repeated: false },
+  ],
+  'etcdts.v1.ReplayRequest': [
+    { name: 'source_id', jsonName: 'sourceId', number: 1, type: 'uint64', repeated: false, big: true },
+    { name: 'steps', jsonName: 'steps', number: 2, type: 'message', repeated: true, typeName: 'replica.v1.Step' },
+  ],
+  'etcdts.v1.PromoteRequest': [
+    { name: 'promotion', jsonName: 'promotion', number: 1, type: 'message', repeated: false, typeName: 'replica.v1.Promotion' },
+  ],
+  'etcdts.v1.ReplicaStateResponse': [
+    { name: 'header', jsonName: 'header', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.ResponseHeader' },
+    { name: 'record', jsonName: 'record', number: 2, type: 'message', repeated: false, typeName: 'replica.v1.ReplicaRecord' },
+    { name: 'compact_revision', jsonName: 'compactRevision', number: 3, type: 'int64', repeated: false },
+    { name: 'store_bytes', jsonName: 'storeBytes', number: 4, type: 'int64', repeated: false },
   ],
   'etcdts.v1.TrafficRequest': [
     { name: 'prefix', jsonName: 'prefix', number: 1, type: 'bytes', repeated: false },
@@ -754,6 +772,82 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'transition', jsonName: 'transition', number: 1, type: 'enum', repeated: false, typeName: 'raftpb.ConfChangeTransition' },
     { name: 'changes', jsonName: 'changes', number: 2, type: 'message', repeated: true, typeName: 'raftpb.ConfChangeSingle' },
     { name: 'context', jsonName: 'context', number: 3, type: 'bytes', repeated: false },
+  ],
+  'replica.v1.ReplicaRecord': [
+    { name: 'source_id', jsonName: 'sourceId', number: 1, type: 'uint64', repeated: false, big: true },
+    { name: 'source_endpoints', jsonName: 'sourceEndpoints', number: 2, type: 'string', repeated: true },
+    { name: 'seeded_users', jsonName: 'seededUsers', number: 3, type: 'string', repeated: false },
+    { name: 'seeded_ms', jsonName: 'seededMs', number: 4, type: 'int64', repeated: false },
+    { name: 'received_ms', jsonName: 'receivedMs', number: 5, type: 'int64', repeated: false },
+    { name: 'report', jsonName: 'report', number: 6, type: 'message', repeated: false, typeName: 'replica.v1.Report' },
+    { name: 'verified', jsonName: 'verified', number: 7, type: 'message', repeated: false, typeName: 'replica.v1.Check' },
+    { name: 'unverified', jsonName: 'unverified', number: 8, type: 'string', repeated: false },
+    { name: 'stop', jsonName: 'stop', number: 9, type: 'message', repeated: false, typeName: 'replica.v1.Stop' },
+    { name: 'promotion', jsonName: 'promotion', number: 10, type: 'message', repeated: false, typeName: 'replica.v1.Promotion' },
+    { name: 'promoted_index', jsonName: 'promotedIndex', number: 11, type: 'uint64', repeated: false },
+  ],
+  'replica.v1.Step': [
+    { name: 'revision', jsonName: 'revision', number: 1, type: 'message', repeated: false, typeName: 'replica.v1.Revision' },
+    { name: 'leases', jsonName: 'leases', number: 2, type: 'message', repeated: false, typeName: 'replica.v1.Leases' },
+    { name: 'compaction', jsonName: 'compaction', number: 3, type: 'message', repeated: false, typeName: 'replica.v1.Compaction' },
+    { name: 'report', jsonName: 'report', number: 4, type: 'message', repeated: false, typeName: 'replica.v1.Report' },
+    { name: 'check', jsonName: 'check', number: 5, type: 'message', repeated: false, typeName: 'replica.v1.Check' },
+    { name: 'stop', jsonName: 'stop', number: 6, type: 'message', repeated: false, typeName: 'replica.v1.Stop' },
+  ],
+  'replica.v1.Revision': [
+    { name: 'revision', jsonName: 'revision', number: 1, type: 'int64', repeated: false },
+    { name: 'at_ms', jsonName: 'atMs', number: 2, type: 'int64', repeated: false },
+    { name: 'changes', jsonName: 'changes', number: 3, type: 'message', repeated: true, typeName: 'replica.v1.Change' },
+    { name: 'deleted_range', jsonName: 'deletedRange', number: 4, type: 'message', repeated: false, typeName: 'replica.v1.DeletedRange' },
+    { name: 'revoked_lease', jsonName: 'revokedLease', number: 5, type: 'int64', repeated: false, big: true },
+  ],
+  'replica.v1.Change': [
+    { name: 'key', jsonName: 'key', number: 1, type: 'bytes', repeated: false },
+    { name: 'is_deleted', jsonName: 'isDeleted', number: 2, type: 'bool', repeated: false },
+    { name: 'value', jsonName: 'value', number: 3, type: 'bytes', repeated: false },
+    { name: 'lease', jsonName: 'lease', number: 4, type: 'int64', repeated: false, big: true },
+    { name: 'version', jsonName: 'version', number: 5, type: 'int64', repeated: false },
+    { name: 'create_revision', jsonName: 'createRevision', number: 6, type: 'int64', repeated: false },
+  ],
+  'replica.v1.DeletedRange': [
+    { name: 'key', jsonName: 'key', number: 1, type: 'bytes', repeated: false },
+    { name: 'range_end', jsonName: 'rangeEnd', number: 2, type: 'bytes', repeated: false },
+  ],
+  'replica.v1.Leases': [
+    { name: 'granted', jsonName: 'granted', number: 1, type: 'message', repeated: true, typeName: 'replica.v1.GrantedLease' },
+    { name: 'ended_leases', jsonName: 'endedLeases', number: 2, type: 'int64', repeated: true, big: true },
+  ],
+  'replica.v1.GrantedLease': [
+    { name: 'ID', jsonName: 'ID', number: 1, type: 'int64', repeated: false, big: true },
+    { name: 'TTL', jsonName: 'TTL', number: 2, type: 'int64', repeated: false },
+  ],
+  'replica.v1.Compaction': [
+    { name: 'revision', jsonName: 'revision', number: 1, type: 'int64', repeated: false },
+  ],
+  'replica.v1.Report': [
+    { name: 'at_ms', jsonName: 'atMs', number: 1, type: 'int64', repeated: false },
+    { name: 'complete_ms', jsonName: 'completeMs', number: 2, type: 'int64', repeated: false },
+    { name: 'source_revision', jsonName: 'sourceRevision', number: 3, type: 'int64', repeated: false },
+    { name: 'source_bytes', jsonName: 'sourceBytes', number: 4, type: 'int64', repeated: false },
+    { name: 'users', jsonName: 'users', number: 5, type: 'string', repeated: false },
+    { name: 'mark', jsonName: 'mark', number: 6, type: 'string', repeated: false },
+    { name: 'problem', jsonName: 'problem', number: 7, type: 'string', repeated: false },
+  ],
+  'replica.v1.Check': [
+    { name: 'revision', jsonName: 'revision', number: 1, type: 'int64', repeated: false },
+    { name: 'at_ms', jsonName: 'atMs', number: 2, type: 'int64', repeated: false },
+    { name: 'unverified', jsonName: 'unverified', number: 3, type: 'string', repeated: false },
+  ],
+  'replica.v1.Stop': [
+    { name: 'reason', jsonName: 'reason', number: 1, type: 'string', repeated: false },
+    { name: 'message', jsonName: 'message', number: 2, type: 'string', repeated: false },
+  ],
+  'replica.v1.Promotion': [
+    { name: 'revision', jsonName: 'revision', number: 1, type: 'int64', repeated: false },
+    { name: 'lease_count', jsonName: 'leaseCount', number: 2, type: 'uint32', repeated: false },
+    { name: 'at_ms', jsonName: 'atMs', number: 3, type: 'int64', repeated: false },
+    { name: 'is_forced', jsonName: 'isForced', number: 4, type: 'bool', repeated: false },
+    { name: 'bumped_revision', jsonName: 'bumpedRevision', number: 5, type: 'int64', repeated: false },
   ],
   'snappb.Snapshot': [
     { name: 'crc', jsonName: 'crc', number: 1, type: 'uint32', repeated: false },
@@ -1373,6 +1467,41 @@ export const methods = {
       decodeResponse: decodeOriginResponse,
     },
   },
+  Replica: {
+    ReplicaState: {
+      name: 'ReplicaState',
+      path: '/etcdts.v1.Replica/ReplicaState',
+      kind: 'unary',
+      request: 'etcdts.v1.ReplicaStateRequest',
+      response: 'etcdts.v1.ReplicaStateResponse',
+      routes: [],
+      encodeRequest: encodeReplicaStateRequest,
+      decodeRequest: decodeReplicaStateRequest,
+      decodeResponse: decodeReplicaStateResponse,
+    },
+    Replay: {
+      name: 'Replay',
+      path: '/etcdts.v1.Replica/Replay',
+      kind: 'unary',
+      request: 'etcdts.v1.ReplayRequest',
+      response: 'etcdts.v1.ReplicaStateResponse',
+      routes: [],
+      encodeRequest: encodeReplayRequest,
+      decodeRequest: decodeReplayRequest,
+      decodeResponse: decodeReplicaStateResponse,
+    },
+    Promote: {
+      name: 'Promote',
+      path: '/etcdts.v1.Replica/Promote',
+      kind: 'unary',
+      request: 'etcdts.v1.PromoteRequest',
+      response: 'etcdts.v1.ReplicaStateResponse',
+      routes: [],
+      encodeRequest: encodePromoteRequest,
+      decodeRequest: decodePromoteRequest,
+      decodeResponse: decodeReplicaStateResponse,
+    },
+  },
   Top: {
     Traffic: {
       name: 'Traffic',
@@ -1524,6 +1653,7 @@ export const services: readonly ServiceDescriptor[] = [
   { name: 'etcdserverpb.Watch', methods: Object.values(methods.Watch) },
   { name: 'etcdts.v1.Failover', methods: Object.values(methods.Failover) },
   { name: 'etcdts.v1.Data', methods: Object.values(methods.Data) },
+  { name: 'etcdts.v1.Replica', methods: Object.values(methods.Replica) },
   { name: 'etcdts.v1.Top', methods: Object.values(methods.Top) },
   { name: 'grpc.health.v1.Health', methods: Object.values(methods.Health) },
   { name: 'v3electionpb.Election', methods: Object.values(methods.Election) },

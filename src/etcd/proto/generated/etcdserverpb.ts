@@ -4,6 +4,7 @@ import { type Draft, encodeWith, Reader, type Writer } from '../wire.ts';
 import { readPermission, readUserAddOptions, type Permission, type PermissionInit, type UserAddOptions, type UserAddOptionsInit, writePermission, writeUserAddOptions } from './authpb.ts';
 import { readClusterMemberAttrSetRequest, readClusterVersionSetRequest, readDowngradeInfoSetRequest, type ClusterMemberAttrSetRequest, type ClusterMemberAttrSetRequestInit, type ClusterVersionSetRequest, type ClusterVersionSetRequestInit, type DowngradeInfoSetRequest, type DowngradeInfoSetRequestInit, writeClusterMemberAttrSetRequest, writeClusterVersionSetRequest, writeDowngradeInfoSetRequest } from './membershippb.ts';
 import { readEvent, readKeyValue, type Event, type EventInit, type KeyValue, type KeyValueInit, writeEvent, writeKeyValue } from './mvccpb.ts';
+import { readPromotion, readStep, type Promotion, type PromotionInit, type Step, type StepInit, writePromotion, writeStep } from './replicapb.ts';
 
 export const RangeRequest_SortOrder = {
   NONE: 0,
@@ -5618,6 +5619,9 @@ export interface InternalRaftRequest {
   readonly clusterMemberAttrSet: ClusterMemberAttrSetRequest | undefined;
   readonly downgradeInfoSet: DowngradeInfoSetRequest | undefined;
   readonly downgradeVersionTest: DowngradeVersionTestRequest | undefined;
+  /** These are ours. Only the log of a replica has them. */
+  readonly replay: Step | undefined;
+  readonly promotion: Promotion | undefined;
 }
 export type InternalRaftRequestInit = {
   readonly ID?: bigint | undefined;
@@ -5652,6 +5656,8 @@ export type InternalRaftRequestInit = {
   readonly clusterMemberAttrSet?: ClusterMemberAttrSetRequestInit | undefined;
   readonly downgradeInfoSet?: DowngradeInfoSetRequestInit | undefined;
   readonly downgradeVersionTest?: DowngradeVersionTestRequestInit | undefined;
+  readonly replay?: StepInit | undefined;
+  readonly promotion?: PromotionInit | undefined;
 };
 
 export function encodeInternalRaftRequest(m: InternalRaftRequestInit): Uint8Array {
@@ -5695,6 +5701,8 @@ function newInternalRaftRequest(): Draft<InternalRaftRequest> {
     clusterMemberAttrSet: undefined,
     downgradeInfoSet: undefined,
     downgradeVersionTest: undefined,
+    replay: undefined,
+    promotion: undefined,
   };
 }
 
@@ -5893,6 +5901,18 @@ export function readInternalRaftRequest(r: Reader, into: InternalRaftRequest | u
         r.leave(outer);
         break;
       }
+      case 120002: {
+        const outer = r.enter();
+        m.replay = readStep(r, m.replay);
+        r.leave(outer);
+        break;
+      }
+      case 120010: {
+        const outer = r.enter();
+        m.promotion = readPromotion(r, m.promotion);
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -5901,6 +5921,18 @@ export function readInternalRaftRequest(r: Reader, into: InternalRaftRequest | u
 }
 
 export function writeInternalRaftRequest(w: Writer, m: InternalRaftRequestInit): void {
+  if (m.promotion !== undefined) {
+    const end = w.size();
+    writePromotion(w, m.promotion);
+    w.uint(w.size() - end);
+    w.byte(7); w.byte(169); w.byte(202);
+  }
+  if (m.replay !== undefined) {
+    const end = w.size();
+    writeStep(w, m.replay);
+    w.uint(w.size() - end);
+    w.byte(7); w.byte(169); w.byte(194);
+  }
   if (m.downgradeVersionTest !== undefined) {
     const end = w.size();
     writeDowngradeVersionTestRequest(w, m.downgradeVersionTest);

@@ -2,6 +2,7 @@
 import { emptyBytes } from '../../../base/bytes.ts';
 import { type Draft, encodeWith, Reader, type Writer } from '../wire.ts';
 import { readResponseHeader, type ResponseHeader, type ResponseHeaderInit, writeResponseHeader } from './etcdserverpb.ts';
+import { readPromotion, readReplicaRecord, readStep, type Promotion, type PromotionInit, type ReplicaRecord, type ReplicaRecordInit, type Step, type StepInit, writePromotion, writeReplicaRecord, writeStep } from './replicapb.ts';
 
 export const ForgetLeaderResponse_Outcome = {
   FORGOTTEN: 0,
@@ -1097,6 +1098,239 @@ export function writeOriginResponse(w: Writer, m: OriginResponseInit): void {
   }
   if (m.id !== undefined && m.id !== '') {
     w.string(m.id); w.byte(18);
+  }
+  if (m.header !== undefined) {
+    const end = w.size();
+    writeResponseHeader(w, m.header);
+    w.uint(w.size() - end);
+    w.byte(10);
+  }
+}
+
+export interface ReplicaStateRequest {
+  /** The member answers without asking its quorum. */
+  readonly serializable: boolean;
+}
+export type ReplicaStateRequestInit = {
+  readonly serializable?: boolean | undefined;
+};
+
+export function encodeReplicaStateRequest(m: ReplicaStateRequestInit): Uint8Array {
+  return encodeWith(writeReplicaStateRequest, m);
+}
+export function decodeReplicaStateRequest(bytes: Uint8Array): ReplicaStateRequest {
+  return readReplicaStateRequest(new Reader(bytes), undefined);
+}
+
+function newReplicaStateRequest(): Draft<ReplicaStateRequest> {
+  return {
+    serializable: false,
+  };
+}
+
+export function readReplicaStateRequest(r: Reader, into: ReplicaStateRequest | undefined): ReplicaStateRequest {
+  const m = (into as Draft<ReplicaStateRequest> | undefined) ?? newReplicaStateRequest();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.serializable = r.bool();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeReplicaStateRequest(w: Writer, m: ReplicaStateRequestInit): void {
+  if (m.serializable !== undefined && m.serializable !== false) {
+    w.bool(m.serializable); w.byte(8);
+  }
+}
+
+export interface ReplayRequest {
+  /** It must be the record's. */
+  readonly sourceId: bigint;
+  readonly steps: readonly Step[];
+}
+export type ReplayRequestInit = {
+  readonly sourceId?: bigint | undefined;
+  readonly steps?: readonly StepInit[] | undefined;
+};
+
+export function encodeReplayRequest(m: ReplayRequestInit): Uint8Array {
+  return encodeWith(writeReplayRequest, m);
+}
+export function decodeReplayRequest(bytes: Uint8Array): ReplayRequest {
+  return readReplayRequest(new Reader(bytes), undefined);
+}
+
+function newReplayRequest(): Draft<ReplayRequest> {
+  return {
+    sourceId: 0n,
+    steps: [],
+  };
+}
+
+export function readReplayRequest(r: Reader, into: ReplayRequest | undefined): ReplayRequest {
+  const m = (into as Draft<ReplayRequest> | undefined) ?? newReplayRequest();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.sourceId = r.uint64Big();
+        break;
+      }
+      case 18: {
+        const outer = r.enter();
+        m.steps.push(readStep(r, undefined));
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeReplayRequest(w: Writer, m: ReplayRequestInit): void {
+  if (m.steps !== undefined) {
+    for (let i = m.steps.length - 1; i >= 0; i--) {
+      const item = m.steps[i] as StepInit;
+      const end = w.size();
+      writeStep(w, item);
+      w.uint(w.size() - end);
+      w.byte(18);
+    }
+  }
+  if (m.sourceId !== undefined && m.sourceId !== 0n) {
+    w.big(m.sourceId); w.byte(8);
+  }
+}
+
+export interface PromoteRequest {
+  readonly promotion: Promotion | undefined;
+}
+export type PromoteRequestInit = {
+  readonly promotion?: PromotionInit | undefined;
+};
+
+export function encodePromoteRequest(m: PromoteRequestInit): Uint8Array {
+  return encodeWith(writePromoteRequest, m);
+}
+export function decodePromoteRequest(bytes: Uint8Array): PromoteRequest {
+  return readPromoteRequest(new Reader(bytes), undefined);
+}
+
+function newPromoteRequest(): Draft<PromoteRequest> {
+  return {
+    promotion: undefined,
+  };
+}
+
+export function readPromoteRequest(r: Reader, into: PromoteRequest | undefined): PromoteRequest {
+  const m = (into as Draft<PromoteRequest> | undefined) ?? newPromoteRequest();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.promotion = readPromotion(r, m.promotion);
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writePromoteRequest(w: Writer, m: PromoteRequestInit): void {
+  if (m.promotion !== undefined) {
+    const end = w.size();
+    writePromotion(w, m.promotion);
+    w.uint(w.size() - end);
+    w.byte(10);
+  }
+}
+
+export interface ReplicaStateResponse {
+  readonly header: ResponseHeader | undefined;
+  readonly record: ReplicaRecord | undefined;
+  readonly compactRevision: number;
+  readonly storeBytes: number;
+}
+export type ReplicaStateResponseInit = {
+  readonly header?: ResponseHeaderInit | undefined;
+  readonly record?: ReplicaRecordInit | undefined;
+  readonly compactRevision?: number | undefined;
+  readonly storeBytes?: number | undefined;
+};
+
+export function encodeReplicaStateResponse(m: ReplicaStateResponseInit): Uint8Array {
+  return encodeWith(writeReplicaStateResponse, m);
+}
+export function decodeReplicaStateResponse(bytes: Uint8Array): ReplicaStateResponse {
+  return readReplicaStateResponse(new Reader(bytes), undefined);
+}
+
+function newReplicaStateResponse(): Draft<ReplicaStateResponse> {
+  return {
+    header: undefined,
+    record: undefined,
+    compactRevision: 0,
+    storeBytes: 0,
+  };
+}
+
+export function readReplicaStateResponse(r: Reader, into: ReplicaStateResponse | undefined): ReplicaStateResponse {
+  const m = (into as Draft<ReplicaStateResponse> | undefined) ?? newReplicaStateResponse();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.header = readResponseHeader(r, m.header);
+        r.leave(outer);
+        break;
+      }
+      case 18: {
+        const outer = r.enter();
+        m.record = readReplicaRecord(r, m.record);
+        r.leave(outer);
+        break;
+      }
+      case 24: {
+        m.compactRevision = r.int64Clamped();
+        break;
+      }
+      case 32: {
+        m.storeBytes = r.int64Clamped();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeReplicaStateResponse(w: Writer, m: ReplicaStateResponseInit): void {
+  if (m.storeBytes !== undefined && m.storeBytes !== 0) {
+    w.int(m.storeBytes); w.byte(32);
+  }
+  if (m.compactRevision !== undefined && m.compactRevision !== 0) {
+    w.int(m.compactRevision); w.byte(24);
+  }
+  if (m.record !== undefined) {
+    const end = w.size();
+    writeReplicaRecord(w, m.record);
+    w.uint(w.size() - end);
+    w.byte(18);
   }
   if (m.header !== undefined) {
     const end = w.size();

@@ -1,18 +1,26 @@
 import { humanBytes } from '../../../base/text/human-bytes.ts';
 import { limits } from '../../config/limits.ts';
 import type { PutRequest, RequestOp, TxnRequest } from '../../proto/generated/etcdserverpb.ts';
+import type { Step } from '../../proto/generated/replicapb.ts';
 
 /** The fixed overheads that etcd charges for a put and for a lease. */
 const putOverheadBytes = 256;
 export const leaseGrantCost = 64;
 
-export function putCost(request: PutRequest): number {
+export function putCost(request: Pick<PutRequest, 'key' | 'value'>): number {
   return putOverheadBytes + request.key.length + request.value.length;
 }
 
 /** The cost of the more expensive branch; ranges and deletes are free. */
 export function txnCost(request: TxnRequest): number {
   return Math.max(branchCost(request.success), branchCost(request.failure));
+}
+
+/** Only puts count, so a replica without room still learns of leases and compactions. */
+export function replayCost({ revision }: Step): number {
+  let cost = 0;
+  for (const change of revision?.changes ?? []) if (!change.isDeleted) cost += putCost(change);
+  return cost;
 }
 
 function branchCost(ops: readonly RequestOp[]): number {

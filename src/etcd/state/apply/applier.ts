@@ -3,7 +3,7 @@ import { emptyBytes } from '../../../base/bytes.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { limits } from '../../config/limits.ts';
-import { EtcdError, StatusError } from '../../errors.ts';
+import { EtcdError, ReplicaError, StatusError } from '../../errors.ts';
 import {
   type AlarmRequest,
   AlarmRequest_AlarmAction,
@@ -20,7 +20,7 @@ import { responseParts } from '../../proto/kv-response.ts';
 import { requestKindOf } from '../../proto/request-kind.ts';
 import type { WriteTxn } from '../../storage/backend/backend.ts';
 import { type RequestTiming, untimed } from '../../telemetry/timing/timing.ts';
-import { hasSpace, leaseGrantCost, putCost, txnCost } from '../alarm/quota.ts';
+import { hasSpace, leaseGrantCost, putCost, replayCost, txnCost } from '../alarm/quota.ts';
 import type { Member } from '../membership/member.ts';
 import type { CompactionJob } from '../mvcc/compaction.ts';
 import type { ReadSteps } from '../mvcc/sliced-read.ts';
@@ -30,6 +30,7 @@ import { checkProposer } from './auth.ts';
 import { ApplyContext } from './context.ts';
 import { confChangeIn, decodeRequest, UnreadableEntryError } from './entry-request.ts';
 import { PrefetchKeys } from './prefetch-keys.ts';
+import { deletionOf } from './replica.ts';
 import { applyRequest, type RequestEffect, stepsOf } from './request.ts';
 import type { State } from './state.ts';
 
@@ -76,6 +77,8 @@ export class AppliedEntry {
   compaction: AppliedCompaction | undefined = undefined;
   /** The alarm to propose when this entry exceeded the quota and NOSPACE is not yet active. */
   alarmToRaise: AlarmRequest | undefined = undefined;
+  /** A forced promotion has bumped the revision, so every watcher's position is compacted. */
+  hasBumped = false;
   alarmsChanged = false;
   membersChanged = false;
   clusterVersionChanged = false;
@@ -348,12 +351,13 @@ export class Applier {
     this.#end(context, request, applied, batch.timing);
   }
 
-  /** Throws if an alarm or the proposer's permissions forbid the request. */
+  /** Throws if an alarm, the proposer's permissions or the role of a replica forbid the request. */
   #begin(context: ApplyContext, request: InternalRaftRequest, applied: AppliedEntry): void {
     context.next(applied.index, applied.requestId !== 0n);
     context.write.next();
     checkAlarms(this.#state, request);
     if (this.#state.auth.isEnabled) checkProposer(context, request);
+    if (this.#state.replica.isActive && usesKeysOrLeases(request)) throw new ReplicaError();
   }
 
   /** The error that replaces the response of a request that was applied. */
@@ -445,7 +449,12 @@ function awaitedId(request: InternalRaftRequest, isAwaited: Batch['isAwaited']):
 function isLong(batch: Batch, request: InternalRaftRequest, { requestId }: AppliedEntry): boolean {
   const { context, entryKeysMax } = batch;
   if (request.put !== undefined || entryKeysMax === Number.POSITIVE_INFINITY) return false;
-  const keys = context.write.estimateKeyVisits(request, entryKeysMax, requestId !== 0n);
+  const replayed = request.replay?.revision;
+  const write = replayed === undefined ? request : deletionOf(replayed);
+  const keys =
+    write === undefined
+      ? (replayed?.changes.length ?? 0)
+      : context.write.estimateKeyVisits(write, entryKeysMax, requestId !== 0n);
   batch.keys += keys;
   return keys > entryKeysMax;
 }
@@ -458,6 +467,7 @@ function rejection({ write, index }: ApplyContext, error: unknown): Outcome {
 }
 
 function noteEffects({ scheduled }: Batch, effect: RequestEffect, applied: AppliedEntry): void {
+  applied.hasBumped = effect.compaction?.followsBump === true;
   applied.alarmsChanged = effect.alarmsChanged === true;
   applied.membersChanged = effect.membersChanged === true;
   applied.clusterVersionChanged = effect.clusterVersionChanged === true;
@@ -473,15 +483,23 @@ function logAlarm(log: Log | undefined, { action, alarm, memberID }: AlarmReques
   log?.warn('alarm raised', isSpace ? { ...fields, next } : fields);
 }
 
+function usesKeysOrLeases(request: InternalRaftRequest): boolean {
+  const { put, txn, leaseGrant, range, deleteRange, compaction, leaseRevoke } = request;
+  return (
+    (range ?? put ?? deleteRange ?? txn ?? compaction ?? leaseGrant ?? leaseRevoke) !== undefined
+  );
+}
+
 /** Throws if an active CORRUPT or NOSPACE alarm forbids the request. */
 function checkAlarms({ alarms }: State, request: InternalRaftRequest): void {
-  const { put, txn, leaseGrant, range, deleteRange, compaction, leaseRevoke } = request;
-  if (alarms.has(AlarmType.CORRUPT)) {
-    const readsOrWrites = range ?? put ?? deleteRange ?? txn ?? compaction;
-    if ((readsOrWrites ?? leaseGrant ?? leaseRevoke) !== undefined) throw new EtcdError('Corrupt');
-  }
+  const { put, txn, leaseGrant, replay } = request;
+  if (
+    alarms.has(AlarmType.CORRUPT) &&
+    (usesKeysOrLeases(request) || replay?.revision !== undefined)
+  )
+    throw new EtcdError('Corrupt');
   if (alarms.has(AlarmType.NOSPACE)) {
-    const grows = put !== undefined || leaseGrant !== undefined;
+    const grows = (put ?? leaseGrant) !== undefined || (replay && replayCost(replay) > 0);
     if (grows || (txn !== undefined && txnCost(txn) > 0)) throw new EtcdError('NoSpace');
   }
 }
@@ -491,7 +509,7 @@ function checkAlarms({ alarms }: State, request: InternalRaftRequest): void {
  * still applied, since other members may have room, but it returns NoSpace and raises an alarm.
  */
 function fitsQuota(
-  { put, txn, leaseGrant }: InternalRaftRequest,
+  { put, txn, leaseGrant, replay }: InternalRaftRequest,
   sizeBytes: number,
   quotaBytes: number | undefined,
 ): boolean {
@@ -499,5 +517,5 @@ function fitsQuota(
   if (put !== undefined) return hasSpace(sizeBytes, putCost(put), quotaBytes);
   if (txn !== undefined) return hasSpace(sizeBytes, txnCost(txn), quotaBytes);
   if (leaseGrant !== undefined) return hasSpace(sizeBytes, leaseGrantCost, quotaBytes);
-  return true;
+  return replay === undefined || hasSpace(sizeBytes, replayCost(replay), quotaBytes);
 }

@@ -72,7 +72,9 @@ function needsRoot(request: InternalRaftRequest): boolean {
     request.authRoleDelete !== undefined ||
     request.authRoleGrantPermission !== undefined ||
     request.authRoleRevokePermission !== undefined ||
-    request.authRoleList !== undefined
+    request.authRoleList !== undefined ||
+    request.replay !== undefined ||
+    request.promotion !== undefined
   );
 }
 

@@ -24,7 +24,8 @@ export class PrefetchKeys {
   }
 
   #addRequest(request: InternalRaftRequest): void {
-    const { put, range, deleteRange, txn, leaseRevoke } = request;
+    const { put, range, deleteRange, txn, leaseRevoke, replay } = request;
+    for (const { key } of replay?.revision?.changes ?? []) this.keys.push(key);
     if (txn !== undefined) this.#addTxn(txn);
     else if (leaseRevoke !== undefined) this.leases.push(leaseRevoke.ID);
     else {

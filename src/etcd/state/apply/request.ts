@@ -13,17 +13,17 @@ import {
 import { bytesOf } from '../../proto/kv-response.ts';
 import { updateStorageVersion } from '../membership/storage-version.ts';
 import type { CompactionJob } from '../mvcc/compaction.ts';
-import type { Write } from '../mvcc/key-visit-estimator.ts';
 import { applyAuthRequest } from './auth.ts';
 import type { ApplyContext, ResponseBody } from './context.ts';
 import { applyDeleteRange, applyPut, applyRange, checkPut } from './kv.ts';
 import { applyLeaseCheckpoint, applyLeaseGrant, applyLeaseRevoke } from './lease.ts';
+import { applyPromotion, applyRevision, applyStep } from './replica.ts';
 import { applyTxn } from './txn.ts';
 
 /** A request's response and its effects other than key changes. */
 export type RequestEffect = {
   readonly body: Uint8Array;
-  readonly compaction?: CompactionJob;
+  readonly compaction?: CompactionJob | undefined;
   readonly alarmsChanged?: boolean;
   readonly membersChanged?: boolean;
   readonly clusterVersionChanged?: boolean;
@@ -32,11 +32,12 @@ export type RequestEffect = {
 /** The work of a request whose cost depends on the data; undefined for any other. */
 export function stepsOf(
   context: ApplyContext,
-  { txn, deleteRange, range, leaseRevoke }: Write,
+  { txn, deleteRange, range, leaseRevoke, replay }: InternalRaftRequest,
 ): Steps<ResponseBody> | undefined {
   if (txn !== undefined) return applyTxn(context, txn);
   if (deleteRange !== undefined) return applyDeleteRange(context, deleteRange);
   if (range !== undefined) return applyRange(context, range);
+  if (replay?.revision !== undefined) return applyRevision(context, replay.revision);
   return leaseRevoke && applyLeaseRevoke(context, leaseRevoke);
 }
 
@@ -66,6 +67,12 @@ export function applyRequest(context: ApplyContext, request: InternalRaftRequest
     return { body: applyLeaseCheckpoint(context, request.leaseCheckpoint) };
   }
   if (request.alarm !== undefined) return applyAlarm(context, request.alarm);
+  if (request.replay !== undefined) {
+    return { body: emptyBytes, compaction: applyStep(context, request.replay) };
+  }
+  if (request.promotion !== undefined) {
+    return { body: emptyBytes, compaction: applyPromotion(context, request.promotion) };
+  }
   return applyClusterRequest(context, request);
 }
 

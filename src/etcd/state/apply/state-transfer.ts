@@ -1,4 +1,4 @@
-import { emptyBytes } from '../../../base/bytes.ts';
+import { emptyBytes, equalBytes } from '../../../base/bytes.ts';
 import { type Batch, type Cursor, copyBytes, IterableCursor } from '../../../base/cursor.ts';
 import { type Bucket, cursorsOf, type Entry, type ReadTxn } from '../../storage/backend/backend.ts';
 import { authRecords } from '../auth/auth-record.ts';
@@ -10,6 +10,7 @@ import {
   subOf,
   writeEtcdRevisionKey,
 } from '../mvcc/revision.ts';
+import { replicaKey } from '../replica/replica-role.ts';
 
 /** etcd's buckets to be written as a bbolt file. */
 export type BucketExport = {
@@ -41,12 +42,12 @@ const firstAuthRevision = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1);
 
 /**
  * All of etcd's buckets, empty ones too, by name. The transaction must stay pinned while it is
- * used.
+ * used. Only another member gets the record of a replica.
  */
-export function exportBuckets(txn: ReadTxn): BucketExport {
+export function exportBuckets(txn: ReadTxn, isForMember = false): BucketExport {
   const buckets = verbatimBuckets.map((name) => ({
     name: name as string,
-    entries: () => entriesOf(txn, name),
+    entries: () => entriesOf(txn, name, isForMember),
   }));
   buckets.push({ name: 'key', entries: () => exportHistory(txn) });
   return { buckets: buckets.sort((a, b) => (a.name < b.name ? -1 : 1)) };
@@ -56,13 +57,14 @@ export function exportBuckets(txn: ReadTxn): BucketExport {
  * `exportBuckets` with cursors; call it directly after `pin()`. A cursor can be abandoned halfway,
  * whereas an unfinished range keeps lmdb's transaction open, and with it all old pages.
  */
-export async function exportWithCursors(pin: ReadTxn): Promise<BucketExport> {
+export async function exportWithCursors(pin: ReadTxn, isForMember = false): Promise<BucketExport> {
   const open = await cursorsOf(pin);
-  const buckets = exportBuckets(pin).buckets.map(({ name, entries }) => {
+  const buckets = exportBuckets(pin, isForMember).buckets.map(({ name, entries }) => {
     const cursor = (sizesOnly = false): Cursor => {
       if (name === 'key') return new KeyBucketCursor(open('history'), sizesOnly);
-      // Users and roles are translated, and few: a member keeps them all in memory anyway.
-      return name.startsWith('auth') ? new IterableCursor([...entries()]) : open(name as Bucket);
+      // These are translated, and small: a member keeps them in memory anyway.
+      const isTranslated = name.startsWith('auth') || name === 'meta';
+      return isTranslated ? new IterableCursor([...entries()]) : open(name as Bucket);
     };
     return { name, entries, cursor };
   });
@@ -141,8 +143,12 @@ class KeyBucketCursor implements Cursor {
   }
 }
 
-function entriesOf(txn: ReadTxn, bucket: Bucket): Iterable<Entry> {
+function entriesOf(txn: ReadTxn, bucket: Bucket, isForMember: boolean): Iterable<Entry> {
   if (bucket === 'auth') return exportAuth(txn);
+  if (bucket === 'meta' && !isForMember)
+    return [...txn.range(bucket, emptyBytes, undefined)].filter(
+      ([key]) => !equalBytes(key, replicaKey),
+    );
   return isKeyedByName(bucket)
     ? authRecords(txn, bucket)
     : txn.range(bucket, emptyBytes, undefined);

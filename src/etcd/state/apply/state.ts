@@ -5,6 +5,7 @@ import type { SimpleTokens } from '../auth/simple-token.ts';
 import { type LeaseCheckpoints, type LeaseMeter, Lessor } from '../lease/lessor.ts';
 import { Membership } from '../membership/membership.ts';
 import { MvccStore, type StoreOptions } from '../mvcc/store.ts';
+import { ReplicaRole } from '../replica/replica-role.ts';
 
 export type StateOptions = StoreOptions & {
   /** ceil(1.5 × election timeout) in seconds; the same on all members. */
@@ -24,16 +25,21 @@ export type State = {
   readonly alarms: AlarmStore;
   readonly auth: AuthStore;
   readonly membership: Membership;
+  readonly replica: ReplicaRole;
 };
 
 /** Loads metadata, leases, alarms, users and members. Keys are not read. */
 export function loadState(backend: Backend, options: StateOptions): State {
+  const replica = backend.read((txn) => ReplicaRole.load(txn));
   return {
+    replica,
     backend,
     store: new MvccStore(backend, options),
     lessor: backend.read((txn) => {
       const { leaseTtlSecondsMin, leaseCheckpoints, leaseMeter } = options;
-      return Lessor.load(txn, leaseTtlSecondsMin, leaseCheckpoints, leaseMeter);
+      const lessor = Lessor.load(txn, leaseTtlSecondsMin, leaseCheckpoints, leaseMeter);
+      if (replica.isActive) lessor.hold();
+      return lessor;
     }),
     alarms: backend.read((txn) => AlarmStore.load(txn)),
     auth: backend.read((txn) => AuthStore.load(txn, options.tokens)),

@@ -77,6 +77,8 @@ const expiriesPerSecond = 750;
  *   demoted ──promote──▶ primary      every expiry starts anew: at least its TTL from now
  *   primary ──demote───▶ demoted      nothing expires; the new leader counts
  *
+ * On a replica it is held: the source counts, so even a leader's stays demoted until `release`.
+ *
  * The set of leases is replicated and changes only through the applier. Expiry times exist only
  * while this member leads. No clock is read in here: monotonic milliseconds come as arguments.
  */
@@ -91,6 +93,8 @@ export class Lessor {
   readonly #checkpointHeap = new ExpiryHeap();
   readonly #pauses = new Pauses();
   #isPrimary = false;
+  /** Set while held. `extendMs` is that of a `promote` which waits for the release. */
+  #held: { extendMs?: number } | undefined;
 
   private constructor(
     minTtlSeconds: number,
@@ -147,6 +151,10 @@ export class Lessor {
 
   /** Resets each expiry to the checkpointed or full TTL plus `extendMs`, spreading large sets. */
   promote(extendMs: number, nowMs: number): void {
+    if (this.#held !== undefined) {
+      this.#held = { extendMs };
+      return;
+    }
     this.#isPrimary = true;
     this.#heap.clear();
     this.#checkpointHeap.clear();
@@ -162,7 +170,12 @@ export class Lessor {
     for (const lease of leases) this.#schedule(lease, lease.expiryMs);
   }
 
+  hold(): void {
+    this.#held = {};
+  }
+
   demote(): void {
+    if (this.#held !== undefined) this.#held = {};
     this.#isPrimary = false;
     this.#heap.clear();
     this.#checkpointHeap.clear();
@@ -269,6 +282,22 @@ export class Lessor {
       this.#planCheckpoint(lease, nowMs);
     }
     return lease.ttlSeconds;
+  }
+
+  /** For a held lessor, whose leases have no expiry that a new TTL would move. */
+  grantOrChange(txn: WriteTxn, id: bigint, ttlSeconds: number, nowMs: number): void {
+    if (!this.#leases.has(id)) this.grant(txn, id, ttlSeconds, nowMs);
+    else this.#persist(txn, this.#add(id, Math.max(ttlSeconds, this.#minTtlSeconds), 0));
+  }
+
+  /** Ends `hold`. Every lease starts with its full TTL. */
+  release(txn: WriteTxn, nowMs: number): void {
+    const { extendMs } = this.#held ?? {};
+    this.#held = undefined;
+    for (const { id: ID, checkpointSeconds } of this.#leases.values()) {
+      if (checkpointSeconds > 0) this.checkpoint(txn, { ID, remainingTTL: 0 }, true, nowMs);
+    }
+    if (extendMs !== undefined) this.promote(extendMs, nowMs);
   }
 
   /** Forgets the lease; the applier deletes its keys. Throws LeaseNotFound. */

@@ -5,15 +5,15 @@ import { etcdRevisionKey, historyKey } from './revision.ts';
 
 /**
  * Moves a store to `revision` and marks all earlier ones compacted. It writes what `etcdutl
- * snapshot restore --bump-revision` writes: a record without a key, and a scheduled compaction. The
- * store must be reopened afterwards, and then runs that compaction.
+ * snapshot restore --bump-revision` writes: a record without a key, and a scheduled compaction. An
+ * open store must do this through its own `bump`; otherwise the next opening runs that compaction.
  */
 export function bumpRevision(txn: WriteTxn, revision: number): void {
   // etcd's compaction would remove these, and ours would not, so the hashes would differ.
   for (const key of earlierBumps(txn)) txn.delete('history', key);
   const record = Buffer.alloc(historyHeaderBytesMax);
   const length = writeHistoryHeader(record, 0, revision, false, 0, 0, false, 0, 0);
-  txn.put('history', historyKey(revision, 0), record.subarray(0, length));
+  txn.append('history', historyKey(revision, 0), record.subarray(0, length));
   txn.put('meta', scheduledCompactKey, etcdRevisionKey(revision, 0, false));
 }
 

@@ -13,6 +13,7 @@ import { unshared } from '../../scheduling/sharing.ts';
 import type { Backend, ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 import type { Client } from '../../telemetry/calls/client.ts';
 import { BlockCache, type BlockCacheBounds } from './block-cache.ts';
+import { bumpRevision } from './bump-revision.ts';
 import { type Change, changeOf, keyValueBefore } from './change.ts';
 import {
   type CompactionBatch,
@@ -424,13 +425,28 @@ export class MvccStore {
     return job;
   }
 
+  /** Moves to `revision`, and schedules a compaction there that waits for no watcher. */
+  bump(txn: WriteTxn, revision: number): CompactionJob {
+    bumpRevision(txn, revision);
+    this.#currentRevision = revision;
+    this.#compactRevision = revision;
+    this.#keptRevision = revision;
+    this.#lists.changedAnywhere();
+    this.#lists.compacted(revision);
+    return { to: revision, wantsHash: false, followsBump: true };
+  }
+
   /** Call it after the transaction of `scheduleCompaction` is committed. One job runs at a time. */
   startCompaction(job: CompactionJob): Promise<void> {
     void this.resumeCompaction();
     const sent = this.eventsSent?.(job.to, this.#stopping.signal).then(() => {
-      this.#keptRevision = job.to;
+      this.#keptRevision = Math.max(this.#keptRevision, job.to);
     });
     return this.#queue(async () => {
+      if (job.followsBump) {
+        this.#spans = [];
+        this.#compactionHashes.length = 0;
+      }
       if (sent !== undefined) await sent;
       // A job that etcd would not hash does the work of those that wait behind it.
       const to = job.wantsHash ? job.to : this.#keptRevision;

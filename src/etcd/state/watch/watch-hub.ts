@@ -165,7 +165,7 @@ export class WatchHub {
     this.#fanOuts.wake();
   }
 
-  /** Switches to a store restored from a snapshot. Watchers resume from their positions. */
+  /** Follows a store that was restored from a snapshot, or bumped. Watchers resume from their positions. */
   restored(store: WatchStore): void {
     const publishedBefore = this.#revision;
     this.#use(store);

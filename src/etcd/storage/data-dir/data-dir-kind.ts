@@ -2,7 +2,7 @@ import type { Log } from '../../../base/log.ts';
 import { newerFormatExitCode } from '../../../version.ts';
 import type { Disk } from '../file-system/disk.ts';
 import { beforeRecoveryName, etcdBackupName, stagingName } from './data-dir.ts';
-import { formatRefusal } from './newer-format.ts';
+import { formatRefusal } from './format-file.ts';
 
 /** A refusal to start, with its exit code: etcd's, where etcd has that refusal. */
 export class StartRefusal extends Error {

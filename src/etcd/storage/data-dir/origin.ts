@@ -53,8 +53,7 @@ export async function openOrigin(options: OriginOptions): Promise<Origin> {
     origin = isJoining ? noOrigin : { ...noOrigin, kind: 'founded' };
   } else if (isForced) origin = { ...noOrigin, kind: 'forced', source: origin.id, revision };
   if (origin.id !== '') return origin;
-  const word = (): string => (2 ** 32 + random.below(2 ** 32)).toString(16).slice(1);
-  const drawn = { ...origin, id: word() + word() };
+  const drawn = { ...origin, id: drawId(random) };
   try {
     await writeOrigin(disk, folder, drawn);
     return drawn;
@@ -64,6 +63,22 @@ export async function openOrigin(options: OriginOptions): Promise<Origin> {
     log.warn('the origin of the data is not recorded', { error: messageOf(error) });
     return noOrigin;
   }
+}
+
+function drawId(random: Random): string {
+  const word = (): string => (2 ** 32 + random.below(2 ** 32)).toString(16).slice(1);
+  return word() + word();
+}
+
+/** After a forced promotion, backups must see what they see after a recovery. */
+export function bumpedOrigin(
+  before: Origin,
+  { revision, bumpedRevision }: Pick<Origin, 'revision' | 'bumpedRevision'>,
+  random: Random,
+): Origin {
+  // A start may apply the promotion again.
+  if (before.bumpedRevision >= bumpedRevision) return before;
+  return { id: drawId(random), kind: 'forced', source: before.id, revision, bumpedRevision };
 }
 
 /**

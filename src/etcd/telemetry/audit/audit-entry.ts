@@ -18,6 +18,7 @@ type Audited = Methods['Auth'] &
   Methods['Lease'] &
   Methods['Maintenance'] &
   Methods['Failover'] &
+  Methods['Replica'] &
   Pick<Methods['KV'], 'Compact'>;
 type Describe<Request> = (request: Request, response: Uint8Array) => object;
 
@@ -108,6 +109,10 @@ const targets: {
   Observe: 'read',
   // It changes nothing in the cluster, and the drain that it may cause has a log line.
   ReportServing: 'read',
+  ReplicaState: 'read',
+  // The source's own log says who made these changes.
+  Replay: 'read',
+  Promote: ({ promotion }) => ({ forced: promotion?.isForced === true }),
 };
 
 /** Undefined for a call that is not logged. */

@@ -84,6 +84,10 @@ export function entryText(request: InternalRaftRequest): string {
   if (request.leaseRevoke !== undefined) {
     return `${head} lease_revoke:<id:${formatPaddedId(request.leaseRevoke.ID)}>`;
   }
+  if (request.replay?.revision !== undefined) {
+    const { revision, changes } = request.replay.revision;
+    return `${head} replay:<revision:${revision} changes:${changes.length}>`;
+  }
   if (request.authenticate !== undefined) {
     // Unlike etcd we omit the token, because a reader of the log could use it.
     return `${head} authenticate:<name:${request.authenticate.name}>`;

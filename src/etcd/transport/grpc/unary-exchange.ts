@@ -55,13 +55,15 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
     return this.#stream.ends.local;
   }
 
+  get #bytesMax(): number {
+    return this.#rpc.requestBytesMax?.() ?? this.#owner.receiveBytesMax;
+  }
+
   data(bytes: Buffer, start: number, end: number, isLast: boolean): void {
     if (this.#isOver) return;
     if (isLast && this.#reader === undefined && isOneMessage(bytes, start, end)) {
       const length = end - start - MESSAGE_PREFIX_BYTES;
-      if (length > this.#owner.receiveBytesMax) {
-        return this.#refuse(messageTooLarge(length, this.#owner.receiveBytesMax));
-      }
+      if (length > this.#bytesMax) return this.#refuse(messageTooLarge(length, this.#bytesMax));
       const at = bytes.byteOffset + start + MESSAGE_PREFIX_BYTES;
       return this.#serve(new Uint8Array(bytes.buffer, at, length));
     }
@@ -110,7 +112,7 @@ export class UnaryExchange extends OpenCall implements StreamReader, WaitingCall
   #gather(bytes: Buffer, start: number, end: number, isLast: boolean): void {
     const { encoding } = this.head;
     this.#reader ??= new MessageReader({
-      bytesMax: this.#owner.receiveBytesMax,
+      bytesMax: this.#bytesMax,
       encoding,
       retain: (held, share) => this.#stream.retain(held, share),
     });

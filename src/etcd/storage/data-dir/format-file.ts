@@ -1,16 +1,32 @@
 /**
  * A release whose data an earlier one cannot open writes its format to `member/format` before it
- * changes anything else. No format up to today's has that file. The operator relies on this check
+ * changes anything else. Only a replica's format 4 has that file. The operator relies on this check
  * where it cannot know whether a newer image has run (docs/guides/upgrades.md).
  */
 import { join } from 'node:path';
-import { utf8Text } from '../../../base/bytes.ts';
+import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import { dataFormat, etcdTsVersion } from '../../../version.ts';
-import { type Disk, readWholeFile } from '../file-system/disk.ts';
+import { type Disk, readWholeFile, replaceFile } from '../file-system/disk.ts';
+
+const fileName = 'format';
+
+/** `folder` is `member`, or what will become it. */
+export async function markAsReplica(disk: Disk, folder: string): Promise<void> {
+  await replaceFile(disk, folder, fileName, utf8Bytes(`${dataFormat}\n`));
+}
+
+export function isMarkedAsReplica(disk: Disk, folder: string): Promise<boolean> {
+  return disk.exists(join(folder, fileName));
+}
+
+export async function unmarkAsReplica(disk: Disk, folder: string): Promise<void> {
+  await disk.remove(join(folder, fileName));
+  await disk.syncDir(folder);
+}
 
 /** Why this release must leave the data directory alone; undefined if it may open it. */
 export async function formatRefusal(disk: Disk, root: string): Promise<string | undefined> {
-  const path = join(root, 'member', 'format');
+  const path = join(root, 'member', fileName);
   if (!(await disk.exists(path))) return undefined;
   const found = utf8Text(await readWholeFile(disk, path)).trim();
   const isNumber = /^\d{1,9}$/.test(found);

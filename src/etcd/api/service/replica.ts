@@ -1,0 +1,92 @@
+import { limits } from '../../config/limits.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
+import { Code, EtcdError, StatusError } from '../../errors.ts';
+import {
+  encodeReplicaStateResponse,
+  type PromoteRequest,
+  type ReplayRequest,
+  type ReplicaStateRequest,
+} from '../../proto/generated/etcdtspb.ts';
+import type { ReplicaRecord, Step } from '../../proto/generated/replicapb.ts';
+import { formatId } from '../../proto/ids.ts';
+import { replayCost } from '../../state/alarm/quota.ts';
+import type { Access, ServiceCall } from './access.ts';
+import type { SpaceGuard } from './space-guard.ts';
+
+type ReplicaServiceOptions = {
+  readonly consensus: Consensus;
+  readonly access: Access;
+  readonly space: SpaceGuard;
+  readonly record: () => ReplicaRecord | undefined;
+  readonly store: () => { readonly currentRevision: number; readonly compactRevision: number };
+  readonly storeBytes: () => number;
+};
+
+/**
+ * Serves a replica's follower and its promotion. Only a replica proposes their entries, so they
+ * never reach the log of a cluster whose members may be Go etcd or an earlier release.
+ */
+export class ReplicaService {
+  readonly #options: ReplicaServiceOptions;
+
+  constructor(options: ReplicaServiceOptions) {
+    this.#options = options;
+  }
+
+  async state({ serializable }: ReplicaStateRequest, { signal }: ServiceCall): Promise<Answer> {
+    if (!serializable) await this.#options.consensus.readBarrier(signal);
+    return this.#answer();
+  }
+
+  async replay({ sourceId, steps }: ReplayRequest, call: ServiceCall): Promise<Answer> {
+    const { access, space } = this.#options;
+    const record = this.#record();
+    if (sourceId !== record.sourceId) {
+      const ids = `${formatId(record.sourceId)}, not of ${formatId(sourceId)}`;
+      throw new StatusError(Code.failedPrecondition, `etcdserver: this is a replica of ${ids}`);
+    }
+    if (steps.length > limits.replay.stepsMax) throw new EtcdError('TooManyOps');
+    for (const step of steps) checkStep(step);
+    if (record.promotion !== undefined) return this.#answer();
+    await space.ensureSpace(steps.reduce((sum, step) => sum + replayCost(step), 0));
+    await Promise.all(steps.map((replay) => access.propose({ replay }, call)));
+    return this.#answer();
+  }
+
+  async promote({ promotion }: PromoteRequest, call: ServiceCall): Promise<Answer> {
+    if (promotion === undefined) throw invalid('the promotion is not provided');
+    if (this.#record().promotion === undefined)
+      await this.#options.access.propose({ promotion }, call);
+    return this.#answer();
+  }
+
+  #record(): ReplicaRecord {
+    const record = this.#options.record();
+    if (record !== undefined) return record;
+    throw new StatusError(Code.failedPrecondition, 'etcdserver: this cluster is not a replica');
+  }
+
+  #answer(): Answer {
+    const { record, store, storeBytes } = this.#options;
+    const { currentRevision: revision, compactRevision } = store();
+    const fields = { record: record(), compactRevision, storeBytes: storeBytes() };
+    return { body: encodeReplicaStateResponse(fields), revision };
+  }
+}
+
+/** Refuses what the applier could only apply in part. */
+function checkStep({ revision, leases }: Step): void {
+  const { changes = [], deletedRange, revokedLease = 0n } = revision ?? {};
+  const forms = [changes.length > 0, deletedRange !== undefined, revokedLease !== 0n];
+  if (revision !== undefined && forms.filter(Boolean).length !== 1)
+    throw invalid('a revision has either changes, a range or a lease');
+  if (changes.some(({ key }) => key.length === 0)) throw new EtcdError('EmptyKey');
+  for (const { ID, TTL } of leases?.granted ?? []) {
+    if (ID === 0n) throw new EtcdError('LeaseNotFound');
+    if (TTL > limits.leaseTtlSecondsMax) throw new EtcdError('LeaseTTLTooLarge');
+  }
+}
+
+function invalid(message: string): StatusError {
+  return new StatusError(Code.invalidArgument, `etcdserver: ${message}`);
+}

@@ -1,0 +1,156 @@
+/**
+ * The entries of a replica. A revision applies only as the next one, and every other step can be
+ * repeated, so retries and a second follower are harmless.
+ */
+import { emptyBytes, latin1Text } from '../../../base/bytes.ts';
+import { revisionBump } from '../../../base/revision-bump.ts';
+import type { Steps } from '../../../base/steps.ts';
+import { Code, StatusError } from '../../errors.ts';
+import type {
+  Change,
+  Leases,
+  Promotion,
+  ReplicaRecord,
+  Report,
+  Revision,
+  Step,
+} from '../../proto/generated/replicapb.ts';
+import { attachedKeys } from '../../storage/backend/lease-keys.ts';
+import type { CompactionJob } from '../mvcc/compaction.ts';
+import type { Write } from '../mvcc/key-visit-estimator.ts';
+import type { ApplyContext } from './context.ts';
+import { applyDeleteRange } from './kv.ts';
+import { applyLeaseRevoke } from './lease.ts';
+
+/** A lease has this TTL from its first key until the follower has asked the source. */
+const provisionalTtlSeconds = 60;
+
+/** The ordinary request that a revision in a short form stands for. */
+export function deletionOf({ deletedRange, revokedLease: ID }: Revision): Write | undefined {
+  if (deletedRange !== undefined) return { deleteRange: { ...deletedRange, prevKv: false } };
+  return ID === 0n ? undefined : { leaseRevoke: { ID } };
+}
+
+export function* applyRevision(context: ApplyContext, next: Revision): Steps<Uint8Array> {
+  const { state, write } = context;
+  const record = followingRecord(context);
+  if (record === undefined || next.revision <= write.revision) return emptyBytes;
+  if (next.revision !== write.revision + 1)
+    throw refusal(`revision ${next.revision} cannot follow the replica's, ${write.revision}`);
+  if (!(yield* fits(context, next))) {
+    const message = `revision ${next.revision} of the source does not fit the replica's keys`;
+    state.replica.store(write.txn, { ...record, stop: { reason: 'OtherHistory', message } });
+    return emptyBytes;
+  }
+  const { deleteRange, leaseRevoke } = deletionOf(next) ?? {};
+  if (deleteRange !== undefined) yield* applyDeleteRange(context, deleteRange);
+  if (leaseRevoke !== undefined) yield* applyLeaseRevoke(context, leaseRevoke);
+  for (const change of next.changes) {
+    if (write.budget.isSpent) yield;
+    applyChange(context, change);
+  }
+  state.replica.store(write.txn, { ...record, receivedMs: next.atMs });
+  return emptyBytes;
+}
+
+function applyChange({ state, write, nowMs }: ApplyContext, change: Change): void {
+  const { key, value, lease } = change;
+  if (change.isDeleted) return void write.deleteKey(key);
+  if (lease !== 0n && !state.lessor.has(lease))
+    state.lessor.grant(write.txn, lease, provisionalTtlSeconds, nowMs);
+  write.put(key, value, lease);
+  write.budget.spend(1, key.length + value.length);
+}
+
+/** Whether each put gets the source's version and create revision, and each deletion finds its key. */
+function* fits({ write }: ApplyContext, { revision, changes }: Revision): Steps<boolean> {
+  // A transaction with an open-ended range can change one key twice.
+  const earlier = new Map<string, Change>();
+  for (const change of changes) {
+    if (write.budget.spend(1, change.key.length)) yield;
+    const name = latin1Text(change.key);
+    const twin = earlier.get(name);
+    const live = twin === undefined ? write.live(change.key) : twin.isDeleted ? undefined : twin;
+    const isNext = change.isDeleted
+      ? live !== undefined
+      : change.version === (live?.version ?? 0) + 1 &&
+        change.createRevision === (live?.createRevision ?? revision);
+    if (!isNext) return false;
+    earlier.set(name, change);
+  }
+  return true;
+}
+
+/** Applies any step but a revision. */
+export function applyStep(context: ApplyContext, step: Step): CompactionJob | undefined {
+  const { state, write } = context;
+  const record = followingRecord(context);
+  if (record === undefined) return undefined;
+  const { leases, compaction, report, check, stop } = step;
+  const update = (fields: Partial<ReplicaRecord>): void =>
+    state.replica.store(write.txn, { ...record, ...fields });
+  if (leases !== undefined) applyLeases(context, leases);
+  else if (report !== undefined) update({ report: merged(record.report, report) });
+  else if (check?.unverified === '') update({ verified: check, unverified: '' });
+  else if (check !== undefined) update({ unverified: check.unverified });
+  else if (stop !== undefined) update({ stop });
+  else if (compaction !== undefined && compaction.revision > state.store.compactRevision)
+    return state.store.scheduleCompaction(write.txn, compaction.revision);
+  return undefined;
+}
+
+function applyLeases({ state, write, nowMs }: ApplyContext, leases: Leases): void {
+  const { lessor } = state;
+  for (const { ID, TTL } of leases.granted) lessor.grantOrChange(write.txn, ID, TTL, nowMs);
+  for (const id of leases.endedLeases) {
+    const isEmpty = attachedKeys(write.txn, id, emptyBytes, 1).length === 0;
+    if (isEmpty && lessor.has(id)) lessor.revoke(write.txn, id);
+  }
+}
+
+function merged(before: Report | undefined, report: Report): Report {
+  if (before === undefined) return report;
+  return {
+    ...report,
+    completeMs: Math.max(before.completeMs, report.completeMs),
+    sourceRevision: report.sourceRevision || before.sourceRevision,
+    sourceBytes: report.sourceBytes || before.sourceBytes,
+    users: report.users || before.users,
+    mark: report.mark || before.mark,
+  };
+}
+
+/**
+ * Ends the role. A forced promotion also bumps the revision and compacts the earlier ones: clients
+ * may have seen later revisions at the source, and their watches must not skip the new writes.
+ */
+export function applyPromotion(context: ApplyContext, asked: Promotion): CompactionJob | undefined {
+  const { state, write, index, nowMs } = context;
+  const { replica, lessor, store } = state;
+  const { record } = replica;
+  if (record === undefined || !replica.isActive) return undefined;
+  const { revision } = write;
+  if (!asked.isForced) {
+    if (record.stop !== undefined) throw refusal(`the replica has stopped: ${record.stop.message}`);
+    if (revision !== asked.revision || lessor.size !== asked.leaseCount)
+      throw refusal('the replica has changed since it was compared with its source');
+  }
+  const latest = Math.max(revision, record.report?.sourceRevision ?? 0);
+  const bumpedRevision = asked.isForced ? latest + revisionBump : 0;
+  const promotion = { ...asked, revision, bumpedRevision };
+  replica.store(write.txn, { ...record, promotion, promotedIndex: index });
+  lessor.release(write.txn, nowMs);
+  if (!asked.isForced) return undefined;
+  const compaction = store.bump(write.txn, bumpedRevision);
+  write.next();
+  return compaction;
+}
+
+/** The record, while the cluster is a replica that has not stopped. */
+function followingRecord({ state: { replica } }: ApplyContext): ReplicaRecord | undefined {
+  return replica.isActive && replica.record?.stop === undefined ? replica.record : undefined;
+}
+
+function refusal(message: string): StatusError {
+  return new StatusError(Code.failedPrecondition, `etcdserver: ${message}`);
+}

@@ -1,0 +1,46 @@
+import { utf8Bytes } from '../../../base/bytes.ts';
+import {
+  decodeReplicaRecord,
+  encodeReplicaRecord,
+  type ReplicaRecord,
+} from '../../proto/generated/replicapb.ts';
+import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
+
+/**
+ * The record's key in the bucket `meta`. A snapshot for a member has it, and any other export
+ * leaves it out, so that a backup of a replica is that of an ordinary cluster.
+ */
+export const replicaKey = utf8Bytes('etcdTsReplica');
+
+/** Whether this cluster is a replica, and of what. It changes only through the applier. */
+export class ReplicaRole {
+  #record: ReplicaRecord | undefined;
+  #isActive = false;
+
+  static load(txn: ReadTxn): ReplicaRole {
+    const role = new ReplicaRole();
+    const bytes = txn.get('meta', replicaKey);
+    if (bytes !== undefined) role.#set(decodeReplicaRecord(Uint8Array.from(bytes)));
+    return role;
+  }
+
+  /** Undefined in a cluster that was never a replica. */
+  get record(): ReplicaRecord | undefined {
+    return this.#record;
+  }
+
+  /** True from the seed until the promotion. */
+  get isActive(): boolean {
+    return this.#isActive;
+  }
+
+  store(txn: WriteTxn, record: ReplicaRecord): void {
+    txn.put('meta', replicaKey, encodeReplicaRecord(record));
+    this.#set(record);
+  }
+
+  #set(record: ReplicaRecord): void {
+    this.#record = record;
+    this.#isActive = record.promotion === undefined;
+  }
+}
