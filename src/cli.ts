@@ -15,6 +15,7 @@ const usage = `usage: etcd-ts <command> [flags]
   top        who uses a cluster, and what fills it: etcd-ts top --cluster
   ctl        etcdctl's commands: etcd-ts ctl get KEY; etcd-ts ctl --help
   backup     saves a cluster's data and brings it back; etcd-ts backup --help
+  replica    a live copy of any etcd, and its promotion; etcd-ts replica --help
   db         work on a stopped member's data: snapshots, copies, figures; etcd-ts db --help
   version    versions of this program and of the etcd API that it serves
 
@@ -69,6 +70,11 @@ async function runCommand(name: string | undefined, argv: readonly string[]): Pr
       const { runBackup } = await import('./backup/backup.ts');
       flushCompileCache();
       return await runBackup(argv, process.env);
+    }
+    case 'replica': {
+      const { runReplica } = await import('./replica/replica.ts');
+      flushCompileCache();
+      return await runReplica(argv, process.env);
     }
     case 'db': {
       const { runDb } = await import('./etcd/db/db.ts');

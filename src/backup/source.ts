@@ -1,6 +1,6 @@
 /** The cluster that is backed up: its members, and what tells which history they have. */
 
-import { CallError } from '../client/call-error.ts';
+import { CallError, isReplicaRefusal } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
 import { exitCodes, Failure } from '../ctl/failure.ts';
 import type { Call } from '../ctl/session/command.ts';
@@ -14,7 +14,7 @@ import type { BackupMetadata } from './destination/metadata.ts';
 import type { Mark } from './history/record.ts';
 
 export type Source = {
-  readonly session: Session;
+  readonly session: Pick<Session, 'settings' | 'connect'>;
   /** How long a member may take to answer: the longer of the two timeout flags. */
   readonly answerMs: number;
 };
@@ -160,6 +160,10 @@ export function refusedOnly(error: unknown): undefined {
 /** Gets the revision with a linearizable read. */
 export async function currentRevision(connection: Connection, answerMs: number): Promise<number> {
   const request = { key: Uint8Array.of(0), countOnly: true };
-  const { header } = await connection.call(methods.KV.Range, request, Date.now() + answerMs);
+  const deadline = Date.now() + answerMs;
+  const { header } = await connection.call(methods.KV.Range, request, deadline).catch((error) => {
+    if (!isReplicaRefusal(error)) throw error;
+    return connection.call(methods.Replica.ReplicaState, {}, deadline);
+  });
   return header?.revision ?? 0;
 }

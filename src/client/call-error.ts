@@ -5,7 +5,13 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
-import { type EtcdErrorName, etcdMessage, notSentMessage, statusText } from '../etcd/errors.ts';
+import {
+  type EtcdErrorName,
+  etcdMessage,
+  notSentMessage,
+  replicaMessage,
+  statusText,
+} from '../etcd/errors.ts';
 
 /** A call that the server refused or that did not reach it. */
 export class CallError extends Error {
@@ -65,6 +71,10 @@ export function callErrorOf({ code, details }: ServiceError, hint?: string): Cal
 
 export function hasEtcdError(error: unknown, name: EtcdErrorName): boolean {
   return error instanceof CallError && error.details === etcdMessage(name);
+}
+
+export function isReplicaRefusal(error: unknown): boolean {
+  return error instanceof CallError && error.details === replicaMessage;
 }
 
 /** Yields a stream's messages. Throws a CallError if the stream fails. */

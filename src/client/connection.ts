@@ -68,6 +68,9 @@ const repeatable: ReadonlySet<string> = new Set(
     methods.Maintenance.HashKV,
     methods.Maintenance.MoveLeader,
     methods.Maintenance.Status,
+    methods.Replica.Promote,
+    methods.Replica.Replay,
+    methods.Replica.ReplicaState,
   ].map(({ path }) => path),
 );
 

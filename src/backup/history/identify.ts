@@ -78,7 +78,8 @@ function isConfirmed(marks: readonly Mark[]): boolean {
   return marks.some(({ term }) => term > 0);
 }
 
-function contradicts(marks: readonly Mark[], end: number, seen: MemberProbe): boolean {
+/** Whether the cluster certainly has another history than the marks. */
+export function contradicts(marks: readonly Mark[], end: number, seen: MemberProbe): boolean {
   const { origins } = seen.mark;
   const isRenewed = ([member, id]: [string, string]): boolean => {
     const before = marks.flatMap((mark) => mark.origins[member] ?? []);

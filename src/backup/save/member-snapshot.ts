@@ -45,7 +45,7 @@ export async function openSnapshot(asked: Asked): Promise<MemberSnapshot> {
   for (let attempt = 1; attempt <= attemptsMax; attempt += 1) {
     const figures = await figuresOf(asked);
     if (figures === undefined) continue;
-    const snapshot = await open(asked);
+    const snapshot = await openBare(asked);
     const isStale = await isCompacted(asked, figures.compactRevision).catch((error: Error) => {
       snapshot.close();
       throw error;
@@ -57,7 +57,7 @@ export async function openSnapshot(asked: Asked): Promise<MemberSnapshot> {
     (await connection.call(methods.Maintenance.Status, {}, deadlineOf(source))).header?.revision ??
     0;
   const revision = await revisionNow();
-  const snapshot = await open(asked);
+  const snapshot = await openBare(asked);
   // No compaction can have passed the revision that the member has now.
   const compactRevision = await revisionNow().catch((error: Error) => {
     snapshot.close();
@@ -67,7 +67,8 @@ export async function openSnapshot(asked: Asked): Promise<MemberSnapshot> {
   return { ...snapshot, figures };
 }
 
-async function open(asked: Asked): Promise<Omit<MemberSnapshot, 'figures'>> {
+/** Opens the snapshot without figures, whose hash would stall the writes of a Go member. */
+export async function openBare(asked: Asked): Promise<Omit<MemberSnapshot, 'figures'>> {
   const { connection, member, stop } = asked;
   const stream = await connection.serverStream(methods.Maintenance.Snapshot, {}, Infinity);
   const cancel = (): void => stream.cancel();

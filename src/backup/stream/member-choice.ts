@@ -61,6 +61,10 @@ export class MemberChoice {
     return seen;
   }
 
+  close(): void {
+    this.#connection?.close();
+  }
+
   /** A lease id may mean another lease in another history. */
   forgetLeases(): void {
     this.#known.clear();

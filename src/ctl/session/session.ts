@@ -71,7 +71,7 @@ export class Session {
   /** A connection to any of the endpoints, logged in within `loginMs` or `--dial-timeout`. */
   async connect(endpoints?: readonly string[], loginMs?: number): Promise<Connection> {
     const settings = await this.settings();
-    return await this.#open({
+    return await this.open({
       ...settings,
       endpoints: endpoints ?? settings.endpoints,
       dialTimeoutMs: loginMs ?? settings.dialTimeoutMs,
@@ -80,7 +80,7 @@ export class Session {
 
   /** Connects to another cluster, using the flags that begin with `prefix`. */
   async connectToOther(endpoint: string, prefix: string): Promise<Connection> {
-    return await this.#open({
+    return await this.open({
       ...(await this.settings()),
       endpoints: [endpoint],
       tls: readOtherTls(this.#flags, prefix),
@@ -89,7 +89,8 @@ export class Session {
     });
   }
 
-  async #open(settings: ConnectionSettings): Promise<Connection> {
+  /** Connects and logs in. The connection is closed with the session at the latest. */
+  async open(settings: ConnectionSettings): Promise<Connection> {
     if (this.#warning !== undefined) this.output.complaint(`warning: ${this.#warning}`);
     this.#warning = undefined;
     const connection = new Connection(settings);

@@ -1,5 +1,6 @@
 /** The cluster state that `etcd-ts status` collects, and its diagnosis. This file does no I/O. */
 import type { StatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
+import type { ReplicaRecord } from '../../etcd/proto/generated/replicapb.ts';
 import { formatId } from '../../etcd/proto/ids.ts';
 
 export type MemberView = {
@@ -22,6 +23,8 @@ export type Finding = { readonly what: string; readonly next: string };
 export type ClusterView = {
   readonly clusterId: bigint;
   readonly members: readonly MemberView[];
+  /** Set while the cluster is a replica. */
+  readonly replica?: ReplicaRecord;
   /** Whether `etcd-ts up` runs the members. */
   readonly isManaged?: boolean;
 };

@@ -1,8 +1,9 @@
 import { bytesOf } from '../../base/text/go-text.ts';
-import { CallError, hasEtcdError } from '../../client/call-error.ts';
+import { CallError, hasEtcdError, isReplicaRefusal } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import type { Member, StatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
+import type { ReplicaRecord } from '../../etcd/proto/generated/replicapb.ts';
 import { alarmName } from '../cluster/alarm.ts';
 import { Failure } from '../failure.ts';
 import type { Session } from '../session/session.ts';
@@ -18,6 +19,7 @@ type Probe = {
   readonly error: string;
   readonly alarms: readonly { readonly memberID: bigint; readonly alarm: number }[];
   readonly members: readonly Member[] | undefined;
+  readonly replica?: ReplicaRecord | undefined;
   /** Set if the endpoint responded. It stays open until all members have been queried. */
   readonly connection?: Connection;
 };
@@ -55,7 +57,8 @@ export async function inspectCluster(
     alarms: alarms.filter(({ memberID }) => memberID === ID).map(({ alarm }) => alarmName(alarm)),
   });
   const members = list.map((member, i) => viewOf(member, probes[i] as Probe));
-  return { clusterId: first.status.header?.clusterId ?? 0n, members };
+  const replica = [...given, ...probes].find((probe) => probe.replica)?.replica;
+  return { clusterId: first.status.header?.clusterId ?? 0n, members, ...(replica && { replica }) };
 }
 
 async function probeMember(
@@ -87,13 +90,20 @@ async function probeEndpoint(session: Dialer, endpoint: string): Promise<Probe> 
     connection = await session.connect([endpoint]);
     const deadline = Date.now() + answerMs;
     const status = await connection.call(methods.Maintenance.Status, {}, deadline);
-    const [error, alarms, members] = await Promise.all([
-      servingError(connection, deadline),
+    const [serving, alarms, members] = await Promise.all([
+      askServing(connection, deadline),
       connection.call(methods.Maintenance.Alarm, {}, deadline).catch(() => undefined),
       connection.call(methods.Cluster.MemberList, { linearizable: false }, deadline),
     ]);
     const { members: list } = members;
-    return { endpoint, status, error, alarms: alarms?.alarms ?? [], members: list, connection };
+    return {
+      endpoint,
+      status,
+      ...serving,
+      alarms: alarms?.alarms ?? [],
+      members: list,
+      connection,
+    };
   } catch (error) {
     connection?.close();
     const call = error instanceof Failure ? error.cause : error;
@@ -110,21 +120,32 @@ async function refreshed(probe: Probe): Promise<Probe> {
   const { connection } = probe;
   if (connection === undefined || probe.error !== '') return probe;
   const deadline = Date.now() + answerMs;
-  const error = await servingError(connection, deadline);
+  const serving = await askServing(connection, deadline);
   const status = await connection
     .call(methods.Maintenance.Status, {}, deadline)
     .catch(() => probe.status);
-  return { ...probe, error, status };
+  return { ...probe, ...serving, status };
 }
 
-/** Tries a linearizable read. Returns its error message, or '' if the member is serving. */
-async function servingError(connection: Connection, deadline: number): Promise<string> {
+/** Tries a linearizable read. A replica refuses it only after its own quorum has answered. */
+async function askServing(
+  connection: Connection,
+  deadline: number,
+): Promise<Pick<Probe, 'error' | 'replica'>> {
   try {
     await connection.call(methods.KV.Range, { key: bytesOf('health') }, deadline);
-    return '';
+    return { error: '' };
   } catch (error) {
+    if (isReplicaRefusal(error)) {
+      const asking = connection.call(
+        methods.Replica.ReplicaState,
+        { serializable: true },
+        deadline,
+      );
+      return { error: '', replica: (await asking.catch(() => undefined))?.record };
+    }
     const isLearner = hasEtcdError(error, 'NotSupportedForLearner');
     const isServing = isLearner || hasEtcdError(error, 'PermissionDenied');
-    return isServing ? '' : (error as Error).message;
+    return { error: isServing ? '' : (error as Error).message };
   }
 }

@@ -7,6 +7,7 @@ import { alignColumns, columnWidths } from '../../base/text/table.ts';
 import { readCommandLine } from '../../command-line/command-line.ts';
 import { mentions } from '../../etcd/errors.ts';
 import { formatId, stringifyBigJson } from '../../etcd/proto/ids.ts';
+import { describeReplica } from '../../etcd/proto/replica-text.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Call, Command } from '../session/command.ts';
 import { type Environment, globalFlags } from '../session/global-flags.ts';
@@ -77,8 +78,10 @@ async function runStatusCommand({ flags, session }: Call): Promise<void> {
     throw reportUnreachable(session, asTyped({ what, next: adviceFor(seen.message, up) }), fromUp);
   }
   const view = { ...seen, isManaged: up !== undefined };
-  const problems = problemsOf(view).map(asTyped);
-  const notes = notesOf(view).map(asTyped);
+  const role = view.replica && describeReplica(view.replica, Date.now());
+  const ofRole = role === undefined ? [] : [roleFinding(role)];
+  const problems = [...problemsOf(view), ...(role?.isFollowing ? [] : ofRole)].map(asTyped);
+  const notes = [...(role?.isFollowing ? ofRole : []), ...notesOf(view)].map(asTyped);
   if (form === 'json') output.lines([json(view, problems, [...fromUp, ...notes])]);
   else {
     if (up?.unapplied?.length) output.lines(['The manifest is NOT fully applied: see below']);
@@ -86,6 +89,11 @@ async function runStatusCommand({ flags, session }: Call): Promise<void> {
     if (up?.client?.command !== undefined) output.lines(['', `To use it: ${up.client.command}`]);
   }
   if (problems.length > 0) throw new Failure(exitCodes.error, 'not healthy', false);
+}
+
+function roleFinding({ title, text }: ReturnType<typeof describeReplica>): Finding {
+  const next = '"etcd-ts replica status" compares it with its source';
+  return { what: printableLines(`${title}. ${text}`), next };
 }
 
 /** What only `up` knows: the parts of the manifest that are not in effect, and what it is doing. */
@@ -149,7 +157,7 @@ function headline(view: ClusterView, problems: readonly Finding[]): string {
   const state = problems.length === 0 ? 'healthy' : 'NOT healthy';
   const revision = Math.max(0, ...view.members.map((one) => one.status?.header?.revision ?? 0));
   return [
-    `The cluster is ${state}: ${serving.length} of ${view.members.length} members serve`,
+    `The ${view.replica ? 'replica' : 'cluster'} is ${state}: ${serving.length} of ${view.members.length} members serve`,
     leader === undefined ? 'none leads' : `${nameOf(leader)} leads`,
     `revision ${revision}`,
   ].join(', ');
@@ -228,6 +236,7 @@ function json(view: ClusterView, problems: readonly Finding[], notes: readonly F
   return stringifyBigJson({
     healthy: problems.length === 0,
     clusterId: formatId(view.clusterId),
+    ...(view.replica && { replicaOf: formatId(view.replica.sourceId) }),
     leader: leader === undefined ? null : formatId(leader.id),
     members: view.members.map((member) => {
       const { id, name, endpoint, status, error, alarms } = member;

@@ -1,0 +1,118 @@
+/** etcdctl's flags name the source, and those that begin with `--replica-` the replica. */
+import { readFileSync } from 'node:fs';
+import { type Source, sourceOf } from '../backup/source.ts';
+import { decodeText } from '../base/text/decode-text.ts';
+import { messageOf } from '../base/text/error-text.ts';
+import { CallError } from '../client/call-error.ts';
+import type { ConnectionSettings } from '../client/connection.ts';
+import type { Flag } from '../command-line/flag-values.ts';
+import { badArguments, exitCodes, Failure } from '../ctl/failure.ts';
+import type { Call } from '../ctl/session/command.ts';
+import { globalFlags } from '../ctl/session/global-flags.ts';
+import { fileErrorText, readOtherTls } from '../ctl/session/tls.ts';
+import { limits } from '../etcd/config/limits.ts';
+import { Replica } from './sides.ts';
+
+const text = (name: string, about: string): Flag => ({ name, type: 'text', about });
+
+export const passwordFileFlag = text(
+  'password-file',
+  "File with the password of the source's --user; read again when it is refused",
+);
+
+export const replicaFlags: readonly Flag[] = [
+  {
+    name: 'replica-endpoints',
+    type: 'list',
+    initial: 'http://127.0.0.1:12379',
+    about: "The replica's endpoints",
+  },
+  text('replica-cacert', "CA file for the replica (default: the source's TLS flags)"),
+  text('replica-cert', 'Client certificate file for the replica'),
+  text('replica-key', 'File with the private key of --replica-cert'),
+  {
+    name: 'replica-insecure-transport',
+    type: 'bool',
+    initial: 'true',
+    about: 'As --insecure-transport',
+  },
+  text('replica-user', "Name, or name:password, on the replica (default: the source's login)"),
+  text('replica-password-file', 'File with the password of --replica-user, or else of root'),
+];
+
+/** `endpoints` apply unless the command line names some. */
+export async function sourceFor(call: Call, endpoints?: readonly string[]): Promise<Source> {
+  const { flags, session } = call;
+  const isOwn = flags.isGiven('endpoints') || flags.isGiven('discovery-srv');
+  const settings = { ...(await sourceSettings(call)), ...(!isOwn && endpoints && { endpoints }) };
+  const connect = (some = settings.endpoints, dialTimeoutMs = settings.dialTimeoutMs) =>
+    session.open({ ...settings, endpoints: some, dialTimeoutMs });
+  return { ...sourceOf(call), session: { settings: () => Promise.resolve(settings), connect } };
+}
+
+async function sourceSettings({ flags, session }: Call): Promise<ConnectionSettings> {
+  const path = flags.text(passwordFileFlag.name);
+  if (path === '') return await session.settings();
+  if (flags.isGiven('password')) throw badArguments('give --password or --password-file, not both');
+  const login = loginFrom(flags.text('user') || 'root', path);
+  // The session would ask for a password that it does not have.
+  for (const flag of globalFlags) if (flag.name === 'password') flags.assume(flag, login.password);
+  return { ...(await session.settings()), login };
+}
+
+export async function openReplica(
+  call: Call,
+  { serializable = false, passwordFile = call.flags.text('replica-password-file') } = {},
+): Promise<Replica> {
+  const { flags, session } = call;
+  const settings = await sourceSettings(call);
+  const endpoints = flags.list('replica-endpoints').filter((one) => one.trim() !== '');
+  if (endpoints.length === 0) throw badArguments('--replica-endpoints is empty');
+  const login = replicaLogin(flags.text('replica-user'), passwordFile);
+  try {
+    const connection = await session.open({
+      ...settings,
+      ...(login && { login, token: undefined }),
+      endpoints: endpoints.map((one) => one.trim()),
+      tls: readOtherTls(flags, 'replica-') ?? settings.tls,
+      sendBytesMax: limits.replay.bytesMax + limits.requestOverheadBytes,
+    });
+    return await Replica.open(connection, sourceOf(call), serializable).catch((error: unknown) => {
+      connection.close();
+      throw error;
+    });
+  } catch (error) {
+    const cause = error instanceof Failure ? error.cause : error;
+    if (!(cause instanceof CallError)) throw error;
+    const message = `the replica at ${endpoints.join(', ')}: ${messageOf(error)}`;
+    throw new Failure(exitCodes.badConnection, message, true, cause);
+  }
+}
+
+function replicaLogin(user: string, passwordFile: string): ConnectionSettings['login'] {
+  if (passwordFile !== '') return loginFrom(user || 'root', passwordFile);
+  if (user === '') return undefined;
+  const at = user.indexOf(':');
+  if (at === -1)
+    throw badArguments('--replica-user needs name:password, or --replica-password-file');
+  return { user: user.slice(0, at), password: user.slice(at + 1) };
+}
+
+function loginFrom(user: string, path: string): NonNullable<ConnectionSettings['login']> {
+  const read = (): string => decodeText(readFileSync(path)).replace(/\r?\n$/, '');
+  let password: string;
+  try {
+    password = read();
+  } catch (error) {
+    throw badArguments(fileErrorText('open', path, error));
+  }
+  if (password === '') throw badArguments(`${path} has no password`);
+  return {
+    user,
+    password,
+    reload: () =>
+      Promise.resolve()
+        .then(read)
+        .catch(() => undefined),
+  };
+}

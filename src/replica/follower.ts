@@ -1,0 +1,256 @@
+/**
+ * Replays the source's changes on the replica. It keeps nothing: its position is the replica's
+ * revision, so it may be killed at any line, and two may run at once. It only reads from the source.
+ */
+import { contradicts } from '../backup/history/identify.ts';
+import type { Mark } from '../backup/history/record.ts';
+import { deadlineOf } from '../backup/source.ts';
+import {
+  ChangeFeed,
+  type FeedNews,
+  type Revision,
+  SeriesEnded,
+} from '../backup/stream/change-feed.ts';
+import { inBatches } from '../backup/stream/in-batches.ts';
+import { MemberChoice } from '../backup/stream/member-choice.ts';
+import { messageOf } from '../base/text/error-text.ts';
+import { humanBytes } from '../base/text/human-bytes.ts';
+import type { Connection } from '../client/connection.ts';
+import { limits } from '../etcd/config/limits.ts';
+import { methods } from '../etcd/proto/generated/descriptors.ts';
+import type { RevisionInit, Stop } from '../etcd/proto/generated/replicapb.ts';
+import { hasSameEnd, mayBeShort, shortStep, wholeBytes, wholeStep } from './revision-step.ts';
+import { Refusal, requireSource, type Sides } from './sides.ts';
+import { Upkeep } from './upkeep.ts';
+
+const turnMs = 1_000;
+const retryMs = 250;
+const reachStepMs = 10;
+/** The follower leaves a member of the source that does not answer for this long. */
+const frozenMs = 3_000;
+/** With `stepBytes` for each, a batch has at most half of the steps that one call may have. */
+const batchBytesMax = 1024 * 1024;
+const stepBytes = (2 * batchBytesMax) / limits.replay.stepsMax;
+/** Go etcd reads the whole backlog again for every 1,000 revisions that it sends. */
+const behindAdvisedMax = 100_000;
+
+/** The replica can never follow this source again. */
+class Stopped extends Error implements Stop {
+  readonly reason: string;
+
+  constructor(reason: 'Gap' | 'OtherHistory' | 'TooLarge', message: string) {
+    super(message);
+    this.reason = reason;
+  }
+}
+
+export class Follower {
+  readonly #sides: Sides;
+  readonly #ended = new AbortController();
+  readonly #over: AbortSignal;
+  readonly #upkeep: Upkeep;
+  /** The connection that the feed reads from, once its history is known to be the replica's. */
+  #source: Connection | undefined;
+  readonly #seen = { completeMs: 0, sourceRevision: 0, sourceBytes: 0, mark: '' };
+  readonly #problems = { source: '', replay: '', upkeep: '', report: '' };
+
+  constructor(sides: Sides) {
+    this.#sides = sides;
+    this.#over = AbortSignal.any([sides.stop, this.#ended.signal]);
+    this.#upkeep = new Upkeep(sides, (revision) => this.#reach(revision));
+  }
+
+  /** Why it cannot go on for now; empty while it can. */
+  get problem(): string {
+    return Object.values(this.#problems).find((one) => one !== '') ?? '';
+  }
+
+  /** Returns when it is told to stop, or the replica has stopped or was promoted. Retries all else. */
+  async run(): Promise<void> {
+    await Promise.all([
+      this.#repeat('source', retryMs, () => this.#follow()),
+      this.#repeat('report', turnMs, () => this.#report()),
+      this.#repeat('upkeep', turnMs, async () => this.#source && this.#upkeep.turn(this.#source)),
+    ]);
+  }
+
+  async #repeat(part: Part, pauseMs: number, work: () => Promise<unknown>): Promise<void> {
+    const { replica, clock } = this.#sides;
+    for (let failures = 0; !this.#over.aborted; ) {
+      const error = await work().then(
+        () => undefined,
+        (cause: Error) => cause,
+      );
+      failures = error === undefined ? 0 : failures + 1;
+      // The upkeep's connection is closed whenever the feed changes members.
+      if (part !== 'upkeep' || failures !== 1) this.#troubled(part, error);
+      if (replica.hasEnded) this.#ended.abort();
+      await clock.after(pauseMs * Math.min(failures + 1, 8), this.#over).catch(() => {});
+    }
+  }
+
+  #troubled(part: Part, error: unknown): void {
+    const problem = error === undefined ? '' : problemText(part, error);
+    if (problem !== '' && problem !== this.#problems[part] && !this.#over.aborted)
+      this.#sides.say(`${problem}; trying again`);
+    this.#problems[part] = problem;
+  }
+
+  async #report(): Promise<void> {
+    const { source, replica, clock } = this.#sides;
+    const asking = this.#source?.call(methods.Maintenance.Status, {}, deadlineOf(source));
+    const { header, dbSize = 0 } = (await asking?.catch(() => undefined)) ?? {};
+    if (header) Object.assign(this.#seen, { sourceRevision: header.revision, sourceBytes: dbSize });
+    const { users } = this.#upkeep;
+    const { source: reading, replay, upkeep } = this.#problems;
+    const problem = reading || replay || upkeep;
+    await replica.replay([{ report: { ...this.#seen, atMs: clock.wallMs(), users, problem } }]);
+  }
+
+  async #reach(revision: number): Promise<void> {
+    const { replica, clock } = this.#sides;
+    const source = this.#source;
+    while (replica.revision < revision) {
+      if (this.#source !== source) throw new Error('the follower has changed members');
+      await clock.after(reachStepMs, this.#over);
+    }
+  }
+
+  async #follow(): Promise<void> {
+    const { source, replica, clock } = this.#sides;
+    const round = new AbortController();
+    let members: MemberChoice | undefined;
+    try {
+      const lost = await replica.refresh().then(
+        () => undefined,
+        (error: Error) => error,
+      );
+      if (lost !== undefined || replica.hasEnded) return this.#troubled('replay', lost);
+      const choice = await MemberChoice.of(source);
+      members = choice;
+      requireSource(replica.record, choice.clusterId);
+      const position = { revision: replica.revision, isStored: false };
+      const feed = new ChangeFeed({ ...position, changes: undefined, completeMs: undefined }, 0, {
+        ...{ clock, stop: AbortSignal.any([this.#over, round.signal]), askMs: turnMs },
+        frozenMs: Math.max(frozenMs, source.answerMs),
+        connect: () => choice.connect(),
+        recognise: (connection, revision) => this.#recognise(choice, connection, revision),
+        troubled: (error) => {
+          this.#source = undefined;
+          this.#troubled('source', error);
+        },
+      });
+      for await (const batch of inBatches(feed.news(), bytesOf, batchBytesMax))
+        await this.#replayAll(batch, position.revision);
+    } catch (error) {
+      const { reason, message } = stopFor(error, replica.revision);
+      // The report has the source's revision, which a forced promotion must pass.
+      await this.#report();
+      await replica.replay([{ stop: { reason, message } }]);
+    } finally {
+      round.abort();
+      members?.close();
+      this.#source = undefined;
+    }
+  }
+
+  async #recognise(members: MemberChoice, connection: Connection, revision: number) {
+    const { replica, say } = this.#sides;
+    const seen = await members.probeMember(connection);
+    const mark = this.#seen.mark || replica.record.report?.mark;
+    this.#seen.sourceRevision = seen.revision;
+    if (contradicts(mark ? [JSON.parse(mark) as Mark] : [], revision, seen))
+      throw new SeriesEnded('it was restored, forced or started empty', { hasDiverged: true });
+    this.#seen.mark = JSON.stringify(seen.mark);
+    this.#source = connection;
+    say(`following ${members.name} from revision ${revision}`);
+    if (seen.revision - revision > behindAdvisedMax) {
+      const behind = `the replica is ${seen.revision - revision} revisions behind`;
+      say(`Warning: ${behind}, and catching up slows Go etcd: a new seed costs it less`);
+    }
+    return seen.revision;
+  }
+
+  /** The feed begins with the revision `overlap`, which the replica already has. */
+  async #replayAll(batch: readonly FeedNews[], overlap: number): Promise<void> {
+    const { replica } = this.#sides;
+    let small: RevisionInit[] = [];
+    let completeMs = this.#seen.completeMs;
+    for (const news of batch) {
+      if (news.kind === 'complete') completeMs = news.atMs;
+      else if (news.revision === overlap) {
+        if (!(await hasSameEnd(replica, news)))
+          throw new SeriesEnded(`its revision ${overlap} is another one`, { hasDiverged: true });
+      } else if (mayBeShort(news) || wholeBytes(news) > batchBytesMax) {
+        await this.#send(small);
+        small = [];
+        await this.#send([await this.#largeStep(news)], true);
+      } else small.push(wholeStep(news));
+    }
+    await this.#send(small);
+    this.#seen.completeMs = completeMs;
+    for (const part of ['source', 'replay'] as const) this.#troubled(part, undefined);
+  }
+
+  async #largeStep(next: Revision): Promise<RevisionInit> {
+    const { replica } = this.#sides;
+    const short = mayBeShort(next) ? await shortStep(replica, next) : undefined;
+    if (short !== undefined || wholeBytes(next) <= limits.replay.bytesMax)
+      return short ?? wholeStep(next);
+    // Another follower may have replayed it while its keys were counted.
+    await replica.refresh();
+    if (replica.revision >= next.revision) return { revision: next.revision };
+    const sizes = `${humanBytes(wholeBytes(next))}, more than ${humanBytes(limits.replay.bytesMax)}`;
+    throw new Stopped('TooLarge', `revision ${next.revision} of the source has ${sizes}`);
+  }
+
+  /** An error may come after some revisions were applied, so the position is read again. */
+  async #send(revisions: readonly RevisionInit[], isLarge = false): Promise<void> {
+    const { replica, clock } = this.#sides;
+    for (let failures = 1; !replica.hasEnded; failures += 1) {
+      const due = revisions.filter(({ revision = 0 }) => revision > replica.revision);
+      if (due.length === 0) return;
+      try {
+        await replica.replay(
+          due.map((revision) => ({ revision })),
+          isLarge,
+        );
+        return;
+      } catch (error) {
+        this.#troubled('replay', error);
+        await clock.after(retryMs * Math.min(failures, 8), this.#over);
+        await replica.refresh().catch(() => {});
+        // A replica that has recovered from a lost quorum may be further back than this batch.
+        if (replica.revision < (due[0]?.revision ?? 0) - 1) throw error;
+      }
+    }
+    this.#ended.abort();
+  }
+}
+
+const problemStarts = {
+  source: 'cannot read the source',
+  replay: 'cannot write to the replica',
+  upkeep: "cannot copy the source's leases and compactions",
+  report: 'cannot report to the replica',
+};
+type Part = keyof typeof problemStarts;
+
+function problemText(part: Part, error: unknown): string {
+  return error instanceof Refusal ? error.message : `${problemStarts[part]}: ${messageOf(error)}`;
+}
+
+/** Throws the error again unless it is final. */
+function stopFor(error: unknown, revision: number): Stop {
+  if (error instanceof Stopped) return error;
+  if (!(error instanceof SeriesEnded)) throw error;
+  if (error.hasDiverged)
+    return { reason: 'OtherHistory', message: `the source has another history: ${error.message}` };
+  if (error.compactRevision === 0) throw error;
+  const message = `the source compacted revision ${error.compactRevision} while the replica was at ${revision}`;
+  return { reason: 'Gap', message };
+}
+
+function bytesOf(news: FeedNews): number {
+  return news.kind === 'complete' ? 0 : Math.max(stepBytes, wholeBytes(news));
+}

@@ -1,0 +1,98 @@
+/** Compares the replica with its source by HashKV. Two hashes compare only after the same compaction. */
+import { deadlineOf, hashDeadlineOf, refusedOnly } from '../backup/source.ts';
+import { hasEtcdError } from '../client/call-error.ts';
+import type { Connection } from '../client/connection.ts';
+import { methods } from '../etcd/proto/generated/descriptors.ts';
+import type { HashKVResponse } from '../etcd/proto/generated/etcdserverpb.ts';
+import type { Reach } from './leases.ts';
+import type { Sides } from './sides.ts';
+
+export type Verdict = {
+  readonly kind: 'equal' | 'different' | 'unverified';
+  readonly revision: number;
+  /** Empty if they are equal. */
+  readonly why: string;
+};
+
+/**
+ * Compares the hashes that both sides kept of a compaction before their latest. Neither reads its
+ * keys for that: a member that has no such hash refuses the revision as compacted.
+ */
+export async function compareKept(
+  { source, replica }: Sides,
+  connection: Connection,
+  revision: number,
+): Promise<Verdict> {
+  const { HashKV } = methods.Maintenance;
+  const theirs = await connection.call(HashKV, { revision }, deadlineOf(source)).catch(refusedOnly);
+  const ours = await replica.hash(revision).catch(refusedOnly);
+  if (theirs !== undefined && ours !== undefined) return judge(revision, theirs, ours);
+  const side = theirs === undefined ? 'source' : 'replica';
+  const why = `the ${side} has kept no hash of its compaction at revision ${revision}`;
+  return { kind: 'unverified', revision, why };
+}
+
+/** Hashes all keys on both sides. A Go member applies no writes meanwhile. */
+export async function compareAll(
+  { source, replica }: Sides,
+  connection: Connection,
+  reach: Reach,
+): Promise<Verdict> {
+  const deadline = hashDeadlineOf(source, replica.storeBytes);
+  const theirs = await connection.call(methods.Maintenance.HashKV, { revision: 0 }, deadline);
+  const { compactRevision } = theirs;
+  const revision = revisionOf(theirs);
+  await reach(revision);
+  if (compactRevision > replica.compactRevision)
+    await replica.replay([{ compaction: { revision: compactRevision } }]);
+  // Asked for the compacted revision by its number, a member gives the hash of that compaction.
+  const ours = await replica.hash(revision === compactRevision ? 0 : revision).catch(refusedOnly);
+  if (ours !== undefined && revisionOf(ours) === revision) return judge(revision, theirs, ours);
+  return {
+    kind: 'unverified',
+    revision,
+    why: `the replica has moved on from revision ${revision}`,
+  };
+}
+
+/** Before 3.6, only the header tells it. */
+function revisionOf({ hashRevision, header }: HashKVResponse): number {
+  return hashRevision || (header?.revision ?? 0);
+}
+
+function judge(revision: number, theirs: HashKVResponse, ours: HashKVResponse): Verdict {
+  if (theirs.compactRevision !== ours.compactRevision) {
+    const why = `the hashes of revision ${revision} follow different compactions`;
+    return { kind: 'unverified', revision, why };
+  }
+  if (theirs.hash === ours.hash) return { kind: 'equal', revision, why: '' };
+  const why = `its hash at revision ${revision} is ${ours.hash}, and the source's is ${theirs.hash}`;
+  return { kind: 'different', revision, why };
+}
+
+/**
+ * Finds the source's compacted revision, if it is beyond `known`. No call tells it cheaply, but a
+ * read of an earlier revision fails. A compaction during the search makes the result too low.
+ */
+export async function laterCompaction(
+  { source }: Sides,
+  connection: Connection,
+  known: number,
+  currentRevision: number,
+): Promise<number | undefined> {
+  const isCompacted = (revision: number): Promise<boolean> => {
+    const request = { key: Uint8Array.of(0), revision, serializable: true, countOnly: true };
+    return connection.call(methods.KV.Range, request, deadlineOf(source)).then(
+      () => false,
+      (error: unknown) => hasEtcdError(error, 'Compacted') || Promise.reject(error),
+    );
+  };
+  let [gone, kept] = [Math.max(known, 1), currentRevision];
+  if (gone >= kept || !(await isCompacted(gone))) return undefined;
+  while (kept - gone > 1) {
+    const middle = Math.floor((gone + kept) / 2);
+    if (await isCompacted(middle)) gone = middle;
+    else kept = middle;
+  }
+  return kept;
+}

@@ -1,0 +1,70 @@
+/** A watch shows neither TTLs nor leases without keys, so they are read from the source's list. */
+import { deadlineOf } from '../backup/source.ts';
+import type { Connection } from '../client/connection.ts';
+import { methods } from '../etcd/proto/generated/descriptors.ts';
+import type { Sides } from './sides.ts';
+
+/** Resolves once the replica has this revision of the source. */
+export type Reach = (revision: number) => Promise<void>;
+
+const queriesAtOnce = 32;
+const leasesPerStep = 1_024;
+
+export class LeaseCopy {
+  readonly #sides: Sides;
+  /** The leases that have the source's TTL on the replica. */
+  #copied = new Set<bigint>();
+
+  constructor(sides: Sides) {
+    this.#sides = sides;
+  }
+
+  /** Gives the replica the source's leases, and returns how many it then has. */
+  async update(source: Connection, reach: Reach): Promise<number> {
+    const { replica } = this.#sides;
+    const theirs = await this.#list(source);
+    for (const some of inParts(without(theirs.ids, this.#copied), leasesPerStep)) {
+      const granted = await this.#withTtls(source, some);
+      await replica.replay([{ leases: { granted } }]);
+      for (const { ID } of granted) this.#copied.add(ID);
+    }
+    // Until then, a revision that is still on its way may use a lease that has since ended.
+    await reach(theirs.revision);
+    let ours = await this.#list(replica.connection);
+    const ended = without(ours.ids, theirs.ids);
+    for (const endedLeases of inParts(ended, leasesPerStep))
+      await replica.replay([{ leases: { endedLeases } }]);
+    if (ended.length > 0) ours = await this.#list(replica.connection);
+    this.#copied = new Set(
+      [...this.#copied].filter((id) => ours.ids.has(id) && theirs.ids.has(id)),
+    );
+    return ours.ids.size;
+  }
+
+  async #list(connection: Connection) {
+    const deadline = deadlineOf(this.#sides.source);
+    const { header, leases } = await connection.call(methods.Lease.LeaseLeases, {}, deadline);
+    return { revision: header?.revision ?? 0, ids: new Set(leases.map(({ ID }) => ID)) };
+  }
+
+  /** Leaves out the leases that have ended meanwhile. */
+  async #withTtls(source: Connection, ids: readonly bigint[]) {
+    const ask = async (ID: bigint) => {
+      const deadline = deadlineOf(this.#sides.source);
+      const { grantedTTL } = await source.call(methods.Lease.LeaseTimeToLive, { ID }, deadline);
+      return { ID, TTL: grantedTTL };
+    };
+    const found = [];
+    for (const some of inParts(ids, queriesAtOnce))
+      found.push(...(await Promise.all(some.map(ask))));
+    return found.filter(({ TTL }) => TTL > 0);
+  }
+}
+
+function without(ids: ReadonlySet<bigint>, others: ReadonlySet<bigint>): bigint[] {
+  return [...ids].filter((id) => !others.has(id));
+}
+
+function* inParts<T>(items: readonly T[], size: number): Iterable<readonly T[]> {
+  for (let at = 0; at < items.length; at += size) yield items.slice(at, at + size);
+}

@@ -1,0 +1,255 @@
+/** `etcd-ts replica`: a live copy of any etcd, revision for revision, and its promotion. */
+import { runUntilStopped } from '../backup/run-until-stopped.ts';
+import { systemClock } from '../base/clock.ts';
+import { ownUserAgent } from '../base/reports/client-summary.ts';
+import { inShell } from '../base/text/in-shell.ts';
+import { printableLines } from '../base/text/printable.ts';
+import { alignColumns } from '../base/text/table.ts';
+import { readCommandLine } from '../command-line/command-line.ts';
+import type { Flag } from '../command-line/flag-values.ts';
+import { options } from '../ctl/about.ts';
+import { badArguments, exitCodes, Failure } from '../ctl/failure.ts';
+import type { Call, Command } from '../ctl/session/command.ts';
+import { type Environment, globalFlags } from '../ctl/session/global-flags.ts';
+import { runCommand } from '../ctl/session/run-command.ts';
+import { processInput } from '../ctl/terminal/input.ts';
+import { processOutput } from '../ctl/terminal/output.ts';
+import { rootPasswordFlag } from '../etcd/db/root-password.ts';
+import { sourceName, stopText } from '../etcd/proto/replica-text.ts';
+import { removeAbandonedScratch } from '../etcd/storage/file-system/scratch-folder.ts';
+import { openReplica, passwordFileFlag, replicaFlags, sourceFor } from './connections.ts';
+import { Follower } from './follower.ts';
+import { findLatePuts, latePutsText } from './late-puts.ts';
+import { promoteForced, promotePlanned, promotionText } from './promote.ts';
+import { type Seeding, seed } from './seed.ts';
+import { Refusal, type Replica, type Sides } from './sides.ts';
+import { statusOf, summaryLine } from './status.ts';
+import { startTrial } from './trial.ts';
+
+const text = (name: string, initial: string, about: string): Flag => ({
+  name,
+  type: 'text',
+  initial,
+  about,
+});
+const quotaFlag = (gib: number, about: string): Flag => ({
+  ...{ name: 'quota-backend-bytes', type: 'integer' as const, about },
+  initial: String(gib * 2 ** 30),
+});
+
+const trial: Command = {
+  name: 'try',
+  usage: '[-- server flags]',
+  about: 'Runs a replica on this machine, until it is stopped',
+  details: `Seeds a replica, runs its member and follows the source, until it is stopped:
+
+  etcd-ts replica try --endpoints=https://etcd.example:2379 --cacert=ca.crt --user=root
+
+It writes nothing to the source. The replica listens at --replica-endpoints. Run again, it goes on
+with the same data.`,
+  flags: [
+    text('dir', 'etcd-ts-replica', "Folder for the replica's data and log"),
+    quotaFlag(8, "The replica's quota"),
+    ...replicaFlags,
+  ],
+  run: (call) => working(call, (work) => runTrial(call, work)),
+};
+
+const seeding: Command = {
+  name: 'seed',
+  about: "Makes the data directory of a replica's first member",
+  details: `Makes the data directory of a replica's first member from a snapshot of the source:
+
+  etcd-ts replica seed --endpoints=etcd.example:2379 --data-dir=/var/lib/etcd --name=r1 \\
+    --initial-advertise-peer-urls=http://10.0.0.1:2380
+
+Then start "etcd-ts server" on it and "etcd-ts replica follow", before the source compacts again.
+Further members join as in any cluster. The snapshot needs room under TMPDIR.`,
+  flags: [
+    text('data-dir', '', 'Where the data directory is made (default: NAME.etcd)'),
+    text('wal-dir', '', 'Where its log is made, if that is elsewhere'),
+    text('name', 'default', "The member's name"),
+    text('initial-advertise-peer-urls', 'http://localhost:2380', "The member's peer URLs"),
+    text('initial-cluster-token', '', 'Gives the ids, with the peer URLs (default: a random one)'),
+    quotaFlag(2, 'The quota that the members will have'),
+    rootPasswordFlag,
+  ],
+  run: (call) => working(call, (work) => runSeed(call, work)),
+};
+
+const follow: Command = {
+  name: 'follow',
+  about: "Replays the source's changes, until it is stopped",
+  details: `Replays the source's changes on the replica, until it is stopped or the replica is promoted.
+It keeps no data, so it can be killed at any time, and two can run at once. It exits with 1 once the
+replica has stopped for good.`,
+  flags: replicaFlags,
+  run: (call) =>
+    working(call, async (work) => {
+      await runFollower(await sidesOf(call, work, await openReplica(call)), call, 60_000);
+    }),
+};
+
+const status: Command = {
+  name: 'status',
+  about: 'Shows the lag and the last verification',
+  details: `Shows the replica's lag, its last verification and both stores' sizes. After a promotion it
+shows the puts that the source has taken since. Exits with 1 if the replica does not follow, or if
+there are such puts.`,
+  flags: replicaFlags,
+  run: (call) => working(call, (work) => runStatus(call, work)),
+};
+
+const promote: Command = {
+  name: 'promote',
+  about: 'Makes the replica an ordinary cluster',
+  details: `Makes the replica an ordinary cluster. First cut all clients off from the source. The command
+refuses unless the source's revision stands still, and revision, hash and leases are equal. Then
+point the clients at the replica, and stop the source: nothing else does.
+
+With --force it does not ask the source. Changes that have not arrived are lost, and the revision is
+bumped so that clients list again.`,
+  flags: [
+    { name: 'force', type: 'bool', about: 'Promote without the source' },
+    text(
+      'acknowledge-users',
+      '',
+      "The fingerprint of the source's changed users, from the refusal",
+    ),
+    {
+      name: 'quiet-period',
+      type: 'duration',
+      initial: '1s',
+      about: "How long the source's revision must stand still",
+    },
+    ...replicaFlags,
+  ],
+  run: (call) => working(call, (work) => runPromote(call, work)),
+};
+
+const root: Command = {
+  name: 'etcd-ts replica',
+  about: "Keeps a live copy of any etcd. etcdctl's flags and variables name that source",
+  flags: [...globalFlags, passwordFileFlag],
+  commands: [
+    ...[trial, seeding, follow, status, promote],
+    { name: 'options', about: 'Prints the flags that every command takes', ...options },
+  ],
+};
+
+/** Returns the exit code. */
+export async function runReplica(
+  argv: readonly string[],
+  environment: Environment,
+): Promise<number> {
+  const surroundings = { environment, output: processOutput, input: processInput };
+  const parse = () => Promise.resolve(readCommandLine(root, argv));
+  return await runCommand(parse, { ...surroundings, userAgent: ownUserAgent });
+}
+
+async function working(call: Call, run: (work: Seeding) => Promise<void>): Promise<void> {
+  const [word] = call.args.slice(0, call.args.length - (call.behindDashes?.length ?? 0));
+  if (word !== undefined) throw badArguments(`unexpected argument ${JSON.stringify(word)}`);
+  const source = await sourceFor(call);
+  await runUntilStopped(async (stop, progress) => {
+    const say = (line: string): void => {
+      progress.hide();
+      call.session.output.complaint(printableLines(line));
+    };
+    await run({ source, clock: systemClock, stop, progress, say });
+  });
+}
+
+/** Without --endpoints, the source is where it was at the seed. */
+async function sidesOf(call: Call, work: Seeding, replica: Replica): Promise<Sides> {
+  return { ...work, replica, source: await sourceFor(call, replica.record.sourceEndpoints) };
+}
+
+async function runSeed({ flags, session }: Call, work: Seeding): Promise<void> {
+  await removeAbandonedScratch();
+  const quotaBytes = flags.number('quota-backend-bytes');
+  if (quotaBytes <= 0) throw badArguments('--quota-backend-bytes must be positive');
+  const { columns, json } = await seed(work, {
+    ...{ dataDir: flags.text('data-dir'), walDir: flags.text('wal-dir'), name: flags.text('name') },
+    peerUrls: flags.text('initial-advertise-peer-urls'),
+    token: flags.text('initial-cluster-token'),
+    rootPasswordFile: flags.text(rootPasswordFlag.name),
+    quotaBytes,
+  });
+  const line = columns.map((column) => column.join(' ')).join(', ');
+  session.output.lines([session.form === 'json' ? JSON.stringify(json) : line]);
+}
+
+/** Prints a summary when it changes, at most every `everyMs`. Throws once the replica has stopped. */
+async function runFollower(sides: Sides, { session }: Call, everyMs: number): Promise<void> {
+  const { replica, clock, say } = sides;
+  const follower = new Follower(sides);
+  let shown = { line: '', atMs: Number.NEGATIVE_INFINITY };
+  const stopShowing = clock.every(2_000, () => {
+    const [line, atMs] = [summaryLine(replica, clock.wallMs()), clock.monotonicMs()];
+    if (line === shown.line || atMs - shown.atMs < everyMs || follower.problem !== '') return;
+    session.output.lines([line]);
+    shown = { line, atMs };
+  });
+  await follower.run().finally(stopShowing);
+  const { record } = replica;
+  if (record.promotion !== undefined) say(`the replica was ${promotionText(record)}`);
+  else if (record.stop !== undefined) throw new Refusal('Stopped', stopText(record.stop));
+}
+
+async function runTrial(call: Call, work: Seeding): Promise<void> {
+  await removeAbandonedScratch();
+  const started = await startTrial(call, work);
+  const { replica, failed } = started;
+  const [url = ''] = call.flags.list('replica-endpoints');
+  const follow = async (): Promise<void> => {
+    if (!replica.hasEnded) {
+      const flags = started.flags.map((flag) => ` ${inShell(flag)}`).join('');
+      work.say(`a replica of ${sourceName(replica.record)} serves at ${url}`);
+      work.say(`  to read:   etcdctl --endpoints=${url} get --consistency=s --prefix ''`);
+      work.say(`  to check:  etcd-ts replica status${flags}, with the source's credentials`);
+    }
+    // Its data stays readable after a stop, and it serves after a promotion.
+    await runFollower(await sidesOf(call, work, replica), call, 5_000).catch((error: unknown) => {
+      if (!(error instanceof Refusal)) throw error;
+      work.say(error.message);
+    });
+    if (work.stop.aborted) return;
+    work.say(`the member serves at ${url} until Ctrl-C`);
+    await new Promise((resolve) => work.stop.addEventListener('abort', resolve));
+  };
+  await Promise.race([follow(), failed]).finally(() => started.stop());
+}
+
+async function runStatus(call: Call, work: Seeding): Promise<void> {
+  const { form, output } = call.session;
+  if (form !== 'simple' && form !== 'json')
+    throw badArguments('status supports only "-w simple" and "-w json"');
+  const replica = await openReplica(call, { serializable: true });
+  const { rows, problems, notes, fields } = await statusOf(await sidesOf(call, work, replica));
+  const findings = [...problems, ...notes].flatMap((one) => ['', `! ${one}`]);
+  const lines = [...alignColumns(rows.map((row) => [...row])), ...findings].map(printableLines);
+  output.lines(form === 'json' ? [JSON.stringify(fields)] : lines);
+  if (problems.length > 0) throw new Failure(exitCodes.error, 'not healthy', false);
+}
+
+async function runPromote(call: Call, work: Seeding): Promise<void> {
+  const { flags, session } = call;
+  const quietMs = flags.number('quiet-period');
+  if (quietMs < 0) throw badArguments('--quiet-period is negative');
+  const sides = await sidesOf(call, work, await openReplica(call));
+  const { replica } = sides;
+  const wasPromoted = replica.record.promotion !== undefined;
+  if (flags.isOn('force')) await promoteForced(sides);
+  else await promotePlanned(sides, { quietMs, acknowledgedUsers: flags.text('acknowledge-users') });
+  const { record } = replica;
+  session.output.lines([
+    `the replica was ${wasPromoted ? 'already ' : ''}${promotionText(record)}`,
+  ]);
+  work.say('Now point the clients at it, and stop the source.');
+  if (wasPromoted || record.promotion?.isForced !== false) return;
+  // A write may have come between the last check and the promotion.
+  const late = await findLatePuts(sides, record.promotion.revision).catch(() => undefined);
+  const warning = late && latePutsText(late);
+  if (warning !== undefined) work.say(`Warning: ${warning}`);
+}

@@ -1,0 +1,125 @@
+/** The two clusters that a replica's commands talk to. test/sim/replica replaces both. */
+import { currentRevision, deadlineOf, hashDeadlineOf, type Source } from '../backup/source.ts';
+import type { Clock } from '../base/clock.ts';
+import { CallError } from '../client/call-error.ts';
+import type { Connection } from '../client/connection.ts';
+import { exitCodes, Failure } from '../ctl/failure.ts';
+import { Code } from '../etcd/errors.ts';
+import { methods } from '../etcd/proto/generated/descriptors.ts';
+import type { HashKVResponse } from '../etcd/proto/generated/etcdserverpb.ts';
+import type { ReplicaStateResponse } from '../etcd/proto/generated/etcdtspb.ts';
+import type { PromotionInit, ReplicaRecord, StepInit } from '../etcd/proto/generated/replicapb.ts';
+import { formatId } from '../etcd/proto/ids.ts';
+import { sourceName } from '../etcd/proto/replica-text.ts';
+
+export type Sides = {
+  readonly source: Source;
+  readonly replica: Replica;
+  readonly clock: Clock;
+  readonly stop: AbortSignal;
+  /** Prints a remark or a warning. */
+  readonly say: (line: string) => void;
+};
+
+/** A command cannot do what was asked. The reason is for programs, and the message says what to do. */
+export class Refusal extends Failure {
+  readonly reason: string;
+
+  constructor(reason: string, message: string) {
+    super(exitCodes.error, message);
+    this.reason = reason;
+  }
+}
+
+export function requireSource(record: ReplicaRecord, clusterId: string): void {
+  if (clusterId === formatId(record.sourceId)) return;
+  throw new Refusal(
+    'OtherCluster',
+    `cluster ${clusterId} answers at the source's endpoints, but this is a replica of ` +
+      `${sourceName(record)}: correct the endpoints. If the source was restored, seed a new replica`,
+  );
+}
+
+/** Connects to any member of the source, and returns its linearizable revision too. */
+export async function reachSource({ source, replica }: Sides) {
+  const connection = await source.session.connect();
+  const { header } = await connection.call(methods.Maintenance.Status, {}, deadlineOf(source));
+  requireSource(replica.record, formatId(header?.clusterId ?? 0n));
+  return { connection, revision: await currentRevision(connection, source.answerMs) };
+}
+
+/** A large revision takes seconds to apply. */
+const replayMsMin = 30_000;
+
+/** A client of the replica, which remembers its last answer. */
+export class Replica {
+  readonly connection: Connection;
+  readonly #times: Source;
+  record!: ReplicaRecord;
+  revision = 0;
+  compactRevision = 0;
+  storeBytes = 0;
+
+  /** `serializable` works without the replica's quorum. */
+  static async open(connection: Connection, times: Source, serializable = false): Promise<Replica> {
+    const replica = new Replica(connection, times);
+    await replica.refresh(serializable).catch((error: unknown) => {
+      throw error instanceof CallError && error.code === Code.unimplemented ? notAReplica() : error;
+    });
+    return replica;
+  }
+
+  private constructor(connection: Connection, times: Source) {
+    this.connection = connection;
+    this.#times = times;
+  }
+
+  get deadline(): number {
+    return deadlineOf(this.#times);
+  }
+
+  /** True once no step applies any more. */
+  get hasEnded(): boolean {
+    return (this.record.promotion ?? this.record.stop) !== undefined;
+  }
+
+  refresh(serializable = false): Promise<void> {
+    const { ReplicaState } = methods.Replica;
+    return this.#take(this.connection.call(ReplicaState, { serializable }, this.deadline));
+  }
+
+  replay(steps: readonly StepInit[], isLarge = false): Promise<void> {
+    const request = { sourceId: this.record.sourceId, steps };
+    const deadline = this.deadline + (isLarge ? replayMsMin : 0);
+    return this.#take(this.connection.call(methods.Replica.Replay, request, deadline));
+  }
+
+  promote(promotion: PromotionInit): Promise<void> {
+    return this.#take(this.connection.call(methods.Replica.Promote, { promotion }, this.deadline));
+  }
+
+  hash(revision: number): Promise<HashKVResponse> {
+    const deadline = hashDeadlineOf(this.#times, this.storeBytes);
+    return this.connection.call(methods.Maintenance.HashKV, { revision }, deadline);
+  }
+
+  async #take(answer: Promise<ReplicaStateResponse>): Promise<void> {
+    const { header, record, compactRevision, storeBytes } = await answer.catch(async (error) => {
+      if (error instanceof CallError && error.isUnanswered) await this.connection.leave();
+      throw error;
+    });
+    if (record === undefined) throw notAReplica();
+    this.record = record;
+    this.revision = header?.revision ?? 0;
+    this.compactRevision = compactRevision;
+    this.storeBytes = storeBytes;
+  }
+}
+
+function notAReplica(): Refusal {
+  const advice = 'correct --replica-endpoints, or make one with "etcd-ts replica seed"';
+  return new Refusal(
+    'NotAReplica',
+    `the cluster at the replica's endpoints is no replica: ${advice}`,
+  );
+}

@@ -1,0 +1,127 @@
+/** `etcd-ts replica status`, and the line that a follower prints. */
+import { deadlineOf } from '../backup/source.ts';
+import { messageOf } from '../base/text/error-text.ts';
+import { humanBytes } from '../base/text/human-bytes.ts';
+import { plural } from '../base/text/plural.ts';
+import { methods } from '../etcd/proto/generated/descriptors.ts';
+import type { ReplicaRecord } from '../etcd/proto/generated/replicapb.ts';
+import { formatId } from '../etcd/proto/ids.ts';
+import { sourceName, whyNotFollowing } from '../etcd/proto/replica-text.ts';
+import { findLatePuts, latePutsText } from './late-puts.ts';
+import { promotionText } from './promote.ts';
+import { type Replica, reachSource, type Sides } from './sides.ts';
+import { changedUsersText, usersFingerprint } from './users.ts';
+
+export type Status = {
+  readonly rows: readonly (readonly [title: string, text: string])[];
+  /** The command fails if there is one. */
+  readonly problems: readonly string[];
+  readonly notes: readonly string[];
+  readonly fields: object;
+};
+
+/** A follower confirms the time about once a second, so less is no lag. */
+const shownLagMsMin = 3_000;
+
+const time = (ms: number): string => new Date(ms).toISOString();
+
+export async function statusOf(sides: Sides): Promise<Status> {
+  const { record, revision } = sides.replica;
+  const status = await (record.promotion ? promotedStatus(sides) : replicaStatus(sides));
+  const role = record.promotion ? 'promoted' : record.stop ? 'stopped' : 'replica';
+  const source = { clusterId: formatId(record.sourceId), endpoints: record.sourceEndpoints };
+  const { problems, notes } = status;
+  return { ...status, fields: { role, source, revision, ...status.fields, problems, notes } };
+}
+
+async function replicaStatus(sides: Sides): Promise<Status> {
+  const { replica, clock } = sides;
+  const seen = await askSource(sides).catch((error: Error) => error);
+  const { record, revision, storeBytes } = replica;
+  const { report, verified, unverified, stop } = record;
+  const now = seen instanceof Error ? report : { ...report, ...seen };
+  const { sourceRevision = 0, sourceBytes = 0, users = '' } = now ?? {};
+  const hasOtherUsers = users !== '' && users !== record.seededUsers;
+  const problem = whyNotFollowing(record, clock.wallMs());
+  const reported = "the source's figures are those of the follower's last report";
+  return {
+    rows: [
+      ['role', `${stop ? 'stopped ' : ''}replica of ${sourceName(record)}`],
+      ['revision', `${revision}, ${lagText(replica, sourceRevision, clock.wallMs())}`],
+      ['verified', verifiedText(record)],
+      ['size', sizesText(sourceBytes, storeBytes)],
+    ],
+    problems: problem === undefined ? [] : [problem],
+    notes: [
+      ...(hasOtherUsers ? [changedUsersText(users)] : []),
+      ...(seen instanceof Error ? [`${reported}: ${messageOf(seen)}`] : []),
+    ],
+    fields: {
+      ...{ sourceRevision, sourceBytes, storeBytes, users, usersMatch: !hasOtherUsers },
+      completeUntil: time(report?.completeMs || record.seededMs),
+      verifiedRevision: verified?.revision ?? 0,
+      ...(unverified !== '' && { unverified }),
+      ...(stop && { stopReason: stop.reason }),
+    },
+  };
+}
+
+async function askSource(sides: Sides) {
+  const { source, replica } = sides;
+  const { connection, revision: sourceRevision } = await reachSource(sides);
+  // Read again, or the time of connecting would look like lag.
+  await replica.refresh(true);
+  const { dbSize } = await connection.call(methods.Maintenance.Status, {}, deadlineOf(source));
+  return { sourceRevision, sourceBytes: dbSize, users: await usersFingerprint(source, connection) };
+}
+
+async function promotedStatus(sides: Sides): Promise<Status> {
+  const { record } = sides.replica;
+  const { revision = 0, isForced = false } = record.promotion ?? {};
+  const late = await findLatePuts(sides, revision).catch((error: Error) => error);
+  const fields = { promotedRevision: revision, isForced };
+  const rows = [
+    ['role', `ordinary cluster, ${promotionText(record)}`],
+    ['former source', sourceName(record)],
+  ] as const;
+  if (late instanceof Error) {
+    const note = `the former source could not be checked for later puts: ${messageOf(late)}`;
+    return { rows, problems: [], notes: [note], fields };
+  }
+  const problem = latePutsText(late);
+  const runs = 'the former source has taken no put, but still runs: stop it';
+  return {
+    rows,
+    problems: problem === undefined ? [] : [problem],
+    notes: problem === undefined ? [runs] : [],
+    fields: { ...fields, latePuts: late.puts },
+  };
+}
+
+/** From the follower's last report. */
+export function summaryLine(replica: Replica, nowMs: number): string {
+  const { record, revision, storeBytes } = replica;
+  const { sourceRevision = 0, sourceBytes = 0 } = record.report ?? {};
+  const { verified, unverified } = record;
+  const proof = verified && !unverified ? `verified at ${verified.revision}` : verifiedText(record);
+  const lag = lagText(replica, sourceRevision, nowMs);
+  return `revision ${revision}, ${lag}; ${proof}; ${sizesText(sourceBytes, storeBytes)}`;
+}
+
+function lagText({ record, revision }: Replica, sourceRevision: number, nowMs: number): string {
+  const lagMs = nowMs - (record.report?.completeMs || record.seededMs);
+  const behind = `${plural(Math.max(0, sourceRevision - revision), 'revision')} behind`;
+  return lagMs < shownLagMsMin
+    ? behind
+    : `${behind}, last complete ${Math.round(lagMs / 1_000)} s ago`;
+}
+
+function verifiedText({ verified, unverified }: ReplicaRecord): string {
+  const last = verified && `equal at revision ${verified.revision} (${time(verified.atMs)})`;
+  if (unverified === '' && last !== undefined) return last;
+  return `unverified, because ${unverified}${last === undefined ? '' : `; last ${last}`}`;
+}
+
+function sizesText(sourceBytes: number, storeBytes: number): string {
+  return `source ${humanBytes(sourceBytes)}, replica ${humanBytes(storeBytes)}`;
+}

@@ -1,0 +1,85 @@
+/** All that a watch does not bring: compactions, leases, changed users, and the proof of equality. */
+import { deadlineOf } from '../backup/source.ts';
+import type { Connection } from '../client/connection.ts';
+import { methods } from '../etcd/proto/generated/descriptors.ts';
+import type { StatusResponse } from '../etcd/proto/generated/etcdserverpb.ts';
+import { compareAll, compareKept, laterCompaction, type Verdict } from './hashes.ts';
+import { LeaseCopy, type Reach } from './leases.ts';
+import type { Sides } from './sides.ts';
+import { usersFingerprint } from './users.ts';
+
+const hourMs = 3_600_000;
+/** The question is an entry in the source's log. */
+const usersEveryMs = 30_000;
+/** Listing leases sorts them all, so a source with many is asked less often. */
+const restMsPerLease = 0.2;
+/** Hashing a store of this size takes no longer than a slow write. */
+const smallStoreBytes = 16 * 1024 * 1024;
+
+export class Upkeep {
+  /** The fingerprint of the source's users; empty until it is known. */
+  users = '';
+  readonly #sides: Sides;
+  readonly #reach: Reach;
+  readonly #leases: LeaseCopy;
+  readonly #dueMs = { users: 0, leases: 0, hash: 0 };
+
+  constructor(sides: Sides, reach: Reach) {
+    this.#sides = sides;
+    this.#reach = reach;
+    this.#leases = new LeaseCopy(sides);
+  }
+
+  async turn(source: Connection): Promise<void> {
+    const sides = this.#sides;
+    const due = this.#dueMs;
+    const nowMs = sides.clock.monotonicMs();
+    if (nowMs >= due.users) {
+      this.users = await usersFingerprint(sides.source, source);
+      due.users = nowMs + usersEveryMs;
+    }
+    if (nowMs >= due.leases)
+      due.leases = nowMs + restMsPerLease * (await this.#leases.update(source, this.#reach));
+    const status = await source.call(methods.Maintenance.Status, {}, deadlineOf(sides.source));
+    let verdict = await this.#compact(source, status.header?.revision ?? 0);
+    // Old versions of etcd hash a compaction differently in rare cases, so only all keys can prove
+    // a difference.
+    if (verdict?.kind === 'different' || this.#isFullHashDue(status, verdict)) {
+      verdict = await compareAll(sides, source, this.#reach);
+      due.hash = nowMs + (status.dbSize > smallStoreBytes ? hourMs : 0);
+    }
+    if (verdict !== undefined) await this.#record(verdict);
+  }
+
+  /** Repeats the source's latest compaction, and then compares the one before. */
+  async #compact(source: Connection, sourceRevision: number): Promise<Verdict | undefined> {
+    const { replica } = this.#sides;
+    const previous = replica.compactRevision;
+    const revision = await laterCompaction(this.#sides, source, previous, sourceRevision);
+    if (revision === undefined) return undefined;
+    await this.#reach(revision);
+    await replica.replay([{ compaction: { revision } }]);
+    if (previous > 0) return await compareKept(this.#sides, source, previous);
+    return { kind: 'unverified', revision, why: 'the source has compacted only once' };
+  }
+
+  /** A large store is hashed daily if compactions prove nothing, and never on the source's leader. */
+  #isFullHashDue(
+    { dbSize, leader, header }: StatusResponse,
+    verdict: Verdict | undefined,
+  ): boolean {
+    const { replica, clock } = this.#sides;
+    const { verified, seededMs } = replica.record;
+    if (verdict?.kind === 'equal' || clock.monotonicMs() < this.#dueMs.hash) return false;
+    const isOld = clock.wallMs() - (verified?.atMs ?? seededMs) >= 24 * hourMs;
+    if (dbSize > smallStoreBytes) return isOld && leader !== header?.memberId;
+    return isOld || verified === undefined || verdict !== undefined;
+  }
+
+  async #record({ kind, revision, why }: Verdict): Promise<void> {
+    const { replica, clock } = this.#sides;
+    const check = { revision, atMs: clock.wallMs(), unverified: why };
+    const stop = { reason: 'WrongHash', message: why };
+    await replica.replay([kind === 'different' ? { stop } : { check }]);
+  }
+}
