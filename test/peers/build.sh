@@ -4,7 +4,7 @@
 # three minutes the first time, nothing afterwards. ETCD_PEERS_DIR names a folder that already holds
 # them. Without Go the tests that need them skip. With --missing it also builds a program that was
 # removed; a suite does not, so that its tests say that they lack it. With --3.5 it builds only etcd
-# 3.5, which one long suite needs.
+# 3.5, and with --3.4 it only unpacks etcd 3.4. Long suites need those.
 set -eu
 cd "$(dirname "$0")"
 
@@ -13,6 +13,23 @@ if [ -n "${ETCD_PEERS_DIR:-}" ]; then
   exit 0
 fi
 out=$(CDPATH='' cd ../.. && pwd)/.cache/peers/bin
+# The tags of 3.4 are not versions of a Go module, so it comes from Debian 12, which has 3.4.23. The
+# package is only unpacked, because installing it would start a service.
+if [ "${1:-}" = --3.4 ]; then
+  if [ -x "$out/etcd-3.4" ]; then exit 0; fi
+  if ! grep -qs '^VERSION_CODENAME=bookworm$' /etc/os-release; then
+    echo "peers: not Debian 12: tests that need etcd 3.4 will be skipped (copy it to $out/etcd-3.4)" >&2
+    exit 0
+  fi
+  echo 'peers: unpacking etcd 3.4'
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
+  if [ "$(id -u)" = 0 ]; then apt-get -qq update; fi
+  (cd "$work" && apt-get -qq download etcd-server/bookworm && dpkg-deb -x etcd-server_3.4.*.deb .)
+  mkdir -p "$out"
+  mv "$work/usr/bin/etcd" "$out/etcd-3.4"
+  exit 0
+fi
 if [ "${1:-}" = --missing ]; then
   for name in etcd etcd-3.6 etcdctl etcdutl benchmark h2spec client-workload client-load client-application; do
     [ -x "$out/$name" ] || rm -f "$out"/.stamp*

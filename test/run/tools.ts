@@ -12,6 +12,7 @@ export const tools = {
   // Real processes run the bundle: users run that, and it starts three times as fast.
   bundle: (env) => ({ LAUNCHER: env['LAUNCHER'] ?? installBundle(repositoryRoot) }),
   peers: (env) => run(env, 'test/peers/build.sh'),
+  'etcd-3.4': (env) => run(env, 'test/peers/build.sh', '--3.4'),
   'etcd-3.5': (env) => run(env, 'test/peers/build.sh', '--3.5'),
   upstream: (env) => run(env, 'test/peers/upstream/build.sh'),
   curl: (env) => install(env, 'curl', 'curl'),

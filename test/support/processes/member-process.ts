@@ -7,7 +7,7 @@ import { peerProgram } from './peers.ts';
 import { releasedProgram } from './released.ts';
 
 /** `etcd-ts-0.1.0` is that release. */
-export type ServerKind = 'etcd-ts' | `etcd-ts-${string}` | 'etcd' | 'etcd-3.5' | 'etcd-3.6';
+export type ServerKind = 'etcd-ts' | `etcd-ts-${string}` | 'etcd' | `etcd-3.${4 | 5 | 6}`;
 
 /** What the suites test; `SERVER=etcd` runs them on Go etcd, which proves the suites themselves. */
 export const kindUnderTest: ServerKind = process.env['SERVER'] === 'etcd' ? 'etcd' : 'etcd-ts';
@@ -195,7 +195,7 @@ function commandOf(
     `--initial-cluster-state=${state}`,
     ...flags,
   ];
-  if (kind === 'etcd' || kind === 'etcd-3.5' || kind === 'etcd-3.6') {
+  if (kind === 'etcd' || kind === 'etcd-3.4' || kind === 'etcd-3.5' || kind === 'etcd-3.6') {
     return [peerProgram(kind), args];
   }
   if (kind !== 'etcd-ts') {

@@ -7,6 +7,7 @@ import { join, resolve } from 'node:path';
 
 export type PeerProgram =
   | 'etcd'
+  | 'etcd-3.4'
   | 'etcd-3.5'
   | 'etcd-3.6'
   | 'etcdctl'
