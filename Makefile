@@ -1,6 +1,6 @@
 # Every target works as the first command on a machine with Node.js 20 or newer, npm and make.
 .DEFAULT_GOAL := help
-.PHONY: help up test check coverage unit seeds rounds integration differential crash faults mixed power-loss soak upstream round-trip failover ride stable-leader fleet backup bench bench-quick budget age large-store h2load h2spec etcdctl clients interop package fuzz fuzz-transport e2e e2e-apiserver image build gen format peers clean release-check release-status
+.PHONY: help up test check coverage unit seeds rounds integration differential crash faults mixed power-loss soak upstream replica round-trip failover ride stable-leader fleet backup bench bench-quick budget age large-store h2load h2spec etcdctl clients interop package fuzz fuzz-transport e2e e2e-apiserver image build gen format peers clean release-check release-status
 
 installed := node_modules/.package-lock.json
 
@@ -56,6 +56,9 @@ differential: $(installed) peers ## random programs on both servers, every answe
 
 upstream: $(installed) ## etcd's own suites `common` and `e2e` against etcd-ts; needs root and Go (ONLY=TestKV)
 	$(run) --long upstream && grep -h 'of [0-9]* tests' .cache/test/long/upstream/*.log
+
+replica: $(installed) ## replicas of etcd 3.4, 3.5, 3.7 and etcd-ts through kills and promotions; needs Go
+	$(run) --long replica
 
 round-trip: $(installed) peers ## a million keys to Go etcd and back through files: hashes, times, memory (KEYS=100000)
 	npm run round-trip

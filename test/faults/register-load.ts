@@ -47,7 +47,7 @@ export class RegisterLoad {
   }
 
   /** The load stops when the test ends, even if it fails. */
-  start(t: TestContext, members: readonly MemberProcess[]): this {
+  start(t: TestContext, members: readonly Pick<MemberProcess, 'endpoint'>[]): this {
     t.after(() => this.stop());
     for (const member of members) {
       for (let i = 0; i < (this.#options.clientsPerMember ?? 3); i += 1) {

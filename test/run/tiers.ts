@@ -292,6 +292,15 @@ export const longSuites: readonly Suite[] = [
     tools: [...withPeers, 'etcd-3.5'],
   },
   {
+    name: 'replica',
+    shows: `Replicas of etcd 3.4, 3.5, 3.7 and etcd-ts end with their source's HashKV and leases,
+      though followers and leaders are killed. A history across a planned promotion is
+      linearizable, and etcdctl and a real kube-apiserver miss no event. A recording proxy sees
+      only reads of the source. etcd 3.4 needs Debian 12 (test/peers/build.sh --3.4).`,
+    files: ['test/integration/replica/*.test.ts'],
+    tools: [...withPeers, 'etcd-3.4', 'etcd-3.5', 'kube-apiserver'],
+  },
+  {
     name: 'round-trip',
     shows: `Keys go from each server to the other and back through files, and every HashKV is the
       same. It prints the time and memory of both sides' tools and of backups.`,

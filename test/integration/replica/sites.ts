@@ -39,6 +39,8 @@ export type SourceOptions = SiteOptions & {
 };
 
 export type Sites = { readonly source: Site; readonly replica: Site };
+/** Commands need only the source's flags, so a proxy can stand for it. */
+type NamedSites = { readonly source: Pick<Site, 'flags'>; readonly replica: Site };
 
 /** The fields of `replica status -w json` that tests read. */
 export type ReplicaStatus = {
@@ -119,7 +121,10 @@ export class Site {
     return [`--endpoints=${urls}`, ...secured, ...(this.hasUsers ? [`--user=${login}`] : [])];
   }
 
-  client(member = this.cluster.member(0)): RootClient {
+  /** A client of this member, or else of the first one that runs. */
+  client(
+    member = this.cluster.members.find((one) => one.isRunning) ?? this.cluster.member(0),
+  ): RootClient {
     let client = this.#clients.get(member);
     if (client === undefined) {
       const { caFile, client: files } = this.tls ?? {};
@@ -216,7 +221,7 @@ export async function startReplica(
 }
 
 /** The flags that name both sides. */
-export function flagsOf({ source, replica }: Sites): readonly string[] {
+export function flagsOf({ source, replica }: NamedSites): readonly string[] {
   const { tls, urls } = replica;
   const secured = tls === undefined ? [] : etcdctlTls(tls.caFile, tls.client);
   const own = [`--endpoints=${urls}`, ...secured].map((flag) => flag.replace('--', '--replica-'));
@@ -224,7 +229,7 @@ export function flagsOf({ source, replica }: Sites): readonly string[] {
 }
 
 /** Disposing of it is a kill -9. */
-export function startFollower(t: TestContext, sites: Sites, ...flags: readonly string[]) {
+export function startFollower(t: TestContext, sites: NamedSites, ...flags: readonly string[]) {
   const follower = new RunningCommand(etcdTs, ['replica', 'follow', ...flagsOf(sites), ...flags]);
   t.after(async () => {
     if (!t.passed) t.diagnostic(`--- output of a follower\n${follower.output.slice(-3_000)}`);
@@ -240,18 +245,18 @@ export function replicaCommand(...args: readonly string[]): Promise<CommandResul
 }
 
 /** Runs a command such as `promote` with the flags of both sides. */
-export function runReplica(sites: Sites, ...args: readonly string[]): Promise<CommandResult> {
+export function runReplica(sites: NamedSites, ...args: readonly string[]): Promise<CommandResult> {
   return replicaCommand(...args, ...flagsOf(sites));
 }
 
-export async function replicaStatus(sites: Sites): Promise<ReplicaStatus> {
+export async function replicaStatus(sites: NamedSites): Promise<ReplicaStatus> {
   const { stdout, stderr } = await runReplica(sites, 'status', '-w', 'json');
   assert.notEqual(stdout, '', stderr);
   return JSON.parse(stdout) as ReplicaStatus;
 }
 
 /** A planned promotion. A write that was on its way at the cut may make it refuse, so it repeats. */
-export async function promote(sites: Sites): Promise<string> {
+export async function promote(sites: NamedSites): Promise<string> {
   const result = await until('the source stands still', async () => {
     const tried = await runReplica(sites, 'promote');
     if (tried.code !== 0 && tried.stderr.includes('still writes')) throw new Error(tried.stderr);
