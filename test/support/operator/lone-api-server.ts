@@ -24,8 +24,11 @@ export type LoneApiServer = AsyncDisposable & {
   shell(script: string): string;
 };
 
-/** `flags` come last, so they override the usual ones. */
-export async function startLoneApiServer(flags: readonly string[] = []): Promise<LoneApiServer> {
+/** `flags` come last, so they override the usual ones. With `storeUrl` it starts no etcd. */
+export async function startLoneApiServer(
+  flags: readonly string[] = [],
+  storeUrl?: string,
+): Promise<LoneApiServer> {
   await using stack = new AsyncDisposableStack();
   const folder = mkdtempSync(join(tmpdir(), 'api-server-'));
   stack.defer(() => rmSync(folder, { recursive: true }));
@@ -33,15 +36,16 @@ export async function startLoneApiServer(flags: readonly string[] = []): Promise
   writeFileSync(tokens, `${token},admin,admin,system:masters\n`);
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
   writeFileSync(key, privateKey.export({ type: 'pkcs1', format: 'pem' }));
-  const client = `http://127.0.0.1:${await freePort()}`;
+  const client = storeUrl ?? `http://127.0.0.1:${await freePort()}`;
   const peer = `http://127.0.0.1:${await freePort()}`;
   const port = await freePort();
-  stack.use(
-    new RunningCommand(peerProgram('etcd'), [
-      ...[`--data-dir=${folder}/etcd`, `--listen-peer-urls=${peer}`, '--unsafe-no-fsync'],
-      ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
-    ]),
-  );
+  if (storeUrl === undefined)
+    stack.use(
+      new RunningCommand(peerProgram('etcd'), [
+        ...[`--data-dir=${folder}/etcd`, `--listen-peer-urls=${peer}`, '--unsafe-no-fsync'],
+        ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
+      ]),
+    );
   const script = '. test/e2e/lab/env.sh && printf %s "$BIN/kube-apiserver"';
   const program = execFileSync('bash', ['-c', script], { cwd: repositoryRoot }).toString();
   const server = stack.use(
