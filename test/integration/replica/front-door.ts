@@ -1,4 +1,4 @@
-/** The one address that clients know, as a load balancer's: a TCP proxy that can be cut and moved. */
+/** The one address that clients know: a TCP proxy that can be cut and moved, as a balancer can. */
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import type { TestContext } from 'node:test';
