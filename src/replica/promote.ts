@@ -88,8 +88,8 @@ function stillWriting(before: number, now: number): Refusal {
   return new Refusal(
     'SourceWrites',
     `the source went from revision ${before} to ${now}, so a client still writes to it, or a ` +
-      `lease has just expired. "etcdctl watch --rev=${before + 1} --prefix ''" shows the changes. ` +
-      'Cut all clients off from the source, and promote again',
+      `lease has just expired. "etcdctl watch --rev=${before + 1} --prefix ''" shows the ` +
+      'changes. Cut all clients off from the source, and promote again',
   );
 }
 

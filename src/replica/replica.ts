@@ -80,9 +80,9 @@ Further members join as in any cluster. The snapshot needs room under TMPDIR.`,
 const follow: Command = {
   name: 'follow',
   about: "Replays the source's changes, until it is stopped",
-  details: `Replays the source's changes on the replica, until it is stopped or the replica is promoted.
-It keeps no data, so it can be killed at any time, and two can run at once. It exits with 1 once the
-replica has stopped for good.`,
+  details: `Replays the source's changes on the replica, until it is stopped or the replica is
+promoted. It keeps no data, so it can be killed at any time, and two can run at once. It exits with
+1 once the replica has stopped for good.`,
   flags: replicaFlags,
   run: (call) =>
     working(call, async (work) => {
@@ -93,9 +93,9 @@ replica has stopped for good.`,
 const status: Command = {
   name: 'status',
   about: 'Shows the lag and the last verification',
-  details: `Shows the replica's lag, its last verification and both stores' sizes. After a promotion it
-shows the puts that the source has taken since. Exits with 1 if the replica does not follow, or if
-there are such puts.`,
+  details: `Shows the replica's lag, its last verification and both stores' sizes. After a
+promotion it shows the puts that the source has taken since. Exits with 1 if the replica does not
+follow, or if there are such puts.`,
   flags: replicaFlags,
   run: (call) => working(call, (work) => runStatus(call, work)),
 };
@@ -103,9 +103,9 @@ there are such puts.`,
 const promote: Command = {
   name: 'promote',
   about: 'Makes the replica an ordinary cluster',
-  details: `Makes the replica an ordinary cluster. First cut all clients off from the source. The command
-refuses unless the source's revision stands still, and revision, hash and leases are equal. Then
-point the clients at the replica, and stop the source: nothing else does.
+  details: `Makes the replica an ordinary cluster. First cut all clients off from the source. The
+command refuses unless the source's revision stands still, and revision, hash and leases are equal.
+Then point the clients at the replica, and stop the source: nothing else does.
 
 With --force it does not ask the source. Changes that have not arrived are lost, and the revision is
 bumped so that clients list again.`,
@@ -180,7 +180,7 @@ async function runSeed({ flags, session }: Call, work: Seeding): Promise<void> {
   session.output.lines([session.form === 'json' ? JSON.stringify(json) : line]);
 }
 
-/** Prints a summary when it changes, at most every `everyMs`. Throws once the replica has stopped. */
+/** Prints a changed summary, at most every `everyMs`. Throws once the replica has stopped. */
 async function runFollower(sides: Sides, { session }: Call, everyMs: number): Promise<void> {
   const { replica, clock, say } = sides;
   const follower = new Follower(sides);

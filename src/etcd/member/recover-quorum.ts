@@ -14,8 +14,8 @@ const BATCH_ENTRIES_MAX = 64;
 /**
  * `--force-new-cluster-once`: makes this member the only one, applies its whole log, and then bumps
  * the revision. The lost members may have served later revisions, and a watch that resumed after
- * one of them would skip new writes. Now it ends as compacted. A replica keeps its revision, because
- * it must go on with the source's next one.
+ * one of them would skip new writes. Now it ends as compacted. A replica keeps its revision,
+ * because it must go on with the source's next one.
  *
  * The member has not served yet, so after a crash all of this is simply done again. The revision
  * may then be bumped twice.

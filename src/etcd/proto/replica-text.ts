@@ -1,4 +1,4 @@
-/** A replica's record in words, for `etcd-ts status`, the member's page and the replica's commands. */
+/** A replica's record in words, for the status commands and the member's page. */
 import type { ReplicaRecord, Stop } from './generated/replicapb.ts';
 import { formatId } from './ids.ts';
 
