@@ -29,6 +29,10 @@ export class RunningCommand implements AsyncDisposable {
     process.on('exit', this.#killOnExit);
   }
 
+  get pid(): number | undefined {
+    return this.#child.pid;
+  }
+
   get output(): string {
     return this.#output;
   }

@@ -1,0 +1,95 @@
+/** The commands of docs/guides/replica.md, as they stand there, with free ports. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { freePort } from '../../support/network/ports.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
+import { missingPeers, peerProgram, repositoryRoot } from '../../support/processes/peers.ts';
+import { RunningCommand } from '../../support/processes/running-command.ts';
+import { until } from '../../support/until.ts';
+import { type Site, startSource } from './sites.ts';
+
+const skip = missingPeers('etcd', 'etcdctl');
+const page = readFileSync(join(repositoryRoot, 'docs/guides/replica.md'), 'utf8');
+const shown = Array.from(page.matchAll(/```sh\n([\s\S]*?)```/g)).flatMap(([, block = '']) =>
+  block
+    .replace(/\\\n */g, '')
+    .trim()
+    .split('\n'),
+);
+const [trial, status, read, seed, server, follow, promote, force, ...untested] = shown;
+
+async function shellFor(t: TestContext, source: Site) {
+  const [client, peer] = [await freePort(), await freePort()];
+  const url = `http://127.0.0.1:${client}`;
+  const PATH = [dirname(etcdTs), dirname(peerProgram('etcdctl')), process.env['PATH']].join(':');
+  const start = (line = '', ...more: readonly string[]): RunningCommand => {
+    const own = line
+      .replace('SOURCE', source.urls)
+      .replaceAll('12379', `${client}`)
+      .replaceAll('12380', `${peer}`);
+    const usesDefault = /replica (try|status|promote)/.test(line);
+    const words = [own, ...more, usesDefault ? `--replica-endpoints=${url}` : ''].join(' ');
+    const surroundings = { cwd: source.cluster.folder, env: { PATH } };
+    const command = new RunningCommand('sh', ['-c', `exec ${words}`], surroundings);
+    t.after(() => command[Symbol.asyncDispose]());
+    return command;
+  };
+  const run = async (line = '', ...more: readonly string[]): Promise<string> => {
+    const command = start(line, ...more);
+    assert.equal(await command.ended(), 0, command.output);
+    return command.output;
+  };
+  return { start, run, url };
+}
+
+test('the trial runs, goes on after a stop, and is promoted', { skip }, async (t) => {
+  assert.deepEqual(untested, []);
+  const source = await startSource(t, { kind: 'etcd' });
+  const { start, run, url } = await shellFor(t, source);
+  await source.client().put('a', 'seeded');
+  const first = start(trial);
+  await first.waitFor('revision 2, 0 revisions behind');
+  await until('a check', async () => /^verified +equal at revision 2/m.test(await run(status)));
+  const role = /This is a replica of cluster \w+ \(http:..127.0.0.1:\d+\)/;
+  assert.match((await run(`etcd-ts status --endpoints=${url}`)).replace(/\s+/g, ' '), role);
+  assert.match(await (await fetch(`${url}/page.json`)).text(), role);
+  assert.equal((await fetch(`${url}/readyz`)).status, 200);
+  assert.equal(await first.stop(), 0);
+  await source.client().put('b', 'meanwhile');
+  const second = start(trial);
+  await second.waitFor('going on with the replica');
+  await until('the change', async () => (await run(read)).includes('meanwhile'));
+  await run(promote);
+  await second.waitFor('until Ctrl-C');
+  await run(`etcdctl --endpoints=${url} put c own`);
+  assert.equal(await second.stop(), 0);
+});
+
+test('a trial works with only a client certificate for a source with users', {
+  skip,
+}, async (t) => {
+  const source = await startSource(t, { kind: 'etcd', hasTls: true, hasUsers: true });
+  const { start, run } = await shellFor(t, source);
+  const certificate = source.flags().filter((flag) => /^--(cacert|cert|key)=/.test(flag));
+  const running = start(trial, ...certificate);
+  await running.waitFor('verified at');
+  const password = /--replica-password-file=[^\s,']+/.exec(running.output)?.[0] ?? assert.fail();
+  await run(status, ...certificate, password);
+  await assert.rejects(run(read), /user name is empty/);
+  assert.equal(await running.stop(), 0);
+});
+
+test('a replica is seeded, served and followed, and outlives its source', { skip }, async (t) => {
+  const source = await startSource(t, { kind: 'etcd' });
+  const { start, run } = await shellFor(t, source);
+  await run(seed);
+  await start(server).waitFor('ready to serve');
+  const follower = start(follow);
+  await source.client().put('a', 'followed');
+  await until('the change', async () => (await run(read)).includes('followed'));
+  await source.cluster.member(0).kill('SIGKILL');
+  assert.match(await run(force), /last revision from the source is 2/);
+  assert.equal(await follower.ended(), 0);
+});
