@@ -12,6 +12,7 @@ import { runPlugin } from '../../../src/kubectl/plugin.ts';
 import { operatorUsage } from '../../../src/operator/config.ts';
 import { downUsage } from '../../../src/operator/local/down.ts';
 import { upUsage } from '../../../src/operator/local/up-arguments.ts';
+import { runReplica } from '../../../src/replica/replica.ts';
 
 /** The help for the subcommand that `words` begin with. Undefined if there is no such command. */
 type Help = (words: readonly string[]) => Promise<string | undefined>;
@@ -37,6 +38,7 @@ export const programs: Readonly<Record<string, Help>> = {
   'etcd-ts top': top,
   'etcd-ts ctl': ctl,
   'etcd-ts backup': (words) => withGlobalFlags((argv) => runBackup(argv, {}), words),
+  'etcd-ts replica': (words) => withGlobalFlags((argv) => runReplica(argv, {}), words),
   'etcd-ts db': (words) => helpOf((argv) => runDb(argv, streams), words),
   'etcd-ts etcdutl': etcdutl,
   'etcd-ts': (words) => Promise.resolve(words.length === 0 ? '' : undefined),
