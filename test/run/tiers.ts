@@ -198,6 +198,11 @@ export const longSuites: readonly Suite[] = [
     commands: ['npm run --silent sim -- --backups --minutes 10'],
   },
   {
+    name: 'sim-replica',
+    shows: 'Ten minutes of fresh seeds of docs/internals/testing.md#the-simulation-of-a-replica',
+    commands: ['npm run --silent sim -- --replica --minutes 10'],
+  },
+  {
     name: 'sim-operator',
     shows: 'Ten minutes of fresh seeds of docs/internals/testing.md#the-operators-simulation',
     commands: ['npm run --silent sim:operator -- --minutes 10'],

@@ -13,7 +13,7 @@ import {
 import { callCanceled } from '../../src/etcd/transport/status.ts';
 import type { Cluster, Life, Node } from './cluster.ts';
 
-type Method<Request, Response> = {
+export type Method<Request, Response> = {
   readonly path: string;
   encodeRequest(request: Request): Uint8Array;
   decodeResponse(bytes: Uint8Array): Response;
@@ -25,6 +25,8 @@ export type Stream<Response> = {
   readonly isOpen: boolean;
   /** Set if it ended with a status other than OK. */
   readonly error: unknown;
+  /** Sends a further request, which is lost if the member has not opened the stream yet. */
+  send(request: Uint8Array): void;
   close(): void;
 };
 
@@ -32,6 +34,8 @@ export const password = 'secret';
 const unanswered = new Error('no answer');
 
 export class Client {
+  /** Its streams end when their member has no leader. */
+  requiresLeader = false;
   readonly #cluster: Cluster;
   readonly #user: string;
   readonly #timeoutMs: number;
@@ -105,6 +109,7 @@ export class Client {
       get error() {
         return pipe.error;
       },
+      send: (bytes) => pipe.inMember(() => pipe.isOpen && pipe.onMessage(bytes)),
       close: () => {
         close(true);
         pipe.end();
@@ -124,9 +129,12 @@ export class Client {
       return () => {};
     }
     const leaving = new AbortController();
-    const token = this.#token;
+    const headers = new Map([
+      ['token', this.#token],
+      ['hasleader', String(this.requiresLeader)],
+    ]);
     const call: Call = {
-      metadata: (name) => (name === 'token' ? token : undefined),
+      metadata: (name) => headers.get(name),
       deadlineMs: Number.POSITIVE_INFINITY,
       signal: leaving.signal,
       viaGateway: false,

@@ -39,23 +39,26 @@ export class Cluster {
   readonly plan: Plan;
   readonly network: Network;
   readonly oracle: Oracle;
+  /** The nodes' names begin with it, which tells the clusters of one world apart. */
+  readonly prefix: string;
   /** The nodes that are members, as far as a linearizable list has shown. */
   nodes: readonly Node[] = [];
   readonly #everyNode: Node[] = [];
 
-  constructor(world: World, plan: Plan) {
+  constructor(world: World, plan: Plan, { prefix = 'm', startsAtOnce = true } = {}) {
     this.world = world;
+    this.prefix = prefix;
     this.plan = plan;
     this.oracle = new Oracle(world, () =>
       this.#everyNode.flatMap(({ life }) => life?.state?.current.applier ?? []),
     );
     this.network = new Network(world, plan, (message) => this.oracle.overhear(message));
     this.nodes = Array.from({ length: plan.founders }, () => this.newNode(true));
-    for (const node of this.nodes) node.start();
+    if (startsAtOnce) for (const node of this.nodes) node.start();
   }
 
   newNode(isFounder: boolean): Node {
-    const node = new Node(this, `m${this.#everyNode.length}`, isFounder);
+    const node = new Node(this, `${this.prefix}${this.#everyNode.length}`, isFounder);
     this.#everyNode.push(node);
     return node;
   }
@@ -179,9 +182,9 @@ export class Node {
   }
 
   #initialCluster(nodes: readonly Node[]): string {
-    const { founders } = this.#cluster.plan;
+    const { plan, prefix } = this.#cluster;
     const names = this.#isFounder
-      ? Array.from({ length: founders }, (_, i) => `m${i}`)
+      ? Array.from({ length: plan.founders }, (_, i) => `${prefix}${i}`)
       : new Set([this.name, ...nodes.map(({ name }) => name)]);
     return [...names].map((name) => `${name}=http://${name}:2380`).join(',');
   }

@@ -7,8 +7,10 @@ import { checkExport, download } from './exports.ts';
 import type { FaultKind } from './plan.ts';
 import type { Workload } from './workload.ts';
 
+type Clients = Pick<Workload, 'clingTo' | 'read'>;
+
 /** Resolves when the last fault has ended. */
-export async function injectFaults(cluster: Cluster, workload: Workload): Promise<void> {
+export async function injectFaults(cluster: Cluster, workload: Clients): Promise<void> {
   const { world, plan } = cluster;
   const endMs = world.nowMs + plan.faultsMs;
   const running: Promise<void>[] = [];
@@ -34,7 +36,7 @@ export async function injectFaults(cluster: Cluster, workload: Workload): Promis
 /** A moment between two slices is too short to be hit by chance, so it is stretched and aimed at. */
 function interrupt(
   cluster: Cluster,
-  workload: Workload,
+  workload: Clients,
   node: Node,
   running: Promise<void>[],
 ): number {
@@ -70,7 +72,7 @@ function victim(cluster: Cluster): Node {
   return world.pick([loading, cluster.leader(), undefined]) ?? world.pick(nodes);
 }
 
-async function inject(cluster: Cluster, kind: FaultKind, node: Node, lastsMs: number) {
+export async function inject(cluster: Cluster, kind: FaultKind, node: Node, lastsMs: number) {
   const { world, plan, network } = cluster;
   const { life, volume } = node;
   let undo = (): void => {};

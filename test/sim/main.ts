@@ -11,6 +11,7 @@ npm run sim -- [--from SEED] [--seeds COUNT] [--minutes COUNT] [--without REPAIR
 --failover                  only the runs that show --fast-failover, otherwise every tenth
 --ride                      only the runs in which applications ride out one event
 --backups                   the same for the model of backups, streams and restores
+--replica                   the same for a replica, its follower and its promotion
 REPAIR is one of: ${Object.keys(canaries).join(', ')}
 `;
 
@@ -22,6 +23,7 @@ const options = {
   without: text,
   backups: { type: 'boolean' },
   failover: { type: 'boolean' },
+  replica: { type: 'boolean' },
   ride: { type: 'boolean' },
   help: { type: 'boolean' },
 } as const;
@@ -40,19 +42,20 @@ function storyOf({ story }: World): string {
 
 function parse() {
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
-  const { without, backups, failover, ride, help, ...numbers } = values;
+  const { without, backups, failover, replica, ride, help, ...numbers } = values;
   const wrong = [...positionals, ...Object.values(numbers)].find((one) => !/^\d{1,9}$/.test(one));
   if (wrong !== undefined) throw new Error(`${wrong} is not a whole number`);
   if (Number(numbers.seeds ?? 1) * Number(numbers.minutes ?? 1) === 0)
     throw new Error('nothing would run');
   if (positionals.length > 1) throw new Error('one seed has one story');
   if (without !== undefined) removeRepair(without);
-  const kind = backups ? 'backups' : ride ? 'ride' : failover && 'failover';
+  const kind = Object.entries({ backups, replica, ride, failover }).find(([, isOn]) => isOn)?.[0];
   return { ...numbers, seed: positionals[0], without, kind, help };
 }
 
 function load(kind: ReturnType<typeof parse>['kind']) {
   if (kind === 'backups') return import('./backup/run.ts');
+  if (kind === 'replica') return import('./replica/run.ts');
   if (kind === 'ride') return import('./ride.ts');
   return kind === 'failover' ? import('./failover.ts') : import('./run.ts');
 }

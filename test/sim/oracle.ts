@@ -3,6 +3,7 @@
  * and feeds it to a model that shares no code with the server.
  */
 import {
+  AlarmRequest_AlarmAction,
   decodeInternalRaftRequest,
   type InternalRaftRequest,
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
@@ -29,6 +30,8 @@ export class Oracle {
   /** The values of writes that a member has refused as safe to retry. */
   readonly refusedValues = new Set<string>();
   isAuthEnabled = false;
+  /** Called for the committed request at `index`, with the time at which it was first sent. */
+  onCommitted: (request: InternalRaftRequest, heardMs: number) => void = () => {};
   #authRevision = 1;
   readonly #world: World;
   readonly #members: () => readonly Applied[];
@@ -94,6 +97,7 @@ export class Oracle {
   }
 
   #apply(request: InternalRaftRequest, heardMs: number): void {
+    this.onCommitted(request, heardMs);
     const { put, txn, deleteRange, compaction, leaseGrant, leaseRevoke, header } = request;
     const isRoot = !this.isAuthEnabled || this.users.get(header?.username ?? '') === true;
     const isCurrent = !this.isAuthEnabled || (header?.authRevision ?? 0) >= this.#authRevision;
@@ -110,7 +114,7 @@ export class Oracle {
       if (typeof this.model.apply(request) !== 'string') {
         this.leaseEndsMs.set(leaseRevoke.ID, heardMs);
       }
-    } else if (request.alarm) {
+    } else if (request.alarm && request.alarm.action !== AlarmRequest_AlarmAction.GET) {
       this.#world.violate(`member ${request.alarm.memberID.toString(16)} got an alarm`);
     } else if (isRoot && this.#changeUsers(request)) {
       this.#authRevision += 1;

@@ -1,0 +1,162 @@
+/** Runs the real promotion until it succeeds, with faults just before or after its calls. */
+import { CallError } from '../../../src/client/call-error.ts';
+import { Code } from '../../../src/etcd/errors.ts';
+import type { PromoteRequest } from '../../../src/etcd/proto/generated/etcdtspb.ts';
+import { promoteForced, promotePlanned } from '../../../src/replica/promote.ts';
+import { Refusal } from '../../../src/replica/sides.ts';
+import { Process } from '../event-queue.ts';
+import { cut, inject } from '../faults.ts';
+import type { Followers } from './followers.ts';
+import type { Around } from './link.ts';
+import type { Load } from './load.ts';
+import { openSides, type Pair, tellFailure, within } from './pair.ts';
+import { forcedSteps, plannedSteps, type StepFault, stepFaults } from './steps.ts';
+import type { Witness } from './witness.ts';
+
+/** What the source had when a run of the command asked for the promotion. */
+export type Look = {
+  /** The newest acknowledged revision before its last call to the source. */
+  readonly revision: number;
+  /** The leases that had been acknowledged before it began, and had not ended. */
+  readonly liveLeases: readonly bigint[];
+  /** The leases that had ended before it began. */
+  readonly endedLeases: ReadonlySet<bigint>;
+};
+
+type Aim = {
+  readonly step: string;
+  /** The fault hits this call of the method within one run of the command, from 0. */
+  readonly call: number;
+  readonly when: 'before' | 'after';
+  readonly fault: StepFault;
+};
+
+type Parts = { readonly load: Load; readonly followers: Followers; readonly witness: Witness };
+
+/** Every fault ends within seconds, and the source's last lease within half a minute. */
+const succeedsWithinMs = 120_000;
+
+export class Promoter {
+  /** By the time in the promotion, which tells the runs apart. */
+  readonly looks = new Map<number, Look>();
+  readonly #pair: Pair;
+  readonly #parts: Parts;
+  readonly #faults: Promise<void>[] = [];
+  #aims: Aim[] = [];
+
+  constructor(pair: Pair, parts: Parts) {
+    this.#pair = pair;
+    this.#parts = parts;
+  }
+
+  /** Resolves when the command has returned and its faults have ended. */
+  async run(isSourceLost: boolean): Promise<void> {
+    const { world } = this.#pair;
+    const { witness } = this.#parts;
+    const steps = Object.entries(isSourceLost ? forcedSteps : plannedSteps);
+    this.#aims = Array.from({ length: world.pick([1, 1, 2, 4, 6]) }, () => {
+      const [step, calls] = world.pick(steps);
+      const when = world.pick(['before', 'after'] as const);
+      return { step, call: world.below(calls), when, fault: world.pick(stepFaults) };
+    });
+    await within(world, succeedsWithinMs, () => {
+      return this.#runOnce(isSourceLost || witness.stop !== undefined);
+    });
+    witness.look();
+    witness.isPromotionKnown = true;
+    await Promise.all(this.#faults);
+  }
+
+  /** Returns why it did not succeed. */
+  #runOnce(isForced: boolean): Promise<string | undefined> {
+    const { world } = this.#pair;
+    const process = new Process(world, 0);
+    const ended = Promise.withResolvers<string | undefined>();
+    const around = this.#around(process, () => ended.resolve('the promotion was killed'));
+    const quietMs = world.pick([0, 200, 1_000]);
+    const promote = async (): Promise<undefined> => {
+      const sides = await openSides(this.#pair, 'promote', { process, around });
+      if (isForced) await promoteForced(sides);
+      else await promotePlanned(sides, { quietMs, acknowledgedUsers: '' });
+    };
+    promote().then(ended.resolve, (error: Error) => {
+      tellFailure(world, 'promote', error);
+      if (error instanceof Refusal) world.count(`promotion refused: ${error.reason}`);
+      ended.resolve(`the promotion fails: ${error.message}`);
+    });
+    return ended.promise;
+  }
+
+  #around(process: Process, killed: () => void): Around {
+    const { world, source } = this.#pair;
+    const { load } = this.#parts;
+    const calls = new Map<string, number>();
+    source.oracle.catchUp();
+    const endedLeases = new Set(source.oracle.leaseEndsMs.keys());
+    const granted = [...load.acknowledgedLeases];
+    let revision = 0;
+    return async (step, request, send) => {
+      if (!(step in plannedSteps)) world.violate(`no fault is ever aimed at ${step}`);
+      const call = calls.get(step) ?? 0;
+      calls.set(step, call + 1);
+      const strike = async (when: Aim['when']): Promise<boolean> => {
+        const aim = this.#aims.find(
+          (one) => one.step === step && one.call === call && one.when === when,
+        );
+        if (aim !== undefined) await this.#strike(aim, process);
+        if (process.isDead) killed();
+        await process.sleep(0);
+        return aim?.fault === 'lost answer';
+      };
+      const lost = new CallError(world.pick([Code.unavailable, Code.deadlineExceeded]), 'lost');
+      if (await strike('before')) return lost;
+      world.tell('promote', step);
+      if (step.startsWith('source')) revision = load.acknowledged;
+      if (step === 'replica Promote') {
+        const { leases } = source.oracle.catchUp();
+        const liveLeases = granted.filter((id) => leases.has(id));
+        const { atMs = 0 } = (request as PromoteRequest).promotion ?? {};
+        this.looks.set(atMs, { revision, liveLeases, endedLeases });
+      }
+      const answer = await send();
+      return (await strike('after')) ? lost : answer;
+    };
+  }
+
+  async #strike(aim: Aim, process: Process): Promise<void> {
+    const { world, source, replica } = this.#pair;
+    const { step, when, fault } = aim;
+    this.#aims = this.#aims.filter((one) => one !== aim);
+    world.tell('fault', `${fault} ${when} ${step}`);
+    world.count(`at ${step}: ${fault}`);
+    const cluster = fault.includes('source') ? source : replica;
+    const leader = cluster.leader() ?? world.pick(cluster.nodes);
+    const lastsMs = world.pick([0.2, 1.5, 4]) * cluster.plan.electionMs;
+    switch (fault) {
+      case 'command killed':
+        process.isDead = true;
+        break;
+      case 'follower killed':
+        this.#parts.followers.kill(lastsMs);
+        break;
+      case 'source leader killed':
+      case 'replica leader killed':
+        this.#faults.push(inject(cluster, 'kill', leader, lastsMs));
+        break;
+      case 'source leader cut off':
+      case 'replica leader cut off': {
+        const others = cluster.nodes.filter((node) => node !== leader);
+        this.#faults.push(world.sleep(lastsMs).then(cut(cluster, [leader], others, 'both')));
+        break;
+      }
+      case 'replica loses power':
+        this.#faults.push(inject(replica, 'all-lose-power', leader, lastsMs));
+        break;
+      case 'late put':
+        await this.#parts.load.put();
+        break;
+      case 'lost answer':
+        break;
+    }
+  }
+}
