@@ -146,6 +146,8 @@ export class Follower {
       const { reason, message } = stopFor(error, replica.revision);
       // The report has the source's revision, which a forced promotion must pass.
       await this.#report();
+      // The feed may have been behind the replica, which another follower has taken past the gap.
+      if (reason === 'Gap' && replica.revision >= (error as SeriesEnded).compactRevision) return;
       await replica.replay([{ stop: { reason, message } }]);
     } finally {
       round.abort();
