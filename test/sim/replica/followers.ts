@@ -1,6 +1,7 @@
 /** Real followers on simulated processes, each started again whenever it has ended. */
 import { Follower } from '../../../src/replica/follower.ts';
 import { Process } from '../event-queue.ts';
+import type { Around } from './link.ts';
 import { openSides, type Pair, tellFailure } from './pair.ts';
 
 const restartMs = 500;
@@ -43,19 +44,35 @@ export class Followers {
     if (process !== undefined) this.#end(process, downMs);
   }
 
+  /**
+   * Starts a further follower, which gets no answers from its next `step` on. It acts on what it
+   * knew then once the result is called.
+   */
+  startAndHold(step: string): () => void {
+    const released = Promise.withResolvers<void>();
+    let isHeld = false;
+    this.#start(async (current, _request, send) => {
+      const answer = await send();
+      isHeld ||= current === step;
+      if (isHeld) await released.promise;
+      return answer;
+    });
+    return released.resolve;
+  }
+
   #end(process: Process, downMs: number): void {
     const { world } = this.#pair;
     process.isDead = true;
     if (this.#running.delete(process)) world.at(world.nowMs + downMs, () => this.#start());
   }
 
-  #start(): void {
+  #start(around?: Around): void {
     const { world } = this.#pair;
     const name = `f${this.#started++}`;
     const process = new Process(world, world.between(-5_000, 5_000));
     this.#running.add(process);
     const follow = async (): Promise<void> => {
-      const sides = await openSides(this.#pair, name, { process });
+      const sides = await openSides(this.#pair, name, { process, around });
       await new Follower(sides).run();
       if (!sides.replica.hasEnded) world.violate(`${name} has ended by itself`);
       this.#running.delete(process);

@@ -15,7 +15,7 @@ export type Around = <T>(
   send: () => Promise<T | Error>,
 ) => Promise<T | Error>;
 
-export type Program = { readonly process: Process; readonly around?: Around };
+export type Program = { readonly process: Process; readonly around?: Around | undefined };
 
 /** The commands' default timeout. */
 const answerMs = 5_000;

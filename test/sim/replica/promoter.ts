@@ -31,7 +31,12 @@ type Aim = {
   readonly fault: StepFault;
 };
 
-type Parts = { readonly load: Load; readonly followers: Followers; readonly witness: Witness };
+type Parts = {
+  readonly load: Load;
+  readonly followers: Followers;
+  readonly witness: Witness;
+  readonly releaseFollower: () => void;
+};
 
 /** Every fault ends within seconds, and the source's last lease within half a minute. */
 const succeedsWithinMs = 120_000;
@@ -59,11 +64,16 @@ export class Promoter {
       const when = world.pick(['before', 'after'] as const);
       return { step, call: world.below(calls), when, fault: world.pick(stepFaults) };
     });
+    // A held follower does most harm between the promotion's last changes and its last checks.
+    const step = world.pick(['replica HashKV', 'replica LeaseLeases', 'replica Promote']);
+    if (world.chance(0.5))
+      this.#aims.push({ step, call: 0, when: 'before', fault: 'held follower goes on' });
     await within(world, succeedsWithinMs, () => {
       return this.#runOnce(isSourceLost || witness.stop !== undefined);
     });
     witness.look();
     witness.isPromotionKnown = true;
+    this.#parts.releaseFollower();
     await Promise.all(this.#faults);
   }
 
@@ -154,6 +164,10 @@ export class Promoter {
         break;
       case 'late put':
         await this.#parts.load.put();
+        break;
+      case 'held follower goes on':
+        this.#parts.releaseFollower();
+        await world.sleep(world.pick([0, 50, 400]));
         break;
       case 'lost answer':
         break;

@@ -30,6 +30,7 @@ import {
 } from './outcome.ts';
 import { type Pair, startPair } from './pair.ts';
 import { Promoter } from './promoter.ts';
+import { heldSteps } from './steps.ts';
 import { Witness } from './witness.ts';
 
 export async function simulate(seed: number): Promise<World> {
@@ -51,8 +52,12 @@ async function play(pair: Pair): Promise<void> {
   const [working, probing] = [load.run(), witness.probe()];
   const faultsMs = Math.max(source.plan.faultsMs, replica.plan.faultsMs);
   const faults = Promise.all([...disturb(pair, witness), followers.injectFaults(faultsMs)]);
+  await world.sleep(world.between(0.1, 0.5) * faultsMs);
+  const releaseFollower = world.chance(0.5)
+    ? followers.startAndHold(world.pick(heldSteps))
+    : () => {};
   // Some promotions begin among the faults.
-  await (world.chance(0.3) ? world.sleep(world.between(0.5, 1) * faultsMs) : faults);
+  await (world.chance(0.3) ? world.sleep(world.between(0, 0.5) * faultsMs) : faults);
   const isSourceLost = world.chance(0.2);
   world.tell('run', isSourceLost ? 'the source is lost' : 'the clients are cut off');
   if (isSourceLost) for (const node of source.nodes) node.kill(Number.POSITIVE_INFINITY, 'fails');
@@ -60,7 +65,7 @@ async function play(pair: Pair): Promise<void> {
   await working;
   const next = world.pick([witness.revision, source.oracle.catchUp().current]) + 1;
   const waiting = isSourceLost && (await watchAt(pair, world.pick(replica.nodes), next));
-  const promoter = new Promoter(pair, { load, followers, witness });
+  const promoter = new Promoter(pair, { load, followers, witness, releaseFollower });
   await promoter.run(isSourceLost);
   await faults;
   const { promoted } = witness;

@@ -17,6 +17,16 @@ export const plannedSteps = {
 
 export const forcedSteps = { 'replica ReplicaState': 1, 'replica Promote': 1 };
 
+/** A follower may be held after one of these calls, until a step of the promotion. */
+export const heldSteps = [
+  'source LeaseLeases',
+  'source LeaseLeases',
+  'source LeaseTimeToLive',
+  'source HashKV',
+  'replica LeaseLeases',
+  'replica ReplicaState',
+];
+
 export const stepFaults = [
   'command killed',
   'follower killed',
@@ -27,6 +37,7 @@ export const stepFaults = [
   'replica loses power',
   'lost answer',
   'late put',
+  'held follower goes on',
 ] as const;
 
 export type StepFault = (typeof stepFaults)[number];
