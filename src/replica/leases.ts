@@ -27,6 +27,8 @@ export class LeaseCopy {
       const granted = await this.#withTtls(source, some);
       await replica.replay([{ leases: { granted } }]);
       for (const { ID } of granted) this.#copied.add(ID);
+      // The others have ended since the list, and would keep their provisional TTL.
+      for (const id of some) if (!this.#copied.has(id)) theirs.ids.delete(id);
     }
     // Until then, a revision that is still on its way may use a lease that has since ended.
     await reach(theirs.revision);

@@ -1,0 +1,36 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Connection } from '../client/connection.ts';
+import type { StepInit } from '../etcd/proto/generated/replicapb.ts';
+import { LeaseCopy } from './leases.ts';
+import type { Sides } from './sides.ts';
+
+/** A side that lists `listed`, and gives the TTLs in `ttls`. */
+function connectionTo(listed: ReadonlySet<bigint>, ttls = new Map<bigint, number>()): Connection {
+  const call = (_method: unknown, { ID }: { ID?: bigint }) =>
+    Promise.resolve(
+      ID === undefined
+        ? { leases: [...listed].map((id) => ({ ID: id })) }
+        : { grantedTTL: ttls.get(ID) ?? 0 },
+    );
+  return { call } as unknown as Connection;
+}
+
+/** `meanwhile` runs after each replay on the replica, whose leases are `ours`. */
+function update(source: Connection, ours: Set<bigint>, meanwhile = (): void => {}) {
+  const replay = (steps: readonly StepInit[]): Promise<void> => {
+    for (const { leases } of steps) {
+      for (const { ID = 0n } of leases?.granted ?? []) ours.add(ID);
+      for (const id of leases?.endedLeases ?? []) ours.delete(id);
+    }
+    return Promise.resolve(meanwhile());
+  };
+  const sides = { source: { answerMs: 1 }, replica: { connection: connectionTo(ours), replay } };
+  return new LeaseCopy(sides as unknown as Sides).update(source, () => Promise.resolve());
+}
+
+test('a lease that ends between the list and the question for its TTL leaves the replica', async () => {
+  const ours = new Set([1n, 2n]);
+  await update(connectionTo(new Set([1n, 2n]), new Map([[2n, 5]])), ours);
+  assert.deepEqual([...ours], [2n]);
+});
