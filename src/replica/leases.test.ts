@@ -34,3 +34,9 @@ test('a lease that ends between the list and the question for its TTL leaves the
   await update(connectionTo(new Set([1n, 2n]), new Map([[2n, 5]])), ours);
   assert.deepEqual([...ours], [2n]);
 });
+
+test("the count is the source's, even if another follower removes a lease meanwhile", async () => {
+  const ours = new Set<bigint>();
+  const source = connectionTo(new Set([1n]), new Map([[1n, 5]]));
+  assert.equal(await update(source, ours, () => ours.delete(1n)), 1);
+});

@@ -19,7 +19,7 @@ export class LeaseCopy {
     this.#sides = sides;
   }
 
-  /** Gives the replica the source's leases, and returns how many it then has. */
+  /** Gives the replica the source's leases, and returns how many the source has. */
   async update(source: Connection, reach: Reach): Promise<number> {
     const { replica } = this.#sides;
     const theirs = await this.#list(source);
@@ -40,7 +40,7 @@ export class LeaseCopy {
     this.#copied = new Set(
       [...this.#copied].filter((id) => ours.ids.has(id) && theirs.ids.has(id)),
     );
-    return ours.ids.size;
+    return theirs.ids.size;
   }
 
   async #list(connection: Connection) {
