@@ -55,7 +55,7 @@ export class Promoter {
   }
 
   /** Resolves when the command has returned and its faults have ended. */
-  async run(isSourceLost: boolean): Promise<void> {
+  async run({ isSourceLost = false, hasStaleMember = false }): Promise<void> {
     const { world } = this.#pair;
     const { witness } = this.#parts;
     const steps = Object.entries(isSourceLost ? forcedSteps : plannedSteps);
@@ -68,6 +68,11 @@ export class Promoter {
     const step = world.pick(['replica HashKV', 'replica LeaseLeases', 'replica Promote']);
     if (world.chance(0.5))
       this.#aims.push({ step, call: 0, when: 'before', fault: 'held follower goes on' });
+    // The connection then changes members, and any member answers these calls from what it has.
+    if (hasStaleMember) {
+      const local = world.pick(['source LeaseLeases', 'source LeaseLeases', 'source HashKV']);
+      this.#aims.push({ step: local, call: 0, when: 'before', fault: 'lost answer' });
+    }
     await within(world, succeedsWithinMs, () => {
       return this.#runOnce(isSourceLost || witness.stop !== undefined);
     });

@@ -17,7 +17,7 @@
 import { Client } from '../client.ts';
 import type { Cluster, Node } from '../cluster.ts';
 import { Process, World } from '../event-queue.ts';
-import { inject, injectFaults } from '../faults.ts';
+import { cut, inject, injectFaults } from '../faults.ts';
 import { Followers } from './followers.ts';
 import { Load } from './load.ts';
 import {
@@ -58,6 +58,8 @@ async function play(pair: Pair): Promise<void> {
     : () => {};
   // Some promotions begin among the faults.
   await (world.chance(0.3) ? world.sleep(world.between(0, 0.5) * faultsMs) : faults);
+  const hasStaleMember = world.chance(0.3);
+  if (hasStaleMember) await leaveBehind(source);
   const isSourceLost = world.chance(0.2);
   world.tell('run', isSourceLost ? 'the source is lost' : 'the clients are cut off');
   if (isSourceLost) for (const node of source.nodes) node.kill(Number.POSITIVE_INFINITY, 'fails');
@@ -66,7 +68,7 @@ async function play(pair: Pair): Promise<void> {
   const next = world.pick([witness.revision, source.oracle.catchUp().current]) + 1;
   const waiting = isSourceLost && (await watchAt(pair, world.pick(replica.nodes), next));
   const promoter = new Promoter(pair, { load, followers, witness, releaseFollower });
-  await promoter.run(isSourceLost);
+  await promoter.run({ isSourceLost, hasStaleMember });
   await faults;
   const { promoted } = witness;
   const look = promoted && promoter.looks.get(promoted.atMs);
@@ -84,6 +86,20 @@ async function play(pair: Pair): Promise<void> {
   await probing;
   await checkRest(pair, promoted);
   if (replica.nodes.some((node) => node.snapshotsLoaded > 0)) world.count('snapshot of a replica');
+}
+
+/** Cuts a member off for the clients' last writes, and for the beginning of the promotion. */
+async function leaveBehind(cluster: Cluster): Promise<void> {
+  const { world, nodes } = cluster;
+  const node = world.pick(nodes.filter((one) => one !== cluster.leader()));
+  const mend = cut(
+    cluster,
+    [node],
+    nodes.filter((one) => one !== node),
+    'both',
+  );
+  world.at(world.nowMs + world.between(3_000, 9_000), mend);
+  await world.sleep(1_000);
 }
 
 /** Starts the faults of both clusters. */
