@@ -40,3 +40,11 @@ test("the count is the source's, even if another follower removes a lease meanwh
   const source = connectionTo(new Set([1n]), new Map([[1n, 5]]));
   assert.equal(await update(source, ours, () => ours.delete(1n)), 1);
 });
+
+test('a list removes no lease unless its member has just answered a linearizable read', async () => {
+  const ours = new Set([1n]);
+  let memberId = 0n;
+  const call = () => Promise.resolve({ header: { memberId: ++memberId }, leases: [] });
+  await assert.rejects(update({ call } as unknown as Connection, ours), /changed members/);
+  assert.deepEqual([...ours], [1n]);
+});

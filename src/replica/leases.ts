@@ -1,5 +1,5 @@
 /** A watch shows neither TTLs nor leases without keys, so they are read from the source's list. */
-import { deadlineOf } from '../backup/source.ts';
+import { currentHeader, deadlineOf } from '../backup/source.ts';
 import type { Connection } from '../client/connection.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
 import type { Sides } from './sides.ts';
@@ -22,7 +22,7 @@ export class LeaseCopy {
   /** Gives the replica the source's leases, and returns how many the source has. */
   async update(source: Connection, reach: Reach): Promise<number> {
     const { replica } = this.#sides;
-    const theirs = await this.#list(source);
+    const theirs = await this.#currentList(source);
     for (const some of inParts(without(theirs.ids, this.#copied), leasesPerStep)) {
       const granted = await this.#withTtls(source, some);
       await replica.replay([{ leases: { granted } }]);
@@ -43,10 +43,19 @@ export class LeaseCopy {
     return theirs.ids.size;
   }
 
+  /** A member lists its leases however far behind it is, so it first answers a linearizable read. */
+  async #currentList(source: Connection) {
+    const current = await currentHeader(source, this.#sides.source.answerMs);
+    const list = await this.#list(source);
+    if (list.memberId === current?.memberId) return list;
+    throw new Error("the connection changed members while the source's leases were listed");
+  }
+
   async #list(connection: Connection) {
     const deadline = deadlineOf(this.#sides.source);
     const { header, leases } = await connection.call(methods.Lease.LeaseLeases, {}, deadline);
-    return { revision: header?.revision ?? 0, ids: new Set(leases.map(({ ID }) => ID)) };
+    const ids = new Set(leases.map(({ ID }) => ID));
+    return { revision: header?.revision ?? 0, memberId: header?.memberId, ids };
   }
 
   /** Leaves out the leases that have ended meanwhile. */

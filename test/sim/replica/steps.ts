@@ -4,7 +4,7 @@
 export const plannedSteps = {
   'replica ReplicaState': 3,
   'source Status': 1,
-  'source Range': 3,
+  'source Range': 4,
   'source AuthStatus': 1,
   'source HashKV': 1,
   'replica HashKV': 1,
