@@ -144,6 +144,8 @@ export class Follower {
         await this.#replayAll(batch, position.revision);
     } catch (error) {
       const { reason, message } = stopFor(error, replica.revision);
+      // Another follower may still be replaying what it received before the compaction.
+      if (reason === 'Gap') await clock.after(turnMs, this.#over);
       // The report has the source's revision, which a forced promotion must pass.
       await this.#report();
       // The feed may have been behind the replica, which another follower has taken past the gap.

@@ -109,11 +109,17 @@ export class Replica {
       throw error;
     });
     if (record === undefined) throw notAReplica();
+    // Answers may overtake each other, and neither a stop nor a promotion is ever undone.
+    if (stageOf(record) < stageOf(this.record)) return;
     this.record = record;
     this.revision = header?.revision ?? 0;
     this.compactRevision = compactRevision;
     this.storeBytes = storeBytes;
   }
+}
+
+function stageOf(record: ReplicaRecord | undefined): number {
+  return record?.promotion ? 2 : Number(record?.stop !== undefined);
 }
 
 function notAReplica(): Refusal {
