@@ -90,6 +90,14 @@ async function runCommand(name: string | undefined, argv: readonly string[]): Pr
       flushCompileCache();
       return await runPlugin(argv, process.env);
     }
+    default:
+      return printAbout(name);
+  }
+}
+
+/** The words that start no program. */
+function printAbout(name: string | undefined): number {
+  switch (name) {
     case 'version':
     case '--version':
       return printVersion();

@@ -218,7 +218,11 @@ async function runTrial(call: Call, work: Seeding): Promise<void> {
     work.say(`the member serves at ${url} until Ctrl-C`);
     await new Promise((resolve) => work.stop.addEventListener('abort', resolve));
   };
-  await Promise.race([follow(), failed]).finally(() => started.stop());
+  try {
+    await Promise.race([follow(), failed]);
+  } finally {
+    await started.stop();
+  }
 }
 
 async function runStatus(call: Call, work: Seeding): Promise<void> {
