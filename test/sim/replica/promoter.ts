@@ -10,7 +10,7 @@ import type { Followers } from './followers.ts';
 import type { Around } from './link.ts';
 import type { Load } from './load.ts';
 import { openSides, type Pair, tellFailure, within } from './pair.ts';
-import { forcedSteps, plannedSteps, type StepFault, stepFaults } from './steps.ts';
+import { type Aim, drawAims, plannedSteps } from './steps.ts';
 import type { Witness } from './witness.ts';
 
 /** What the source had when a run of the command asked for the promotion. */
@@ -21,14 +21,6 @@ export type Look = {
   readonly liveLeases: readonly bigint[];
   /** The leases that had ended before it began. */
   readonly endedLeases: ReadonlySet<bigint>;
-};
-
-type Aim = {
-  readonly step: string;
-  /** The fault hits this call of the method within one run of the command, from 0. */
-  readonly call: number;
-  readonly when: 'before' | 'after';
-  readonly fault: StepFault;
 };
 
 type Parts = {
@@ -58,21 +50,7 @@ export class Promoter {
   async run({ isSourceLost = false, hasStaleMember = false }): Promise<void> {
     const { world } = this.#pair;
     const { witness } = this.#parts;
-    const steps = Object.entries(isSourceLost ? forcedSteps : plannedSteps);
-    this.#aims = Array.from({ length: world.pick([1, 1, 2, 4, 6]) }, () => {
-      const [step, calls] = world.pick(steps);
-      const when = world.pick(['before', 'after'] as const);
-      return { step, call: world.below(calls), when, fault: world.pick(stepFaults) };
-    });
-    // A held follower does most harm between the promotion's last changes and its last checks.
-    const step = world.pick(['replica HashKV', 'replica LeaseLeases', 'replica Promote']);
-    if (world.chance(0.5))
-      this.#aims.push({ step, call: 0, when: 'before', fault: 'held follower goes on' });
-    // The connection then changes members, and any member answers these calls from what it has.
-    if (hasStaleMember) {
-      const local = world.pick(['source LeaseLeases', 'source LeaseLeases', 'source HashKV']);
-      this.#aims.push({ step: local, call: 0, when: 'before', fault: 'lost answer' });
-    }
+    this.#aims = drawAims(world, isSourceLost, hasStaleMember);
     await within(world, succeedsWithinMs, () => {
       return this.#runOnce(isSourceLost || witness.stop !== undefined);
     });
