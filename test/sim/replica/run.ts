@@ -7,7 +7,7 @@
  * - it serves no write, renewal or linearizable read before the promotion, and refuses none after,
  * - a planned promotion succeeds, with every write and lease acknowledged before its last look at
  *   the source, and later puts are reported,
- * - no lease expires on a replica, and after the promotion each lives its full TTL and then expires,
+ * - no lease expires on a replica, and after the promotion each lives its full TTL and then ends,
  * - a forced promotion passes the source's revisions, and watches at those end as compacted,
  * - `member/format` is there for as long as the role, and is gone at the end,
  * - no member ends by itself, and all end with equal hashes.
