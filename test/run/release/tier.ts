@@ -52,6 +52,7 @@ const mistakePatterns = [
 const replacements: Readonly<Record<string, readonly string[]>> = {
   [`${sim} --minutes 10`]: seedJobs(`${sim} --from`, 1_000, 200),
   [`${sim} --backups --minutes 10`]: seedJobs(`${sim} --backups --from`, 300, 50),
+  [`${sim} --replica --minutes 10`]: seedJobs(`${sim} --replica --from`, 200, 50),
   [`${simOperator} --minutes 10`]: [
     ...seedJobs(`${simOperator} --seed`, 600, 50),
     ...seedJobs(`${simOperator} --shuffled --seed`, 100, 50),

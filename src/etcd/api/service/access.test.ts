@@ -242,6 +242,7 @@ test('every method refuses anonymous clients and ordinary users, with the except
       'Lease/LeaseLeases',
       'Maintenance/Alarm',
       'Maintenance/Status',
+      'Replica/ReplicaState',
     ],
   });
   const disarm = encodeAlarmRequest({ action: 2 });
