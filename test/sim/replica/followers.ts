@@ -38,6 +38,10 @@ export class Followers {
     await world.sleep(Math.max(0, calmMs - world.nowMs));
   }
 
+  pauseAll(ms: number): void {
+    for (const process of this.#running) process.pausedUntilMs = this.#pair.world.nowMs + ms;
+  }
+
   kill(downMs: number): void {
     const { world } = this.#pair;
     const process = world.pick([...this.#running]) as Process | undefined;

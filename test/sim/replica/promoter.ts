@@ -146,6 +146,8 @@ export class Promoter {
         this.#faults.push(inject(replica, 'all-lose-power', leader, lastsMs));
         break;
       case 'late put':
+        // A follower that replays the put makes the applier refuse, which hides the command's check.
+        if (lastsMs > cluster.plan.electionMs) this.#parts.followers.pauseAll(lastsMs);
         await this.#parts.load.put();
         break;
       case 'held follower goes on':
