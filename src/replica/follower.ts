@@ -18,7 +18,7 @@ import { humanBytes } from '../base/text/human-bytes.ts';
 import type { Connection } from '../client/connection.ts';
 import { limits } from '../etcd/config/limits.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
-import type { RevisionInit, Stop } from '../etcd/proto/generated/replicapb.ts';
+import type { RevisionInit, StopInit } from '../etcd/proto/generated/replicapb.ts';
 import { hasSameEnd, mayBeShort, shortStep, wholeBytes, wholeStep } from './revision-step.ts';
 import { Refusal, requireSource, type Sides } from './sides.ts';
 import { Upkeep } from './upkeep.ts';
@@ -34,15 +34,7 @@ const stepBytes = (2 * batchBytesMax) / limits.replay.stepsMax;
 /** Go etcd reads the whole backlog again for every 1,000 revisions that it sends. */
 const behindAdvisedMax = 100_000;
 
-/** The replica can never follow this source again. */
-class Stopped extends Error implements Stop {
-  readonly reason: string;
-
-  constructor(reason: 'Gap' | 'OtherHistory' | 'TooLarge', message: string) {
-    super(message);
-    this.reason = reason;
-  }
-}
+class TooLarge extends Error {}
 
 export class Follower {
   readonly #sides: Sides;
@@ -143,14 +135,12 @@ export class Follower {
       for await (const batch of inBatches(feed.news(), bytesOf, batchBytesMax))
         await this.#replayAll(batch, position.revision);
     } catch (error) {
-      const { reason, message } = stopFor(error, replica.revision);
+      const stop = stopFor(error, replica.revision);
       // Another follower may still be replaying what it received before the compaction.
-      if (reason === 'Gap') await clock.after(turnMs, this.#over);
+      if (stop.reason === 'Gap') await clock.after(turnMs, this.#over);
       // The report has the source's revision, which a forced promotion must pass.
       await this.#report();
-      // The feed may have been behind the replica, which another follower has taken past the gap.
-      if (reason === 'Gap' && replica.revision >= (error as SeriesEnded).compactRevision) return;
-      await replica.replay([{ stop: { reason, message } }]);
+      await replica.replay([{ stop }]);
     } finally {
       round.abort();
       members?.close();
@@ -205,7 +195,7 @@ export class Follower {
     await replica.refresh();
     if (replica.revision >= next.revision) return { revision: next.revision };
     const sizes = `${humanBytes(wholeBytes(next))}, more than ${humanBytes(limits.replay.bytesMax)}`;
-    throw new Stopped('TooLarge', `revision ${next.revision} of the source has ${sizes}`);
+    throw new TooLarge(`revision ${next.revision} of the source has ${sizes}`);
   }
 
   /** An error may come after some revisions were applied, so the position is read again. */
@@ -245,14 +235,14 @@ function problemText(part: Part, error: unknown): string {
 }
 
 /** Throws the error again unless it is final. */
-function stopFor(error: unknown, revision: number): Stop {
-  if (error instanceof Stopped) return error;
+function stopFor(error: unknown, revision: number): StopInit {
+  if (error instanceof TooLarge) return { reason: 'TooLarge', message: error.message };
   if (!(error instanceof SeriesEnded)) throw error;
   if (error.hasDiverged)
     return { reason: 'OtherHistory', message: `the source has another history: ${error.message}` };
   if (error.compactRevision === 0) throw error;
   const message = `the source compacted revision ${error.compactRevision} while the replica was at ${revision}`;
-  return { reason: 'Gap', message };
+  return { reason: 'Gap', message, revision: error.compactRevision };
 }
 
 function bytesOf(news: FeedNews): number {

@@ -35,10 +35,10 @@ test('a lease that ends between the list and the question for its TTL leaves the
   assert.deepEqual([...ours], [2n]);
 });
 
-test("the count is the source's, even if another follower removes a lease meanwhile", async () => {
+test("the ids are the source's, even if another follower removes a lease meanwhile", async () => {
   const ours = new Set<bigint>();
   const source = connectionTo(new Set([1n]), new Map([[1n, 5]]));
-  assert.equal(await update(source, ours, () => ours.delete(1n)), 1);
+  assert.deepEqual(await update(source, ours, () => ours.delete(1n)), new Set([1n]));
 });
 
 test('a list removes no lease unless its member has just answered a linearizable read', async () => {

@@ -19,8 +19,8 @@ export class LeaseCopy {
     this.#sides = sides;
   }
 
-  /** Gives the replica the source's leases, and returns how many the source has. */
-  async update(source: Connection, reach: Reach): Promise<number> {
+  /** Gives the replica the source's leases, and returns their ids. */
+  async update(source: Connection, reach: Reach): Promise<ReadonlySet<bigint>> {
     const { replica } = this.#sides;
     const theirs = await this.#currentList(source);
     for (const some of inParts(without(theirs.ids, this.#copied), leasesPerStep)) {
@@ -40,7 +40,7 @@ export class LeaseCopy {
     this.#copied = new Set(
       [...this.#copied].filter((id) => ours.ids.has(id) && theirs.ids.has(id)),
     );
-    return theirs.ids.size;
+    return theirs.ids;
   }
 
   /** A member lists its leases however far behind it is, so it first answers a linearizable read. */

@@ -5,6 +5,7 @@
 import { currentRevision } from '../backup/source.ts';
 import type { Connection } from '../client/connection.ts';
 import type { ReplicaRecord } from '../etcd/proto/generated/replicapb.ts';
+import { sumOfIds } from '../etcd/proto/ids.ts';
 import { stopText } from '../etcd/proto/replica-text.ts';
 import { compareAll } from './hashes.ts';
 import { LeaseCopy } from './leases.ts';
@@ -47,10 +48,10 @@ export async function promotePlanned(sides: Sides, planned: Planned): Promise<vo
     if (kind === 'different')
       await replica.replay([{ stop: { reason: 'WrongHash', message: why } }]);
     requireNotStopped(replica.record);
-    const leaseCount = await new LeaseCopy(sides).update(connection, reached);
+    const leaseSum = sumOfIds(await new LeaseCopy(sides).update(connection, reached));
     await requireStill(planned.quietMs);
     if (kind !== 'equal') throw new Refusal('Unverified', `${why}: promote again`);
-    await replica.promote({ revision, leaseCount, atMs: clock.wallMs() });
+    await replica.promote({ revision, leaseSum, atMs: clock.wallMs() });
   } finally {
     connection.close();
   }

@@ -39,7 +39,7 @@ export class Upkeep {
       due.users = nowMs + usersEveryMs;
     }
     if (nowMs >= due.leases)
-      due.leases = nowMs + restMsPerLease * (await this.#leases.update(source, this.#reach));
+      due.leases = nowMs + restMsPerLease * (await this.#leases.update(source, this.#reach)).size;
     const status = await source.call(methods.Maintenance.Status, {}, deadlineOf(sides.source));
     let verdict = await this.#compact(source, status.header?.revision ?? 0);
     // Old versions of etcd hash a compaction differently in rare cases, so only all keys can prove

@@ -3,8 +3,8 @@
 /** These use all 64 bits, and become `bigint`. */
 const identities = namesIn(`
   ClusterID ID NodeID cluster_id ended_leases from id leader leader_id learners learners_next lease
-  memberID member_ID member_id node_id revoked_lease source_id targetID to vote voters
-  voters_outgoing watch_id
+  lease_sum memberID member_ID member_id node_id revoked_lease source_id targetID to vote
+  voters voters_outgoing watch_id
 `);
 
 /** These become `number`, which is faster. A value beyond 2^53 is clamped when it is read. */

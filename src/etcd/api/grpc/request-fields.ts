@@ -102,9 +102,9 @@ type HandledOrRefused = {
   Compaction: 'revision';
   Report: 'atMs' | 'completeMs' | 'sourceRevision' | 'sourceBytes' | 'users' | 'mark' | 'problem';
   Check: 'revision' | 'atMs' | 'unverified';
-  Stop: 'reason' | 'message';
+  Stop: 'reason' | 'message' | 'revision';
   PromoteRequest: 'promotion';
-  Promotion: 'revision' | 'leaseCount' | 'atMs' | 'isForced';
+  Promotion: 'revision' | 'leaseSum' | 'atMs' | 'isForced';
 };
 
 /** These have no effect, and etcd's have none there either. */

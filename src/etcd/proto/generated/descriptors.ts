@@ -841,10 +841,11 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
   'replica.v1.Stop': [
     { name: 'reason', jsonName: 'reason', number: 1, type: 'string', repeated: false },
     { name: 'message', jsonName: 'message', number: 2, type: 'string', repeated: false },
+    { name: 'revision', jsonName: 'revision', number: 3, type: 'int64', repeated: false },
   ],
   'replica.v1.Promotion': [
     { name: 'revision', jsonName: 'revision', number: 1, type: 'int64', repeated: false },
-    { name: 'lease_count', jsonName: 'leaseCount', number: 2, type: 'uint32', repeated: false },
+    { name: 'lease_sum', jsonName: 'leaseSum', number: 2, type: 'uint64', repeated: false, big: true },
     { name: 'at_ms', jsonName: 'atMs', number: 3, type: 'int64', repeated: false },
     { name: 'is_forced', jsonName: 'isForced', number: 4, type: 'bool', repeated: false },
     { name: 'bumped_revision', jsonName: 'bumpedRevision', number: 5, type: 'int64', repeated: false },

@@ -879,10 +879,13 @@ export interface Stop {
   /** Gap, OtherHistory, WrongHash or TooLarge. */
   readonly reason: string;
   readonly message: string;
+  /** If set, the stop is void once the replica has this revision: another follower has brought it. */
+  readonly revision: number;
 }
 export type StopInit = {
   readonly reason?: string | undefined;
   readonly message?: string | undefined;
+  readonly revision?: number | undefined;
 };
 
 export function encodeStop(m: StopInit): Uint8Array {
@@ -896,6 +899,7 @@ function newStop(): Draft<Stop> {
   return {
     reason: '',
     message: '',
+    revision: 0,
   };
 }
 
@@ -912,6 +916,10 @@ export function readStop(r: Reader, into: Stop | undefined): Stop {
         m.message = r.string();
         break;
       }
+      case 24: {
+        m.revision = r.int64Clamped();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -920,6 +928,9 @@ export function readStop(r: Reader, into: Stop | undefined): Stop {
 }
 
 export function writeStop(w: Writer, m: StopInit): void {
+  if (m.revision !== undefined && m.revision !== 0) {
+    w.int(m.revision); w.byte(24);
+  }
   if (m.message !== undefined && m.message !== '') {
     w.string(m.message); w.byte(18);
   }
@@ -931,8 +942,8 @@ export function writeStop(w: Writer, m: StopInit): void {
 export interface Promotion {
   /** The source's last revision that the replica has. A planned promotion fails at any other. */
   readonly revision: number;
-  /** A planned promotion also fails unless the replica has this many leases. */
-  readonly leaseCount: number;
+  /** A planned promotion also fails unless this is the sum of the replica's lease ids, modulo 2^64. */
+  readonly leaseSum: bigint;
   readonly atMs: number;
   readonly isForced: boolean;
   /** The revision after a forced promotion. The members set it. */
@@ -940,7 +951,7 @@ export interface Promotion {
 }
 export type PromotionInit = {
   readonly revision?: number | undefined;
-  readonly leaseCount?: number | undefined;
+  readonly leaseSum?: bigint | undefined;
   readonly atMs?: number | undefined;
   readonly isForced?: boolean | undefined;
   readonly bumpedRevision?: number | undefined;
@@ -956,7 +967,7 @@ export function decodePromotion(bytes: Uint8Array): Promotion {
 function newPromotion(): Draft<Promotion> {
   return {
     revision: 0,
-    leaseCount: 0,
+    leaseSum: 0n,
     atMs: 0,
     isForced: false,
     bumpedRevision: 0,
@@ -973,7 +984,7 @@ export function readPromotion(r: Reader, into: Promotion | undefined): Promotion
         break;
       }
       case 16: {
-        m.leaseCount = r.uint32();
+        m.leaseSum = r.uint64Big();
         break;
       }
       case 24: {
@@ -1005,8 +1016,8 @@ export function writePromotion(w: Writer, m: PromotionInit): void {
   if (m.atMs !== undefined && m.atMs !== 0) {
     w.int(m.atMs); w.byte(24);
   }
-  if (m.leaseCount !== undefined && m.leaseCount !== 0) {
-    w.uint(m.leaseCount); w.byte(16);
+  if (m.leaseSum !== undefined && m.leaseSum !== 0n) {
+    w.big(m.leaseSum); w.byte(16);
   }
   if (m.revision !== undefined && m.revision !== 0) {
     w.int(m.revision); w.byte(8);

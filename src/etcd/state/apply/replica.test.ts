@@ -80,6 +80,16 @@ for (const [name, change] of [
   });
 }
 
+test('a stop for a gap is void once another follower has closed that gap', () => {
+  const replica = newReplica();
+  replica.apply(replay(2, put('a', 2)));
+  const reasonAfter = (revision: number) => {
+    replica.apply({ replay: { stop: { reason: 'Gap', revision } } });
+    return replica.state.replica.record?.stop?.reason;
+  };
+  assert.deepEqual([reasonAfter(2), reasonAfter(3)], [undefined, 'Gap']);
+});
+
 test('a replica refuses every change of keys and leases by clients, until it is promoted', () => {
   const replica = newReplica();
   replica.apply(replay(2, put('a', 2, 1, 5n)));
@@ -93,7 +103,7 @@ test('a replica refuses every change of keys and leases by clients, until it is 
   ];
   for (const request of requests) assert.equal(outcomeOf(replica, request), replicaMessage);
   assert.equal(outcomeOf(replica, { authRoleAdd: { name: 'local' } }), 'ok');
-  assert.equal(outcomeOf(replica, { promotion: { revision: 2, leaseCount: 1 } }), 'ok');
+  assert.equal(outcomeOf(replica, { promotion: { revision: 2, leaseSum: 5n } }), 'ok');
   for (const request of requests) assert.equal(outcomeOf(replica, request), 'ok');
 });
 
@@ -111,7 +121,10 @@ test('neither an ordinary cluster nor a promoted one applies a replay or a secon
 test('a planned promotion is refused if a revision or a lease came after the comparison', () => {
   const replica = newReplica();
   replica.apply(replay(2, put('a', 2, 1, 5n)));
-  for (const promotion of [{ revision: 1, leaseCount: 1 }, { revision: 2 }])
+  for (const promotion of [
+    { revision: 1, leaseSum: 5n },
+    { revision: 2, leaseSum: 6n },
+  ])
     assert.match(outcomeOf(replica, { promotion }), /has changed since it was compared/);
   assert.ok(replica.state.replica.isActive);
 });
@@ -135,7 +148,7 @@ test("no lease expires on a replica's leader, and each has its full TTL from the
   lessor.promote(0, 0);
   assert.deepEqual(lessor.expired(100_000, 9, 1), []);
   replica.nowMs = 100_000;
-  replica.apply({ promotion: { revision: 1, leaseCount: 1 } });
+  replica.apply({ promotion: { revision: 1, leaseSum: 5n } });
   assert.deepEqual(lessor.expired(109_999, 9, 1), []);
   assert.deepEqual(lessor.expired(110_000, 9, 1), [5n]);
 });
@@ -145,7 +158,7 @@ test('a member that has stopped leading counts no lease after the promotion', ()
   replica.state.lessor.promote(0, 0);
   replica.state.lessor.demote();
   replica.apply(replay(2, put('a', 2, 1, 5n)));
-  replica.apply({ promotion: { revision: 2, leaseCount: 1 } });
+  replica.apply({ promotion: { revision: 2, leaseSum: 5n } });
   assert.deepEqual(replica.state.lessor.expired(1e9, 9, 1), []);
 });
 

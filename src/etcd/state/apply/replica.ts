@@ -15,6 +15,7 @@ import type {
   Revision,
   Step,
 } from '../../proto/generated/replicapb.ts';
+import { sumOfIds } from '../../proto/ids.ts';
 import { attachedKeys } from '../../storage/backend/lease-keys.ts';
 import type { CompactionJob } from '../mvcc/compaction.ts';
 import type { Write } from '../mvcc/key-visit-estimator.ts';
@@ -39,7 +40,10 @@ export function* applyRevision(context: ApplyContext, next: Revision): Steps<Uin
     throw refusal(`revision ${next.revision} cannot follow the replica's, ${write.revision}`);
   if (!(yield* fits(context, next))) {
     const message = `revision ${next.revision} of the source does not fit the replica's keys`;
-    state.replica.store(write.txn, { ...record, stop: { reason: 'OtherHistory', message } });
+    state.replica.store(write.txn, {
+      ...record,
+      stop: { reason: 'OtherHistory', message, revision: 0 },
+    });
     return emptyBytes;
   }
   const { deleteRange, leaseRevoke } = deletionOf(next) ?? {};
@@ -93,7 +97,7 @@ export function applyStep(context: ApplyContext, step: Step): CompactionJob | un
   else if (report !== undefined) update({ report: merged(record.report, report) });
   else if (check?.unverified === '') update({ verified: check, unverified: '' });
   else if (check !== undefined) update({ unverified: check.unverified });
-  else if (stop !== undefined) update({ stop });
+  else if (stop !== undefined && write.revision < (stop.revision || Infinity)) update({ stop });
   else if (compaction !== undefined && compaction.revision > state.store.compactRevision)
     return state.store.scheduleCompaction(write.txn, compaction.revision);
   return undefined;
@@ -132,7 +136,8 @@ export function applyPromotion(context: ApplyContext, asked: Promotion): Compact
   const { revision } = write;
   if (!asked.isForced) {
     if (record.stop !== undefined) throw refusal(`the replica has stopped: ${record.stop.message}`);
-    if (revision !== asked.revision || lessor.size !== asked.leaseCount)
+    const leaseSum = sumOfIds(lessor.list(nowMs).map(({ id }) => id));
+    if (revision !== asked.revision || leaseSum !== asked.leaseSum)
       throw refusal('the replica has changed since it was compared with its source');
   }
   const latest = Math.max(revision, record.report?.sourceRevision ?? 0);
