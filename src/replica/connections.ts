@@ -2,16 +2,14 @@
 import { readFileSync } from 'node:fs';
 import { type Source, sourceOf } from '../backup/source.ts';
 import { decodeText } from '../base/text/decode-text.ts';
-import { messageOf } from '../base/text/error-text.ts';
-import { CallError } from '../client/call-error.ts';
 import type { ConnectionSettings } from '../client/connection.ts';
 import type { Flag } from '../command-line/flag-values.ts';
-import { badArguments, exitCodes, Failure } from '../ctl/failure.ts';
+import { badArguments } from '../ctl/failure.ts';
 import type { Call } from '../ctl/session/command.ts';
 import { globalFlags } from '../ctl/session/global-flags.ts';
 import { fileErrorText, readOtherTls } from '../ctl/session/tls.ts';
 import { limits } from '../etcd/config/limits.ts';
-import { Replica } from './sides.ts';
+import { failureAt, Replica } from './sides.ts';
 
 const text = (name: string, about: string): Flag => ({ name, type: 'text', about });
 
@@ -82,10 +80,7 @@ export async function openReplica(
       throw error;
     });
   } catch (error) {
-    const cause = error instanceof Failure ? error.cause : error;
-    if (!(cause instanceof CallError)) throw error;
-    const message = `the replica at ${endpoints.join(', ')}: ${messageOf(error)}`;
-    throw new Failure(exitCodes.badConnection, message, true, cause);
+    throw failureAt('replica', endpoints, error);
   }
 }
 

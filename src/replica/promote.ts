@@ -9,7 +9,7 @@ import { sumOfIds } from '../etcd/proto/ids.ts';
 import { stopText } from '../etcd/proto/replica-text.ts';
 import { compareAll } from './hashes.ts';
 import { LeaseCopy } from './leases.ts';
-import { Refusal, reachSource, type Sides } from './sides.ts';
+import { failAtSource, Refusal, reachSource, type Sides } from './sides.ts';
 import { changedUsersText, usersFingerprint } from './users.ts';
 
 export type Planned = {
@@ -29,7 +29,9 @@ export async function promotePlanned(sides: Sides, planned: Planned): Promise<vo
   await replica.refresh();
   if (replica.record.promotion !== undefined) return;
   requireNotStopped(replica.record);
-  const { connection, revision } = await reachSource(sides);
+  const { connection, revision } = await reachSource(sides).catch((error: unknown) =>
+    failAtSource(source, error),
+  );
   const sinceMs = clock.monotonicMs();
   const requireStill = async (forMs: number): Promise<void> => {
     await clock.after(Math.max(0, sinceMs + forMs - clock.monotonicMs()), stop);
@@ -48,8 +50,11 @@ export async function promotePlanned(sides: Sides, planned: Planned): Promise<vo
     if (kind === 'different')
       await replica.replay([{ stop: { reason: 'WrongHash', message: why } }]);
     requireNotStopped(replica.record);
-    const leaseSum = sumOfIds(await new LeaseCopy(sides).update(connection, reached));
     await requireStill(planned.quietMs);
+    // Leases and users change without a revision, so they are compared after the last wait.
+    const leaseSum = sumOfIds(await new LeaseCopy(sides).update(connection, reached));
+    await requireSameUsers(sides, connection, planned);
+    await requireStill(0);
     if (kind !== 'equal') throw new Refusal('Unverified', `${why}: promote again`);
     await replica.promote({ revision, leaseSum, atMs: clock.wallMs() });
   } finally {

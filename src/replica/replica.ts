@@ -45,8 +45,8 @@ const trial: Command = {
 
   etcd-ts replica try --endpoints=https://etcd.example:2379 --cacert=ca.crt --user=root
 
-It writes nothing to the source. The replica listens at --replica-endpoints. Run again, it goes on
-with the same data.`,
+It writes nothing to the source. The replica listens at --replica-endpoints, and for peers at the
+next port. Run again, it goes on with the same data.`,
   flags: [
     text('dir', 'etcd-ts-replica', "Folder for the replica's data and log"),
     quotaFlag(8, "The replica's quota"),
@@ -86,7 +86,9 @@ promoted. It keeps no data, so it can be killed at any time, and two can run at 
   flags: replicaFlags,
   run: (call) =>
     working(call, async (work) => {
-      await runFollower(await sidesOf(call, work, await openReplica(call)), call, 60_000);
+      // The follower waits for the replica's quorum by itself.
+      const replica = await openReplica(call, { serializable: true });
+      await runFollower(await sidesOf(call, work, replica), call, 60_000);
     }),
 };
 

@@ -3,18 +3,18 @@ import { randomUUID } from 'node:crypto';
 import { membersToAsk } from '../backup/save/choose-member.ts';
 import { openBare } from '../backup/save/member-snapshot.ts';
 import { DiskScratch } from '../backup/scratch.ts';
-import { findMembers, probeMember } from '../backup/source.ts';
+import { currentRevision, findMembers, probeMember } from '../backup/source.ts';
 import { type Log, silentLog } from '../base/log.ts';
 import type { Progress } from '../base/progress.ts';
 import { messageOf } from '../base/text/error-text.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
-import { hasEtcdError } from '../client/call-error.ts';
+import { CallError, hasEtcdError } from '../client/call-error.ts';
 import { type ClusterView, type MemberView, nameOf } from '../ctl/status/cluster-view.ts';
 import type { DbCall } from '../etcd/db/command.ts';
 import type { Result } from '../etcd/db/output.ts';
 import { QuotaTooSmall, restoreSnapshot, type Seed } from '../etcd/db/restore/restore.ts';
 import { formatId } from '../etcd/proto/ids.ts';
-import { Refusal, type Sides } from './sides.ts';
+import { failAtSource, Refusal, type Sides } from './sides.ts';
 import { usersFingerprint } from './users.ts';
 
 export type WantedMember = {
@@ -33,7 +33,7 @@ export type Seeding = Omit<Sides, 'replica'> & { readonly progress: Progress };
 /** A crash leaves no member: the directory gets its name last. */
 export async function seed(work: Seeding, wanted: WantedMember): Promise<Result> {
   const { source, say } = work;
-  const view = await findMembers(source);
+  const view = await findMembers(source).catch((error: unknown) => failAtSource(source, error));
   const [member] = membersToAsk(view);
   if (member === undefined)
     throw new Refusal('NoSource', 'no healthy member of the source answers');
@@ -71,7 +71,8 @@ async function download(
     const users = await usersFingerprint(source, connection);
     const seededMs = clock.wallMs();
     const { mark, revision, isCurrent } = await probeMember(source, connection, view.members);
-    if (!isCurrent) throw new Refusal('NoSource', 'the source has no quorum: restore a backup');
+    // The probe does not tell a refused read from an unanswered one.
+    if (!isCurrent) await currentRevision(connection, source.answerMs).catch(noQuorum);
     const snapshot = await openBare({ source, connection, member, stop });
     progress.begin('downloading the snapshot', snapshot.bytes, 'bytes');
     const counted = async function* (): AsyncGenerator<Uint8Array> {
@@ -91,6 +92,11 @@ async function download(
   } finally {
     connection.close();
   }
+}
+
+function noQuorum(error: unknown): never {
+  if (!(error instanceof CallError && error.isUnanswered)) throw error;
+  throw new Refusal('NoSource', 'the source has no quorum, and a replica needs one to be seeded');
 }
 
 function restoreCall(

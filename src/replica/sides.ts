@@ -1,6 +1,7 @@
 /** The two clusters that a replica's commands talk to. test/sim/replica replaces both. */
 import { currentRevision, deadlineOf, hashDeadlineOf, type Source } from '../backup/source.ts';
 import type { Clock } from '../base/clock.ts';
+import { messageOf } from '../base/text/error-text.ts';
 import { CallError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
 import { exitCodes, Failure } from '../ctl/failure.ts';
@@ -36,16 +37,37 @@ export function requireSource(record: ReplicaRecord, clusterId: string): void {
   throw new Refusal(
     'OtherCluster',
     `cluster ${clusterId} answers at the source's endpoints, but this is a replica of ` +
-      `${sourceName(record)}: correct the endpoints. If the source was restored, seed a new replica`,
+      `${sourceName(record)}: correct the endpoints. If the source was restored, seed a new replica in an empty directory`,
   );
 }
 
 /** Connects to any member of the source, and returns its linearizable revision too. */
 export async function reachSource({ source, replica }: Sides) {
+  const { record, revision: replayed } = replica;
   const connection = await source.session.connect();
   const { header } = await connection.call(methods.Maintenance.Status, {}, deadlineOf(source));
-  requireSource(replica.record, formatId(header?.clusterId ?? 0n));
-  return { connection, revision: await currentRevision(connection, source.answerMs) };
+  requireSource(record, formatId(header?.clusterId ?? 0n));
+  const revision = await currentRevision(connection, source.answerMs);
+  if (revision >= replayed || record.promotion !== undefined) return { connection, revision };
+  throw new Refusal(
+    'SourceBehind',
+    `the source is at revision ${revision}, behind the replica's ${replayed}, so it was restored ` +
+      'or started empty. To go on with the data of the replica, promote it with --force',
+  );
+}
+
+/** Names the side in the error of a call to it. Other errors stay as they are. */
+export function failureAt(side: string, endpoints: readonly string[], error: unknown): unknown {
+  const cause = error instanceof Failure ? error.cause : error;
+  const isUnreached = error instanceof Failure && error.exitCode === exitCodes.badConnection;
+  if (!(cause instanceof CallError) && !isUnreached) return error;
+  const message = `the ${side} at ${endpoints.join(', ')}: ${messageOf(error)}`;
+  return new Failure(exitCodes.badConnection, message, true, cause);
+}
+
+/** Throws the error again, with the source's name and endpoints. */
+export async function failAtSource({ session }: Source, error: unknown): Promise<never> {
+  throw failureAt('source', (await session.settings()).endpoints, error);
 }
 
 /** A large revision takes seconds to apply. */

@@ -9,7 +9,7 @@ import { formatId } from '../etcd/proto/ids.ts';
 import { sourceName, whyNotFollowing } from '../etcd/proto/replica-text.ts';
 import { findLatePuts, latePutsText } from './late-puts.ts';
 import { promotionText } from './promote.ts';
-import { type Replica, reachSource, type Sides } from './sides.ts';
+import { Refusal, type Replica, reachSource, type Sides } from './sides.ts';
 import { changedUsersText, usersFingerprint } from './users.ts';
 
 export type Status = {
@@ -37,12 +37,15 @@ export async function statusOf(sides: Sides): Promise<Status> {
 async function replicaStatus(sides: Sides): Promise<Status> {
   const { replica, clock } = sides;
   const seen = await askSource(sides).catch((error: Error) => error);
+  // Read again, or the time that the source took would look like lag.
+  await replica.refresh(true);
   const { record, revision, storeBytes } = replica;
   const { report, verified, unverified, stop } = record;
   const now = seen instanceof Error ? report : { ...report, ...seen };
   const { sourceRevision = 0, sourceBytes = 0, users = '' } = now ?? {};
   const hasOtherUsers = users !== '' && users !== record.seededUsers;
-  const problem = whyNotFollowing(record, clock.wallMs());
+  const refusal = seen instanceof Refusal && stop === undefined ? seen.message : undefined;
+  const problem = refusal ?? whyNotFollowing(record, clock.wallMs());
   const reported = "the source's figures are those of the follower's last report";
   return {
     rows: [
@@ -54,7 +57,7 @@ async function replicaStatus(sides: Sides): Promise<Status> {
     problems: problem === undefined ? [] : [problem],
     notes: [
       ...(hasOtherUsers ? [changedUsersText(users)] : []),
-      ...(seen instanceof Error ? [`${reported}: ${messageOf(seen)}`] : []),
+      ...(seen instanceof Error ? [refusal ? reported : `${reported}: ${messageOf(seen)}`] : []),
     ],
     fields: {
       ...{ sourceRevision, sourceBytes, storeBytes, users, usersMatch: !hasOtherUsers },
@@ -67,10 +70,8 @@ async function replicaStatus(sides: Sides): Promise<Status> {
 }
 
 async function askSource(sides: Sides) {
-  const { source, replica } = sides;
+  const { source } = sides;
   const { connection, revision: sourceRevision } = await reachSource(sides);
-  // Read again, or the time of connecting would look like lag.
-  await replica.refresh(true);
   const { dbSize } = await connection.call(methods.Maintenance.Status, {}, deadlineOf(source));
   return { sourceRevision, sourceBytes: dbSize, users: await usersFingerprint(source, connection) };
 }

@@ -1,7 +1,16 @@
 /** `etcd-ts replica try`: a seed, one local member and a follower, as one command. */
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../base/clock.ts';
 import { CallError } from '../client/call-error.ts';
@@ -38,6 +47,7 @@ export async function startTrial(call: Call, work: Seeding): Promise<Trial> {
     // A client certificate names no user on a port without TLS.
     const needsPassword = login === undefined && tls !== undefined && clientUrl.startsWith('http:');
     if (needsPassword) writeFileSync(ownFile, randomBytes(18).toString('hex'), { mode: 0o600 });
+    else rmSync(ownFile, { force: true }); // A failed seed may have left it.
     const rootPasswordFile = needsPassword ? ownFile : '';
     const member = { dataDir, walDir: '', name, peerUrls: peerUrl, token: '' };
     await seed(work, { ...member, quotaBytes, rootPasswordFile });
@@ -85,7 +95,8 @@ async function openWhenLed(call: Call, passwordFile: string, stop: AbortSignal):
 
 /** The member stops when this process dies, because its standard input then ends. */
 function startMember(logFile: string, args: readonly string[]) {
-  const log = openSync(logFile, 'w', 0o600);
+  const log = openSync(logFile, 'a', 0o600);
+  const earlierBytes = statSync(logFile).size;
   const own = [...process.execArgv, process.argv[1] ?? ''];
   // The ETCD_ variables of this shell may be those of a member of the source.
   const inherited = Object.entries(process.env).filter(([key]) => !key.startsWith('ETCD_'));
@@ -95,10 +106,10 @@ function startMember(logFile: string, args: readonly string[]) {
     detached: true,
   });
   closeSync(log);
-  const output = (): string => readFileSync(logFile, 'utf8');
+  const output = (): string => readFileSync(logFile).toString('utf8', earlierBytes);
   const ended = new Promise((resolve) => child.once('error', resolve).once('exit', resolve));
   const failed = ended.then(() => {
-    const last = output().trim().split('\n').at(-1);
+    const last = logLineText(output().trim().split('\n').at(-1) ?? '');
     throw new Failure(exitCodes.error, `the replica's member has ended (see ${logFile}): ${last}`);
   });
   failed.catch(() => {}); // `stop` ends it too.
@@ -115,4 +126,13 @@ function startMember(logFile: string, args: readonly string[]) {
       await ended;
     },
   };
+}
+
+function logLineText(line: string): string {
+  try {
+    const { msg, error } = JSON.parse(line) as { msg?: string; error?: string };
+    return error ?? msg ?? line;
+  } catch {
+    return line;
+  }
 }

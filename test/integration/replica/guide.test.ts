@@ -56,6 +56,9 @@ test('the trial runs, goes on after a stop, and is promoted', { skip }, async (t
   assert.match((await run(`etcd-ts status --endpoints=${url}`)).replace(/\s+/g, ' '), role);
   assert.match(await (await fetch(`${url}/page.json`)).text(), role);
   assert.equal((await fetch(`${url}/readyz`)).status, 200);
+  const rival = start(trial, '--dir=other');
+  assert.equal(await rival.ended(), 1);
+  assert.match(rival.output, /member has ended [^{]*address already in use/);
   assert.equal(await first.stop(), 0);
   await source.client().put('b', 'meanwhile');
   const second = start(trial);

@@ -151,6 +151,44 @@ test('a source that was restored under the same ids stops the replica', { skip }
   await assertStopped(t, sites, 'OtherHistory');
 });
 
+test('a source that started empty under the same ids fails status and promote, and costs no lease', {
+  skip,
+}, async (t) => {
+  const source = await startSource(t, { kind: 'etcd' });
+  await source.client().ask(Lease.LeaseGrant, { ID: 5n, TTL: 3_600 });
+  await source.client().put('a', 'seeded');
+  const sites = { source, replica: await startReplica(t, source) };
+  const member = source.cluster.member(0);
+  await member.stop();
+  rmSync(member.config.dataDir, { recursive: true });
+  await source.cluster.restart(member);
+  await until('a read', () => source.client().range({ key: b('a') }));
+  assert.match((await replicaStatus(sites)).problems.join(), /behind the replica's 2/);
+  assert.match((await runReplica(sites, 'promote')).stderr, /behind the replica's 2/);
+  assert.deepEqual(await sites.replica.leases(), ['5 for 3600 s']);
+});
+
+test('a seed names the role that its user lacks, and the side that refuses a login', {
+  skip,
+}, async (t) => {
+  const source = await startSource(t, { kind: 'etcd', hasUsers: true });
+  const dataDir = `--data-dir=${join(source.cluster.folder, 'refused')}`;
+  const seedAs = async (login: string) =>
+    (await replicaCommand('seed', ...source.flags({ login }), dataDir)).stderr;
+  assert.match(await seedAs(appLogin), /needs a user of the source that has the role root/);
+  assert.match(await seedAs('root:wrong'), /the source at http:.*authentication failed/);
+});
+
+test('a follower that starts while the replica has no quorum waits for it', { skip }, async (t) => {
+  const sites = await seeded(t, {}, { size: 2 });
+  const { cluster } = sites.replica;
+  await cluster.member(1).kill('SIGKILL');
+  await sites.source.client().put('b', 'meanwhile');
+  await startFollower(t, sites).waitFor('trying again');
+  await cluster.restart(cluster.member(1));
+  await assertEqualSites(sites);
+});
+
 test('a value that differs is found at the compactions, and stops the replica', {
   skip,
 }, async (t) => {
@@ -230,6 +268,27 @@ test('changed users block a promotion until exactly that change is acknowledged'
   outputOf(await runReplica(sites, 'promote', await refusedWith(first)));
   const asApp = [...replica.flags({ login: appLogin }), 'put', 'app/k', 'v'];
   outputOf(await replica.cluster.run('etcdctl', asApp));
+});
+
+test('a lease or a role that appears during the quiet period is noticed', { skip }, async (t) => {
+  const sites = await seeded(t, { hasUsers: true });
+  const { source, replica } = sites;
+  const hashes = async (): Promise<string | undefined> => {
+    const metrics = await (await fetch(`${source.urls}/metrics`)).text();
+    return /^etcd_mvcc_hash_rev_duration_seconds_count (\S+)/m.exec(metrics)?.[1];
+  };
+  /** The command hashes the source halfway through the period. */
+  const promoteWith = async (change: () => Promise<unknown>, ...flags: readonly string[]) => {
+    const before = await hashes();
+    const promoting = runReplica(sites, 'promote', '--quiet-period=10s', ...flags);
+    await until('the hash', async () => (await hashes()) !== before);
+    await change();
+    return await promoting;
+  };
+  const { stderr } = await promoteWith(() => source.etcdctl('role', 'add', 'late'));
+  const acknowledged = /--acknowledge-users=\w+/.exec(stderr)?.[0] ?? assert.fail(stderr);
+  outputOf(await promoteWith(() => source.etcdctl('lease', 'grant', '3600'), acknowledged));
+  assert.deepEqual(await replica.leases(), await source.leases());
 });
 
 test('a promotion gives a new cluster id, and later puts on the source are reported', {

@@ -5,8 +5,8 @@ import type { World } from '../event-queue.ts';
 export const plannedSteps = {
   'replica ReplicaState': 3,
   'source Status': 1,
-  'source Range': 4,
-  'source AuthStatus': 1,
+  'source Range': 6,
+  'source AuthStatus': 2,
   'source HashKV': 1,
   'replica HashKV': 1,
   'source LeaseLeases': 1,

@@ -138,7 +138,7 @@ export function applyPromotion(context: ApplyContext, asked: Promotion): Compact
     if (record.stop !== undefined) throw refusal(`the replica has stopped: ${record.stop.message}`);
     const leaseSum = sumOfIds(lessor.list(nowMs).map(({ id }) => id));
     if (revision !== asked.revision || leaseSum !== asked.leaseSum)
-      throw refusal('the replica has changed since it was compared with its source');
+      throw refusal('the replica has changed since it was compared with its source: promote again');
   }
   const latest = Math.max(revision, record.report?.sourceRevision ?? 0);
   const bumpedRevision = asked.isForced ? latest + revisionBump : 0;
