@@ -116,10 +116,14 @@ step(
     );
     const used = new Set(rules.flatMap(({ query }) => query.match(/\w+(?=\{)/g) ?? []));
     const known = new Set(await prometheus.ask<string[]>('label/__name__/values'));
-    // These have no series until a client is at risk, or there is an alarm.
+    // These have no series until a client is at risk, or there is an alarm or a warning.
     assert.deepEqual(
       [...used].filter((name) => !known.has(name)),
-      ['etcd_ts_operator_cluster_client_at_risk', 'etcd_debugging_server_alarms'],
+      [
+        'etcd_ts_operator_cluster_client_at_risk',
+        'etcd_debugging_server_alarms',
+        'etcd_ts_operator_cluster_warning',
+      ],
     );
   },
   skip,
