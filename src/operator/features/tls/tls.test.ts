@@ -202,13 +202,13 @@ const rows: readonly Row[] = [
 
 testRows(rows);
 
-test('members of an older release get one that knows TLS, unless the manifest says which', () => {
+test('only members before 0.2 get another image for TLS, unless the manifest says which', () => {
   const older = 'registry.example/etcd-ts:v0.0.9';
-  const imageGiven = (spec: object): string | undefined => {
+  const imageGiven = (spec: object, running = older): string | undefined => {
     const cluster = clusterOf({ size: 3, tls: {}, ...spec }, formed);
     const seen: Record<string, MemberOptions> = {};
     for (const [name, options] of Object.entries(members('plain', false))) {
-      seen[name] = { ...options, workload: { ...options.workload, image: older } };
+      seen[name] = { ...options, workload: { ...options.workload, image: running } };
     }
     const { actions } = run(cluster, seen, { tls });
     const [action] = actions;
@@ -216,6 +216,9 @@ test('members of an older release get one that knows TLS, unless the manifest sa
   };
   assert.equal(imageGiven({}), image);
   assert.equal(imageGiven({ image: older }), older);
+  assert.equal(imageGiven({}, 'x:v0.1.3'), image);
+  for (const running of ['x:v0.2.0', 'x:v0.10.0', 'x:v0.99.0', 'x:stable'])
+    assert.equal(imageGiven({}, running), running);
 });
 
 const returns = [
