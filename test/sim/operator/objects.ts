@@ -81,8 +81,8 @@ export type Volume = {
   isDamaged?: boolean;
   /** Since when its pod has had no running node. */
   strandedSinceMs?: number | undefined;
-  /** Whether its member was replaced while it had data. */
-  isOwedRetention?: boolean;
+  /** How long the spec promised to keep it when its member was replaced while it had data. */
+  owedRetentionMs?: number;
   retainedMs?: number;
   keptUntilMs?: number;
 };

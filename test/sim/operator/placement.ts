@@ -1,4 +1,5 @@
 /** The promises about nodes (docs/guides/kubernetes.md), judged from the world alone. */
+import { defaultRecovery } from '../../../src/operator/api/cluster/recovery.ts';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { replaceAnnotation } from '../../../src/operator/core/operations/remedy.ts';
@@ -90,14 +91,15 @@ export function noteStranded(world: World): void {
 
 /** Judges the first write that gives a voter up: the retention of its claim, or its removal. */
 export function judgeReplacement(world: World, name: string): void {
-  const { size, placement } = world.cluster.spec;
+  const { size, placement, recovery = defaultRecovery } = world.cluster.spec;
   const volume = world.volumes.get(name);
   const nowMs = world.clock.wallMs();
   if (!world.isVoter(name) || world.voters().length > size) return;
   if (!volume || volume.memberId === 0n || volume.deleting || volume.retained) return;
   if (makesRoom(world, name)) return void world.events.push('left before its successor');
   // A size that grew during the pass does not turn a scale-in into a replacement.
-  volume.isOwedRetention = !world.isMemory() && !world.facts.hasChanged('spec.size', world.seen.at);
+  const isOwed = !world.isMemory() && !world.facts.hasChanged('spec.size', world.seen.at);
+  volume.owedRetentionMs = isOwed ? recovery.keepDamagedVolumeMs : 0;
   const isBroken =
     volume.isDamaged ||
     volume.fullBytes === volume.bytes ||

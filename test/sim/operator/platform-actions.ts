@@ -31,7 +31,6 @@
  *   been deleted).
  */
 import type { KubernetesObject } from '@kubernetes/client-node';
-import { defaultRecovery } from '../../../src/operator/api/cluster/recovery.ts';
 import { bytesOf } from '../../../src/operator/api/quantity.ts';
 import type { Permit, PlatformAction } from '../../../src/operator/core/action.ts';
 import type { MemberPlan } from '../../../src/operator/core/member-plan.ts';
@@ -176,12 +175,11 @@ function judgeDeletion(world: World, name: string, volume: Volume): void {
     retained,
     retainedMs = nowMs,
     keptUntilMs = Infinity,
-    isOwedRetention,
+    owedRetentionMs = 0,
     memberId,
   } = volume;
-  const { keepDamagedVolumeMs } = world.cluster.spec.recovery ?? defaultRecovery;
   if (retained && keptUntilMs > nowMs) world.accuse(`deletes the kept volume of ${name}`);
-  if (isOwedRetention && memberId !== 0n && nowMs - retainedMs < keepDamagedVolumeMs) {
+  if (memberId !== 0n && nowMs - retainedMs < owedRetentionMs) {
     world.accuse(`deletes the data of ${name} at once`);
   }
   if (world.isVoter(name) && !isUnbound(world, name))

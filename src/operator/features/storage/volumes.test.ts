@@ -370,6 +370,12 @@ const rows: readonly Row[] = [
     'nothing',
   ],
   [
+    'a shorter keepDamagedVolumeFor does not move the date of a volume that is kept already',
+    clusterOf({ size: 3, recovery: { keepDamagedVolumeFor: '0s' } }, formed),
+    { ...healthy3, 'main-3': expiringIn(1) },
+    'nothing',
+  ],
+  [
     'an expired volume is deleted',
     three,
     { ...healthy3, 'main-3': expiringIn(0) },
