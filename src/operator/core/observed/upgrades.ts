@@ -1,3 +1,5 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+
 /** The backup that precedes an update. */
 export type UpdateBackup = {
   readonly name: string;
@@ -7,6 +9,8 @@ export type UpdateBackup = {
 
 /** What the manifest asks for. While that is held back, the pass sees the last good spec instead. */
 export type RequestedUpdate = {
+  /** The manifest's own spec, also while the pass has the last good settings in its place. */
+  readonly spec: EtcdCluster['spec'];
   readonly specHash: string;
   readonly isHeld: boolean;
   readonly isNewImage: boolean;

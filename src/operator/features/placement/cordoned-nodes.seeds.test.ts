@@ -67,6 +67,22 @@ test('the pass that rolls an update back judges the nodes by the earlier templat
   assert.equal(conditionIn(world.cluster.status, 'FaultTolerant')?.reason, 'NeedlessMajority');
 });
 
+test('the nodes are judged by the earlier template while an update waits, and no longer', async () => {
+  const { world, until, has } = await pool({ size: 1, placement: { rebalance: false } });
+  const [only] = world.nodes.all.keys();
+  world.change({ size: 3, podTemplate: { spec: { nodeSelector: { [hostLabel]: only } } } });
+  await until(() => world.voters().length === 3 && has('Ready') && !world.cluster.status?.update);
+  world.nodes.add({});
+  world.nodes.add({});
+  const reasonIn = async (phase: string) => {
+    await until(() => world.cluster.status?.update?.phase === phase);
+    return conditionIn(world.cluster.status, 'FaultTolerant')?.reason;
+  };
+  world.change({ podTemplate: {}, updateStrategy: { backup: { scheduleRef: 'nightly' } } });
+  assert.equal(await reasonIn('BackingUp'), 'TooFewNodes');
+  assert.equal(await reasonIn('Canary'), 'NeedlessMajority');
+});
+
 for (const [name, spec] of Object.entries({
   'three members': {},
   'one member': { size: 1 },

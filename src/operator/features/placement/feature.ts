@@ -16,8 +16,9 @@ import { movingMember, risksOf } from './spread.ts';
 export const placement: Feature = {
   report: (input, _, soFar) => {
     const { cluster, state } = input;
-    // In the pass that rolls an update back, new members already get the earlier template.
-    const running = withRunningSettings({ ...cluster, status: soFar });
+    // The status that begins an update or rolls it back decides which template new members get.
+    const { spec } = input.requestedUpdate ?? cluster;
+    const running = withRunningSettings({ ...cluster, spec, status: soFar });
     const verdict = faultTolerant({ ...input, cluster: { ...cluster, spec: running.spec } });
     const before = cluster.status?.placement;
     const next = movingMember(input);

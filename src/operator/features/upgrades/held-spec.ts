@@ -56,7 +56,14 @@ export function withHeldSpec(input: StepInput): StepInput {
   return {
     ...input,
     cluster: isHeld ? withSettings(cluster, good) : cluster,
-    requestedUpdate: { specHash, isHeld, isNewImage: image !== good.image, isNewQuota, undone },
+    requestedUpdate: {
+      spec,
+      specHash,
+      isHeld,
+      isNewImage: image !== good.image,
+      isNewQuota,
+      undone,
+    },
   };
 }
 
