@@ -7,6 +7,7 @@ import { remediesOf } from '../../core/operations/remedy.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { type Feature } from '../../core/step.ts';
 import { dataImagesOf } from '../../core/template/data-format.ts';
+import { isHibernating } from '../hibernation/hibernate.ts';
 import { waitingReport } from '../maintenance/windows.ts';
 import { blockedByData, progressOf, stallOf } from './explain.ts';
 import { withHeldSpec } from './held-spec.ts';
@@ -14,7 +15,7 @@ import { mayRestoreQuorum, updateOf } from './update.ts';
 
 /** A manifest that was reverted by hand has no update that would explain the outage. */
 export function newerData(input: PlanInput): Cause | undefined {
-  if (input.cluster.spec.hibernate || updateOf(input)?.phase === 'RolledBack') return undefined;
+  if (isHibernating(input) || updateOf(input)?.phase === 'RolledBack') return undefined;
   return blockedByData(
     input,
     ['no quorum of members answers', ...describeMemberProblems(input.state)].join('; '),

@@ -389,6 +389,32 @@ test('a member whose old image refuses its data is rebuilt, or the status asks f
   assert.equal(planned(passes.after(0))?.image, 'x:v9.0.1');
 });
 
+test('refused data is reported while a hibernation waits for a recovery, and not otherwise', () => {
+  const isAskedForImage = (recovery?: object): boolean => {
+    const spec = {
+      ...good,
+      size: 1,
+      hibernate: true,
+      recovery: { quorumLoss: { policy: 'Automatic', graceWindow: '0s' } },
+    };
+    const cluster = clusterOf(spec, { status: { clusterID: 'c1', recovery } });
+    const { remedies = [] } = run(cluster, { 'main-0': on(good, refusing) }).status;
+    return remedies.some(({ cause }) => cause === 'NewerData');
+  };
+  const quorumLoss = {
+    ...{ phase: 'Recovering', survivor: 'main-0', lostMembers: ['main-1'], keptVolumes: [] },
+    ...{
+      confirmation: 'code',
+      since: '2026-11-01T00:00:00Z',
+      revision: 1,
+      raftTerm: 1,
+      raftIndex: 1,
+    },
+  };
+  assert.equal(isAskedForImage({ quorumLoss }), true);
+  assert.equal(isAskedForImage(), false);
+});
+
 test('an older image that the manifest names, and that refuses the data, is taken back', () => {
   const passes = changed(good, later, 1);
   passes.after(0, { 'main-0': on(good, {}) });
