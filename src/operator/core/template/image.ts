@@ -37,9 +37,9 @@ export function currentImage(
   return images.toSorted((a, b) => count(b) - count(a))[0];
 }
 
-/** Whether the tag shows a release before 0.2, which cannot accept TLS and plaintext on one port. */
-export function lacksMixedPorts(image = ''): boolean {
-  return /^v?0\.[01]\./.test(splitReference(image)[1]);
+/** Whether the tag shows 0.2 or later. Earlier releases cannot accept TLS and plaintext on one port. */
+export function hasMixedPorts(image = ''): boolean {
+  return /^v?(?!0\.[01]\.)\d+\.\d+\./.test(splitReference(image)[1]);
 }
 
 /** Splits repository and tag. A colon before a slash belongs to the registry's port. */

@@ -11,7 +11,7 @@ import type { ObservedWorkload } from '../observed.ts';
 import { type ClusterState, isInMemory } from '../state.ts';
 import type { StepInput } from '../step.ts';
 import { defaultRequestsOf } from './default-requests.ts';
-import { currentImage, lacksMixedPorts, memberImage } from './image.ts';
+import { currentImage, hasMixedPorts, memberImage } from './image.ts';
 import { legacyTemplateHash } from './legacy-hash.ts';
 import { hasOutgrownQuota } from './volume-quota.ts';
 
@@ -28,7 +28,7 @@ export function desiredTemplate(input: StepInput, tls: TlsState): MemberTemplate
   const last =
     formedClusterId(cluster) === '' ? undefined : cluster.status?.lastGoodTemplate?.image;
   const running = currentImage(observed.workloads) ?? last;
-  const present = tls.isChanging && lacksMixedPorts(running) ? undefined : running;
+  const present = tls.isChanging && !hasMixedPorts(running) ? undefined : running;
   return {
     ...{ image: memberImage(cluster, settings.defaultImage, present), etcdOptions, podTemplate },
     ...(isInMemory(cluster) && { memorySize: storageSpec.volumeSizeRequest }),

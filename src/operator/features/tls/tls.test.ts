@@ -202,7 +202,7 @@ const rows: readonly Row[] = [
 
 testRows(rows);
 
-test('only members before 0.2 get another image for TLS, unless the manifest says which', () => {
+test('only members that may be older than 0.2 get another image for TLS, unless the manifest says which', () => {
   const older = 'registry.example/etcd-ts:v0.0.9';
   const imageGiven = (spec: object, running = older): string | undefined => {
     const cluster = clusterOf({ size: 3, tls: {}, ...spec }, formed);
@@ -216,8 +216,9 @@ test('only members before 0.2 get another image for TLS, unless the manifest say
   };
   assert.equal(imageGiven({}), image);
   assert.equal(imageGiven({ image: older }), older);
-  assert.equal(imageGiven({}, 'x:v0.1.3'), image);
-  for (const running of ['x:v0.2.0', 'x:v0.10.0', 'x:v0.99.0', 'x:stable'])
+  for (const running of ['x:v0.1.3', 'x:51ef781', 'x:stable'])
+    assert.equal(imageGiven({}, running), image);
+  for (const running of ['x:v0.2.0', 'x:v0.10.0', 'x:0.7.0-1', 'x:v1.0.0'])
     assert.equal(imageGiven({}, running), running);
 });
 
