@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startMs } from '../../../../test/support/operator/operator-fixtures.ts';
-import { Passes } from '../../../../test/support/operator/reconcile-rows.ts';
+import { clusterOf, startMs } from '../../../../test/support/operator/operator-fixtures.ts';
+import { Passes, run } from '../../../../test/support/operator/reconcile-rows.ts';
 import { historyOf, scheduleWith } from '../../../../test/support/operator/stored-backups.ts';
 import { readEtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import type { ReconcileResult } from '../../core/pass.ts';
@@ -28,6 +28,15 @@ test('a revision that went back is a warning until the cluster has passed it', (
 test('a new leader that is still applying entries causes no warning', () => {
   const passes = atRevision90();
   assert.ok(![at(88, 3), at(90, 3)].some((members) => warns(passes.after(1, members))));
+});
+
+test('the highest revision lasts through a restore, which may be called off and begin again', () => {
+  const restore = { destination: { pvc: { claimName: 'backups' } }, name: 'b', replaces: 'c1' };
+  const source = clusterOf({ restore }).spec.restore ?? assert.fail();
+  const status = { clusterID: 'c1', highestRevision: 90, restoring: { replaces: 'c1', source } };
+  const cluster = clusterOf({ size: 1, restore }, { status });
+  for (const members of [{}, at(1_000_000_040, 2)])
+    assert.equal(run(cluster, members).status.highestRevision, 90);
 });
 
 test('a recreated cluster learns of its earlier revision from its continuous backup', () => {

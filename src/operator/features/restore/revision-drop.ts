@@ -10,8 +10,11 @@ import { persistentWarning } from '../../core/warnings.ts';
 
 export const revisionDrop: Feature = {
   report: (input, _, soFar) => {
-    const isSameCluster = soFar.clusterID === formedClusterId(input.cluster);
-    const highestRevision = Math.max(highestOf(input), input.state.leader?.report?.revision ?? 0);
+    const { cluster, state } = input;
+    const isSameCluster = soFar.clusterID === (cluster.status?.clusterID ?? '');
+    // A restore may be called off, so the record lasts through it. Its leader may be the new cluster's.
+    const leader = activeRestore(cluster) ? undefined : state.leader;
+    const highestRevision = Math.max(highestOf(input), leader?.report?.revision ?? 0);
     return {
       status: isSameCluster && highestRevision > 0 ? { highestRevision } : {},
       ...persistentWarning(
