@@ -187,8 +187,11 @@ export class Story {
       world.workloads.size > 0 &&
       !this.#isFinishing &&
       world.random.below(30) === 0
-    )
+    ) {
+      // A stop that is on its way is part of what the loss meets, as for a passing fault.
+      operator.flush();
       this.lose(pick(world.random, Object.keys(losses)));
+    }
     if (this.#hasFaults && this.isRough && world.random.below(15) === 0) this.#hurt(operator);
     if (this.#hasFaults && this.isRough && world.random.below(40) === 0) this.#meddle();
     this.#judgeOwners();
