@@ -132,6 +132,17 @@ test('a restore in memory does not wait for the pod of a replaced member on a de
   assert.deepEqual(refusals, []);
 });
 
+test('the comparison drops the windows only for a fence that waits for new members', async () => {
+  const windowsAfter = async (change: object) => {
+    const { world, operator } = await formed({ size: 1, maintenance: { windows } }, 2);
+    await checkForecast(world, operator, () => world.change({ etcdOptions, ...change }));
+    return world.cluster.spec.maintenance?.windows?.length ?? 0;
+  };
+  const fencedMembers = ['main-0'];
+  assert.equal(await windowsAfter({ size: 3, fencedMembers }), 0);
+  assert.equal(await windowsAfter({ size: 3 }), 1);
+});
+
 test('the comparison notices a forecast that does not come true', async () => {
   const { world, operator } = await formed({});
   const checked = checkForecast(world, operator, () => world.change({ size: 5 }));

@@ -98,7 +98,10 @@ export async function checkForecast(
   if (world.cluster.spec.storageSpec.storageClassName === 'missing')
     world.set('storageSpec.storageClassName', 'network');
   keepOneRefusedFence(world);
-  const told = await forecastOf(world, change);
+  const told = await forecastOf(world, () => {
+    change(world);
+    dropRacingWindows(world);
+  });
   world.trace.push(`forecast ${JSON.stringify(told)}`);
   const expected = outcomeIn(told, world);
   const found = await watch(world, operator);
@@ -113,6 +116,14 @@ function keepOneRefusedFence(world: World): void {
   const granted = status?.fencedMembers ?? [];
   const refused = spec.fencedMembers?.filter((name) => !granted.includes(name)) ?? [];
   if (refused.length > 1) world.set('fencedMembers', [...granted, refused[0]]);
+}
+
+/** A fence that needs new members may come before or after a window opens, as the manual says. */
+function dropRacingWindows(world: World): void {
+  const { spec, status } = world.cluster;
+  const isFenceOpen = spec.fencedMembers?.some((name) => !status?.fencedMembers?.includes(name));
+  if (isFenceOpen && spec.size > world.voters().length && spec.maintenance?.windows)
+    world.set('maintenance.windows', undefined);
 }
 
 function unchanged(world: World): Outcome {
