@@ -241,10 +241,9 @@ function observe(world: World): PlatformObserved {
     }),
     nodes: new Map([...world.nodes.all].map(([name, one]) => [name, readNode(nodeObject(one))])),
     volumeAffinities: new Map(
-      ours.flatMap(([, { id, selectedNode, affinity, retained, keptUntilMs }]) => {
+      ours.flatMap(([, { id, selectedNode, affinity, retained }]) => {
         const rule = affinity && { key: affinity.key, operator: 'In', values: [affinity.value] };
-        const isRead = selectedNode && (!retained || keptUntilMs !== undefined);
-        return isRead ? [[id, rule ? [{ matchExpressions: [rule] }] : []]] : [];
+        return selectedNode && !retained ? [[id, rule ? [{ matchExpressions: [rule] }] : []]] : [];
       }),
     ),
     foreignObjects: [],

@@ -346,16 +346,6 @@ const rows: readonly Row[] = [
     'remove-member main-1',
   ],
   [
-    'a member that returns on its kept volume votes, so that a lost one can be removed',
-    three,
-    {
-      ...healthy3,
-      'main-1': { volume: { isRetained: true, keptUntilMs: startMs + 1 } },
-      'main-2': { ...down, volume: false },
-    },
-    'remove-member main-2',
-  ],
-  [
     'a member that votes on a volume that a user has retained gets a successor first',
     three,
     { ...healthy3, 'main-1': { volume: { isRetained: true } } },
