@@ -3605,6 +3605,617 @@ spec:
                           default: 3m
                           maxLength: 32
                           pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h|d|w|y))+$
+                replica:
+                  type: object
+                  description: Makes a new cluster a live copy of another etcd. Removing this stops the copying, and
+                    promotes nothing.
+                  properties:
+                    source:
+                      type: object
+                      description: "The etcd that is copied: etcd 3.4 or later, or etcd-ts."
+                      properties:
+                        endpoints:
+                          type: array
+                          description: Its client URLs, as pods of this namespace reach them.
+                          items:
+                            type: string
+                            maxLength: 300
+                            pattern: ^(https?:\/\/)?[^\s,/@"]+:[0-9]{1,5}\/?$
+                          minItems: 1
+                          maxItems: 16
+                        clientSecretRef:
+                          type: object
+                          description: A Secret with ca.crt, or with a client certificate in tls.crt and tls.key, or with all
+                            three.
+                          properties:
+                            name:
+                              type: string
+                              description: A Secret in the same namespace.
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
+                          required:
+                            - name
+                        user:
+                          type: string
+                          description: "A user of the source that has the role root. Default: root."
+                          minLength: 1
+                          maxLength: 253
+                        rootPasswordSecretRef:
+                          type: object
+                          description: That user's password.
+                          properties:
+                            name:
+                              type: string
+                              description: A Secret in the same namespace.
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
+                            key:
+                              type: string
+                              description: The key within the Secret.
+                              default: password
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$
+                          required:
+                            - name
+                      required:
+                        - endpoints
+                      x-kubernetes-validations:
+                        - rule: "!has(self.user) || has(self.rootPasswordSecretRef)"
+                          message: "user needs rootPasswordSecretRef: a client certificate names its own user"
+                    reseeds:
+                      type: string
+                      description: "Replaces this cluster's data with a new copy of the source, once: status.clusterID of
+                        a replica, or that ID and -primary for a cluster that takes writes. A trial
+                        runs first, and the old volumes are kept."
+                      maxLength: 24
+                      pattern: ^[0-9a-f]{1,16}(-primary)?$
+                    promote:
+                      type: object
+                      description: Makes the replica an ordinary cluster. While this is set, a new EtcdCluster does not
+                        seed.
+                      properties:
+                        clusterID:
+                          type: string
+                          description: status.clusterID of the replica. A cluster with another ID is unaffected.
+                          maxLength: 16
+                          pattern: ^[0-9a-f]{1,16}$
+                        force:
+                          type: boolean
+                          description: Promote without the source. Changes that have not arrived are lost, and clients list
+                            again.
+                          default: false
+                        acknowledgeUsers:
+                          type: string
+                          description: The fingerprint of the source's changed users, from the status.
+                          maxLength: 8
+                          pattern: ^[0-9a-f]{8}$
+                        attempt:
+                          type: integer
+                          description: A refused promotion is tried again only once this changes.
+                          format: int64
+                          minimum: 0
+                      required:
+                        - clusterID
+                    follower:
+                      type: object
+                      description: How the pod of the follower runs.
+                      properties:
+                        serviceAccountName:
+                          type: string
+                          description: The service account, as for workload identity. No token for the API server is mounted.
+                          minLength: 1
+                          maxLength: 253
+                          pattern: ^[a-z0-9]+((-+|\.)[a-z0-9]+)*$
+                        env:
+                          type: array
+                          description: Variables of the main container, as in a Pod.
+                          items:
+                            type: object
+                            properties:
+                              value:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                              valueFrom:
+                                type: object
+                                properties:
+                                  fieldRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  resourceFieldRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  configMapKeyRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  secretKeyRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  fileKeyRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                            required:
+                              - name
+                          maxItems: 32
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - name
+                          x-kubernetes-validations:
+                            - rule: "!self.exists(item, item.name.matches('^ETCD(TS)?_'))"
+                              message: "ETCD_ and ETCDTS_ variables are flags of the server: write spec.etcdOptions"
+                        volumeMounts:
+                          type: array
+                          description: Mounts of the main container, as in a Pod.
+                          items:
+                            type: object
+                            properties:
+                              mountPath:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              readOnly:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              recursiveReadOnly:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              subPath:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              subPathExpr:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                              mountPropagation:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                            required:
+                              - name
+                          maxItems: 32
+                        volumes:
+                          type: array
+                          description: More volumes, as in a Pod.
+                          items:
+                            type: object
+                            properties:
+                              downwardAPI:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              ephemeral:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              hostPath:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              image:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              nfs:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                              configMap:
+                                type: object
+                                properties:
+                                  name:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  items:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  defaultMode:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  optional:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              csi:
+                                type: object
+                                properties:
+                                  driver:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  readOnly:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  fsType:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  volumeAttributes:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  nodePublishSecretRef:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              emptyDir:
+                                type: object
+                                properties:
+                                  medium:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  sizeLimit:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              persistentVolumeClaim:
+                                type: object
+                                properties:
+                                  claimName:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  readOnly:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              projected:
+                                type: object
+                                properties:
+                                  sources:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  defaultMode:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              secret:
+                                type: object
+                                properties:
+                                  secretName:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  items:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  defaultMode:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  optional:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                            required:
+                              - name
+                          maxItems: 32
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - name
+                          x-kubernetes-validations:
+                            - rule: "!self.exists(item,
+                                item.name.matches('^(data|peer-tls|client-tls|backups|scratch|restore-scra\
+                                tch)$'))"
+                              message: "these names belong to the operator: data, peer-tls, client-tls, backups, scratch,
+                                restore-scratch"
+                        sidecars:
+                          type: array
+                          description: More containers, as in a Pod. They start before the main one and stop after it.
+                          items:
+                            type: object
+                            properties:
+                              image:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              imagePullPolicy:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              command:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              args:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              workingDir:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              envFrom:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              ports:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              lifecycle:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              startupProbe:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              readinessProbe:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              livenessProbe:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              terminationMessagePath:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              terminationMessagePolicy:
+                                nullable: true
+                                x-kubernetes-preserve-unknown-fields: true
+                              name:
+                                type: string
+                                minLength: 1
+                                maxLength: 253
+                              env:
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    value:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    name:
+                                      type: string
+                                      minLength: 1
+                                      maxLength: 253
+                                    valueFrom:
+                                      type: object
+                                      properties:
+                                        fieldRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        resourceFieldRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        configMapKeyRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        secretKeyRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        fileKeyRef:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                      nullable: true
+                                  nullable: true
+                                nullable: true
+                              resources:
+                                type: object
+                                properties:
+                                  requests:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  limits:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  claims:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                              volumeMounts:
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    mountPath:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    readOnly:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    recursiveReadOnly:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    subPath:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    subPathExpr:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    name:
+                                      type: string
+                                      minLength: 1
+                                      maxLength: 253
+                                    mountPropagation:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                  nullable: true
+                                nullable: true
+                              securityContext:
+                                type: object
+                                properties:
+                                  runAsUser:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  runAsGroup:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  runAsNonRoot:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  windowsOptions:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  seccompProfile:
+                                    type: object
+                                    properties:
+                                      type:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      localhostProfile:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                    nullable: true
+                                  appArmorProfile:
+                                    type: object
+                                    properties:
+                                      type:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      localhostProfile:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                    nullable: true
+                                  seLinuxOptions:
+                                    type: object
+                                    properties:
+                                      user:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      role:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      type:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                      level:
+                                        nullable: true
+                                        x-kubernetes-preserve-unknown-fields: true
+                                    nullable: true
+                                  allowPrivilegeEscalation:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  capabilities:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  privileged:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  procMount:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                  readOnlyRootFilesystem:
+                                    nullable: true
+                                    x-kubernetes-preserve-unknown-fields: true
+                                nullable: true
+                            required:
+                              - name
+                          maxItems: 32
+                          x-kubernetes-list-type: map
+                          x-kubernetes-list-map-keys:
+                            - name
+                          x-kubernetes-validations:
+                            - rule: "!self.exists(item, item.name.matches('^(etcd|backup|restore)$'))"
+                              message: "these names belong to the operator: etcd, backup, restore"
+                        resources:
+                          type: object
+                          description: Requests and limits of the container, ephemeral-storage among them.
+                          properties:
+                            requests:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            limits:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            claims:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                        securityContext:
+                          type: object
+                          description: The pod context, merged over that of the members.
+                          properties:
+                            runAsUser:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            runAsGroup:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            runAsNonRoot:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            windowsOptions:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            fsGroup:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            fsGroupChangePolicy:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            supplementalGroups:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            supplementalGroupsPolicy:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            sysctls:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                            seccompProfile:
+                              type: object
+                              properties:
+                                type:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                localhostProfile:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                            appArmorProfile:
+                              type: object
+                              properties:
+                                type:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                localhostProfile:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                            seLinuxOptions:
+                              type: object
+                              properties:
+                                user:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                role:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                type:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                                level:
+                                  nullable: true
+                                  x-kubernetes-preserve-unknown-fields: true
+                              nullable: true
+                            seLinuxChangePolicy:
+                              nullable: true
+                              x-kubernetes-preserve-unknown-fields: true
+                        podMetadata:
+                          type: object
+                          description: Labels and annotations of the pod.
+                          properties:
+                            labels:
+                              type: object
+                              description: Labels to add.
+                              additionalProperties:
+                                type: string
+                                maxLength: 63
+                                pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
+                              maxProperties: 64
+                              x-kubernetes-validations:
+                                - rule: "!self.exists(key,
+                                    key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
+                                    o/(name|instance|managed-by)$'))"
+                                  message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
+                            annotations:
+                              type: object
+                              description: Annotations to add.
+                              additionalProperties:
+                                type: string
+                              maxProperties: 64
+                              x-kubernetes-validations:
+                                - rule: "!self.exists(key,
+                                    key.matches('^([a-z0-9.-]+\\\\.)?etcd-ts\\\\.dev/|^app\\\\.kubernetes\\\\.i\
+                                    o/(name|instance|managed-by)$'))"
+                                  message: etcd-ts.dev/* and app.kubernetes.io/{name,instance,managed-by} belong to the operator
+                  required:
+                    - source
+                  x-kubernetes-validations:
+                    - rule: "!(has(self.reseeds) && has(self.promote)) || (self.reseeds != self.promote.clusterID &&
+                        self.reseeds != self.promote.clusterID + '-primary')"
+                      message: "reseeds and promote name the same cluster: remove one of them"
                 maintenance:
                   type: object
                   description: Compaction, a full or fragmented store, and times for planned work.
@@ -4193,6 +4804,93 @@ spec:
                                   nullable: true
                                 nullable: true
                           maxItems: 64
+                        source:
+                          type: array
+                          description: "Egress rules for a replica's source. Default: port 2379 and those of its endpoints, of
+                            any address."
+                          items:
+                            type: object
+                            properties:
+                              to:
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    podSelector:
+                                      type: object
+                                      properties:
+                                        matchLabels:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        matchExpressions:
+                                          type: array
+                                          items:
+                                            type: object
+                                            properties:
+                                              key:
+                                                nullable: true
+                                                x-kubernetes-preserve-unknown-fields: true
+                                              operator:
+                                                nullable: true
+                                                x-kubernetes-preserve-unknown-fields: true
+                                              values:
+                                                nullable: true
+                                                x-kubernetes-preserve-unknown-fields: true
+                                            nullable: true
+                                          nullable: true
+                                      nullable: true
+                                    namespaceSelector:
+                                      type: object
+                                      properties:
+                                        matchLabels:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        matchExpressions:
+                                          type: array
+                                          items:
+                                            type: object
+                                            properties:
+                                              key:
+                                                nullable: true
+                                                x-kubernetes-preserve-unknown-fields: true
+                                              operator:
+                                                nullable: true
+                                                x-kubernetes-preserve-unknown-fields: true
+                                              values:
+                                                nullable: true
+                                                x-kubernetes-preserve-unknown-fields: true
+                                            nullable: true
+                                          nullable: true
+                                      nullable: true
+                                    ipBlock:
+                                      type: object
+                                      properties:
+                                        cidr:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                        except:
+                                          nullable: true
+                                          x-kubernetes-preserve-unknown-fields: true
+                                      nullable: true
+                                  nullable: true
+                                nullable: true
+                              ports:
+                                type: array
+                                items:
+                                  type: object
+                                  properties:
+                                    port:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    endPort:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                    protocol:
+                                      nullable: true
+                                      x-kubernetes-preserve-unknown-fields: true
+                                  nullable: true
+                                nullable: true
+                          maxItems: 64
                 deletionProtection:
                   type: boolean
                   description: If true, the API server refuses to delete this EtcdCluster or its namespace. Needs the
@@ -4203,6 +4901,8 @@ spec:
                 - rule: self.storageSpec.medium != 'Memory' || (!(has(self.hibernate) && self.hibernate) &&
                     (!has(self.fencedMembers) || size(self.fencedMembers) == 0))
                   message: "hibernate and fencedMembers need volumes: a stopped member would lose its in-memory data"
+                - rule: "!(has(self.replica) && has(self.bootstrap) && has(self.bootstrap.adopt))"
+                  message: give either replica or bootstrap.adopt
             status:
               type: object
               description: The observed state of the cluster.
@@ -4225,8 +4925,8 @@ spec:
                         type: string
                         description: What the condition is about. One of Available, Progressing, Degraded, StorageHealthy,
                           TLSReady, AuthReady, QuorumLost, DataLossPossible, BackupReady,
-                          Hibernated, Fenced, MonitoringReady, FaultTolerant, Ready, Reconciling,
-                          Stalled.
+                          Hibernated, Fenced, MonitoringReady, FaultTolerant, Following, Verified,
+                          UsersMatch, Ready, Reconciling, Stalled.
                       status:
                         type: string
                         description: Whether the condition holds.
@@ -4293,7 +4993,7 @@ spec:
                     kind:
                       type: string
                       description: What is done. One of Hibernate, Restore, Bootstrap, Recover, Fence, Repair, Rebuild,
-                        Takeover, Rollback, Replace, Scale, Update, Move, Defragment.
+                        Takeover, Rollback, Replace, Scale, Update, Move, Defragment, Promote.
                     cause:
                       type: string
                       description: Why, in one word.
@@ -4329,7 +5029,7 @@ spec:
                       kind:
                         type: string
                         description: What is done. One of Hibernate, Restore, Bootstrap, Recover, Fence, Repair, Rebuild,
-                          Takeover, Rollback, Replace, Scale, Update, Move, Defragment.
+                          Takeover, Rollback, Replace, Scale, Update, Move, Defragment, Promote.
                       cause:
                         type: string
                         description: Why, in one word.
@@ -5021,6 +5721,72 @@ spec:
                       type: object
                       description: The record that the operator works from, once confirmed.
                       x-kubernetes-preserve-unknown-fields: true
+                replica:
+                  type: object
+                  description: Present in a cluster that is or was a replica, or should be one.
+                  properties:
+                    clusterID:
+                      type: string
+                      description: The cluster that this is about.
+                    role:
+                      type: string
+                      description: A Primary has never been a replica. One of Replica, Promoting, Promoted, Primary.
+                    sourceClusterID:
+                      type: string
+                      description: ID of the source, in hexadecimal.
+                    revision:
+                      type: integer
+                      description: The last revision that has arrived.
+                      format: int64
+                    sourceRevision:
+                      type: integer
+                      description: The source's revision, as the follower last saw it.
+                      format: int64
+                    lagSeconds:
+                      type: integer
+                      description: Changes of the source that are older than this have arrived. These figures are
+                        refreshed about once a minute.
+                      format: int64
+                    verifiedRevision:
+                      type: integer
+                      description: The last revision at which both sides had equal hashes.
+                      format: int64
+                    verifiedTime:
+                      type: string
+                      description: When they were compared.
+                      format: date-time
+                    promotion:
+                      type: object
+                      description: The last promotion that was asked for.
+                      properties:
+                        request:
+                          type: string
+                          description: Identifies the values of spec.replica.promote.
+                        requestTime:
+                          type: string
+                          description: When the operator first saw them.
+                          format: date-time
+                        reason:
+                          type: string
+                          description: Why it was refused, in one word.
+                        message:
+                          type: string
+                          description: Why it was refused, or what it has done.
+                        time:
+                          type: string
+                          description: When the replica was promoted.
+                          format: date-time
+                        revision:
+                          type: integer
+                          description: The source's last revision that the cluster has.
+                          format: int64
+                        isForced:
+                          type: boolean
+                          description: Whether it was promoted without its source.
+                    latePutRevision:
+                      type: integer
+                      description: The first revision after the promotion at which the former source has taken a put.
+                      format: int64
                 maintenance:
                   type: object
                   description: The last maintenance, from which an operator resumes.

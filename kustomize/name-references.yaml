@@ -184,6 +184,30 @@ nameReference:
         kind: EtcdCluster
         path: spec/restore/sidecars/env/valueFrom/secretKeyRef/name
       - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/source/clientSecretRef/name
+      - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/source/rootPasswordSecretRef/name
+      - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/follower/env/valueFrom/secretKeyRef/name
+      - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/follower/volumes/csi/nodePublishSecretRef/name
+      - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/follower/volumes/projected/sources/secret/name
+      - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/follower/volumes/secret/secretName
+      - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/follower/sidecars/envFrom/secretRef/name
+      - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/follower/sidecars/env/valueFrom/secretKeyRef/name
+      - group: etcd-ts.dev
         kind: EtcdUser
         path: spec/passwordSecretRef/name
   - version: v1
@@ -264,6 +288,21 @@ nameReference:
       - group: etcd-ts.dev
         kind: EtcdCluster
         path: spec/restore/sidecars/env/valueFrom/configMapKeyRef/name
+      - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/follower/env/valueFrom/configMapKeyRef/name
+      - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/follower/volumes/configMap/name
+      - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/follower/volumes/projected/sources/configMap/name
+      - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/follower/sidecars/envFrom/configMapRef/name
+      - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/follower/sidecars/env/valueFrom/configMapKeyRef/name
   - version: v1
     kind: PersistentVolumeClaim
     fieldSpecs:
@@ -297,6 +336,9 @@ nameReference:
       - group: etcd-ts.dev
         kind: EtcdCluster
         path: spec/restore/volumes/persistentVolumeClaim/claimName
+      - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/follower/volumes/persistentVolumeClaim/claimName
   - version: v1
     kind: ServiceAccount
     fieldSpecs:
@@ -318,6 +360,9 @@ nameReference:
       - group: etcd-ts.dev
         kind: EtcdCluster
         path: spec/restore/serviceAccountName
+      - group: etcd-ts.dev
+        kind: EtcdCluster
+        path: spec/replica/follower/serviceAccountName
   - group: apps
     kind: StatefulSet
     fieldSpecs:

@@ -86,7 +86,9 @@ spec:
 const titles: Readonly<Record<Endpoint, string>> = {
   members: 'members',
   restore: 'members during a restore',
-  backups: 'backup pods',
+  seed: 'members during a seed',
+  backups: 'backup pods and the follower',
+  source: '`source`',
   operator: 'the operator',
   oldMembers: 'any watched pod, with `rbac.takeover`',
   clients: '`clients`',

@@ -49,7 +49,7 @@ const ctlCommand = 'ctl/failure.ts ctl/terminal ctl/session etcd/config/go-value
 const operatorFeatures =
   'takeover ' +
   'membership rollout failover storage tls users backup restore recovery maintenance hibernation ' +
-  'placement admission network ownership monitoring';
+  'placement admission network ownership monitoring replica';
 const features = operatorFeatures.split(' ').map((name) => `features/${name}`);
 
 const outer = rules('src', '', {

@@ -44,6 +44,10 @@ import { disarmAlarms } from './features/recovery/disarm-alarms.ts';
 import { awaitSurvivors, recovery } from './features/recovery/feature.ts';
 import { deleteExpiredVolume, rebuildFailed } from './features/recovery/rebuild-failed.ts';
 import { recoverQuorum } from './features/recovery/recover-quorum.ts';
+import { replica } from './features/replica/feature.ts';
+import { ensureFollower } from './features/replica/follower.ts';
+import { promote } from './features/replica/promotion.ts';
+import { failedSeed, refuseForReplica } from './features/replica/refusals.ts';
 import { restore } from './features/restore/feature.ts';
 import { laterHistory } from './features/restore/later-history.ts';
 import { refusedRestore } from './features/restore/refused-restore.ts';
@@ -92,7 +96,7 @@ export const operatorParts: Parts = {
     ...[membership, rollout, upgrades, failover, placement, storage, volumeMoves],
     ...[tls, users, backup, recovery, restore, revisionDrop, maintenance, fencing, hibernation],
     ...[network, blockedBuckets, unreachablePeers, monitoring, takeover, memoryLimits],
-    ...[skippedRestore, laterHistory, sharedDestination, clients],
+    ...[skippedRestore, laterHistory, sharedDestination, clients, replica],
     // This one sums up what the others have said.
     readiness,
   ],
@@ -105,10 +109,10 @@ export const operatorParts: Parts = {
     ...[resetReplicas, trackVolumes, holdRestarts, deleteLingeringPods, transferLeaderOnCordon],
     ...[backUpFirst, changeUsers, reclaimSpace, disarmAlarms],
     ...[acceptRestoredClaims, labelVolumes, expandVolumes, withdrawExpansions, modifyVolumes],
-    ...[deleteExpiredVolume, reportRefusals],
+    ...[deleteExpiredVolume, reportRefusals, ensureFollower],
   ],
   requesters: [
-    ...[hibernate, fence, restoreInPlace, recoverQuorum],
+    ...[hibernate, fence, restoreInPlace, recoverQuorum, promote],
     ...[awaitCertificates, adoptVolumes, recreateUnprovisioned, restartBootstrap],
     ...[bootstrapMembers, awaitRecordedClusterId, switchFoundersToExisting],
     ...[
@@ -129,9 +133,10 @@ export const operatorParts: Parts = {
       refuseMove,
       refuseWindows,
       awaitTakeover,
+      refuseForReplica,
     ],
   ],
-  obstacles: [refusedDeletions, newerData, failedJoin, refusedPods, refusedRestore],
+  obstacles: [refusedDeletions, newerData, failedJoin, refusedPods, refusedRestore, failedSeed],
 };
 
 /** Plans one pass. The same input gives the same result. */

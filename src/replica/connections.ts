@@ -1,5 +1,6 @@
 /** etcdctl's flags name the source, and those that begin with `--replica-` the replica. */
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { type Source, sourceOf } from '../backup/source.ts';
 import { decodeText } from '../base/text/decode-text.ts';
 import type { ConnectionSettings } from '../client/connection.ts';
@@ -11,12 +12,20 @@ import { fileErrorText, readOtherTls } from '../ctl/session/tls.ts';
 import { limits } from '../etcd/config/limits.ts';
 import { failureAt, Replica } from './sides.ts';
 
-const text = (name: string, about: string): Flag => ({ name, type: 'text', about });
+export function textFlag(name: string, about: string, initial = ''): Flag {
+  return { name, type: 'text', initial, about };
+}
 
-export const passwordFileFlag = text(
-  'password-file',
-  "File with the password of the source's --user; read again when it is refused",
-);
+/** What these commands take for the source, beside etcdctl's flags. */
+export const sourceFlags: readonly Flag[] = [
+  textFlag(
+    'password-file',
+    "File with the password of the source's --user; read again when it is refused",
+  ),
+  textFlag('tls-dir', "Folder with the source's ca.crt, or tls.crt and tls.key, or all three"),
+];
+
+const tlsFiles = { cacert: 'ca.crt', cert: 'tls.crt', key: 'tls.key' };
 
 export const replicaFlags: readonly Flag[] = [
   {
@@ -25,17 +34,17 @@ export const replicaFlags: readonly Flag[] = [
     initial: 'http://127.0.0.1:12379',
     about: "The replica's endpoints",
   },
-  text('replica-cacert', "CA file for the replica (default: the source's TLS flags)"),
-  text('replica-cert', 'Client certificate file for the replica'),
-  text('replica-key', 'File with the private key of --replica-cert'),
+  textFlag('replica-cacert', "CA file for the replica (default: the source's TLS flags)"),
+  textFlag('replica-cert', 'Client certificate file for the replica'),
+  textFlag('replica-key', 'File with the private key of --replica-cert'),
   {
     name: 'replica-insecure-transport',
     type: 'bool',
     initial: 'true',
     about: 'As --insecure-transport',
   },
-  text('replica-user', "Name, or name:password, on the replica (default: the source's login)"),
-  text('replica-password-file', 'File with the password of --replica-user, or else of root'),
+  textFlag('replica-user', "Name, or name:password, on the replica (default: the source's login)"),
+  textFlag('replica-password-file', 'File with the password of --replica-user, or else of root'),
 ];
 
 /** `endpoints` apply unless the command line names some. */
@@ -49,13 +58,25 @@ export async function sourceFor(call: Call, endpoints?: readonly string[]): Prom
 }
 
 async function sourceSettings({ flags, session }: Call): Promise<ConnectionSettings> {
-  const path = flags.text(passwordFileFlag.name);
+  assumeTlsFiles(flags);
+  const path = flags.text('password-file');
   if (path === '') return await session.settings();
   if (flags.isGiven('password')) throw badArguments('give --password or --password-file, not both');
   const login = loginFrom(flags.text('user') || 'root', path);
   // The session would ask for a password that it does not have.
   for (const flag of globalFlags) if (flag.name === 'password') flags.assume(flag, login.password);
   return { ...(await session.settings()), login };
+}
+
+/** A mounted Secret may have any of these keys, and its pod's flags cannot tell which. */
+function assumeTlsFiles(flags: Call['flags']): void {
+  const folder = flags.text('tls-dir');
+  if (folder === '') return;
+  const found = Object.entries(tlsFiles).filter(([, file]) => existsSync(join(folder, file)));
+  if (found.length === 0) throw badArguments(`${folder} has neither ca.crt nor tls.crt`);
+  for (const [name, file] of found)
+    for (const flag of globalFlags)
+      if (flag.name === name && !flags.isGiven(name)) flags.assume(flag, join(folder, file));
 }
 
 export async function openReplica(

@@ -17,8 +17,11 @@ export type Planned = {
   readonly quietMs: number;
   /** The fingerprint of the changed users that a person has accepted; empty if none. */
   readonly acknowledgedUsers: string;
+  /** The operator's request, which must still be open at the end. */
+  readonly requestId?: string;
 };
 
+export const quietMsDefault = 1_000;
 const catchUpStepMs = 20;
 /** A follower that runs replays something within this time, even after a failover. */
 const stuckMs = 10_000;
@@ -56,7 +59,8 @@ export async function promotePlanned(sides: Sides, planned: Planned): Promise<vo
     await requireSameUsers(sides, connection, planned);
     await requireStill(0);
     if (kind !== 'equal') throw new Refusal('Unverified', `${why}: promote again`);
-    await replica.promote({ revision, leaseSum, atMs: clock.wallMs() });
+    const { requestId } = planned;
+    await replica.promote({ revision, leaseSum, requestId, atMs: clock.wallMs() });
   } finally {
     connection.close();
   }

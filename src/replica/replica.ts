@@ -1,4 +1,5 @@
 /** `etcd-ts replica`: a live copy of any etcd, revision for revision, and its promotion. */
+import { clusterStateFlag, resultFileFlag } from '../backup/restore/member-start.ts';
 import { runUntilStopped } from '../backup/run-until-stopped.ts';
 import { systemClock } from '../base/clock.ts';
 import { ownUserAgent } from '../base/reports/client-summary.ts';
@@ -17,21 +18,17 @@ import { processOutput } from '../ctl/terminal/output.ts';
 import { rootPasswordFlag } from '../etcd/db/root-password.ts';
 import { sourceName, stopText } from '../etcd/proto/replica-text.ts';
 import { removeAbandonedScratch } from '../etcd/storage/file-system/scratch-folder.ts';
-import { openReplica, passwordFileFlag, replicaFlags, sourceFor } from './connections.ts';
+import { openReplica, replicaFlags, sourceFlags, sourceFor, textFlag } from './connections.ts';
 import { Follower } from './follower.ts';
 import { findLatePuts, latePutsText } from './late-puts.ts';
-import { promoteForced, promotePlanned, promotionText } from './promote.ts';
-import { type Seeding, seed } from './seed.ts';
+import { serveOperator } from './operator-follower.ts';
+import { promoteForced, promotePlanned, promotionText, quietMsDefault } from './promote.ts';
+import type { Seeding } from './seed.ts';
+import { runSeed } from './seed-command.ts';
 import { Refusal, type Replica, type Sides } from './sides.ts';
 import { statusOf, summaryLine } from './status.ts';
 import { startTrial } from './trial.ts';
 
-const text = (name: string, initial: string, about: string): Flag => ({
-  name,
-  type: 'text',
-  initial,
-  about,
-});
 const quotaFlag = (gib: number, about: string): Flag => ({
   ...{ name: 'quota-backend-bytes', type: 'integer' as const, about },
   initial: String(gib * 2 ** 30),
@@ -48,7 +45,7 @@ const trial: Command = {
 It writes nothing to the source. The replica listens at --replica-endpoints, and for peers at the
 next port. Run again, it goes on with the same data.`,
   flags: [
-    text('dir', 'etcd-ts-replica', "Folder for the replica's data and log"),
+    textFlag('dir', "Folder for the replica's data and log", 'etcd-ts-replica'),
     quotaFlag(8, "The replica's quota"),
     ...replicaFlags,
   ],
@@ -66,15 +63,23 @@ const seeding: Command = {
 Then start "etcd-ts server" on it and "etcd-ts replica follow", before the source compacts again.
 Further members join as in any cluster. The snapshot needs room under TMPDIR.`,
   flags: [
-    text('data-dir', '', 'Where the data directory is made (default: NAME.etcd)'),
-    text('wal-dir', '', 'Where its log is made, if that is elsewhere'),
-    text('name', 'default', "The member's name"),
-    text('initial-advertise-peer-urls', 'http://localhost:2380', "The member's peer URLs"),
-    text('initial-cluster-token', '', 'Gives the ids, with the peer URLs (default: a random one)'),
-    quotaFlag(2, 'The quota that the members will have'),
+    textFlag('data-dir', 'Where the data directory is made (default: NAME.etcd)'),
+    textFlag('wal-dir', 'Where its log is made, if that is elsewhere'),
+    textFlag('name', "The member's name", 'default'),
+    textFlag('initial-advertise-peer-urls', "The member's peer URLs", 'http://localhost:2380'),
+    textFlag('initial-cluster-token', 'Gives the ids, with the peer URLs (default: a random one)'),
+    quotaFlag(2, 'The quota that the members will have; negative for none'),
     rootPasswordFlag,
+    clusterStateFlag,
+    resultFileFlag,
+    textFlag('replaces', 'Refuse a source that is the cluster with this ID, or its replica'),
+    {
+      name: 'refuse-authentication',
+      type: 'bool',
+      about: 'Refuse a source that has authentication enabled',
+    },
   ],
-  run: (call) => working(call, (work) => runSeed(call, work)),
+  run: (call) => runSeed(call, (run) => working(call, run)),
 };
 
 const follow: Command = {
@@ -82,10 +87,19 @@ const follow: Command = {
   about: "Replays the source's changes, until it is stopped",
   details: `Replays the source's changes on the replica, until it is stopped or the replica is
 promoted. It keeps no data, so it can be killed at any time, and two can run at once. It exits with
-1 once the replica has stopped for good.`,
-  flags: replicaFlags,
+1 once the replica has stopped for good.
+
+With --listen-status or --status-file it serves the operator, and never exits by itself: it also
+carries out planned promotions, and afterwards watches the source for puts.`,
+  flags: [
+    textFlag('listen-status', 'HOST:PORT at which /status answers'),
+    textFlag('status-file', 'File that receives the same status'),
+    ...replicaFlags,
+  ],
   run: (call) =>
     working(call, async (work) => {
+      if (call.flags.isGiven('listen-status') || call.flags.isGiven('status-file'))
+        return await serveOperator(call, work);
       // The follower waits for the replica's quorum by itself.
       const replica = await openReplica(call, { serializable: true });
       await runFollower(await sidesOf(call, work, replica), call, 60_000);
@@ -113,15 +127,14 @@ With --force it does not ask the source. Changes that have not arrived are lost,
 bumped so that clients list again.`,
   flags: [
     { name: 'force', type: 'bool', about: 'Promote without the source' },
-    text(
+    textFlag(
       'acknowledge-users',
-      '',
       "The fingerprint of the source's changed users, from the refusal",
     ),
     {
       name: 'quiet-period',
       type: 'duration',
-      initial: '1s',
+      initial: `${quietMsDefault}ms`,
       about: "How long the source's revision must stand still",
     },
     ...replicaFlags,
@@ -132,7 +145,7 @@ bumped so that clients list again.`,
 const root: Command = {
   name: 'etcd-ts replica',
   about: "Keeps a live copy of any etcd. etcdctl's flags and variables name that source",
-  flags: [...globalFlags, passwordFileFlag],
+  flags: [...globalFlags, ...sourceFlags],
   commands: [
     ...[trial, seeding, follow, status, promote],
     { name: 'options', about: 'Prints the flags that every command takes', ...options },
@@ -165,21 +178,6 @@ async function working(call: Call, run: (work: Seeding) => Promise<void>): Promi
 /** Without --endpoints, the source is where it was at the seed. */
 async function sidesOf(call: Call, work: Seeding, replica: Replica): Promise<Sides> {
   return { ...work, replica, source: await sourceFor(call, replica.record.sourceEndpoints) };
-}
-
-async function runSeed({ flags, session }: Call, work: Seeding): Promise<void> {
-  await removeAbandonedScratch();
-  const quotaBytes = flags.number('quota-backend-bytes');
-  if (quotaBytes <= 0) throw badArguments('--quota-backend-bytes must be positive');
-  const { columns, json } = await seed(work, {
-    ...{ dataDir: flags.text('data-dir'), walDir: flags.text('wal-dir'), name: flags.text('name') },
-    peerUrls: flags.text('initial-advertise-peer-urls'),
-    token: flags.text('initial-cluster-token'),
-    rootPasswordFile: flags.text(rootPasswordFlag.name),
-    quotaBytes,
-  });
-  const line = columns.map((column) => column.join(' ')).join(', ');
-  session.output.lines([session.form === 'json' ? JSON.stringify(json) : line]);
 }
 
 /** Prints a changed summary, at most every `everyMs`. Throws once the replica has stopped. */

@@ -1,9 +1,12 @@
 /** Makes the data directory of a replica's first member from a snapshot of the source. */
 import { randomUUID } from 'node:crypto';
+import { existsSync, statfsSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { isNoSpace } from '../backup/restore/no-space.ts';
 import { membersToAsk } from '../backup/save/choose-member.ts';
 import { openBare } from '../backup/save/member-snapshot.ts';
 import { DiskScratch } from '../backup/scratch.ts';
-import { currentRevision, findMembers, probeMember } from '../backup/source.ts';
+import { currentRevision, deadlineOf, findMembers, probeMember } from '../backup/source.ts';
 import { type Log, silentLog } from '../base/log.ts';
 import type { Progress } from '../base/progress.ts';
 import { messageOf } from '../base/text/error-text.ts';
@@ -13,6 +16,7 @@ import { type ClusterView, type MemberView, nameOf } from '../ctl/status/cluster
 import type { DbCall } from '../etcd/db/command.ts';
 import type { Result } from '../etcd/db/output.ts';
 import { QuotaTooSmall, restoreSnapshot, type Seed } from '../etcd/db/restore/restore.ts';
+import { methods } from '../etcd/proto/generated/descriptors.ts';
 import { formatId } from '../etcd/proto/ids.ts';
 import { failAtSource, Refusal, type Sides } from './sides.ts';
 import { usersFingerprint } from './users.ts';
@@ -26,6 +30,10 @@ export type WantedMember = {
   readonly token: string;
   readonly quotaBytes: number;
   readonly rootPasswordFile: string;
+  /** The ID of a cluster that stops for this seed, and so cannot be behind the source. */
+  readonly replaces?: string;
+  /** Whether the replica's operator could not log in to a copy of the source's users. */
+  readonly refusesAuthentication?: boolean;
 };
 
 export type Seeding = Omit<Sides, 'replica'> & { readonly progress: Progress };
@@ -39,6 +47,8 @@ export async function seed(work: Seeding, wanted: WantedMember): Promise<Result>
     throw new Refusal('NoSource', 'no healthy member of the source answers');
   const usedBytes = member.status?.dbSizeInUse ?? 0;
   if (usedBytes > wanted.quotaBytes) throw noRoom(wanted, new QuotaTooSmall(usedBytes));
+  if (usedBytes > freeBytes(wanted.dataDir)) throw noDiskSpace(usedBytes);
+  await requireFitting(work, view, wanted);
   say(`seeding from ${nameOf(member)} of cluster ${formatId(view.clusterId)}`);
   const scratch = new DiskScratch();
   try {
@@ -49,6 +59,7 @@ export async function seed(work: Seeding, wanted: WantedMember): Promise<Result>
     return result as Result;
   } catch (error) {
     if (error instanceof QuotaTooSmall) throw noRoom(wanted, error);
+    if (isNoSpace(error)) throw noDiskSpace(member.status?.dbSize ?? 0);
     if (!hasEtcdError(error, 'PermissionDenied') && !hasEtcdError(error, 'UserEmpty')) throw error;
     const advice = 'a replica needs a user of the source that has the role root';
     throw new Refusal('SourceRefuses', `${messageOf(error)}: ${advice}`);
@@ -56,6 +67,35 @@ export async function seed(work: Seeding, wanted: WantedMember): Promise<Result>
     work.progress.hide();
     scratch.clear();
   }
+}
+
+function freeBytes(path: string): number {
+  let folder = resolve(path);
+  while (!existsSync(folder)) folder = dirname(folder);
+  const { bavail, bsize, blocks } = statfsSync(folder);
+  // A tmpfs without a limit reports no blocks.
+  return blocks === 0 ? Infinity : bavail * bsize;
+}
+
+async function requireFitting({ source }: Seeding, view: ClusterView, wanted: WantedMember) {
+  const origins = [view.clusterId, ...(view.replica ? [view.replica.sourceId] : [])];
+  if (origins.map(formatId).includes(wanted.replaces ?? '')) {
+    const what = `the source is cluster ${wanted.replaces}, which this seed replaces, or its replica`;
+    throw new Refusal('Circular', `${what}: correct the endpoints, or promote that replica first`);
+  }
+  if (!wanted.refusesAuthentication) return;
+  const connection = await source.session.connect();
+  // etcd 3.4 lacks this call. The operator then reports that it cannot log in.
+  const status = await connection
+    .call(methods.Auth.AuthStatus, {}, deadlineOf(source))
+    .catch((error: unknown) => ({ enabled: hasEtcdError(error, 'UserEmpty') }))
+    .finally(() => connection.close());
+  if (!status.enabled) return;
+  throw new Refusal(
+    'SourceHasUsers',
+    'the source has authentication enabled, and so has its replica: set spec.auth.enabled, and ' +
+      'give the password of a user with the role root in spec.replica.source',
+  );
 }
 
 async function download(
@@ -99,12 +139,8 @@ function noQuorum(error: unknown): never {
   throw new Refusal('NoSource', 'the source has no quorum, and a replica needs one to be seeded');
 }
 
-function restoreCall(
-  { progress, say }: Seeding,
-  wanted: WantedMember,
-  path: string,
-  printResult: DbCall['printResult'],
-): DbCall {
+/** The flags of `etcd-ts db restore` that make this member. */
+export function restoreFlagsOf(wanted: WantedMember): DbCall['flags'] {
   const { name, peerUrls } = wanted;
   const texts: Readonly<Record<string, string>> = {
     name,
@@ -115,10 +151,18 @@ function restoreCall(
     'initial-cluster-token': wanted.token || randomUUID(),
     'root-password-file': wanted.rootPasswordFile,
   };
+  return { text: (flag: string) => texts[flag] ?? '', isOn: () => false, number: () => 0 };
+}
+
+function restoreCall(
+  { progress, say }: Seeding,
+  wanted: WantedMember,
+  path: string,
+  printResult: DbCall['printResult'],
+): DbCall {
   const warn = (message: string): void => say(`Warning: ${message}`);
   const log: Log = { ...silentLog, warn, error: warn, child: () => log };
-  const flags = { text: (flag: string) => texts[flag] ?? '', isOn: () => false, number: () => 0 };
-  return { operands: [path], flags, printResult, log, progress };
+  return { operands: [path], flags: restoreFlagsOf(wanted), printResult, log, progress };
 }
 
 export class NoRoom extends Refusal {
@@ -128,6 +172,11 @@ export class NoRoom extends Refusal {
     super('NoSpace', message);
     this.storeBytes = storeBytes;
   }
+}
+
+function noDiskSpace(storeBytes: number): NoRoom {
+  const needed = `the source's data needs about ${humanBytes(storeBytes)}`;
+  return new NoRoom(`no space left on device: ${needed}`, storeBytes);
 }
 
 function noRoom({ quotaBytes }: WantedMember, { storeBytes, neededBytes }: QuotaTooSmall): NoRoom {

@@ -10,14 +10,21 @@ import { WrongKey } from '../destination/encryption.ts';
 import { Ambiguous, EmptyDestination } from '../history/select.ts';
 import { NoSpace } from './no-space.ts';
 
+export const clusterStateFlag: Flag = {
+  name: 'initial-cluster-state',
+  type: 'text',
+  about:
+    "The state of the member that starts next: with 'new' existing data is left " +
+    "alone, with 'existing' nothing is restored",
+};
+export const resultFileFlag: Flag = {
+  name: 'result-file',
+  type: 'text',
+  about: 'File that receives the result as JSON',
+};
+
 export const memberStartFlags: readonly Flag[] = [
-  {
-    name: 'initial-cluster-state',
-    type: 'text',
-    about:
-      "The state of the member that starts next: with 'new' existing data is left " +
-      "alone, with 'existing' nothing is restored",
-  },
+  clusterStateFlag,
   {
     name: 'bump-from',
     type: 'integer',
@@ -28,7 +35,7 @@ export const memberStartFlags: readonly Flag[] = [
     type: 'bool',
     about: 'If the destination has no backup at all, restore nothing and succeed',
   },
-  { name: 'result-file', type: 'text', about: 'File that receives the result as JSON' },
+  resultFileFlag,
 ];
 
 /**

@@ -37,7 +37,7 @@ export async function explainNoSpace(
 }
 
 /** Node.js gives the name of the code, and lmdb its number. */
-function isNoSpace(error: unknown): boolean {
+export function isNoSpace(error: unknown): boolean {
   const codes: readonly unknown[] = [
     'ENOSPC',
     'EDQUOT',

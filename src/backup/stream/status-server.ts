@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { createServer } from 'node:http';
+import { createServer, type Server } from 'node:http';
 import { systemClock } from '../../base/clock.ts';
 import type { Coverage, StreamReport } from '../../base/reports/stream-report.ts';
 import { messageOf } from '../../base/text/error-text.ts';
@@ -15,6 +15,14 @@ const listEveryMs = { first: 1_000, longest: 60_000 };
 /** A short `--max-lag` shortens the longest interval to this many lags. */
 const listEveryLags = 6;
 const idleConnectionMs = 10_000;
+
+/** `address` is `HOST:PORT`; an empty host means all interfaces. */
+export async function listenForStatus(server: Server, address: string): Promise<void> {
+  const [, host, port] = /^\[?(.*?)\]?:(\d{1,5})$/.exec(address) ?? [];
+  if (port === undefined) throw badArguments(`--listen-status ${address} is not HOST:PORT`);
+  server.setTimeout(idleConnectionMs).listen(Number(port), host || undefined);
+  await once(server, 'listening');
+}
 
 /**
  * Serves a stream's report at `/status` and its liveness at `/livez`. Both answer from memory, and
@@ -34,12 +42,8 @@ export class StatusServer {
     else response.writeHead(404).end();
   });
 
-  /** `address` is `HOST:PORT`; an empty host means all interfaces. */
   async listen(address: string, work: Work, lagMs: number): Promise<void> {
-    const [, host, port] = /^\[?(.*?)\]?:(\d{1,5})$/.exec(address) ?? [];
-    if (port === undefined) throw badArguments(`--listen-status ${address} is not HOST:PORT`);
-    this.#server.setTimeout(idleConnectionMs).listen(Number(port), host || undefined);
-    await once(this.#server, 'listening');
+    await listenForStatus(this.#server, address);
     void this.#keepListing(work, Math.min(listEveryMs.longest, listEveryLags * lagMs));
   }
 

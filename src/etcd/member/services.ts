@@ -195,6 +195,7 @@ function createFailoverService(
   return new FailoverService({
     consensus,
     currentRevision: () => state.current.store.currentRevision,
+    isReplica: () => state.current.replica.isActive,
     storageWarnings: parts.storageWarnings,
     volume: parts.volume,
     stateSummary: () => stateSummary(parts),
@@ -216,7 +217,7 @@ function stateSummary({ config, state, members }: ServiceParts): string {
     members().map(({ id, name, peerUrls, isLearner }) => [id, name, peerUrls, isLearner]),
     alarms.list().map(({ memberID, alarm }) => [memberID, alarm]),
     [auth.isEnabled, auth.revision],
-    [replica.isActive, replica.record?.stop?.reason],
+    [replica.isActive, replica.record?.stop?.reason, replica.record?.request?.reason],
     sizes.map((bytes) => Math.floor((20 * bytes) / (config.quotaBytes ?? Infinity))),
   ].join(';');
 }

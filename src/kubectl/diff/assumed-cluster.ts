@@ -123,6 +123,8 @@ export class AssumedCluster {
       case 'mark-unready':
       case 'forget-leader':
       case 'take-over':
+      case 'run-follower':
+      case 'stop-follower':
       case 'emit-event':
         return;
     }

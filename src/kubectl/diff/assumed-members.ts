@@ -102,6 +102,9 @@ export class AssumedMembers {
       case 'defragment':
       case 'disarm-alarm':
       case 'disarm-corrupt':
+      case 'request-promotion':
+      case 'refuse-promotion':
+      case 'force-promotion':
         return;
     }
   }

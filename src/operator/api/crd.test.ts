@@ -19,7 +19,7 @@ const freeTexts = [
   'dnsConfig.nameservers dnsConfig.searches dnsConfig.options.name dnsConfig.options.value',
   'env.name volumes.name volumeMounts.name sidecars.name',
   // In one argument or variable of a container, without a shell.
-  'etcdOptions region kmsKeyID noProxy recipients',
+  'etcdOptions region kmsKeyID noProxy recipients source.user',
   // In a certificate, or a request to etcd.
   'clusterDomain commonName extraNames userName roleName roles',
   'permissions.key permissions.rangeEnd permissions.prefix',
@@ -37,7 +37,7 @@ for (const resource of resources) {
     // The API server allows none for metadata, and Kubernetes describes its own types.
     const types =
       'affinity|tolerations|topologySpreadConstraints|imagePullSecrets|resources|' +
-      'securityContext|env|volumes|volumeMounts|sidecars|clients|metrics|dns|objectStorage';
+      'securityContext|env|volumes|volumeMounts|sidecars|clients|metrics|dns|objectStorage|egress.source';
     assert.deepEqual(
       pathsWhere((field) => !field['description']).filter(
         (path) => !path.match(`\\.(${types})\\.`),

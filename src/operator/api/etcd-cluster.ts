@@ -21,6 +21,7 @@ import { operationFields } from './cluster/operation.ts';
 import { placementFields } from './cluster/placement.ts';
 import { recoveryFields } from './cluster/recovery.ts';
 import { remedyFields } from './cluster/remedies.ts';
+import { replicaFields, replicaOrTakeoverRule } from './cluster/replica.ts';
 import { restoreFields } from './cluster/restore.ts';
 import { imageChecks, rolloutFields, withoutEtcdVersion } from './cluster/rollout.ts';
 import { storageFields } from './cluster/storage.ts';
@@ -55,6 +56,7 @@ const features = [
   restoreFields,
   recoveryFields,
   takeoverFields,
+  replicaFields,
   maintenanceFields,
   hibernationFields,
   monitoringFields,
@@ -86,7 +88,7 @@ export const reconcileAnnotation = 'etcd-ts.dev/reconcile';
 export const clusterSpec = checked(
   object('The desired state of the cluster.', { ...fieldsOf('spec') }),
   {
-    rules: [...(imageChecks.rules ?? []), persistentStorageRule],
+    rules: [...(imageChecks.rules ?? []), persistentStorageRule, replicaOrTakeoverRule],
     review(spec, report) {
       imageChecks.review?.(spec, report);
       checkCompaction(spec, report);
@@ -99,6 +101,7 @@ const common = commonStatus([
   ...(['QuorumLost', 'DataLossPossible', 'BackupReady', 'Hibernated', 'Fenced'] as const),
   'MonitoringReady',
   'FaultTolerant',
+  ...(['Following', 'Verified', 'UsersMatch'] as const),
   ...kstatusTypes,
 ]);
 

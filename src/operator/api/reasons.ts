@@ -89,6 +89,7 @@ const working = {
     LeavingNode: 'The leadership moves off a cordoned or tainted node.',
     RecoveringQuorum: 'One survivor restarts as the only member.',
     Restoring: 'A backup is being tried, or is replacing the data.',
+    Promoting: 'A [replica](../guides/standby.md) becomes an ordinary cluster.',
     Hibernating: 'The members stop on request.',
     Fencing: 'A member in `spec.fencedMembers` stops.',
     WaitingForHealth: 'The operator waits for the unhealthy member in the message.',
@@ -185,6 +186,26 @@ const blocked = {
       'The backup in `spec.restore` cannot be restored, its new PVC would be refused, or the restore can no longer be reverted.',
       'Follow the message. If the members are already stopped, `Stalled` gives any way back.',
     ],
+    SeedFailed: [
+      'The first member of a [replica](../guides/standby.md) cannot copy its source. It keeps trying.',
+      'Correct the address, certificate or password that the message names.',
+    ],
+    SourceIsStale: [
+      'A new cluster has `spec.replica.promote`, so its source may lack all later writes.',
+      'Restore a backup, or remove `promote` if the source has the newest data.',
+    ],
+    NotAReplica: [
+      '`spec.replica` was added to a cluster that has data, and has no effect.',
+      'Remove it, or [replace the data](../guides/standby.md#going-back).',
+    ],
+    RefusedForReplica: [
+      'A replica can be neither restored in place nor given an image before 0.8.',
+      'Take the change back, or promote the replica first.',
+    ],
+    PromotionRefused: [
+      'The replica is unchanged, and this request is not tried again.',
+      'Remove the cause in the message, and run `kubectl etcd promote` again.',
+    ],
     IssuingCertificates: [
       'A new cluster has no usable certificates.',
       'See [`TLSReady`](#tlsready).',
@@ -242,6 +263,49 @@ const dataLossPossible = {
     ],
   },
   False: { Accepted: 'The possible loss has been acknowledged.' },
+} as const;
+
+const following = {
+  True: { Following: 'The replica is at most 30 seconds behind its source.' },
+  False: {
+    Lagging: 'It is further behind, and catches up.',
+    FollowerFailing: [
+      'It is further behind, because the follower does not run, or cannot reach one side.',
+      'Act before the source compacts what the replica lacks. The message has the error.',
+    ],
+    ReplicaStopped: [
+      'It [can no longer become equal](../guides/replica.md#verification), and keeps its data.',
+      'Seed it again with the command in the message. If the source is lost, promote it by force.',
+    ],
+    SourceRemoved: [
+      '`spec.replica` was removed. The cluster keeps its data and still refuses writes.',
+      'Put the field back.',
+    ],
+  },
+  Unknown: {
+    FollowerStarting:
+      'No follower has reported in the last 30 seconds, and nothing is known to fail.',
+    RoleUnread: 'No member answers the operator.',
+  },
+} as const;
+
+const verified = {
+  True: {
+    HashesEqual: 'The last [comparison](../guides/replica.md#verification) found both sides equal.',
+  },
+  False: { HashesDiffer: ['The keys differ, so the replica has stopped.', 'See `Following`.'] },
+  Unknown: { NotCompared: 'The last comparison was not possible. The message says why.' },
+} as const;
+
+const usersMatch = {
+  True: { UsersUnchanged: "The source's users and roles are as they were at the seed." },
+  False: {
+    UsersChanged: [
+      'They have changed, and are not copied. A planned promotion is refused.',
+      'Make the same changes on the replica, and promote with the fingerprint in the message.',
+    ],
+  },
+  Unknown: { UsersUnread: 'The follower has not read them yet.' },
 } as const;
 
 const hibernated = {
@@ -575,6 +639,9 @@ export const reasonTables = {
   blocked,
   quorumLost,
   dataLossPossible,
+  following,
+  verified,
+  usersMatch,
   hibernated,
   fenced,
   faultTolerant,

@@ -2,6 +2,7 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import type { RestoreSource } from '../api/cluster/restore.ts';
 import type { SecretPlan } from '../resources/secret-plan.ts';
 import type { MemberPlan, VolumePlan } from './member-plan.ts';
+import type { FollowerAction, PromotionAction } from './observed/replica.ts';
 import type { TakeoverAction } from './observed/takeover.ts';
 import type { AccessChange } from './observed/users.ts';
 import type { ObservedWorkload } from './observed.ts';
@@ -97,7 +98,8 @@ export type PlatformAction =
   /** Takes a silent instance out of the client Service until its kubelet says otherwise. */
   | ({ readonly kind: 'mark-unready' } & InstanceNamed)
   | SaveBackup
-  | TrialAction;
+  | TrialAction
+  | FollowerAction;
 
 /** Starts a verified backup. `place` is an EtcdBackupSchedule, or a folder for `etcd-ts up`. */
 export type SaveBackup = {
@@ -117,6 +119,7 @@ export type MemberAction = { readonly via: readonly string[] } & (
   | ({ readonly kind: 'disarm-alarm' } & MemberNamed)
   /** `memberId` is 0 if the alarm names no member. */
   | ({ readonly kind: 'disarm-corrupt' } & MemberNamed)
+  | PromotionAction
   | { readonly kind: 'defragment'; readonly memberName: string }
   /** `via` must be the leader itself. */
   | {
@@ -188,7 +191,7 @@ export function event(type: EmitEvent['type'], reason: string, message: string):
 
 type Described = Exclude<Action['kind'], 'emit-event' | 'take-over'>;
 
-const descriptions: Readonly<Record<Described, string>> = {
+export const actionDescriptions: Readonly<Record<Described, string>> = {
   'apply-object': 'applying',
   'delete-network-policy': 'deleting the NetworkPolicy',
   'label-volume': 'labelling the volume of',
@@ -214,6 +217,11 @@ const descriptions: Readonly<Record<Described, string>> = {
   'save-backup': 'starting the backup before the update',
   'try-restore': 'starting the trial restore',
   'end-trial': 'removing the trial restore',
+  'run-follower': 'starting the follower',
+  'stop-follower': 'stopping the follower',
+  'request-promotion': 'asking the follower to promote the replica',
+  'refuse-promotion': 'closing the request for a promotion',
+  'force-promotion': 'promoting the replica by force',
   'add-learner': 'adding learner',
   'promote-member': 'promoting',
   'remove-member': 'removing member',
@@ -230,7 +238,7 @@ const descriptions: Readonly<Record<Described, string>> = {
 /** Says what an action does, for conditions and events: `promoting main-3`. */
 export function describeAction(action: Exclude<Action, EmitEvent>): string {
   if (action.kind === 'take-over') return action.what;
-  const what = descriptions[action.kind];
+  const what = actionDescriptions[action.kind];
   if ('object' in action) return `${what} ${action.object.kind} ${action.object.metadata?.name}`;
   if ('member' in action) return `${what} ${action.member.name}`;
   if (action.kind === 'ensure-volume') return `${what} ${action.volume.memberName}`;

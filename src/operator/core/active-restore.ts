@@ -1,5 +1,6 @@
+import { isReplica, primarySuffix, replicaStatusOf } from '../api/cluster/replica.ts';
 import type { RestoreSource, RestoreSpec } from '../api/cluster/restore.ts';
-import { restoreTimeoutSeconds, startEmptyAnnotation } from '../api/cluster/restore.ts';
+import { restoreTimeoutSeconds, seedOf, startEmptyAnnotation } from '../api/cluster/restore.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { reconcileLimits } from './limits.ts';
 import type { MemberBootstrap } from './member-plan.ts';
@@ -20,10 +21,31 @@ export function activeRestore(cluster: EtcdCluster): RestoreSpec | undefined {
     : { ...restore, ...(bumpFrom !== undefined && { bumpFrom }) };
 }
 
-/** Returns the restore that targets this cluster, whether or not its trial has passed. */
-export function requestedRestore({ spec, status }: EtcdCluster): RestoreSpec | undefined {
-  const { restore } = spec;
-  return restore !== undefined && restore.replaces === status?.clusterID ? restore : undefined;
+/**
+ * Returns the restore or the new seed that targets this cluster, whether or not its trial has
+ * passed. A replica is never restored, because the result would take writes.
+ */
+export function requestedRestore(cluster: EtcdCluster): RestoreSpec | undefined {
+  const { spec, status } = cluster;
+  const { restore, replica } = spec;
+  const replaces = status?.clusterID ?? '';
+  const role = replicaStatusOf(cluster)?.role;
+  // A value that was written for a replica must not discard the writes after its promotion.
+  const isReseeded =
+    replica?.reseeds === replaces + primarySuffix ||
+    (replica?.reseeds === replaces && role === 'Replica');
+  const seed = isReseeded ? seedSource(cluster, replaces) : undefined;
+  if (seed !== undefined) return { ...seed, replaces };
+  if (restore?.replaces !== replaces || isReplica(cluster)) return undefined;
+  const mayBeReplica = role === undefined && replica !== undefined && !replica.promote;
+  return mayBeReplica && !status?.restoring ? undefined : restore;
+}
+
+function seedSource({ spec }: EtcdCluster, replaces?: string): RestoreSource | undefined {
+  if (spec.replica === undefined) return undefined;
+  const isOpen = spec.auth?.enabled !== true && { isOpen: true as const };
+  const place = { source: spec.replica.source, ...(replaces && { replaces }), ...isOpen };
+  return { place, name: undefined };
 }
 
 /** The managed cluster's id in hexadecimal; empty until it has formed. */
@@ -31,17 +53,23 @@ export function formedClusterId(cluster: EtcdCluster): string {
   return activeRestore(cluster) === undefined ? (cluster.status?.clusterID ?? '') : '';
 }
 
-/** The backup from which an unformed cluster starts; undefined if it starts empty. */
+/** The backup or the source from which an unformed cluster starts; undefined if it starts empty. */
 export function bootstrapSource(cluster: EtcdCluster): RestoreSource | undefined {
   const { annotations, uid } = cluster.metadata;
   const source = cluster.spec.bootstrap?.restore;
   const isFirstStart = source !== undefined && annotations[startEmptyAnnotation] === uid;
-  return activeRestore(cluster) ?? (isFirstStart ? { ...source, allowsEmpty: true } : source);
+  const backup = isFirstStart ? { ...source, allowsEmpty: true as const } : source;
+  return activeRestore(cluster) ?? seedSource(cluster) ?? backup;
 }
 
 /** Whether the backup is fetched over the network, and not read from a volume or a folder. */
 export function isFromBucket(source: RestoreSource | undefined): boolean {
   return source !== undefined && 'place' in source.place && source.place.place.kind !== 'pvc';
+}
+
+/** Whether a trial needs the members' network access. */
+export function isRemote(source: RestoreSource | undefined): boolean {
+  return isFromBucket(source) || seedOf(source) !== undefined;
 }
 
 /** Ids derive from this token and the member names, so each restore needs a new token. */

@@ -1,10 +1,11 @@
 /** Detects that no member has usable data, and suggests a restore. */
 
 import type { Suggestion } from '../api/cluster/remedies.ts';
+import { isReplica } from '../api/cluster/replica.ts';
 import { type Cause, withRemedies } from '../api/conditions.ts';
 import { formedClusterId, requestedRestore } from './active-restore.ts';
 import { exitsWithoutData } from './member-health.ts';
-import { restoreSuggestions } from './restore-advice.ts';
+import { reseedRemedy, restoreSuggestions } from './restore-advice.ts';
 import { hasQuorum, type MemberState } from './state.ts';
 import type { PlanInput } from './step.ts';
 
@@ -31,11 +32,12 @@ export function lossOfAllData(input: PlanInput): Cause | undefined {
   const { deletedClaims = [] } = observed;
   const isTried = state.members.every((member) => exitsWithoutData(member, nowMs));
   if (deletedClaims.some(({ kind }) => kind === 'recreated') && !isTried) return undefined;
-  const restores = restoreSuggestions(input);
+  const restores = isReplica(cluster) ? [reseedRemedy(input, 'it')] : restoreSuggestions(input);
   const steps = restores.length > 0 ? restores : [withoutBackupObject(input)];
   const retained = deletedClaims.filter((one) => one.kind === 'retained');
   if (retained.length === 0) {
-    const message = 'no member has usable data, and only a restore brings the cluster back';
+    const way = isReplica(cluster) ? 'a new seed' : 'a restore';
+    const message = `no member has usable data, and only ${way} brings the cluster back`;
     return withRemedies({ reason: needsRestore, message }, ...steps);
   }
   const pairs = retained.map(({ claimName, volumeName }) => `${claimName} on ${volumeName}`);

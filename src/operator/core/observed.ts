@@ -9,6 +9,7 @@ import type { FailoverRecord, ObservedStream } from './observed/failover.ts';
 import type { ObservedStoreWork } from './observed/maintenance.ts';
 import type { ObservedMonitoring } from './observed/monitoring.ts';
 import type { ObservedPlacement } from './observed/placement.ts';
+import type { ObservedFollower, ObservedRole } from './observed/replica.ts';
 import type { ObservedTrial, ReplacedVolume } from './observed/restore.ts';
 import type { KeptVolume, ObservedVolume } from './observed/storage.ts';
 import type { ObservedTakeover } from './observed/takeover.ts';
@@ -77,6 +78,9 @@ export type Observed = ObservedPlacement & {
   readonly restorable?: readonly EtcdBackup[] | undefined;
   /** The trial restore of the backup that `spec.restore` names, if there is one. */
   readonly trial?: ObservedTrial | undefined;
+  /** Absent unless the cluster may be a replica, and a member has answered. */
+  readonly role?: ObservedRole | undefined;
+  readonly follower?: ObservedFollower | undefined;
 };
 
 /** A member that the old StatefulSet runs. The operator may remove it, and never changes its pod. */

@@ -1,5 +1,5 @@
 import { type Cause, conditionIn, type KstatusType, kstatusConditions } from '../api/conditions.ts';
-import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
+import type { Condition, EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { event } from './action.ts';
 import { reconcileLimits } from './limits.ts';
 import {
@@ -65,6 +65,7 @@ function withLockout(
 
 /** Reasons of TLSReady and AuthReady that no wait ends. A missing Secret may be on its way. */
 const blocking = ['NotPermitted', 'NameTaken', 'SecretInvalid', 'NoLogins'];
+const notFollowing = ['ReplicaStopped', 'SourceRemoved'];
 /** The same, unless cert-manager may be about to issue another certificate. */
 const badCertificate = [
   ...['SecretIncomplete', 'KeyMismatch', 'Expired', 'WrongUsage', 'NamesMissing'],
@@ -73,6 +74,7 @@ const badCertificate = [
 
 function needsPerson({ spec: { tls } }: EtcdCluster, { reason }: Cause): boolean {
   const isManaged = [tls?.peer, tls?.client].some((one) => one?.source.kind === 'cert-manager');
+  if (notFollowing.includes(reason)) return true;
   return blocking.includes(reason) || (badCertificate.includes(reason) && !isManaged);
 }
 
@@ -110,7 +112,7 @@ function kstatusOf(
   const wasReady =
     before?.status === 'True' && before.observedGeneration === cluster.metadata.generation;
   const isSettled = outcome.then === 'continue' || (wasReady && routine.includes(outcome.reason));
-  const unless = (type: 'Available' | 'Degraded' | 'TLSReady' | 'AuthReady', good: string) => {
+  const unless = (type: Condition['type'], good: string) => {
     const found = conditionIn(status, type);
     return found?.status === good || warnings.includes(found?.reason ?? '') ? undefined : found;
   };
@@ -119,7 +121,8 @@ function kstatusOf(
     (isSettled ? undefined : conditionIn(status, 'Progressing')) ??
     unless('Degraded', 'False') ??
     unless('TLSReady', 'True') ??
-    unless('AuthReady', 'True');
+    unless('AuthReady', 'True') ??
+    unless('Following', 'True');
   if (cause === undefined)
     return [
       'Ready',

@@ -3,6 +3,7 @@
 import { describeHistory, type HistorySummary } from '../../base/reports/history-summary.ts';
 import type { EtcdBackupSchedule } from '../api/backup/etcd-backup-schedule.ts';
 import type { Suggestion } from '../api/cluster/remedies.ts';
+import { primarySuffix, replicaStatusOf } from '../api/cluster/replica.ts';
 import type { ObservedBackups } from './observed/backup.ts';
 import type { StepInput } from './step.ts';
 import {
@@ -38,6 +39,21 @@ export function restoreSuggestions(input: StepInput): readonly Suggestion[] {
       action: `To restore ${describeHistory(history)}, and lose any later write`,
       command: settings.advice.restore(cluster, flags),
     }));
+}
+
+/** For a cluster with `spec.replica`. `discarded` says what is given up. */
+export function reseedRemedy({ cluster, settings }: StepInput, discarded: string): Suggestion {
+  const action = `To replace ${discarded} with a new copy of the source`;
+  const isFollowing = replicaStatusOf(cluster)?.role === 'Replica';
+  const reseeds = `${cluster.status?.clusterID}${isFollowing ? '' : primarySuffix}`;
+  if (cluster.spec.replica === undefined) {
+    const how = `put spec.replica back, with reseeds: "${reseeds}"`;
+    return { action: `${action}, ${how}`, command: settings.advice.edit(cluster) };
+  }
+  return {
+    action,
+    command: settings.advice.patch(cluster, { replica: { reseeds, promote: null } }),
+  };
 }
 
 /** For a cluster that started empty: the earlier clusters with backups at the same destination. */

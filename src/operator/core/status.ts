@@ -132,6 +132,7 @@ export function blockedStatus(
       condition('StorageHealthy', 'Unknown'),
       ...(conditionIn(status, 'TLSReady') ? [condition('TLSReady', 'Unknown')] : []),
       ...(conditionIn(status, 'AuthReady') ? [condition('AuthReady', 'Unknown')] : []),
+      ...(conditionIn(status, 'Following') ? [condition('Following', 'Unknown')] : []),
       // Existing backups are unaffected.
       ...(status?.conditions ?? []).filter(({ type }) => type === 'BackupReady'),
       ...kstatus.map((one) => stampConditions(cluster, one, isoSeconds(nowMs))),

@@ -8,6 +8,7 @@ import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 import { omitUndefined } from '../api/schema.ts';
 import type { Permit, PlatformAction, SaveBackup, TrialAction } from '../core/action.ts';
 import type { MemberPlan, VolumePlan } from '../core/member-plan.ts';
+import type { FollowerAction } from '../core/observed/replica.ts';
 import type { ForeignObject } from '../core/observed.ts';
 import { isInMemory } from '../core/state.ts';
 import { secretOf } from '../features/tls/io/secret-of.ts';
@@ -58,7 +59,7 @@ export interface WriteCache {
   ): void;
 }
 
-export type ObjectAction = Exclude<PlatformAction, TrialAction | SaveBackup>;
+export type ObjectAction = Exclude<PlatformAction, TrialAction | SaveBackup | FollowerAction>;
 
 /**
  * No stored object has this version, because a store's first write gets revision 2. The API server

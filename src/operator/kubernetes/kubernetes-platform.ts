@@ -21,6 +21,7 @@ import { adoptRestored } from '../features/ownership/io/adopt-restored.ts';
 import { claimStrayVolumes } from '../features/ownership/io/claim-stray-volumes.ts';
 import { VolumeAffinities } from '../features/placement/io/volume-affinities.ts';
 import { DeletedClaims } from '../features/recovery/io/deleted-claims.ts';
+import { changeFollower, readFollower } from '../features/replica/io/follower-objects.ts';
 import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
 import { type NamespacedClient } from '../kubernetes-client/namespaced-client.ts';
 import { resources } from '../kubernetes-client/resources.ts';
@@ -151,6 +152,7 @@ export class KubernetesPlatform implements Platform {
       isCopyHeldBack: this.#parts.copies?.holdsBack(this.#key),
       monitoring: this.#monitoring?.observed,
       ...ofBackups,
+      follower: await readFollower(client, cluster, clock.wallMs()),
       trial: await withClaimRefusal(client, cluster, snapshot, ofBackups.trial),
     };
   }
@@ -195,6 +197,12 @@ export class KubernetesPlatform implements Platform {
     if (action.kind === 'save-backup') {
       return this.#refusals.watch(cluster, action, this.#parts.backups.execute(cluster, action));
     }
+    if (action.kind === 'run-follower' || action.kind === 'stop-follower')
+      return this.#refusals.watch(
+        cluster,
+        action,
+        changeFollower(this.#parts.client, cluster, action),
+      );
     const isTrial = action.kind === 'try-restore' || action.kind === 'end-trial';
     return isTrial
       ? this.#parts.backups.execute(cluster, action)

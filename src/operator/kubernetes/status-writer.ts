@@ -1,4 +1,5 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
+import { isReplica } from '../api/cluster/replica.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { type ApiVerbs, hasStatus } from '../kubernetes-client/kubernetes-client.ts';
 import { replacingPatch } from '../kubernetes-client/replacing-patch.ts';
@@ -10,6 +11,8 @@ export type StatusClient = ApiVerbs<'mergePatch'>;
 
 /** The minimum interval between status writes that only update revisions and sizes. */
 export const STATS_INTERVAL_MS = 10_000;
+/** The same for a replica, which gets passes all the time and whose figures never stand still. */
+const REPLICA_INTERVAL_MS = 60_000;
 
 /**
  * Whether to write the status: immediately for a meaningful change, occasionally if only figures
@@ -22,7 +25,8 @@ export function isWorthWriting(
   sinceLastWriteMs: number,
 ): boolean {
   if (stored === undefined) return true;
-  const figures = sinceLastWriteMs < STATS_INTERVAL_MS && {
+  const intervalMs = isReplica({ status: next }) ? REPLICA_INTERVAL_MS : STATS_INTERVAL_MS;
+  const figures = sinceLastWriteMs < intervalMs && {
     revision: 0,
     dbSize: 0,
     dbSizeInUse: 0,
@@ -35,10 +39,16 @@ export function isWorthWriting(
       highestRevision: 0,
       // They drop these too, which follow the warnings. So only an operator's first write counts them.
       ...(Number.isFinite(sinceLastWriteMs) && { warningDetails: [] }),
+      ...(figures && status.replica && { replica: { ...status.replica, ...replicaFigures } }),
       members: status.members.map((one) => ({ ...one, ...pagesOf(one), ...ignored })),
     });
   return hashOf(stored) !== hashOf(next);
 }
+
+const replicaFigures = {
+  ...{ revision: 0, sourceRevision: 0, lagSeconds: 0 },
+  ...{ verifiedRevision: 0, verifiedTime: '' },
+};
 
 /** A member's sizes include the few bytes that it has yet to write, as after a login. */
 function pagesOf({ dbSize, dbSizeInUse }: EtcdClusterStatus['members'][number]) {

@@ -4,8 +4,7 @@ import type { RestoreSource } from '../api/cluster/restore.ts';
 import type { RestoredStatus } from '../api/etcd-cluster.ts';
 import type { MemberPlan } from '../core/member-plan.ts';
 import { readRestored } from '../core/observed/restore.ts';
-import { destinationAccess } from '../resources/destination-access.ts';
-import { restoreFlags, sourceArguments } from '../resources/founder-restore.ts';
+import { fetchOf, restoreFlags, sourceArguments } from '../resources/founder-restore.ts';
 
 /** The `etcd-ts` arguments that restore a founder's data; undefined if it starts empty. */
 export function restoreArguments(
@@ -19,16 +18,17 @@ export function restoreArguments(
   const flags = restoreFlags(plan, { dataDir, state, resultFile });
   const password =
     rootPasswordFile === undefined ? [] : [`--root-password-file=${rootPasswordFile}`];
-  return ['backup', 'restore', ...backupArguments(plan.restore), ...flags, ...password];
+  return [...fetchArguments(plan.restore), ...flags, ...password];
 }
 
 /** Credentials come from the environment. Manifest validation has already rejected `backupRef`. */
-export function backupArguments(source: RestoreSource): readonly string[] {
+export function fetchArguments(source: RestoreSource): readonly string[] {
   const { place } = source;
-  if ('path' in place) return sourceArguments(place.path.replace(/\/*$/, '/'), source);
-  if ('backupRef' in place) throw new Error(`there is no EtcdBackup ${place.backupRef} here`);
-  const { location, flags } = destinationAccess(place);
-  return [...sourceArguments(location, source), ...flags];
+  if ('path' in place)
+    return ['backup', 'restore', ...sourceArguments(place.path.replace(/\/*$/, '/'), source)];
+  const fetch = fetchOf(source);
+  if (fetch === undefined) throw new Error('there are no EtcdBackups here');
+  return [...fetch.command, ...fetch.args];
 }
 
 /** undefined until the restore has succeeded. */

@@ -32,6 +32,7 @@ import { type ClientAccess, clientAccess } from './client-access.ts';
 import { DeclaredObjects } from './declared-objects.ts';
 import { FirstQuorum } from './first-quorum.ts';
 import { restoreArguments, restoredIn } from './local-backup.ts';
+import { LocalFollower } from './local-follower.ts';
 import { LocalSecrets } from './local-secrets.ts';
 import { LocalTrial } from './local-trial.ts';
 import { LocalVolumes } from './local-volumes.ts';
@@ -84,6 +85,7 @@ export class LocalCluster implements Platform {
   readonly #secrets: LocalSecrets;
   readonly #trial: LocalTrial;
   readonly #backup: LocalUpdateBackup;
+  readonly #follower: LocalFollower;
   readonly #supervisors = new Map<string, Supervisor>();
   readonly #firstQuorum: FirstQuorum;
   readonly users: DeclaredObjects;
@@ -109,6 +111,7 @@ export class LocalCluster implements Platform {
     const { dir, clock, onEvent } = options;
     const secrets = new LocalSecrets(join(dir, 'secrets'), this.#state.uid);
     this.#secrets = secrets;
+    this.#follower = new LocalFollower(options, (name) => secrets.folderOf(name));
     this.#firstQuorum = new FirstQuorum(clock.wallMs());
     this.users = new DeclaredObjects(
       join(dir, 'declared.json'),
@@ -232,7 +235,7 @@ export class LocalCluster implements Platform {
       this.#supervisors.get(plan.name)?.setReady(isReady);
     };
     await Promise.all(this.#state.workloads.map(probe));
-    return this.snapshot();
+    return { ...this.snapshot(), follower: this.#follower.observed };
   }
 
   snapshot(): Snapshot {
@@ -303,6 +306,9 @@ export class LocalCluster implements Platform {
       case 'try-restore':
       case 'end-trial':
         return await this.#trial.execute(action);
+      case 'run-follower':
+      case 'stop-follower':
+        return await this.#follower.execute(cluster, action);
     }
   }
 
@@ -313,13 +319,14 @@ export class LocalCluster implements Platform {
     const names = [...this.#supervisors.keys()];
     const followers = names.filter((name) => name !== leaderName);
     const stops = followers.map((name) => this.#supervisors.get(name)?.stop());
-    await Promise.all([...stops, this.#trial.end()]);
+    await Promise.all([...stops, this.#trial.end(), this.#follower.stop()]);
     if (leaderName !== undefined) await this.#supervisors.get(leaderName)?.stop();
   }
 
   /** Kills all members without a graceful shutdown. */
   kill(): void {
     for (const supervisor of this.#supervisors.values()) supervisor.kill();
+    this.#follower.kill();
   }
 
   async admit(name: string): Promise<void> {

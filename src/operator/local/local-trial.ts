@@ -2,13 +2,14 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import { restoreTimeoutSeconds } from '../api/cluster/restore.ts';
+import { restoreTimeoutSeconds, seedOf } from '../api/cluster/restore.ts';
 import type { TrialAction } from '../core/action.ts';
 import { fullRestoreError } from '../core/member-health.ts';
 import type { ObservedTrial } from '../core/observed/restore.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
-import { backupArguments } from './local-backup.ts';
+import { fetchArguments } from './local-backup.ts';
 import { removeProcessRecord, stopRecordedProcess, writeProcessRecord } from './process-record.ts';
+import { inheritedEnvironment } from './supervisor.ts';
 
 /** How much of a failed process's output is reported. */
 const OUTPUT_MAX = 2_048;
@@ -43,15 +44,14 @@ export class LocalTrial {
     await this.end();
     if (action.kind === 'end-trial') return;
     const [command = '', ...leading] = this.#options.program;
-    const place = backupArguments(action.source);
-    const args = [...leading, 'backup', 'restore', ...place, `--data-dir=${this.#folder}`];
+    const args = [...leading, ...fetchArguments(action.source), `--data-dir=${this.#folder}`];
     const seconds = restoreTimeoutSeconds(action.source);
     const timeout = Math.min(seconds * 1_000, TIMER_MS_MAX);
     // Detached, so that Ctrl-C reaches only this process, which then stops the child.
     const child = spawn(command, args, {
       stdio: ['ignore', 'ignore', 'pipe'],
       // Its refusals then name the manifest's fields instead of flags.
-      env: { ...process.env, ETCD_TS_RESTORE_TRIAL: 'true' },
+      env: { ...inheritedEnvironment(), ETCD_TS_RESTORE_TRIAL: 'true' },
       detached: true,
       timeout,
       killSignal: 'SIGKILL',
@@ -69,9 +69,10 @@ export class LocalTrial {
       this.#child = undefined;
       removeProcessRecord(this.#recordFile);
       this.#removeFolder();
-      const message =
-        `${why}; edit spec.restore (--latest is "latest: true" there), or restart etcd-ts up ` +
-        'to retry it unchanged';
+      const field = seedOf(action.source)
+        ? 'spec.replica.source'
+        : 'spec.restore (--latest is "latest: true" there)';
+      const message = `${why}; edit ${field}, or restart etcd-ts up to retry it unchanged`;
       this.#observed = isGood
         ? { ...about, state: 'passed', message: '' }
         : { ...about, state: 'failed', message };

@@ -46,6 +46,12 @@ const RESTART_MS = { first: 500, longest: 5_000 };
 /** A process that ran this long has recovered, and its restart delay is reset. */
 const HEALTHY_MS = 10_000;
 
+/** The user's variables for etcdctl would contradict the flags that name a replica's source. */
+export function inheritedEnvironment(): NodeJS.ProcessEnv {
+  const all = Object.entries(process.env);
+  return Object.fromEntries(all.filter(([name]) => !name.startsWith('ETCDCTL_')));
+}
+
 /**
  * Keeps one member's process running, as a kubelet keeps a container: restarts it when it dies,
  * stops it with SIGTERM first. Its life is what an ObservedInstance describes. A process that an
@@ -169,7 +175,12 @@ export class Supervisor {
       // The pipe is never written to: the member stops when we die and the kernel closes our end.
       stdio: ['pipe', log, log],
       // Only `etcd-ts up` notifies the service manager; single members must not.
-      env: { ...this.#plan.env, ...process.env, ETCDTS_STOP_WITH_STDIN: '1', NOTIFY_SOCKET: '' },
+      env: {
+        ...this.#plan.env,
+        ...inheritedEnvironment(),
+        ETCDTS_STOP_WITH_STDIN: '1',
+        NOTIFY_SOCKET: '',
+      },
       // A group of its own: Ctrl-C in the terminal reaches us, and we stop the members in order.
       detached: true,
     });

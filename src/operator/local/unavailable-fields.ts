@@ -40,6 +40,17 @@ export function unavailableFields(cluster: EtcdCluster, manifest: unknown): read
     ...restoreRows('bootstrap.restore', spec.bootstrap?.restore),
     ...restoreRows('restore', spec.restore),
     [
+      'replica.source.clientSecretRef',
+      spec.replica?.source.clientSecretRef,
+      `${noSecrets}; write "clientFolder: FOLDER", with the same files`,
+    ],
+    [
+      'replica.source.rootPasswordSecretRef',
+      spec.replica?.source.rootPasswordSecretRef,
+      `${noSecrets}; write "rootPasswordFile: FILE"`,
+    ],
+    ['replica.follower', spec.replica?.follower, 'there are no pods here; remove it'],
+    [
       'auth.rootCredentialsSecretRef',
       spec.auth?.rootCredentialsSecretRef,
       `${noSecrets}; remove it: the password is in secrets/${root.name}/${root.key} below --dir, ` +
@@ -83,7 +94,7 @@ const keyVariables = {
 };
 
 function placeRows(at: string, source: RestoreSource): readonly Row[] {
-  if ('path' in source.place) return [];
+  if ('path' in source.place || 'source' in source.place) return [];
   if ('backupRef' in source.place) {
     const alternative =
       'there are no EtcdBackups here; write "path: FOLDER" and "name: NAME" instead, with a name ' +

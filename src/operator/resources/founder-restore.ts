@@ -1,13 +1,14 @@
 import type { V1Container, V1EnvVar, V1PodSpec } from '@kubernetes/client-node';
 import { revisionBump } from '../../base/revision-bump.ts';
-import type { RestoreSource } from '../api/cluster/restore.ts';
+import { type RestoreSource, seedOf } from '../api/cluster/restore.ts';
 import { needsRootLogin, rootSecret } from '../api/cluster/users.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { PodAdditions } from '../api/pod-fields.ts';
 import type { MemberPlan } from '../core/member-plan.ts';
 import { contentHash } from './content-hash.ts';
-import { destinationAccess, siteEnv } from './destination-access.ts';
+import { type DestinationAccess, destinationAccess, siteEnv } from './destination-access.ts';
 import { literal, literalVariable } from './literal-text.ts';
+import { seedFlags, sourceAccess } from './replica-source.ts';
 import { initialClusterText } from './server-flags.ts';
 
 export const restoreContainerName = 'restore';
@@ -28,6 +29,8 @@ const suffixes = { pod: '-restoring', source: '-restored' };
  * node, when init containers run again.
  */
 export function founderHash(templateHash: string, source: RestoreSource | undefined): string {
+  const { clientSecretRef, rootPasswordSecretRef } = seedOf(source)?.source ?? {};
+  if (clientSecretRef ?? rootPasswordSecretRef) return templateHash + suffixes.source;
   if (source === undefined || !('place' in source.place)) return templateHash;
   const { serviceAccountName, volumes, sidecars } = source.pod ?? {};
   const podMetadata = restoreOnlyMetadata(source);
@@ -78,27 +81,52 @@ export function restoreEnvironment(
 }
 
 /**
- * The flags of `etcd-ts backup restore` that give the member its identity. The command is safe to
- * repeat: it does nothing if data exists or the state is `existing`.
+ * The flags of `backup restore` or `replica seed` that give the member its identity.
+ * Both are safe to repeat: they do nothing if data exists or the state is `existing`.
  */
 export function restoreFlags(
   { name, bootstrap, peerUrl, restore }: MemberPlan,
   place: { readonly dataDir: string; readonly state: string; readonly resultFile: string },
 ): readonly string[] {
-  return [
+  const isSeed = seedOf(restore) !== undefined;
+  const identity = [
     `--data-dir=${place.dataDir}`,
     `--name=${name}`,
     `--initial-advertise-peer-urls=${peerUrl}`,
-    `--initial-cluster=${initialClusterText(bootstrap)}`,
+    ...(isSeed ? [] : [`--initial-cluster=${initialClusterText(bootstrap)}`]),
     `--initial-cluster-state=${place.state}`,
     `--initial-cluster-token=${bootstrap.initialClusterToken}`,
+  ];
+  const bump = [
     // The bump and the compaction force watchers and caches to resync.
     `--bump-revision=${revisionBump}`,
     ...(restore?.bumpFrom === undefined ? [] : [`--bump-from=${restore.bumpFrom}`]),
     '--mark-compacted',
     ...(restore?.allowsEmpty ? ['--allow-empty'] : []),
-    `--result-file=${place.resultFile}`,
   ];
+  return [...identity, ...(isSeed ? [] : bump), `--result-file=${place.resultFile}`];
+}
+
+type Fetch = {
+  /** The subcommand of `etcd-ts`, and its arguments for the origin of the data. */
+  readonly command: readonly string[];
+  readonly args: readonly string[];
+  readonly place: DestinationAccess;
+};
+
+/** How a pod gets the data. Undefined for a folder of `etcd-ts up`, or an unresolved reference. */
+export function fetchOf(from: RestoreSource | undefined): Fetch | undefined {
+  const seed = seedOf(from);
+  if (seed !== undefined)
+    return {
+      command: ['replica', 'seed'],
+      args: seedFlags(seed),
+      place: sourceAccess(seed.source),
+    };
+  if (from === undefined || !('place' in from.place)) return undefined;
+  const place = destinationAccess(from.place);
+  const args = [...sourceArguments(place.location, from), ...place.flags];
+  return { command: ['backup', 'restore'], args, place };
 }
 
 /** The arguments of `etcd-ts backup restore` that select the backup and the restore point. */
@@ -130,12 +158,9 @@ export function restorePart(
   dataDir: string,
 ): { readonly initContainers: V1Container[]; readonly volumes: NonNullable<V1PodSpec['volumes']> } {
   const { restore } = plan;
-  // A local folder is only for `etcd-ts up`; the CRD has no such field.
-  if (restore === undefined || !('place' in restore.place)) {
-    return { initContainers: [], volumes: [] };
-  }
-  const place = destinationAccess(restore.place);
-  const source = [...sourceArguments(place.location, restore), ...place.flags].map(literal);
+  const fetch = fetchOf(restore);
+  if (restore === undefined || fetch === undefined) return { initContainers: [], volumes: [] };
+  const { place } = fetch;
   const resultFile = '/dev/termination-log';
   const flags = restoreFlags(plan, { dataDir, state: `$(${state.name})`, resultFile });
   const { image, imagePullPolicy, securityContext, volumeMounts = [] } = member;
@@ -146,8 +171,8 @@ export function restorePart(
         name: restoreContainerName,
         ...(image !== undefined && { image }),
         ...(imagePullPolicy !== undefined && { imagePullPolicy }),
-        command: ['etcd-ts', 'backup', 'restore'],
-        args: [...source, ...flags],
+        command: ['etcd-ts', ...fetch.command],
+        args: [...fetch.args.map(literal), ...flags],
         env: [
           state,
           { name: 'TMPDIR', value: '/scratch' },

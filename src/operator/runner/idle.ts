@@ -31,6 +31,8 @@ export function mayIdle(
   const followsClients =
     status.clientsAtRisk?.some(({ reason }) => !reason.startsWith('Certificate')) === true ||
     (conditionIn(status, 'TLSReady')?.reason ?? 'Secured') !== 'Secured';
+  // No stream tells of a follower that fails, or of puts at its former source.
+  if (observed.follower !== undefined) return false;
   if (hasOwnTokens || isWaiting || followsClients || !isIdle(result)) return false;
   const ms = reconcileLimits.restMaxMs;
   const streams = observed.streams.map(({ last, ...stream }) => ({

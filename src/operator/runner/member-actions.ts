@@ -41,7 +41,7 @@ function isAlreadyDone(action: MemberAction, message: string): boolean {
 const STORE_TIMEOUT_MS = 600_000;
 
 function carryOut(action: MemberAction, client: MemberCalls): Promise<unknown> {
-  const { Cluster, KV, Maintenance } = methods;
+  const { Cluster, KV, Maintenance, Replica } = methods;
   switch (action.kind) {
     case 'add-learner':
       return client.change(Cluster.MemberAdd, { peerURLs: [action.peerUrl], isLearner: true });
@@ -71,6 +71,16 @@ function carryOut(action: MemberAction, client: MemberCalls): Promise<unknown> {
         alarm,
       };
       return client.change(Maintenance.Alarm, request);
+    }
+    case 'request-promotion':
+    case 'refuse-promotion': {
+      const { request, sourceId } = action;
+      const step = action.kind === 'request-promotion' ? { request } : { refusal: request };
+      return client.change(Replica.Replay, { sourceId: BigInt(`0x${sourceId}`), steps: [step] });
+    }
+    case 'force-promotion': {
+      const promotion = { isForced: true, revision: action.seenRevision, atMs: action.atMs };
+      return client.change(Replica.Promote, { promotion });
     }
     case 'defragment':
       return client.change(Maintenance.Defragment, {}, STORE_TIMEOUT_MS);

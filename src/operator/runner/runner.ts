@@ -31,6 +31,7 @@ import { planUnready, type UnreadyAction } from '../features/failover/unready.ts
 import { FleetWork, StoreWork } from '../features/maintenance/io/store-work.ts';
 import { drainMember } from '../features/membership/io/drain-member.ts';
 import { LateWrites } from '../features/membership/io/late-writes.ts';
+import { readRole } from '../features/replica/io/read-role.ts';
 import { OutdatedPods } from '../features/rollout/io/outdated-pods.ts';
 import {
   OperatorCertificate,
@@ -183,10 +184,12 @@ export class Runner {
         return 'reason' in found ? await this.block(cluster, found) : NOT_YET_MS;
       }
       const access = await this.#observeUsers(declared, { ...found, tls: secrets });
+      const role = await readRole(cluster, this.#memory(), this.connections.clientOf);
+      // No `await` may come between this and the reservation.
       const storeWork = this.#storeWork.observe();
       const lingeringInstances = this.#outdatedPods.lingering(found, clock.monotonicMs());
       const remembered = { storeWork, lingeringInstances, ...this.#memory() };
-      const observed = { ...this.#withTls(found, secrets), access, ...remembered };
+      const observed = { ...this.#withTls(found, secrets), access, role, ...remembered };
       const input = { cluster, observed, nowMs: clock.wallMs(), settings };
       const result = reconcile(input, parts);
       this.#storeWork.reserve(result);

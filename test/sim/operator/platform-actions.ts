@@ -50,6 +50,8 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
   if ('workloadName' in action) return changeWorkload(world, action);
   switch (action.kind) {
     case 'delete-network-policy':
+    case 'run-follower':
+    case 'stop-follower':
       return;
     case 'apply-object':
       return void world.objects.set(`${stored.kind}/${stored.metadata?.name}`, stored);

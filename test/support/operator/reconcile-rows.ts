@@ -121,6 +121,15 @@ function subject(action: Action): string {
     case 'delete-network-policy':
     case 'end-trial':
       return action.uid;
+    case 'run-follower':
+      return action.follower.source.endpoints.join();
+    case 'stop-follower':
+      return '';
+    case 'request-promotion':
+    case 'refuse-promotion':
+      return action.request.reason;
+    case 'force-promotion':
+      return `${action.seenRevision}`;
     case 'compact':
       return `${action.revision}`;
     default:

@@ -110,7 +110,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
       },
     },
     { networkPolicy: { enabled: true, clients: [{}], metrics: [{}] } },
-    { networkPolicy: { egress: { dns: [{}], objectStorage: [{}] } } },
+    { networkPolicy: { egress: { dns: [{}], objectStorage: [{}], source: [{}] } } },
     { auth: { enabled: true, rootCredentialsSecretRef: secret } },
     {
       recovery: {
@@ -136,6 +136,17 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
       },
     })),
     ...sources.map((source) => ({ restore: { ...source, replaces: 'c1' } })),
+    {
+      replica: {
+        source: {
+          ...{ endpoints: ['https://etcd.example:2379'], user: 'admin' },
+          ...{ clientSecretRef: { name: 's' }, rootPasswordSecretRef: { name: 's', key: 'k' } },
+        },
+        reseeds: 'c1',
+        promote: { clusterID: 'c2', force: true, acknowledgeUsers: '0123abcd', attempt: 1 },
+        follower: pod,
+      },
+    },
     { tls: { client: { allowPlaintext: true, awaitClients: true } } },
     ...surfaces.map((surface) => ({ tls: { peer: surface, client: surface } })),
     { tls: { clusterDomain: 'cluster.local', providerCfg: { autoCfg: shortForm } } },

@@ -93,7 +93,8 @@ type HandledOrRefused = {
 
   ReplicaStateRequest: 'serializable';
   ReplayRequest: 'sourceId' | 'steps';
-  Step: 'revision' | 'leases' | 'compaction' | 'report' | 'check' | 'stop';
+  Step: 'revision' | 'leases' | 'compaction' | 'report' | 'check' | 'stop' | 'request' | 'refusal';
+  PromotionRequest: 'id' | 'acknowledgedUsers' | 'untilMs' | 'reason' | 'message';
   Revision: 'revision' | 'atMs' | 'changes' | 'deletedRange' | 'revokedLease';
   Change: 'key' | 'isDeleted' | 'value' | 'lease' | 'version' | 'createRevision';
   DeletedRange: KeyRange;
@@ -104,7 +105,7 @@ type HandledOrRefused = {
   Check: 'revision' | 'atMs' | 'unverified';
   Stop: 'reason' | 'message' | 'revision';
   PromoteRequest: 'promotion';
-  Promotion: 'revision' | 'leaseSum' | 'atMs' | 'isForced';
+  Promotion: 'revision' | 'leaseSum' | 'atMs' | 'isForced' | 'requestId';
 };
 
 /** These have no effect, and etcd's have none there either. */

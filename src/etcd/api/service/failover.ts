@@ -25,6 +25,7 @@ export type FailoverServiceOptions = {
     'status' | 'onChange' | 'forgetLeader' | 'missedPeers' | 'health'
   >;
   readonly currentRevision: () => number;
+  readonly isReplica?: () => boolean;
   readonly storageWarnings: () => readonly StorageWarning[];
   readonly volume?: { readonly fullVolumeBytes: number } | undefined;
   /** A text that changes when an operator should look at the member again. */
@@ -164,6 +165,7 @@ export class FailoverService {
       storageWarnings: this.#options.storageWarnings(),
       fullVolumeBytes: this.#options.volume?.fullVolumeBytes,
       dataFormat,
+      isReplica: this.#options.isReplica?.(),
       outage: this.#outage(),
     };
   }

@@ -519,6 +519,7 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'clients', jsonName: 'clients', number: 16, type: 'message', repeated: false, typeName: 'etcdts.v1.ClientSummary' },
     { name: 'full_volume_bytes', jsonName: 'fullVolumeBytes', number: 17, type: 'uint64', repeated: false },
     { name: 'outage', jsonName: 'outage', number: 18, type: 'message', repeated: false, typeName: 'etcdts.v1.Outage' },
+    { name: 'is_replica', jsonName: 'isReplica', number: 19, type: 'bool', repeated: false },
   ],
   'etcdts.v1.Outage': [
     { name: 'cause', jsonName: 'cause', number: 1, type: 'string', repeated: false },
@@ -785,6 +786,7 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'stop', jsonName: 'stop', number: 9, type: 'message', repeated: false, typeName: 'replica.v1.Stop' },
     { name: 'promotion', jsonName: 'promotion', number: 10, type: 'message', repeated: false, typeName: 'replica.v1.Promotion' },
     { name: 'promoted_index', jsonName: 'promotedIndex', number: 11, type: 'uint64', repeated: false },
+    { name: 'request', jsonName: 'request', number: 12, type: 'message', repeated: false, typeName: 'replica.v1.PromotionRequest' },
   ],
   'replica.v1.Step': [
     { name: 'revision', jsonName: 'revision', number: 1, type: 'message', repeated: false, typeName: 'replica.v1.Revision' },
@@ -793,6 +795,8 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'report', jsonName: 'report', number: 4, type: 'message', repeated: false, typeName: 'replica.v1.Report' },
     { name: 'check', jsonName: 'check', number: 5, type: 'message', repeated: false, typeName: 'replica.v1.Check' },
     { name: 'stop', jsonName: 'stop', number: 6, type: 'message', repeated: false, typeName: 'replica.v1.Stop' },
+    { name: 'request', jsonName: 'request', number: 7, type: 'message', repeated: false, typeName: 'replica.v1.PromotionRequest' },
+    { name: 'refusal', jsonName: 'refusal', number: 8, type: 'message', repeated: false, typeName: 'replica.v1.PromotionRequest' },
   ],
   'replica.v1.Revision': [
     { name: 'revision', jsonName: 'revision', number: 1, type: 'int64', repeated: false },
@@ -843,12 +847,20 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'message', jsonName: 'message', number: 2, type: 'string', repeated: false },
     { name: 'revision', jsonName: 'revision', number: 3, type: 'int64', repeated: false },
   ],
+  'replica.v1.PromotionRequest': [
+    { name: 'id', jsonName: 'id', number: 1, type: 'string', repeated: false },
+    { name: 'acknowledged_users', jsonName: 'acknowledgedUsers', number: 2, type: 'string', repeated: false },
+    { name: 'until_ms', jsonName: 'untilMs', number: 3, type: 'int64', repeated: false },
+    { name: 'reason', jsonName: 'reason', number: 4, type: 'string', repeated: false },
+    { name: 'message', jsonName: 'message', number: 5, type: 'string', repeated: false },
+  ],
   'replica.v1.Promotion': [
     { name: 'revision', jsonName: 'revision', number: 1, type: 'int64', repeated: false },
     { name: 'lease_sum', jsonName: 'leaseSum', number: 2, type: 'uint64', repeated: false, big: true },
     { name: 'at_ms', jsonName: 'atMs', number: 3, type: 'int64', repeated: false },
     { name: 'is_forced', jsonName: 'isForced', number: 4, type: 'bool', repeated: false },
     { name: 'bumped_revision', jsonName: 'bumpedRevision', number: 5, type: 'int64', repeated: false },
+    { name: 'request_id', jsonName: 'requestId', number: 6, type: 'string', repeated: false },
   ],
   'snappb.Snapshot': [
     { name: 'crc', jsonName: 'crc', number: 1, type: 'uint32', repeated: false },

@@ -262,6 +262,8 @@ export interface ObserveResponse {
   readonly fullVolumeBytes: number;
   /** Set while the member cannot serve, also without changes_only. Absent from 0.7.0 and earlier. */
   readonly outage: Outage | undefined;
+  /** Whether the member's data is that of a replica. Absent from 0.7.0 and earlier. */
+  readonly isReplica: boolean;
 }
 export type ObserveResponseInit = {
   readonly header?: ResponseHeaderInit | undefined;
@@ -282,6 +284,7 @@ export type ObserveResponseInit = {
   readonly clients?: ClientSummaryInit | undefined;
   readonly fullVolumeBytes?: number | undefined;
   readonly outage?: OutageInit | undefined;
+  readonly isReplica?: boolean | undefined;
 };
 
 export function encodeObserveResponse(m: ObserveResponseInit): Uint8Array {
@@ -311,6 +314,7 @@ function newObserveResponse(): Draft<ObserveResponse> {
     clients: undefined,
     fullVolumeBytes: 0,
     outage: undefined,
+    isReplica: false,
   };
 }
 
@@ -399,6 +403,10 @@ export function readObserveResponse(r: Reader, into: ObserveResponse | undefined
         r.leave(outer);
         break;
       }
+      case 152: {
+        m.isReplica = r.bool();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -407,6 +415,9 @@ export function readObserveResponse(r: Reader, into: ObserveResponse | undefined
 }
 
 export function writeObserveResponse(w: Writer, m: ObserveResponseInit): void {
+  if (m.isReplica !== undefined && m.isReplica !== false) {
+    w.bool(m.isReplica); w.byte(1); w.byte(152);
+  }
   if (m.outage !== undefined) {
     const end = w.size();
     writeOutage(w, m.outage);

@@ -20,6 +20,8 @@ export interface ReplicaRecord {
   readonly promotion: Promotion | undefined;
   /** The log index of the promotion. */
   readonly promotedIndex: number;
+  /** The last planned promotion that the operator has asked for. */
+  readonly request: PromotionRequest | undefined;
 }
 export type ReplicaRecordInit = {
   readonly sourceId?: bigint | undefined;
@@ -33,6 +35,7 @@ export type ReplicaRecordInit = {
   readonly stop?: StopInit | undefined;
   readonly promotion?: PromotionInit | undefined;
   readonly promotedIndex?: number | undefined;
+  readonly request?: PromotionRequestInit | undefined;
 };
 
 export function encodeReplicaRecord(m: ReplicaRecordInit): Uint8Array {
@@ -55,6 +58,7 @@ function newReplicaRecord(): Draft<ReplicaRecord> {
     stop: undefined,
     promotion: undefined,
     promotedIndex: 0,
+    request: undefined,
   };
 }
 
@@ -115,6 +119,12 @@ export function readReplicaRecord(r: Reader, into: ReplicaRecord | undefined): R
         m.promotedIndex = r.uint64Clamped();
         break;
       }
+      case 98: {
+        const outer = r.enter();
+        m.request = readPromotionRequest(r, m.request);
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -123,6 +133,12 @@ export function readReplicaRecord(r: Reader, into: ReplicaRecord | undefined): R
 }
 
 export function writeReplicaRecord(w: Writer, m: ReplicaRecordInit): void {
+  if (m.request !== undefined) {
+    const end = w.size();
+    writePromotionRequest(w, m.request);
+    w.uint(w.size() - end);
+    w.byte(98);
+  }
   if (m.promotedIndex !== undefined && m.promotedIndex !== 0) {
     w.uint(m.promotedIndex); w.byte(88);
   }
@@ -180,6 +196,10 @@ export interface Step {
   readonly report: Report | undefined;
   readonly check: Check | undefined;
   readonly stop: Stop | undefined;
+  /** Replaces the record's request, unless that has the same id. */
+  readonly request: PromotionRequest | undefined;
+  /** Refuses the record's request, if that has the same id and is still open. */
+  readonly refusal: PromotionRequest | undefined;
 }
 export type StepInit = {
   readonly revision?: RevisionInit | undefined;
@@ -188,6 +208,8 @@ export type StepInit = {
   readonly report?: ReportInit | undefined;
   readonly check?: CheckInit | undefined;
   readonly stop?: StopInit | undefined;
+  readonly request?: PromotionRequestInit | undefined;
+  readonly refusal?: PromotionRequestInit | undefined;
 };
 
 export function encodeStep(m: StepInit): Uint8Array {
@@ -205,6 +227,8 @@ function newStep(): Draft<Step> {
     report: undefined,
     check: undefined,
     stop: undefined,
+    request: undefined,
+    refusal: undefined,
   };
 }
 
@@ -249,6 +273,18 @@ export function readStep(r: Reader, into: Step | undefined): Step {
         r.leave(outer);
         break;
       }
+      case 58: {
+        const outer = r.enter();
+        m.request = readPromotionRequest(r, m.request);
+        r.leave(outer);
+        break;
+      }
+      case 66: {
+        const outer = r.enter();
+        m.refusal = readPromotionRequest(r, m.refusal);
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -257,6 +293,18 @@ export function readStep(r: Reader, into: Step | undefined): Step {
 }
 
 export function writeStep(w: Writer, m: StepInit): void {
+  if (m.refusal !== undefined) {
+    const end = w.size();
+    writePromotionRequest(w, m.refusal);
+    w.uint(w.size() - end);
+    w.byte(66);
+  }
+  if (m.request !== undefined) {
+    const end = w.size();
+    writePromotionRequest(w, m.request);
+    w.uint(w.size() - end);
+    w.byte(58);
+  }
   if (m.stop !== undefined) {
     const end = w.size();
     writeStop(w, m.stop);
@@ -939,8 +987,94 @@ export function writeStop(w: Writer, m: StopInit): void {
   }
 }
 
+/** The operator cannot reach the source, so it asks the follower to promote. Each request gets one attempt: a later one could take a quiet second for a source without clients. */
+export interface PromotionRequest {
+  readonly id: string;
+  /** The fingerprint of the source's changed users that a person has accepted. */
+  readonly acknowledgedUsers: string;
+  /** It promotes nothing after this time. */
+  readonly untilMs: number;
+  /** Why it was refused, as a code and in words; empty while it is open. */
+  readonly reason: string;
+  readonly message: string;
+}
+export type PromotionRequestInit = {
+  readonly id?: string | undefined;
+  readonly acknowledgedUsers?: string | undefined;
+  readonly untilMs?: number | undefined;
+  readonly reason?: string | undefined;
+  readonly message?: string | undefined;
+};
+
+export function encodePromotionRequest(m: PromotionRequestInit): Uint8Array {
+  return encodeWith(writePromotionRequest, m);
+}
+export function decodePromotionRequest(bytes: Uint8Array): PromotionRequest {
+  return readPromotionRequest(new Reader(bytes), undefined);
+}
+
+function newPromotionRequest(): Draft<PromotionRequest> {
+  return {
+    id: '',
+    acknowledgedUsers: '',
+    untilMs: 0,
+    reason: '',
+    message: '',
+  };
+}
+
+export function readPromotionRequest(r: Reader, into: PromotionRequest | undefined): PromotionRequest {
+  const m = (into as Draft<PromotionRequest> | undefined) ?? newPromotionRequest();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.id = r.string();
+        break;
+      }
+      case 18: {
+        m.acknowledgedUsers = r.string();
+        break;
+      }
+      case 24: {
+        m.untilMs = r.int64Clamped();
+        break;
+      }
+      case 34: {
+        m.reason = r.string();
+        break;
+      }
+      case 42: {
+        m.message = r.string();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writePromotionRequest(w: Writer, m: PromotionRequestInit): void {
+  if (m.message !== undefined && m.message !== '') {
+    w.string(m.message); w.byte(42);
+  }
+  if (m.reason !== undefined && m.reason !== '') {
+    w.string(m.reason); w.byte(34);
+  }
+  if (m.untilMs !== undefined && m.untilMs !== 0) {
+    w.int(m.untilMs); w.byte(24);
+  }
+  if (m.acknowledgedUsers !== undefined && m.acknowledgedUsers !== '') {
+    w.string(m.acknowledgedUsers); w.byte(18);
+  }
+  if (m.id !== undefined && m.id !== '') {
+    w.string(m.id); w.byte(10);
+  }
+}
+
 export interface Promotion {
-  /** The source's last revision that the replica has. A planned promotion fails at any other. */
+  /** The source's last revision that the replica has. A planned promotion fails at any other. In the request for a forced one: a revision that clients may have seen, for the bump. */
   readonly revision: number;
   /** A planned promotion also fails unless this is the sum of the replica's lease ids, modulo 2^64. */
   readonly leaseSum: bigint;
@@ -948,6 +1082,8 @@ export interface Promotion {
   readonly isForced: boolean;
   /** The revision after a forced promotion. The members set it. */
   readonly bumpedRevision: number;
+  /** If set, a planned promotion fails unless this request is open. */
+  readonly requestId: string;
 }
 export type PromotionInit = {
   readonly revision?: number | undefined;
@@ -955,6 +1091,7 @@ export type PromotionInit = {
   readonly atMs?: number | undefined;
   readonly isForced?: boolean | undefined;
   readonly bumpedRevision?: number | undefined;
+  readonly requestId?: string | undefined;
 };
 
 export function encodePromotion(m: PromotionInit): Uint8Array {
@@ -971,6 +1108,7 @@ function newPromotion(): Draft<Promotion> {
     atMs: 0,
     isForced: false,
     bumpedRevision: 0,
+    requestId: '',
   };
 }
 
@@ -999,6 +1137,10 @@ export function readPromotion(r: Reader, into: Promotion | undefined): Promotion
         m.bumpedRevision = r.int64Clamped();
         break;
       }
+      case 50: {
+        m.requestId = r.string();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -1007,6 +1149,9 @@ export function readPromotion(r: Reader, into: Promotion | undefined): Promotion
 }
 
 export function writePromotion(w: Writer, m: PromotionInit): void {
+  if (m.requestId !== undefined && m.requestId !== '') {
+    w.string(m.requestId); w.byte(50);
+  }
   if (m.bumpedRevision !== undefined && m.bumpedRevision !== 0) {
     w.int(m.bumpedRevision); w.byte(40);
   }

@@ -90,17 +90,23 @@ export function applyStep(context: ApplyContext, step: Step): CompactionJob | un
   const { state, write } = context;
   const record = followingRecord(context);
   if (record === undefined) return undefined;
-  const { leases, compaction, report, check, stop } = step;
+  const { leases, compaction, report, check, stop, request, refusal: refused } = step;
   const update = (fields: Partial<ReplicaRecord>): void =>
     state.replica.store(write.txn, { ...record, ...fields });
   if (leases !== undefined) applyLeases(context, leases);
   else if (report !== undefined) update({ report: merged(record.report, report) });
+  else if (request !== undefined && request.id !== record.request?.id) update({ request });
+  else if (refused !== undefined && isOpen(record, refused.id)) update({ request: refused });
   else if (check?.unverified === '') update({ verified: check, unverified: '' });
   else if (check !== undefined) update({ unverified: check.unverified });
   else if (stop !== undefined && write.revision < (stop.revision || Infinity)) update({ stop });
   else if (compaction !== undefined && compaction.revision > state.store.compactRevision)
     return state.store.scheduleCompaction(write.txn, compaction.revision);
   return undefined;
+}
+
+function isOpen({ request }: ReplicaRecord, id: string): boolean {
+  return request?.id === id && request.reason === '';
 }
 
 function applyLeases({ state, write, nowMs }: ApplyContext, leases: Leases): void {
@@ -136,11 +142,14 @@ export function applyPromotion(context: ApplyContext, asked: Promotion): Compact
   const { revision } = write;
   if (!asked.isForced) {
     if (record.stop !== undefined) throw refusal(`the replica has stopped: ${record.stop.message}`);
+    const isLate = asked.atMs > (record.request?.untilMs ?? 0);
+    if (asked.requestId !== '' && (isLate || !isOpen(record, asked.requestId)))
+      throw refusal('the request for this promotion has expired or was withdrawn');
     const leaseSum = sumOfIds(lessor.list(nowMs).map(({ id }) => id));
     if (revision !== asked.revision || leaseSum !== asked.leaseSum)
       throw refusal('the replica has changed since it was compared with its source: promote again');
   }
-  const latest = Math.max(revision, record.report?.sourceRevision ?? 0);
+  const latest = Math.max(revision, record.report?.sourceRevision ?? 0, asked.revision);
   const bumpedRevision = asked.isForced ? latest + revisionBump : 0;
   const promotion = { ...asked, revision, bumpedRevision };
   replica.store(write.txn, { ...record, promotion, promotedIndex: index });

@@ -72,6 +72,9 @@ const egress = object(
     objectStorage: egressRules(
       'Egress rules for backups and restores: the bucket, its login service, a proxy. Default: port 443 of any address.',
     ),
+    source: egressRules(
+      "Egress rules for a replica's source. Default: port 2379 and those of its endpoints, of any address.",
+    ),
   },
 );
 

@@ -7,6 +7,7 @@ const operation = (description: string) =>
     kind: openEnum('What is done.', [
       ...(['Hibernate', 'Restore', 'Bootstrap', 'Recover', 'Fence', 'Repair', 'Rebuild'] as const),
       ...(['Takeover', 'Rollback', 'Replace', 'Scale', 'Update', 'Move', 'Defragment'] as const),
+      'Promote',
     ]),
     cause: text('Why, in one word.'),
     member: text('The member that it is about, if there is one.').optional(),

@@ -24,11 +24,12 @@ import {
   texts,
   toMs,
 } from '../schema.ts';
+import type { ReplicaSource } from './replica.ts';
 import { adopt } from './takeover.ts';
 
 /** Where a cluster's data is taken from. */
 export type RestoreSource = {
-  readonly place: BackupDestination | LocalFolder | NamedBackup;
+  readonly place: BackupDestination | LocalFolder | NamedBackup | SeedPlace;
   /** A name from `etcd-ts backup list`; if undefined, the newest suitable backup is used. */
   readonly name: string | undefined;
   /** Which history to take, and how far to replay its changes. */
@@ -58,6 +59,19 @@ type RestorePoint = {
   readonly clusterID?: string;
   readonly history?: string;
 };
+
+/** The source of a replica. Its seed takes the same way as a backup, but keeps the revision. */
+export type SeedPlace = {
+  readonly source: ReplicaSource;
+  /** The cluster that stops for it. */
+  readonly replaces?: string;
+  /** Whether the manifest lacks authentication, so that the operator would have no login. */
+  readonly isOpen?: true;
+};
+
+export function seedOf(from: RestoreSource | undefined): SeedPlace | undefined {
+  return from !== undefined && 'source' in from.place ? from.place : undefined;
+}
 
 /** A folder for `etcd-ts up`, which has no volume claims. */
 export type LocalFolder = { readonly path: string };
@@ -90,12 +104,20 @@ export function restoreTimeoutSeconds({ timeoutSeconds }: RestoreSource): number
   return timeoutSeconds ?? timeoutHoursDefault * 3_600;
 }
 
+/** How messages name the request for a restore in place, and the patch that takes it back. */
+export function restoreRequest(from: RestoreSource | undefined) {
+  return seedOf(from)
+    ? { field: 'spec.replica.reseeds', withdrawn: { replica: { reseeds: null } } }
+    : { field: 'spec.restore', withdrawn: { restore: null } };
+}
+
 export function replaysChanges(point: RestorePoint | undefined): point is RestorePoint {
   return (point?.toRevision ?? point?.toTime ?? point?.latest) !== undefined;
 }
 
 /** Names a source in a message: `backup NAME at revision 7`. */
-export function describeSource({ name, point }: RestoreSource): string {
+export function describeSource({ place, name, point }: RestoreSource): string {
+  if ('source' in place) return `a copy of ${place.source.endpoints.join(', ')}`;
   const backup = name === undefined ? 'the backup' : `backup ${name}`;
   if (!replaysChanges(point)) return backup;
   if (point.latest) return `${backup} with all later changes`;

@@ -58,6 +58,15 @@ export const warningSections = {
     RestoreForOtherCluster: '`spec.restore.replaces` names another cluster, so nothing happens.',
     RevisionWentBack: 'The revision is below one that the cluster had reached: writes are lost.',
   },
+  Replicas: {
+    SourceTakesPuts:
+      'The former source has taken puts after the promotion, which this cluster lacks.',
+    SourceStillRuns:
+      'The former source still answers, so clients may still read or renew leases there.',
+    PromotionNotInSpec:
+      'The cluster was promoted, but a rebuild from its manifest would copy the former source.',
+    PromotionForOtherCluster: '`spec.replica.promote` names another cluster, so nothing happens.',
+  },
 } as const;
 
 type Sections = typeof warningSections;

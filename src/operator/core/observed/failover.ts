@@ -35,6 +35,8 @@ export type FailoverReport = {
   readonly fullVolumeBytes?: number;
   /** Why the member cannot serve. 0.7.0 and earlier never say. */
   readonly outage?: OutageCause;
+  /** Whether the member's data is that of a replica. */
+  readonly isReplica?: true;
   /** When the report was last known to hold; same clock as `nowMs`. */
   readonly receivedMs: number;
 };

@@ -1,6 +1,7 @@
 /** The commands that the status suggests when an operation fails or misses its deadline. */
 
 import { formatRemedy, type Remedy, type Suggestion } from '../../api/cluster/remedies.ts';
+import { restoreRequest } from '../../api/cluster/restore.ts';
 import {
   type Cause,
   conditionIn,
@@ -82,8 +83,9 @@ export function withRestoreOutage(input: PlanInput, stall: Cause): Cause | undef
   const mayGoBack =
     observed.replacedVolumes?.some(({ clusterId }) => clusterId === restore.replaces) &&
     !observed.instances.some(mayHaveServed);
-  const how = 'remove spec.restore, and the old cluster resumes with its own data';
-  const back = mayGoBack ? [withdrawalRemedy(input, how, { restore: null })] : [];
+  const { field, withdrawn } = restoreRequest(restore);
+  const how = `remove ${field}, and the old cluster resumes with its own data`;
+  const back = mayGoBack ? [withdrawalRemedy(input, how, withdrawn)] : [];
   const onward = {
     action: 'To continue, remove the cause or change the spec. Each member needs one new volume',
     command: input.settings.advice.edit(cluster),

@@ -27,6 +27,7 @@ export const operationTable: Readonly<Record<Rank, Rule>> = {
   Restore: { begun: 'ends', isExclusive: true },
   Bootstrap: { begun: 'resumes', isExclusive: true },
   Recover: { begun: 'ends', isExclusive: true },
+  Promote: { begun: 'resumes' },
   Fence: { begun: 'resumes' },
   Repair: { begun: 'resumes' },
   Rebuild: { begun: 'resumes' },

@@ -1,11 +1,28 @@
+import { isReplica } from '../../api/cluster/replica.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 
-/**
- * Chooses the members' image. `defaultImage` is the operator's own, which holds both programs. The
- * running image, `present`, stays while it satisfies the manifest, so upgrading or moving the
- * operator restarts no cluster.
- */
+/** Chooses the members' image. A replica never gets one that does not know its role. */
 export function memberImage(
+  cluster: EtcdCluster,
+  defaultImage: string,
+  present: string | undefined,
+): string {
+  const asked = askedImage(cluster, defaultImage, present);
+  if (!isReplica(cluster) || !isBeforeReplicas(asked, defaultImage)) return asked;
+  return present === undefined || isBeforeReplicas(present, defaultImage) ? defaultImage : present;
+}
+
+/** Whether the tag shows a release before 0.8. */
+export function isBeforeReplicas(image: string, defaultImage: string): boolean {
+  return image !== defaultImage && /^v?0\.[0-7]\.\d/.test(splitReference(image)[1]);
+}
+
+/**
+ * The image that the manifest asks for. `defaultImage` is the operator's own, which holds both
+ * programs. The running image, `present`, stays while it satisfies the manifest, so upgrading or
+ * moving the operator restarts no cluster.
+ */
+export function askedImage(
   cluster: EtcdCluster,
   defaultImage: string,
   present: string | undefined,

@@ -2,13 +2,12 @@ import type { V1Affinity, V1Job, V1ObjectMeta } from '@kubernetes/client-node';
 import { type RestoreSource, restoreTimeoutSeconds } from '../../api/cluster/restore.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { TrialAction } from '../../core/action.ts';
-import { isFromBucket } from '../../core/active-restore.ts';
-import { destinationAccess } from '../../resources/destination-access.ts';
+import { isRemote } from '../../core/active-restore.ts';
 import {
+  fetchOf,
   restoreEnvironment,
   restoreHash,
   restoreOnlyMetadata,
-  sourceArguments,
 } from '../../resources/founder-restore.ts';
 import {
   annotationKeys,
@@ -41,19 +40,18 @@ export function trialJob(
   image: string,
   { isFullSize = false, podTemplate = given.spec.podTemplate, nodeName }: TrialOptions = {},
 ): V1Job | undefined {
-  if (!('place' in source.place)) return undefined;
+  const fetch = fetchOf(source);
+  if (fetch === undefined) return undefined;
   const cluster = { ...given, spec: { ...given.spec, podTemplate } };
   const serviceAccountName = source.pod?.serviceAccountName || podTemplate.spec.serviceAccountName;
   const { nodeAffinity }: V1Affinity = podTemplate.spec.affinity ?? {};
-  const place = destinationAccess(source.place);
-  const from = sourceArguments(place.location, source);
   const own = source.pod?.resources;
   const resources = own ?? trialResources(cluster, isFullSize);
   const isSmall = own === undefined && resources !== undefined && !isFullSize;
-  const { metadata, spec } = backupPod(cluster, place, {
+  const { metadata, spec } = backupPod(cluster, fetch.place, {
     image,
-    command: ['backup', 'restore'],
-    args: [...from, ...place.flags, `--data-dir=${scratchPath}/trial`].map(literal),
+    command: fetch.command,
+    args: [...fetch.args, `--data-dir=${scratchPath}/trial`].map(literal),
     // A variable, because an older image would refuse a flag.
     env: [...restoreEnvironment(cluster, source), { name: 'ETCD_TS_RESTORE_TRIAL', value: 'true' }],
     settings: {
@@ -65,7 +63,7 @@ export function trialJob(
     },
   });
   const template = {
-    metadata: isFromBucket(source) ? founderMetadata(cluster, source, metadata) : metadata,
+    metadata: isRemote(source) ? founderMetadata(cluster, source, metadata) : metadata,
     spec: {
       ...spec,
       readinessGates,

@@ -1,4 +1,5 @@
 import { optionValue } from '../../api/cluster/etcd-options.ts';
+import { isReplica } from '../../api/cluster/replica.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { MemberReport } from '../../core/observed.ts';
 import type { PlanInput } from '../../core/step.ts';
@@ -17,12 +18,14 @@ export function hasAutoCompaction({ spec }: EtcdCluster): boolean {
   return /[1-9]/.test(optionValue(spec.etcdOptions, 'auto-compaction-retention') ?? '');
 }
 
-const warning =
-  'nothing compacts the history, so the store grows with every write until the quota stops all ' +
-  'writes: set spec.maintenance.compaction.keepWithin, such as 1h';
+const grows =
+  'nothing compacts the history, so the store grows with every write until the quota stops all writes';
 
 /** Clients may compact too, so only the members can tell that nothing does. */
 export function uncompactedWarning({ cluster, state, nowMs }: PlanInput): string | undefined {
+  const warning = isReplica(cluster)
+    ? `${grows}: compact the source`
+    : `${grows}: set spec.maintenance.compaction.keepWithin, such as 1h`;
   const isUncompacted = state.members.some(({ report }) => {
     if (report === undefined || !isFilling(report)) return false;
     // An operator that has just started has not asked yet.
@@ -30,5 +33,5 @@ export function uncompactedWarning({ cluster, state, nowMs }: PlanInput): string
     const { revision, sinceMs } = report.compaction;
     return revision <= 0 || (revision < report.revision && nowMs - sinceMs > compactionAgeMsMax);
   });
-  return isUncompacted && !hasAutoCompaction(cluster) ? warning : undefined;
+  return isUncompacted && (isReplica(cluster) || !hasAutoCompaction(cluster)) ? warning : undefined;
 }

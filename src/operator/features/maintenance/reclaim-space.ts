@@ -1,3 +1,4 @@
+import { isReplica } from '../../api/cluster/replica.ts';
 import { conditionIn, isoSeconds, timeOf } from '../../api/conditions.ts';
 import { type Action, event } from '../../core/action.ts';
 import { alarmsOf } from '../../core/alarms.ts';
@@ -39,7 +40,8 @@ export const reclaimSpace = chore({ needs: ['quorum', 'login'] }, (input) => {
     const actions = [...disarm, event('Normal', 'AlarmDisarmed', message)];
     return act('MakingRoom', actions);
   }
-  if (cluster.spec.maintenance?.nospace !== 'Remediate') return proceed;
+  // A replica compacts only where its source has.
+  if (cluster.spec.maintenance?.nospace !== 'Remediate' || isReplica(cluster)) return proceed;
   const available = conditionIn(cluster.status, 'Available');
   const isRecorded = available?.reason === 'AlarmNoSpace';
   const pause = (time: string | undefined, ms: number, message: string) =>

@@ -1,4 +1,4 @@
-import { restoreTimeoutSeconds } from '../../api/cluster/restore.ts';
+import { restoreRequest, restoreTimeoutSeconds, seedOf } from '../../api/cluster/restore.ts';
 import { type Action, event, workloadNamed } from '../../core/action.ts';
 import {
   bootstrapSource,
@@ -23,6 +23,7 @@ import { keptImage } from '../../core/template/data-format.ts';
 import { hasTemplate } from '../../core/template/template.ts';
 import { restoreHash } from '../../resources/founder-restore.ts';
 import { peerProblem } from '../network/unreachable-peers.ts';
+import { seedRefusal } from '../replica/refusals.ts';
 import { missingBackup } from '../restore/named-backups.ts';
 import { rootPasswordFirst } from '../users/root-password-first.ts';
 
@@ -36,7 +37,7 @@ export const bootstrapMembers: Requester = (input) => {
   if (input.state.hasFormed) return [];
   const source = bootstrapSource(input.cluster);
   const subject = source
-    ? ({ kind: 'Restore', cause: 'Backup' } as const)
+    ? ({ kind: 'Restore', cause: seedOf(source) ? 'Seed' : 'Backup' } as const)
     : ({ kind: 'Bootstrap', cause: 'NewCluster' } as const);
   const isRestoring = input.observed.instances.some((one) => one.restoringSinceMs !== undefined);
   const loading =
@@ -51,6 +52,8 @@ function planBootstrap(input: PlanInput): StepOutcome {
   const { state } = input;
   const otherwise = begunOtherwise(input);
   if (otherwise !== undefined) return otherwise;
+  const refusal = seedRefusal(input);
+  if (refusal !== undefined) return { ...refusal, then: 'fail' };
   const missing = missingBackup(bootstrapSource(input.cluster));
   if (missing !== undefined) return waitFor('Bootstrapping', missing);
   const password = rootPasswordFirst(input);
@@ -94,8 +97,11 @@ function lateRestore({ cluster, observed, nowMs }: PlanInput): string | undefine
   );
   if (late === undefined) return undefined;
   const mayGoBack = (observed.replacedVolumes ?? []).length > 0 && cluster.status?.restoring;
-  const back = mayGoBack ? '; without spec.restore the former cluster resumes' : '';
-  return `${late.memberName} has not restored the backup within the timeout of ${seconds} s, and keeps trying${back}`;
+  const back = mayGoBack
+    ? `; without ${restoreRequest(source).field} the former cluster resumes`
+    : '';
+  const what = seedOf(source) ? 'copied the source' : 'restored the backup';
+  return `${late.memberName} has not ${what} within the timeout of ${seconds} s, and keeps trying${back}`;
 }
 
 /**
@@ -107,8 +113,8 @@ function begunOtherwise({ cluster, observed }: PlanInput): StepOutcome | undefin
   const isWanted = bootstrapSource(cluster) !== undefined;
   if (founder === undefined || (founder.restoreHash !== undefined) === isWanted) return undefined;
   const message =
-    `${founder.memberName} was started ${isWanted ? 'without' : 'with'} a backup: to start ` +
-    `${isWanted ? 'with' : 'without'} one, delete this EtcdCluster and its volumes, and apply it again`;
+    `${founder.memberName} was started ${isWanted ? 'without' : 'with'} a backup or a source: ` +
+    `to start ${isWanted ? 'with' : 'without'} one, delete this EtcdCluster and its volumes, and apply it again`;
   return fail('Bootstrapping', message);
 }
 
@@ -148,7 +154,8 @@ function staysReady({ instance, workload }: MemberState): boolean {
 }
 
 function announce({ cluster }: PlanInput, founders: readonly string[]): Action {
-  const from = bootstrapSource(cluster) === undefined ? '' : ', from a backup';
+  const source = bootstrapSource(cluster);
+  const from = seedOf(source) ? ', as a replica' : source ? ', from a backup' : '';
   return event(
     'Normal',
     'BootstrapStarted',

@@ -1,5 +1,5 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { isFromBucket, requestedRestore } from '../../core/active-restore.ts';
+import { isRemote, requestedRestore } from '../../core/active-restore.ts';
 import { clusterSelector, labelKeys } from '../../resources/labels.ts';
 
 /**
@@ -8,7 +8,7 @@ import { clusterSelector, labelKeys } from '../../resources/labels.ts';
  * Velero has brought back carry an earlier UID until they are adopted.
  */
 export function memberPodSelector(cluster: EtcdCluster): Record<string, string> {
-  const mayHaveTrial = isFromBucket(requestedRestore(cluster));
+  const mayHaveTrial = isRemote(requestedRestore(cluster));
   return {
     ...clusterSelector(cluster),
     ...(mayHaveTrial && { [labelKeys.clusterUid]: cluster.metadata.uid }),

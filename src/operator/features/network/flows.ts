@@ -8,6 +8,9 @@ export type Endpoint =
   | 'members'
   /** The members and the trial, while a restore from a bucket is unfinished. */
   | 'restore'
+  /** The same, while the seed of a replica is unfinished. */
+  | 'seed'
+  /** Also a replica's follower. */
   | 'backups'
   | 'operator'
   | 'oldMembers'
@@ -15,6 +18,7 @@ export type Endpoint =
   | 'metrics'
   | 'dns'
   | 'objectStorage'
+  | 'source'
   | 'apiServer';
 
 export type Flow = {
@@ -42,7 +46,7 @@ export const flows: readonly Flow[] = [
     from: ['operator'],
     to: 'backups',
     ports: [streamStatusPort],
-    purpose: 'the state of a continuous backup',
+    purpose: 'the state of a continuous backup or a follower',
   },
   { from: ['operator'], to: 'oldMembers', ports: memberPorts, purpose: 'a takeover' },
   { from: ['operator'], to: 'apiServer', ports: [443, 6443], purpose: 'reconciliation' },
@@ -51,6 +55,12 @@ export const flows: readonly Flow[] = [
     to: 'objectStorage',
     ports: [443],
     purpose: 'uploads, retention, downloads',
+  },
+  {
+    from: ['backups', 'seed'],
+    to: 'source',
+    ports: [ports.client],
+    purpose: "only with `spec.replica`; also its endpoints' ports",
   },
   {
     from: ['members', 'backups', 'operator'],

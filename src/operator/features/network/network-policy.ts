@@ -1,8 +1,14 @@
 import type { V1NetworkPolicy } from '@kubernetes/client-node';
-import type { RestoreSource } from '../../api/cluster/restore.ts';
+import type { ReplicaSpec } from '../../api/cluster/replica.ts';
+import { type RestoreSource, seedOf } from '../../api/cluster/restore.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
-import { activeRestore, isFromBucket, requestedRestore } from '../../core/active-restore.ts';
+import {
+  activeRestore,
+  bootstrapSource,
+  isFromBucket,
+  requestedRestore,
+} from '../../core/active-restore.ts';
 import { planObjects } from '../../core/apply-objects.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { act, chore } from '../../core/step.ts';
@@ -65,14 +71,18 @@ export function networkPolicy(
     const listed = [flow[side]].flat().flatMap((endpoint) => peers[endpoint] ?? []);
     return listed.length === 0 ? [] : [{ [side]: listed, ports: rulePorts(flow) }];
   };
-  const egressRules = (flow: Flow) =>
-    flow.to === 'dns' || flow.to === 'objectStorage'
+  const egressRules = (flow: Flow) => {
+    if (flow.to === 'source')
+      return spec.replica ? (egress?.source ?? [toSource(flow, spec.replica)]) : [];
+    return flow.to === 'dns' || flow.to === 'objectStorage'
       ? (egress?.[flow.to] ?? [{ ports: rulePorts(flow) }])
       : rule(flow, 'to');
+  };
+  const pending = pods === 'members' ? pendingRestore(cluster) : undefined;
   const isSource = (endpoint: Endpoint): boolean =>
-    endpoint === 'restore'
-      ? pods === 'members' && isFromBucket(pendingRestore(cluster))
-      : endpoint === pods;
+    endpoint === pods ||
+    (endpoint === 'restore' && isFromBucket(pending)) ||
+    (endpoint === 'seed' && seedOf(pending) !== undefined);
   const outgoing = flows.filter(({ from }) => from.some(isSource));
   return {
     apiVersion: 'networking.k8s.io/v1',
@@ -88,9 +98,14 @@ export function networkPolicy(
   };
 }
 
+/** A policy sees the port of the pod behind a Service, which is etcd's own as a rule. */
+function toSource(flow: Flow, { source }: ReplicaSpec) {
+  const named = source.endpoints.map((url) => Number(url.split(':').at(-1)));
+  return { ports: rulePorts({ ...flow, ports: [...new Set([...flow.ports, ...named])] }) };
+}
+
 /** Either kind of restore is over once the status has the restored cluster's id. */
 export function pendingRestore(cluster: EtcdCluster): RestoreSource | undefined {
-  const { spec, status } = cluster;
-  if (!status?.clusterID) return spec.bootstrap?.restore;
+  if (!cluster.status?.clusterID) return bootstrapSource(cluster);
   return activeRestore(cluster) ?? requestedRestore(cluster);
 }

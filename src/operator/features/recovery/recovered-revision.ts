@@ -2,6 +2,7 @@
 
 import { revisionBump } from '../../../base/revision-bump.ts';
 import type { DataLossStatus, QuorumLossStatus } from '../../api/cluster/recovery.ts';
+import { isReplica } from '../../api/cluster/replica.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { keptImage, recoversWithoutBump } from '../../core/template/data-format.ts';
 
@@ -33,6 +34,8 @@ export function oldImageNotice(input: PlanInput, loss: QuorumLossStatus): string
 
 /** What a finished recovery means for clients. The revision tells, whatever the image's tag was. */
 export function clientNotice({ cluster, state }: PlanInput, loss: DataLossStatus): string {
+  if (isReplica(cluster))
+    return 'A replica keeps its revision, and gets those writes from its source again';
   const revision = state.leader?.report?.revision ?? cluster.status?.highestRevision ?? 0;
   return isBumpAhead(revision, loss.revision)
     ? 'The revision was bumped, so earlier watches end as compacted'

@@ -1,3 +1,4 @@
+import { primarySuffix } from '../../api/cluster/replica.ts';
 import { type Warning, warn } from '../../api/cluster/warnings.ts';
 import type { EtcdClusterStatus, RestoredStatus } from '../../api/etcd-cluster.ts';
 import { clusterStatus } from '../../api/etcd-cluster.ts';
@@ -37,7 +38,8 @@ export const restore: Feature = {
 function withReplacedId(input: StepInput): StepInput {
   const { cluster, observed } = input;
   const { workloads, volumes, keptVolumes, replacedVolumes = [] } = observed;
-  const clusterID = cluster.spec.restore?.replaces;
+  const { restore: asked, replica } = cluster.spec;
+  const clusterID = replica?.reseeds?.replace(primarySuffix, '') ?? asked?.replaces;
   // An object that was just created has had no status, and those volumes are another's.
   if (cluster.status !== undefined || cluster.metadata.generation <= 1) return input;
   if (workloads.length + keptVolumes.length > 0) return input;
@@ -49,7 +51,9 @@ function withReplacedId(input: StepInput): StepInput {
 
 /** The restore result appears only on the founder's first instance, so the status keeps it. */
 function restoredOf({ cluster, observed }: PlanInput): RestoredStatus | undefined {
-  const seen = observed.instances.find(({ restored }) => restored !== undefined)?.restored;
+  const founder = observed.instances.find(({ restored }) => restored !== undefined);
+  // A seed reports only its cluster's ID, and is no backup.
+  const seen = cluster.spec.replica && !founder?.restored?.backup ? undefined : founder?.restored;
   const before = cluster.status?.restored;
   return seen === undefined || seen.clusterID === before?.clusterID ? before : seen;
 }

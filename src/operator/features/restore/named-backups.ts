@@ -40,7 +40,7 @@ export function missingBackup(source: RestoreSource | undefined): string | undef
 function saverOf({ place }: RestoreSource, backups: readonly EtcdBackup[]): EtcdBackup | undefined {
   if ('backupRef' in place)
     return backups.find(({ metadata }) => metadata.name === place.backupRef);
-  if ('path' in place) return undefined;
+  if (!('place' in place)) return undefined;
   const timeOf = ({ status }: EtcdBackup): string => status?.savedTime ?? '';
   return backups
     .filter(({ status }) => status?.phase === 'Completed')

@@ -1,10 +1,10 @@
 /** The first member has refused to restore, and has said why by a code. A person must act. */
 import { describeHistory } from '../../../base/reports/history-summary.ts';
 import type { RestoreChoice } from '../../../base/reports/restore-refusal.ts';
-import { startEmptyAnnotation } from '../../api/cluster/restore.ts';
+import { seedOf, startEmptyAnnotation } from '../../api/cluster/restore.ts';
 import { type Cause, withRemedies } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
-import { activeRestore } from '../../core/active-restore.ts';
+import { activeRestore, bootstrapSource } from '../../core/active-restore.ts';
 import { isInMemory } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { volumeSizeFor } from '../storage/copy-limit.ts';
@@ -79,7 +79,8 @@ function tooSmall(input: PlanInput, member: string, storeBytes: number): Cause {
   const volumeSizeRequest = volumeSizeFor(storeBytes);
   const volume = state.members.find(({ name }) => name === member)?.volume?.name ?? '';
   const reason = 'BackupDoesNotFit';
-  const message = `the backup does not fit the volume of ${member}: it needs one of ${volumeSizeRequest}`;
+  const what = seedOf(bootstrapSource(cluster)) ? "the source's data" : 'the backup';
+  const message = `${what} does not fit the volume of ${member}: it needs one of ${volumeSizeRequest}`;
   if (bytesOf(present) >= bytesOf(volumeSizeRequest)) {
     const waits = `${message}, and ${present} is requested. The restore is tried again within five minutes`;
     return withRemedies(

@@ -1,4 +1,4 @@
-import { describeSource } from '../../api/cluster/restore.ts';
+import { describeSource, restoreRequest } from '../../api/cluster/restore.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { activeRestore, isOfRestoredCluster } from '../../core/active-restore.ts';
 import { isRunning, mayHaveServed } from '../../core/member-health.ts';
@@ -85,7 +85,7 @@ function takeBack(input: PlanInput): StepOutcome {
   if (own.length === 0 || running.some(({ instance }) => instance && mayHaveServed(instance))) {
     const message =
       `cluster ${recorded} is being replaced by a backup, which can no longer be reverted: put ` +
-      'spec.restore back until status.clusterID has changed';
+      `${restoreRequest(cluster.status?.restoring?.source).field} back until status.clusterID has changed`;
     return fail('Restoring', message);
   }
   const stopping = stop(input, successors, []);

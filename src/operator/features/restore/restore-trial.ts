@@ -1,5 +1,5 @@
 import { revisionBump } from '../../../base/revision-bump.ts';
-import { describeSource, type RestoringStatus } from '../../api/cluster/restore.ts';
+import { describeSource, type RestoringStatus, restoreRequest } from '../../api/cluster/restore.ts';
 import { activeRestore, isOfRestoredCluster, requestedRestore } from '../../core/active-restore.ts';
 import type { ObservedTrial } from '../../core/observed/restore.ts';
 import { recordedVoters } from '../../core/state.ts';
@@ -71,5 +71,5 @@ export function restoreObstacle(input: StepInput): string | undefined {
   const why = missing ?? noRoom ?? trial?.message ?? '';
   if (why === '') return undefined;
   const what = trial?.state === 'failed' ? `${describeSource(restore)} cannot be restored: ` : '';
-  return `spec.restore has stopped no member: ${what}${why}`;
+  return `${restoreRequest(restore).field} has stopped no member: ${what}${why}`;
 }

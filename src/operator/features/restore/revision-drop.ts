@@ -3,6 +3,7 @@
  * It has lost writes, and its clients' caches may hold revisions that will be used again.
  */
 
+import { isReplica } from '../../api/cluster/replica.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
 import { act, chore, type Feature, type PlanInput, proceed } from '../../core/step.ts';
@@ -62,7 +63,8 @@ function settledRevision({ cluster, state: { leader } }: PlanInput): number | un
 }
 
 function hasDropped(input: PlanInput): boolean {
-  if (formedClusterId(input.cluster) === '') return false;
+  // A replica gets the same revisions from its source again.
+  if (formedClusterId(input.cluster) === '' || isReplica(input.cluster)) return false;
   const revision = settledRevision(input);
   if (revision === undefined)
     return input.cluster.status?.warnings.includes(warningOf(input)) === true;

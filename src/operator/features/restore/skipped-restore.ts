@@ -18,6 +18,8 @@ function warningOf({ cluster, state, settings }: PlanInput, replaces: string) {
   const source = spec.bootstrap?.restore;
   if (source === undefined || replaces === '' || status?.restored?.clusterID === replaces)
     return undefined;
+  // A replica does not begin with that backup, and has the data of its source.
+  if (spec.replica ?? status?.replica) return undefined;
   const what = `spec.bootstrap.restore was skipped: cluster ${replaces} has the data of volumes that an earlier cluster left`;
   // The data outlasts the adopted volumes, so the warning is its own record.
   const isSkipped =

@@ -1,10 +1,10 @@
 import type { V1Affinity } from '@kubernetes/client-node';
-import { describeSource } from '../../api/cluster/restore.ts';
+import { describeSource, restoreRequest, seedOf } from '../../api/cluster/restore.ts';
 import { withRemedies } from '../../api/conditions.ts';
 import type { Action } from '../../core/action.ts';
 import {
   activeRestore,
-  isFromBucket,
+  isRemote,
   requestedRestore,
   restoreLimitMs,
 } from '../../core/active-restore.ts';
@@ -27,7 +27,7 @@ export const tryRestore = chore({ needs: [], goesFirst: true }, (input) => {
   const { trial } = observed;
   const isOpen = activeRestore(cluster) !== undefined;
   const source = requestedRestore(cluster);
-  const nodes = isFromBucket(source) ? exclusiveNodes(state) : [];
+  const nodes = isRemote(source) ? exclusiveNodes(state) : [];
   const begin = (isFullSize: boolean): readonly Action[] => {
     if (source === undefined || isOpen || missingBackup(source) !== undefined) return [];
     const { replaces: _, ...backup } = source;
@@ -72,7 +72,9 @@ export const awaitTrial: Requester = (input) => {
   const trial = trialOf(input);
   const hasFailed = obstacle !== undefined && trial?.state === 'failed';
   const message = `${describeSource(restore)} is being restored as a trial; the members stop once that succeeds`;
-  const withdrawal = withdrawalRemedy(input, 'remove spec.restore', { restore: null });
+  const { field, withdrawn } = restoreRequest(restore);
+  const withdrawal = withdrawalRemedy(input, `remove ${field}`, withdrawn);
+  const cause = seedOf(restore) ? 'Seed' : 'Backup';
   const bounds = { limitMs: restoreLimitMs(restore), withdrawal };
   const makeRoom = {
     action: 'Raise the quota or meet the policy, and the restore begins',
@@ -83,7 +85,7 @@ export const awaitTrial: Requester = (input) => {
     obstacle ?? message,
   );
   return requested(
-    { kind: 'Restore', cause: 'Backup', rank: 'Last', phase: 'Verifying', ...bounds },
+    { kind: 'Restore', cause, rank: 'Last', phase: 'Verifying', ...bounds },
     trial?.claimRefusal ? withRemedies(outcome, makeRoom, withdrawal) : outcome,
   );
 };

@@ -174,6 +174,7 @@ export class FailoverStreams {
       storageWarnings: last.storageWarnings.slice(0, STORAGE_WARNINGS_MAX),
       dataFormat: last.dataFormat,
       ...(last.fullVolumeBytes > 0 && { fullVolumeBytes: last.fullVolumeBytes }),
+      ...(last.isReplica && { isReplica: true }),
       ...(last.clients && { clients: last.clients }),
       ...(isOutageCause(outage) && { outage }),
       receivedMs,

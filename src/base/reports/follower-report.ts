@@ -1,0 +1,29 @@
+import { shortened } from '../text/shortened.ts';
+
+const formerSources = ['runs', 'compacted', 'gone'] as const;
+
+/**
+ * What a replica's follower tells the operator, beside the record in the replica. Anyone who
+ * reaches its port can read it, so it has no keys.
+ */
+export type FollowerReport = {
+  /** Why it cannot go on for now; empty while it can. */
+  readonly problem: string;
+  /** After a promotion. `compacted` means that it runs, and may have taken puts unseen. */
+  readonly formerSource?: (typeof formerSources)[number];
+  /** The first revision after the promotion at which the source has taken a put. */
+  readonly latePutRevision?: number;
+};
+
+const problemLengthMax = 1_024;
+
+/** The follower may run any image. Throws if the text is no report. */
+export function parseFollowerReport(text: string): FollowerReport {
+  const { problem, formerSource, latePutRevision } = JSON.parse(text) as FollowerReport;
+  if (typeof problem !== 'string') throw new Error('the answer is not the report of a follower');
+  return {
+    problem: shortened(problem, problemLengthMax),
+    ...(formerSource && formerSources.includes(formerSource) && { formerSource }),
+    ...(latePutRevision && Number.isSafeInteger(latePutRevision) && { latePutRevision }),
+  };
+}

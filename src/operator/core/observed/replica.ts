@@ -1,0 +1,88 @@
+import type { FollowerReport } from '../../../base/reports/follower-report.ts';
+import type { BackupPodSettings } from '../../api/backup/backup-pod-settings.ts';
+import type { ReplicaSource } from '../../api/cluster/replica.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+
+/** What one member says of its cluster's role. */
+export type ObservedRole = {
+  /** In hexadecimal. */
+  readonly clusterId: string;
+  /** Whether a quorum has confirmed it. Otherwise it may be outdated. */
+  readonly isConfirmed: boolean;
+  readonly revision: number;
+  /** Undefined in a cluster that was never a replica. */
+  readonly record: ReplicaRecord | undefined;
+};
+
+/** proto/replicapb/replica.proto explains the fields. Times are by the follower's clock. */
+export type ReplicaRecord = {
+  readonly sourceId: string;
+  readonly sourceRevision: number;
+  readonly completeMs: number;
+  /** When a follower last reported; 0 if none has. */
+  readonly reportMs: number;
+  readonly problem: string;
+  /** The fingerprint of the source's users: '' while unchanged, undefined while unknown. */
+  readonly changedUsers: string | undefined;
+  readonly verified?: { readonly revision: number; readonly atMs: number } | undefined;
+  readonly unverified: string;
+  readonly stop?: { readonly reason: string; readonly message: string } | undefined;
+  readonly request?: PromotionRequest | undefined;
+  readonly promotion?:
+    | { readonly revision: number; readonly atMs: number; readonly isForced: boolean }
+    | undefined;
+};
+
+export type PromotionRequest = {
+  readonly id: string;
+  readonly acknowledgedUsers: string;
+  readonly untilMs: number;
+  /** Why it was refused; both are '' while it is open. */
+  readonly reason: string;
+  readonly message: string;
+};
+
+/** Enough to render the follower's Deployment, or to start its process. */
+export type FollowerPlan = {
+  readonly source: ReplicaSource;
+  /** A new seed gets a new follower. */
+  readonly clusterId: string;
+  readonly endpoints: readonly string[];
+  /** Whether the replica's client port has TLS. */
+  readonly isSecured: boolean;
+  /** The Secret key with the password of the replica's root; undefined without authentication. */
+  readonly password: { readonly name: string; readonly key: string } | undefined;
+  readonly image: string;
+  readonly podTemplate: EtcdCluster['spec']['podTemplate'];
+  readonly pod: BackupPodSettings | undefined;
+};
+
+export type ObservedFollower = {
+  readonly uid: string;
+  /** The hash of its plan; '' if it must be written again. */
+  readonly hash: string;
+  /** Why its process does not run or answer; '' if it does, or is only starting. */
+  readonly obstacle: string;
+  readonly report: FollowerReport | undefined;
+};
+
+export type FollowerAction =
+  | { readonly kind: 'run-follower'; readonly follower: FollowerPlan; readonly hash: string }
+  | { readonly kind: 'stop-follower'; readonly uid: string };
+
+/** Calls to the replica. Each is one log entry, which has no effect a second time. */
+export type PromotionAction =
+  /** Asks the follower for a planned promotion. */
+  | {
+      readonly kind: 'request-promotion';
+      readonly sourceId: string;
+      readonly request: PromotionRequest;
+    }
+  /** Closes an open request, so that it can never promote. */
+  | {
+      readonly kind: 'refuse-promotion';
+      readonly sourceId: string;
+      readonly request: PromotionRequest;
+    }
+  /** The bump counts from `seenRevision`, if that is later than the replica's and its source's. */
+  | { readonly kind: 'force-promotion'; readonly seenRevision: number; readonly atMs: number };

@@ -1,0 +1,107 @@
+/** `Following`, `Verified` and `UsersMatch`. Their messages have no figure that keeps changing. */
+import { type BareCondition, type Cause, conditionIn, withRemedies } from '../../api/conditions.ts';
+import { actionDescriptions } from '../../core/action.ts';
+import { formedClusterId } from '../../core/active-restore.ts';
+import type { ReplicaRecord } from '../../core/observed/replica.ts';
+import { reseedRemedy } from '../../core/restore-advice.ts';
+import type { PlanInput } from '../../core/step.ts';
+
+/** A follower reports every second. This allows for its restart, an election, and clocks that differ. */
+export const lagMsMax = 30_000;
+
+/** `record` is undefined if no member has answered. */
+export function replicaConditions(
+  input: PlanInput,
+  record: ReplicaRecord | undefined,
+): readonly (BareCondition | undefined)[] {
+  const { status } = input.cluster;
+  return [
+    following(input, record),
+    record ? verified(record) : conditionIn(status, 'Verified'),
+    record ? usersMatch(record) : conditionIn(status, 'UsersMatch'),
+  ];
+}
+
+function following(input: PlanInput, record: ReplicaRecord | undefined): BareCondition {
+  const { cluster, settings } = input;
+  const type = 'Following';
+  const not = (cause: Cause): BareCondition => ({ type, status: 'False', ...cause });
+  if (cluster.spec.replica === undefined) {
+    const message =
+      'this cluster is a replica and refuses writes, but without spec.replica nothing follows its source';
+    const action = 'Put spec.replica back, to follow again or to promote it';
+    const remedy = { action, command: settings.advice.edit(cluster) };
+    return not(withRemedies({ reason: 'SourceRemoved', message }, remedy));
+  }
+  if (record?.stop) return not(stopped(input, record.stop.reason, record.stop.message));
+  if (record === undefined)
+    return { type, status: 'Unknown', reason: 'RoleUnread', message: 'no member answers' };
+  const trouble = troubleOf(input, record);
+  if (trouble?.reason === 'FollowerStarting') return { type, status: 'Unknown', ...trouble };
+  if (trouble !== undefined) return not(trouble);
+  const message = `the replica follows cluster ${record.sourceId}, and refuses writes`;
+  return { type, status: 'True', reason: 'Following', message };
+}
+
+function stopped(input: PlanInput, reason: string, why: string): Cause {
+  const { cluster, settings } = input;
+  const promote = { clusterID: formedClusterId(cluster), force: true };
+  return withRemedies(
+    { reason: 'ReplicaStopped', message: `the replica has stopped (${reason}), because ${why}` },
+    reseedRemedy(input, 'its data'),
+    {
+      action: 'Only if the source is lost, go on with this data',
+      command: settings.advice.patch(cluster, { replica: { promote, reseeds: null } }),
+    },
+  );
+}
+
+/** A follower that restarts or changes members has trouble for a moment, so only a lag counts. */
+function troubleOf(input: PlanInput, record: ReplicaRecord): Cause | undefined {
+  const { cluster, observed, settings, nowMs } = input;
+  const { follower, refusedWrites = [] } = observed;
+  const isLate = nowMs - record.completeMs > lagMsMax;
+  if (record.reportMs > 0 && !isLate) return undefined;
+  const starting = actionDescriptions['run-follower'];
+  const obstacle = refusedWrites.find(({ what }) => what === starting)?.why ?? follower?.obstacle;
+  const isHeard = nowMs - record.reportMs <= lagMsMax;
+  const problem = follower?.report?.problem || (isHeard ? record.problem : '');
+  const remedy = {
+    action: 'Repair the source or the way to it, or correct spec.replica and its Secrets',
+    command: settings.advice.edit(cluster),
+  };
+  if (obstacle || problem) {
+    const message = obstacle ? `the follower does not run: ${obstacle}` : problem;
+    return withRemedies({ reason: 'FollowerFailing', message }, remedy);
+  }
+  if (!isHeard) return { reason: 'FollowerStarting', message: 'the follower has not reported yet' };
+  const message = `the replica is more than ${lagMsMax / 1_000} s behind its source, and is catching up`;
+  return { reason: 'Lagging', message };
+}
+
+function verified({ stop, verified: last, unverified }: ReplicaRecord): BareCondition {
+  const type = 'Verified';
+  if (stop?.reason === 'WrongHash')
+    return { type, status: 'False', reason: 'HashesDiffer', message: stop.message };
+  if (last !== undefined && unverified === '') {
+    const message = "the last comparison found the source's hash";
+    return { type, status: 'True', reason: 'HashesEqual', message };
+  }
+  return { type, status: 'Unknown', reason: 'NotCompared', message: unverified };
+}
+
+function usersMatch({ changedUsers }: ReplicaRecord): BareCondition {
+  const type = 'UsersMatch';
+  if (changedUsers === undefined) {
+    const message = "the follower has not read the source's users yet";
+    return { type, status: 'Unknown', reason: 'UsersUnread', message };
+  }
+  if (changedUsers === '') {
+    const message = "the source's users and roles are as they were at the seed";
+    return { type, status: 'True', reason: 'UsersUnchanged', message };
+  }
+  const message =
+    "the source's users or roles have changed since the seed, and are not copied: make the same " +
+    `changes here, and promote with --acknowledge-users=${changedUsers}`;
+  return { type, status: 'False', reason: 'UsersChanged', message };
+}

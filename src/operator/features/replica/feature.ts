@@ -1,0 +1,137 @@
+/** `status.replica`, with the conditions and warnings of a cluster that is or was a replica. */
+import { type ReplicaStatus, replicaStatusOf } from '../../api/cluster/replica.ts';
+import type { Warning, WarningReason } from '../../api/cluster/warnings.ts';
+import { isoSeconds } from '../../api/conditions.ts';
+import { type Action, event } from '../../core/action.ts';
+import { requestedRestore } from '../../core/active-restore.ts';
+import type { ObservedRole, ReplicaRecord } from '../../core/observed/replica.ts';
+import type { Feature, PlanInput } from '../../core/step.ts';
+import { persistentWarning } from '../../core/warnings.ts';
+import { replicaConditions } from './conditions.ts';
+import { requestStatus } from './promotion.ts';
+import { currentClusterId, observedRole, recordedRole, roleOf } from './role.ts';
+
+export const replica: Feature = {
+  report: (input) => {
+    const status = statusOf(input);
+    if (status === undefined) return {};
+    // While a new seed is made, these conditions would be about a cluster that has stopped.
+    const hasConditions = roleOf(input) === 'Replica' && currentClusterId(input) !== '';
+    const warnings = Object.entries(warningsOf(input, status)).map(([reason, problem]) =>
+      persistentWarning(input, reason as WarningReason, problem),
+    );
+    return {
+      status: { replica: status },
+      conditions: hasConditions ? replicaConditions(input, observedRole(input)?.record) : [],
+      warnings: warnings.flatMap((one) => one.warnings),
+      events: [...notices(input, status), ...warnings.flatMap((one) => one.events)],
+    };
+  },
+};
+
+function statusOf(input: PlanInput): ReplicaStatus | undefined {
+  const [role, before, seen] = [roleOf(input), recordedRole(input), observedRole(input)];
+  const clusterID = currentClusterId(input) || (before?.clusterID ?? '');
+  if (role === undefined) return undefined;
+  if (role === 'Primary') return input.cluster.spec.replica && { clusterID, role };
+  const sourceClusterID = seen?.record?.sourceId ?? before?.sourceClusterID;
+  if (role === 'Promoted') {
+    const done = seen?.record?.promotion;
+    const promotion = done ? promotionOf(done) : before?.promotion;
+    // The follower forgets it at a restart. It is over once the spec no longer names the source.
+    const latePutRevision =
+      input.cluster.spec.replica &&
+      (before?.latePutRevision ?? input.observed.follower?.report?.latePutRevision);
+    return { clusterID, role, sourceClusterID, promotion, latePutRevision };
+  }
+  const promotion = requestStatus(input);
+  // A withdrawn request may have been carried out, until a quorum says otherwise.
+  const mayBePromoted = seen?.isConfirmed
+    ? seen.record?.request?.reason === ''
+    : before?.role === 'Promoting';
+  return {
+    ...before,
+    ...(seen?.record && figuresOf(input, seen, seen.record)),
+    ...{ clusterID, sourceClusterID, promotion },
+    role: mayBePromoted || (promotion && !promotion.reason) ? 'Promoting' : 'Replica',
+  };
+}
+
+function figuresOf({ nowMs }: PlanInput, { revision }: ObservedRole, record: ReplicaRecord) {
+  const { sourceRevision, completeMs, verified } = record;
+  // The follower confirms the time about once a second, so less than three is no lag.
+  const seconds = Math.floor((nowMs - completeMs) / 1_000);
+  return {
+    revision,
+    sourceRevision: Math.max(sourceRevision, revision),
+    lagSeconds: seconds < 3 ? 0 : seconds,
+    verifiedRevision: verified?.revision,
+    verifiedTime: verified && isoSeconds(verified.atMs),
+  };
+}
+
+function promotionOf({ revision, atMs, isForced }: NonNullable<ReplicaRecord['promotion']>) {
+  const message = isForced
+    ? `promoted by force at the source's revision ${revision}. Any later change is lost, and the revision was bumped, so that clients list again`
+    : `promoted, equal to its source at revision ${revision}`;
+  return { time: isoSeconds(atMs), revision, isForced, message };
+}
+
+type Problem = string | Omit<Warning, 'reason'> | undefined;
+
+function warningsOf(input: PlanInput, status: ReplicaStatus) {
+  const { cluster, observed, settings } = input;
+  const { replica: spec } = cluster.spec;
+  const { clusterID, role, latePutRevision, sourceClusterID } = status;
+  if (spec === undefined || requestedRestore(cluster)) return {};
+  const { formerSource = 'gone' } = observed.follower?.report ?? {};
+  const done = {
+    action: 'Once it is stopped, remove spec.replica, also from the manifest that you keep',
+    command: settings.advice.patch(cluster, { replica: null }),
+  };
+  const named = spec.promote?.clusterID;
+  const unseen = formerSource === 'compacted' ? ', and may have taken puts unseen' : '';
+  const warnings: Partial<Record<WarningReason, Problem>> = {
+    SourceTakesPuts: latePutRevision
+      ? {
+          message:
+            `the former source, cluster ${sourceClusterID}, has taken puts from revision ${latePutRevision} on, ` +
+            'which this cluster lacks: copy what you need, find the clients that use it, and stop it',
+          remedies: [done],
+        }
+      : undefined,
+    SourceStillRuns:
+      role === 'Promoted' && formerSource !== 'gone' && !latePutRevision
+        ? {
+            message: `the former source, cluster ${sourceClusterID}, still runs${unseen}: stop it`,
+            remedies: [done],
+          }
+        : undefined,
+    PromotionNotInSpec:
+      role === 'Promoted' && named === undefined
+        ? {
+            message:
+              'this cluster was promoted and stays so, but a rebuild from this manifest would copy its former source',
+            remedies: [
+              {
+                action: 'Record the promotion, also in the manifest that you keep',
+                command: settings.advice.patch(cluster, {
+                  replica: { promote: { clusterID }, reseeds: null },
+                }),
+              },
+            ],
+          }
+        : undefined,
+    PromotionForOtherCluster:
+      role === 'Replica' && named !== undefined && named !== clusterID
+        ? `spec.replica.promote is for cluster ${named}, and this is ${clusterID}: nothing is promoted`
+        : undefined,
+  };
+  return warnings;
+}
+
+function notices({ cluster }: PlanInput, { role, promotion }: ReplicaStatus): readonly Action[] {
+  const before = replicaStatusOf(cluster)?.role;
+  if (role !== 'Promoted' || before === undefined || before === 'Promoted') return [];
+  return [event('Normal', 'Promoted', `the replica was ${promotion?.message}`)];
+}

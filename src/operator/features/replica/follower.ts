@@ -1,0 +1,57 @@
+/** Runs the follower while the cluster is a replica, and after its promotion to watch the source. */
+import { needsRootLogin, rootSecret } from '../../api/cluster/users.ts';
+import { event } from '../../core/action.ts';
+import { formedClusterId } from '../../core/active-restore.ts';
+import type { FollowerPlan } from '../../core/observed/replica.ts';
+import { isBackingOff } from '../../core/refusals.ts';
+import { act, chore, type PlanInput, proceed } from '../../core/step.ts';
+import { isRollingOut, lastGoodOf } from '../../core/template/last-good.ts';
+import { contentHash } from '../../resources/content-hash.ts';
+import { roleOf } from './role.ts';
+
+/** It needs no quorum: the follower waits for one by itself, and two may run at once. */
+export const ensureFollower = chore({ needs: [] }, (input) => {
+  const { cluster, observed } = input;
+  const present = observed.follower;
+  const follower = followerPlan(input);
+  if (follower === undefined) {
+    // The role is unknown only after the status was lost, which must not interrupt the copying.
+    const isUnsure = isWanted(input) && roleOf(input) === undefined;
+    if (present === undefined || isUnsure) return proceed;
+    const stop = { kind: 'stop-follower', uid: present.uid } as const;
+    const stopped = event('Normal', 'FollowerStopped', 'stopped the follower');
+    return isBackingOff(input, stop) ? proceed : act('ApplyingServices', [stop, stopped]);
+  }
+  const run = { kind: 'run-follower', follower, hash: contentHash(follower) } as const;
+  if (present?.hash === run.hash || isBackingOff(input, run)) return proceed;
+  const message = `${present ? 'restarted' : 'started'} the follower of ${cluster.spec.replica?.source.endpoints.join(', ')}`;
+  return act('ApplyingServices', [run, event('Normal', 'FollowerStarted', message)]);
+});
+
+function isWanted({ cluster }: PlanInput): boolean {
+  const { replica, hibernate } = cluster.spec;
+  const isAsleep = hibernate === true && cluster.status?.phase === 'Hibernated';
+  return replica !== undefined && !isAsleep && formedClusterId(cluster) !== '';
+}
+
+export function followerPlan(input: PlanInput): FollowerPlan | undefined {
+  const { cluster, state, settings } = input;
+  const { replica } = cluster.spec;
+  const role = roleOf(input);
+  if (!replica || !isWanted(input) || (role !== 'Replica' && role !== 'Promoted')) return undefined;
+  const { client = '', members = [], secret } = cluster.status?.endpoints ?? {};
+  if (client === '') return undefined;
+  const { name, key } = rootSecret(cluster);
+  // A new template reaches the follower last, so that a bad one does not stop the copying.
+  const { image, podTemplate } =
+    (isRollingOut(cluster.status?.update) && lastGoodOf(cluster)) || state.template;
+  return {
+    source: replica.source,
+    clusterId: formedClusterId(cluster),
+    // `etcd-ts up` has no Service in front of its members.
+    endpoints: settings.operatorNamespace === undefined && members.length > 0 ? members : [client],
+    isSecured: secret !== undefined,
+    password: needsRootLogin(cluster) ? { name, key } : undefined,
+    ...{ image, podTemplate, pod: replica.follower },
+  };
+}

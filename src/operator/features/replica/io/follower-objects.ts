@@ -1,0 +1,85 @@
+/** Reads and writes the follower's Deployment. The operator may not watch that kind. */
+import type { V1Deployment, V1Pod } from '@kubernetes/client-node';
+import { httpGet } from '../../../../base/net/http-get.ts';
+import { parseFollowerReport } from '../../../../base/reports/follower-report.ts';
+import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
+import type { FollowerAction, ObservedFollower } from '../../../core/observed/replica.ts';
+import { type ApiVerbs, KubernetesError } from '../../../kubernetes-client/kubernetes-client.ts';
+import { matching, resources } from '../../../kubernetes-client/resources.ts';
+import { annotationKeys, isOwnedBy } from '../../../resources/labels.ts';
+import { streamStatusPort } from '../../../resources/names.ts';
+import { containerOf } from '../../backup/backup-pod.ts';
+import { unresponsiveStream } from '../../backup/schedule-status.ts';
+import { followerDeployment, followerLabel, followerName } from '../follower-deployment.ts';
+
+/** A pass waits for the report, so a pod on a dead node must not hold a promotion up for long. */
+const TIMEOUT_MS = 1_000;
+const REPORT_BYTES_MAX = 16 * 1024;
+
+/** Makes no request for a cluster that has never had a follower. */
+export async function readFollower(
+  client: ApiVerbs<'get' | 'list'>,
+  cluster: EtcdCluster,
+  nowMs: number,
+): Promise<ObservedFollower | undefined> {
+  if (!cluster.spec.replica && !cluster.status?.replica) return undefined;
+  const { name, namespace, uid } = cluster.metadata;
+  const found = await findDeployment(client, cluster);
+  if (found?.metadata?.labels?.[followerLabel] !== name) return undefined;
+  const selector = matching({ [followerLabel]: name });
+  const { items } = await client.list<V1Pod>(resources.pod, namespace, selector);
+  const pod = items.filter(isLive).toSorted(newestFirst)[0];
+  const address = containerOf(pod)?.state?.running && pod?.status?.podIP;
+  const report = address ? await readReport(address).catch(() => undefined) : undefined;
+  const { reason, message } = unresponsiveStream(found, pod, nowMs).verdict;
+  // One that was scaled by hand, or restored without its owner, is written again.
+  const isKept = found.spec?.replicas === 1 && isOwnedBy(found, uid);
+  return {
+    uid: found.metadata.uid ?? '',
+    hash: (isKept && found.metadata.annotations?.[annotationKeys.hash]) || '',
+    obstacle: report || reason === 'Starting' ? '' : message,
+    report,
+  };
+}
+
+export async function changeFollower(
+  client: ApiVerbs<'get' | 'apply' | 'delete'>,
+  cluster: EtcdCluster,
+  action: FollowerAction,
+): Promise<unknown> {
+  const { name, namespace } = cluster.metadata;
+  if (action.kind === 'stop-follower') {
+    const at = { namespace, name: followerName(cluster) };
+    return await client.delete(resources.deployment, at, { uid: action.uid });
+  }
+  const found = await findDeployment(client, cluster);
+  if (found !== undefined && found.metadata?.labels?.[followerLabel] !== name) {
+    const why = `an unrelated Deployment is already named ${followerName(cluster)}`;
+    throw new KubernetesError(422, 'Invalid', why);
+  }
+  const wanted = followerDeployment(cluster, action.follower, action.hash);
+  const metadata = { ...wanted.metadata, ...(found && { uid: found.metadata?.uid ?? '' }) };
+  return await client.apply(resources.deployment, { ...wanted, metadata });
+}
+
+function findDeployment(client: ApiVerbs<'get'>, cluster: EtcdCluster) {
+  const at = { namespace: cluster.metadata.namespace, name: followerName(cluster) };
+  return client.get<V1Deployment>(resources.deployment, at);
+}
+
+function isLive({ metadata, status }: V1Pod): boolean {
+  const hasEnded = status?.phase === 'Failed' || status?.phase === 'Succeeded';
+  return !hasEnded && metadata?.deletionTimestamp === undefined;
+}
+
+function newestFirst(a: V1Pod, b: V1Pod): number {
+  const createdMs = ({ metadata }: V1Pod) => new Date(metadata?.creationTimestamp ?? 0).getTime();
+  return createdMs(b) - createdMs(a);
+}
+
+async function readReport(address: string) {
+  const host = address.includes(':') ? `[${address}]` : address;
+  const url = `http://${host}:${streamStatusPort}/status`;
+  const { text } = await httpGet(url, AbortSignal.timeout(TIMEOUT_MS), REPORT_BYTES_MAX);
+  return parseFollowerReport(text);
+}

@@ -1,0 +1,34 @@
+/** The cluster's role. The members' data decides it, and the status remembers it while they are silent. */
+import { type ReplicaStatus, replicaStatusOf } from '../../api/cluster/replica.ts';
+import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
+import type { ObservedRole } from '../../core/observed/replica.ts';
+import type { PlanInput } from '../../core/step.ts';
+
+/** The ID that the status of this pass has; '' while the cluster has not formed. */
+export function currentClusterId({ cluster, state }: PlanInput): string {
+  return formedClusterId(cluster) || (state.hasFormed && state.clusterId?.toString(16)) || '';
+}
+
+/** The answer of this pass, if it comes from this cluster. */
+export function observedRole(input: PlanInput): ObservedRole | undefined {
+  const { role } = input.observed;
+  return role?.clusterId === currentClusterId(input) ? role : undefined;
+}
+
+/** The last status, unless it is about a cluster that has been replaced. */
+export function recordedRole(input: PlanInput): ReplicaStatus | undefined {
+  const before = replicaStatusOf(input.cluster);
+  const isReplaced = activeRestore(input.cluster) && currentClusterId(input) !== before?.clusterID;
+  return isReplaced && currentClusterId(input) !== '' ? undefined : before;
+}
+
+/**
+ * A promotion is final, also if a recovery goes on with data from before it: clients have written
+ * to this cluster. Undefined until a member has answered.
+ */
+export function roleOf(input: PlanInput): 'Replica' | 'Promoted' | 'Primary' | undefined {
+  const [seen, before] = [observedRole(input), recordedRole(input)?.role];
+  if (before === 'Promoted' || seen?.record?.promotion) return 'Promoted';
+  if (seen === undefined) return before === 'Promoting' ? 'Replica' : before;
+  return seen.record ? 'Replica' : 'Primary';
+}

@@ -1,0 +1,109 @@
+/**
+ * The follower that the operator runs. It never exits by itself, because kubelet's pauses between
+ * restarts grow to five minutes, in which the source may compact past the replica.
+ */
+import { renameSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { listenForStatus } from '../backup/stream/status-server.ts';
+import type { FollowerReport } from '../base/reports/follower-report.ts';
+import { messageOf } from '../base/text/error-text.ts';
+import type { Call } from '../ctl/session/command.ts';
+import { openReplica } from './connections.ts';
+import { Follower } from './follower.ts';
+import { findLatePuts, latePutsText } from './late-puts.ts';
+import { promotionText } from './promote.ts';
+import { answerRequests } from './requested-promotion.ts';
+import type { Seeding } from './seed.ts';
+import type { Sides } from './sides.ts';
+
+const retryMs = 1_000;
+const formerSourceEveryMs = 5_000;
+
+type State = { follower?: Follower | undefined; report: FollowerReport };
+
+export async function serveOperator(call: Call, given: Seeding): Promise<void> {
+  const orphaned = new AbortController();
+  const work = { ...given, stop: AbortSignal.any([given.stop, orphaned.signal]) };
+  // `etcd-ts up` holds the other end of this pipe for as long as it lives.
+  if (call.session.environment['ETCDTS_STOP_WITH_STDIN'])
+    process.stdin.on('close', () => orphaned.abort()).resume();
+  const state: State = { report: { problem: '' } };
+  const stopReporting = await startReporting(call, work, () => {
+    const problem = state.follower?.problem ?? state.report.problem;
+    return JSON.stringify({ ...state.report, problem });
+  });
+  while (!work.stop.aborted) {
+    await serveReplica(call, work, state).catch((error: unknown) => {
+      const problem = messageOf(error);
+      if (problem !== state.report.problem && !work.stop.aborted)
+        work.say(`${problem}; trying again`);
+      state.report = { ...state.report, problem };
+    });
+    await work.clock.after(retryMs, work.stop).catch(() => {});
+  }
+  stopReporting();
+  process.stdin.destroy();
+}
+
+/** Returns the function that ends it. */
+async function startReporting({ flags }: Call, { clock }: Seeding, text: () => string) {
+  const [address, file] = [flags.text('listen-status'), flags.text('status-file')];
+  const server = createServer(({ url }, response) => {
+    if (url === '/status') response.setHeader('content-type', 'application/json').end(text());
+    else response.writeHead(url === '/livez' ? 200 : 404).end();
+  });
+  if (address !== '') await listenForStatus(server, address);
+  let written = '';
+  const stopWriting = clock.every(retryMs, () => {
+    if (file === '' || written === text()) return;
+    written = text();
+    writeFileSync(`${file}.new`, written);
+    renameSync(`${file}.new`, file);
+  });
+  return (): void => {
+    stopWriting();
+    server.close().closeAllConnections();
+  };
+}
+
+/** Returns once the replica has stopped. It may be promoted by force afterwards. */
+async function serveReplica(call: Call, work: Seeding, state: State): Promise<void> {
+  const replica = await openReplica(call, { serializable: true });
+  const sides = { ...work, replica };
+  const ended = new AbortController();
+  try {
+    state.report = { ...state.report, problem: '' };
+    if (!replica.hasEnded) {
+      state.follower = new Follower(sides);
+      const answering = answerRequests({
+        ...sides,
+        stop: AbortSignal.any([work.stop, ended.signal]),
+      });
+      await state.follower.run().finally(() => ended.abort());
+      await answering;
+    }
+  } finally {
+    state.follower = undefined;
+    replica.connection.close();
+  }
+  if (replica.record.promotion === undefined) return;
+  work.say(`the replica was ${promotionText(replica.record)}`);
+  await watchFormerSource(sides, replica.record.promotion.revision, state);
+}
+
+/** Asks often, so that no compaction hides a put. A source that does not answer counts as gone. */
+async function watchFormerSource(sides: Sides, promoted: number, state: State): Promise<void> {
+  const { clock, stop, say } = sides;
+  let [from, hasGap] = [promoted, false];
+  while (!stop.aborted) {
+    const late = await findLatePuts(sides, from).catch(() => undefined);
+    const first = late?.puts[0]?.revision;
+    const isNews = (first !== undefined || late?.isUnknown) && !state.report.latePutRevision;
+    if (late && isNews) say(`Warning: ${latePutsText(late)}`);
+    hasGap ||= late?.isUnknown === true;
+    from = Math.max(from, late?.revision ?? 0);
+    const formerSource = late === undefined ? 'gone' : hasGap ? 'compacted' : 'runs';
+    state.report = { ...(first && { latePutRevision: first }), ...state.report, formerSource };
+    await clock.after(formerSourceEveryMs, stop).catch(() => {});
+  }
+}
