@@ -15,14 +15,22 @@ import type { WatchHub } from '../state/watch/watch-hub.ts';
 import type { StorageMonitor } from '../storage/volume/storage-monitor.ts';
 import type { Endings } from '../telemetry/calls/endings.ts';
 import type { EtcdMetrics } from '../telemetry/metrics/etcd-metrics.ts';
+import { sampleReplica } from '../telemetry/metrics/replica-metrics.ts';
 import { MemberTiming } from '../telemetry/timing/request-timing.ts';
 import type { RequestTiming } from '../telemetry/timing/timing.ts';
 import type { Environment } from './environment.ts';
 import { NodeMemory } from './process-memory.ts';
 
+type Sampled = {
+  readonly config: Config;
+  readonly metrics: EtcdMetrics;
+  readonly state: LiveState;
+  readonly environment: Environment;
+};
+
 /** Registers gauges that are sampled at each scrape and cost nothing in between. */
 export function sampleBeforeScrapes(
-  { config, metrics, state }: { config: Config; metrics: EtcdMetrics; state: LiveState },
+  { config, metrics, state, environment: { clock } }: Sampled,
   replicatedLog: ReplicatedLog,
   hub: WatchHub,
 ): void {
@@ -39,6 +47,8 @@ export function sampleBeforeScrapes(
     if (loop.failureDetector !== undefined) sampleFailureDetector(metrics, loop.failureDetector);
     sampleProcess(metrics);
     sampleStore(metrics, state, hub);
+    const { replica, store } = state.current;
+    sampleReplica(metrics.replica, replica.record, store.currentRevision, clock.wallMs());
   });
 }
 

@@ -1,6 +1,7 @@
 import type { Exposition } from './exposition.ts';
 import { Instruments } from './instruments.ts';
 import { type NetworkMetrics, networkMetrics, PeerMeter } from './network-metrics.ts';
+import { type ReplicaMetrics, replicaMetrics } from './replica-metrics.ts';
 import { type RpcMeters, rpcMetrics } from './rpc-metrics.ts';
 import { type ServerMetrics, serverMetrics } from './server-metrics.ts';
 import {
@@ -19,6 +20,7 @@ export class EtcdMetrics {
   readonly disk: DiskMetrics;
   readonly store: StoreMetrics;
   readonly network: NetworkMetrics;
+  readonly replica: ReplicaMetrics;
   /** By method path; see api/metered-rpcs.ts. */
   readonly rpcs: RpcMeters;
   readonly contentType = 'text/plain; version=0.0.4; charset=utf-8; escaping=underscores';
@@ -34,6 +36,7 @@ export class EtcdMetrics {
     this.disk = diskMetrics(make);
     this.store = storeMetrics(make);
     this.network = networkMetrics(make);
+    this.replica = replicaMetrics(make);
     this.#scrapes = scrapeMetrics(make);
     const { meters, sample } = rpcMetrics(make, isExtensive);
     this.rpcs = meters;

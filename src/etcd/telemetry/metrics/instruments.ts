@@ -40,6 +40,10 @@ export class Instruments {
     return this.#add(new Gauge(name, help, 'gauge', labelNames));
   }
 
+  optionalGauge(name: string, help: string): OptionalGauge {
+    return this.#add(new OptionalGauge(name, help));
+  }
+
   histogram<L extends string = never>(
     name: string,
     help: string,
@@ -152,6 +156,28 @@ export class Gauge<L extends string> extends Amounts<L> {
 
   dec(labels?: Labels<L>): void {
     this.at(labels).value -= 1;
+  }
+}
+
+/** A gauge without labels that has a series only while it has a value. */
+class OptionalGauge implements Family {
+  readonly name: string;
+  readonly help: string;
+  readonly type = 'gauge';
+  #value: number | undefined;
+
+  constructor(name: string, help: string) {
+    this.name = name;
+    this.help = help;
+  }
+
+  set(value: number | undefined): void {
+    this.#value = value;
+  }
+
+  samples(): readonly Sample[] {
+    const value = this.#value;
+    return value === undefined ? [] : [{ metricName: this.name, labels: {}, value }];
   }
 }
 
