@@ -4394,6 +4394,10 @@ spec:
                           - EtcdOperationSlow
                           - EtcdOperatorAbsent
                           - EtcdBackupDestinationShared
+                          - EtcdReplicaStopped
+                          - EtcdReplicaDiffers
+                          - EtcdReplicaLagging
+                          - EtcdSourceTakesPuts
                       maxItems: 64
                     backupMaxAge:
                       type: string

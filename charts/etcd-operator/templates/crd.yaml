@@ -6417,6 +6417,10 @@ spec:
                           - EtcdOperationSlow
                           - EtcdOperatorAbsent
                           - EtcdBackupDestinationShared
+                          - EtcdReplicaStopped
+                          - EtcdReplicaDiffers
+                          - EtcdReplicaLagging
+                          - EtcdSourceTakesPuts
                       maxItems: 64
                     backupMaxAge:
                       type: string

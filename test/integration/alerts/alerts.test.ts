@@ -11,9 +11,13 @@ import { clusterMetricNames } from '../../../src/operator/features/monitoring/se
 import { hasProgram } from '../../run/tools.ts';
 import { clusterOf } from '../../support/operator/operator-fixtures.ts';
 import { testRules } from './promtool.ts';
-import { always, condition, inputSeries, type Scene } from './scene.ts';
+import { always, condition, inputSeries, promoted, replica, type Scene } from './scene.ts';
 
-type Given = Scene & { readonly spec?: object; readonly status?: Partial<EtcdClusterStatus> };
+type Given = Scene & {
+  readonly spec?: object;
+  readonly status?: Partial<EtcdClusterStatus>;
+  readonly isOrWasReplica?: boolean;
+};
 /** The end of each firing alert's summary. */
 type Firing = Partial<Record<AlertName, string>>;
 type Row = readonly [claim: string, minute: number, given: Given, firing: Firing];
@@ -80,6 +84,85 @@ const atRisk = (count: string) => ({
 const noLeader = { EtcdNoLeader: 'has a member without a leader: main-1' };
 const absent = { EtcdOperatorAbsent: 'is not managed by any operator' };
 const differ = { EtcdMembersDiffer: 'has members whose data differ' };
+
+const growing = '0+60x150';
+const latePuts = (values: string) => ({
+  all: promoted,
+  operator: { [`${clusterMetricNames.warning}{reason="SourceTakesPuts"}`]: values },
+});
+const lagging = (time: string) => ({
+  EtcdReplicaLagging: `may lack its source's changes of the last ${time}`,
+});
+const stopped = (reason: string) => ({
+  EtcdReplicaStopped: `has stopped following its source for good (${reason})`,
+});
+/** The member that is cut off has missed the promotion. */
+const missedPromotion = (stopReason?: string) => ({
+  members: { 0: promoted, 1: { ...leaderless, ...replica(growing, stopReason) }, 2: promoted },
+});
+
+const replicaRows: readonly Row[] = [
+  ['a healthy replica is quiet', 130, { all: replica() }, {}],
+  ['a replica lags by 30 seconds', 10, { all: replica(always(30)) }, {}],
+  ['a replica keeps lagging by more', 2, { all: replica(always(31)) }, lagging('31s')],
+  ['a lag is too short for an alert', 2, { all: replica(growing) }, {}],
+  ['a follower is gone', 3, { all: replica(growing) }, lagging('3m 0s')],
+  ['a follower restarts twice', 5, { all: replica('1 40 100 1 40 100 1') }, {}],
+  ['a follower has caught up again', 6, { all: replica('0+60x5 1') }, {}],
+  [
+    'a replica lags without an operator',
+    6,
+    { all: replica(growing), operator: 'gone' },
+    { ...lagging('6m 0s'), ...absent },
+  ],
+  [
+    'one member of a replica is cut off',
+    4,
+    { all: replica(), members: { 1: { ...leaderless, ...replica(growing) } } },
+    noLeader,
+  ],
+  ['a hibernated replica does not lag', 10, { all: replica(growing), status: hibernated }, {}],
+  ...['Gap', 'OtherHistory', 'TooLarge'].map(
+    (reason): Row => [
+      `a replica has stopped with ${reason}, which explains its lag`,
+      10,
+      { all: replica(growing, reason) },
+      stopped(reason),
+    ],
+  ),
+  [
+    'a replica differs, which explains its stop and its lag',
+    10,
+    { all: replica(growing, 'WrongHash') },
+    { EtcdReplicaDiffers: 'differs from its source, and has stopped following it' },
+  ],
+  [
+    'a stopped replica was seeded again',
+    6,
+    { all: { ...replica('0+60x5 1'), 'etcd_ts_replica_stopped{reason="Gap"}': '1x5 stale' } },
+    {},
+  ],
+  ['a promoted cluster is quiet', 130, { all: promoted }, {}],
+  ['a member has missed the promotion', 4, missedPromotion(), noLeader],
+  ['a member has missed the promotion after a gap', 4, missedPromotion('Gap'), noLeader],
+  ['a member has missed the promotion after a mismatch', 4, missedPromotion('WrongHash'), noLeader],
+  [
+    'the former source takes puts',
+    2,
+    latePuts(always(1)),
+    { EtcdSourceTakesPuts: 'lacks puts that its former source has taken after the promotion' },
+  ],
+  ['the warning of late puts has ended', 6, latePuts('1x5 stale'), {}],
+  [
+    'a promoted cluster has another warning',
+    10,
+    {
+      all: promoted,
+      operator: { [`${clusterMetricNames.warning}{reason="EvenSize"}`]: always(1) },
+    },
+    {},
+  ],
+];
 
 const rows: readonly Row[] = [
   ['a healthy cluster is quiet', 130, {}, {}],
@@ -315,6 +398,14 @@ const rows: readonly Row[] = [
     { EtcdOperationSlow: 'has not reached its spec for an hour' },
   ],
   ['only another namespace has an operator', 6, { operator: 'gone' }, absent],
+  ...replicaRows.map(
+    ([claim, minute, given, firing]): Row => [
+      claim,
+      minute,
+      { ...given, isOrWasReplica: true },
+      firing,
+    ],
+  ),
 ];
 
 test('every alert fires in some row', () => {
@@ -325,9 +416,11 @@ const skip = !hasProgram('promtool') && 'needs promtool';
 
 for (const [claim, minute, given, firing] of rows) {
   test(claim, { skip }, async () => {
-    const groups = [...groupsOf('db', given), ...groupsOf('other', {})];
+    const { isOrWasReplica = false } = given;
+    const groups = [...groupsOf('db', given), ...groupsOf('other', { isOrWasReplica })];
+    const other = isOrWasReplica ? { all: replica() } : {};
     await testRules(groups, {
-      input_series: [...inputSeries('db', given), ...inputSeries('other', {})],
+      input_series: [...inputSeries('db', given), ...inputSeries('other', other)],
       alert_rule_test: (groups[1]?.rules ?? []).map(({ alert, labels }) => ({
         eval_time: `${minute}m`,
         alertname: alert,
@@ -337,11 +430,12 @@ for (const [claim, minute, given, firing] of rows) {
   });
 }
 
-function groupsOf(namespace: string, { size = 3, spec, status = {} }: Given) {
+function groupsOf(namespace: string, { size = 3, spec, status = {}, isOrWasReplica }: Given) {
   const cluster = clusterOf({ size, ...spec, monitoring: { runbookUrl } }, { status });
   assert.ok(cluster.spec.monitoring);
+  const whole = { ...cluster.spec, ...(isOrWasReplica && { replica: {} }) };
   return alertRules(
-    { ...cluster, metadata: { ...cluster.metadata, namespace } },
+    { ...cluster, spec: whole, metadata: { ...cluster.metadata, namespace } },
     cluster.spec.monitoring,
   ).groups;
 }
@@ -349,7 +443,8 @@ function groupsOf(namespace: string, { size = 3, spec, status = {} }: Given) {
 function expected(alert: AlertName, severity: string, says: string | undefined): readonly object[] {
   if (says === undefined) return [];
   const [member, resource] = [/main-\d/.exec(says)?.[0], /queue for (\w+)/.exec(says)?.[1]];
-  const own = alert === 'EtcdClientsAtRisk' ? client : { member, resource };
+  const reason = /for good \((\w+)/.exec(says)?.[1];
+  const own = alert === 'EtcdClientsAtRisk' ? client : { member, resource, reason };
   const exp_labels = { severity, namespace: 'db', name: 'main', ...own };
   const exp_annotations = {
     summary: `EtcdCluster db/main ${says}`,

@@ -1,11 +1,11 @@
-/** The real promtool runs the queries of the dashboard's first two tiles. */
+/** The real promtool runs the queries of the dashboard's first two tiles, and of a replica's. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { dashboard } from '../../../src/operator/features/monitoring/dashboard.ts';
 import { hasProgram } from '../../run/tools.ts';
 import { clusterOf } from '../../support/operator/operator-fixtures.ts';
 import { testRules } from './promtool.ts';
-import { always, condition, inputSeries, type Scene } from './scene.ts';
+import { always, condition, inputSeries, promoted, replica, type Scene } from './scene.ts';
 
 const skip = !hasProgram('promtool') && 'needs promtool';
 const cluster = clusterOf({ monitoring: {} });
@@ -105,3 +105,93 @@ test('every query is valid, and the last chart keeps a stall that one scrape saw
     ],
   });
 });
+
+const replicaSpec = { ...cluster.spec, replica: {} };
+const replicaBoard = dashboard(
+  { ...cluster, spec: replicaSpec },
+  cluster.spec.monitoring ?? assert.fail(),
+);
+const replicaQuery = (title: string) =>
+  replicaBoard.panels.find((panel) => panel.title === title)?.targets[0]?.expr ??
+  assert.fail(title);
+
+const figureTitles = [
+  'Lag behind the source',
+  'Revisions behind the source',
+  'Last verified revision',
+  'Last verified',
+];
+const verified = (revision: number) => ({
+  etcd_ts_replica_verified_revision: always(revision),
+  etcd_ts_replica_verified_timestamp_seconds: always(revision * 10),
+});
+const behind = (revisions: number) => ({ etcd_ts_replica_lag_revisions: always(revisions) });
+const following = { ...replica(always(2)), ...behind(7), ...verified(40) };
+const ordinary = { ...promoted, ...verified(40) };
+const cutOff = { ...leaderless, ...replica(always(900)), ...behind(0), ...verified(30) };
+const refuses = ['refused: this is a replica', 1] as const;
+
+type Verdict = readonly [says: string, isHealthy: 0 | 1];
+const replicaRows: readonly (readonly [
+  what: string,
+  scene: Scene,
+  writes: Verdict,
+  role: Verdict,
+  figures: readonly (number | undefined)[],
+])[] = [
+  ['a healthy replica', { all: following }, refuses, ['replica', 1], [2, 7, 40, 400_000]],
+  [
+    'a replica with a member that is cut off',
+    { all: following, members: { 1: cutOff } },
+    refuses,
+    ['replica', 1],
+    [2, 7, 40, 400_000],
+  ],
+  [
+    'a replica that stopped before any verification',
+    { all: { ...replica(always(90), 'Gap'), ...behind(500) } },
+    refuses,
+    ['stopped replica: Gap', 0],
+    [90, 500],
+  ],
+  [
+    'a replica without a quorum',
+    { all: cutOff },
+    ['refused: no leader', 0],
+    ['replica', 1],
+    [900, 0, 30, 300_000],
+  ],
+  [
+    'a promotion that one member has missed',
+    { members: { 0: ordinary, 1: { ...cutOff, ...replica(always(900), 'Gap') }, 2: ordinary } },
+    ['accepted', 1],
+    ['promoted', 1],
+    [undefined, undefined, 40, 400_000],
+  ],
+  [
+    'a replica that is not scraped',
+    { members: noPods },
+    ['available, says the operator', 1],
+    ['unknown', 0],
+    [],
+  ],
+];
+
+for (const [what, scene, writes, role, figures] of replicaRows) {
+  test(`the tiles tell of ${what}`, { skip }, async () => {
+    const verdicts = Object.entries({ Writes: writes, Role: role }).map(
+      ([title, [says, value]]) => ({
+        expr: `sum by (says) (${replicaQuery(title)})`,
+        exp_samples: [{ labels: `{says="${says}"}`, value }],
+      }),
+    );
+    const numbers = figureTitles.map((title, at) => ({
+      expr: replicaQuery(title),
+      exp_samples: figures[at] === undefined ? [] : [{ labels: '{}', value: figures[at] }],
+    }));
+    await testRules([], {
+      input_series: [...inputSeries('db', scene), ...inputSeries('other', { all: promoted })],
+      promql_expr_test: [...verdicts, ...numbers].map((one) => ({ ...one, eval_time: '30m' })),
+    });
+  });
+}

@@ -28,6 +28,17 @@ export function condition(
   };
 }
 
+/** What a member of a replica adds. Its lag is in seconds. */
+export function replica(lag = always(1), stopReason?: string): Values {
+  return {
+    etcd_ts_replica_active: always(1),
+    etcd_ts_replica_lag_seconds: lag,
+    ...(stopReason && { [`etcd_ts_replica_stopped{reason="${stopReason}"}`]: always(1) }),
+  };
+}
+
+export const promoted: Values = { etcd_ts_replica_active: always(0) };
+
 export function inputSeries(namespace: string, scene: Scene) {
   const { size = 3, voters = size, operator } = scene;
   const labelled = (labels: string, all: Values) =>

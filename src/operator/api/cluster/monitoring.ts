@@ -22,6 +22,8 @@ export const alertNames = [
   ...(['EtcdBackupsFailing', 'EtcdNotFaultTolerant', 'EtcdMemberFenced'] as const),
   ...(['EtcdDataLossPossible', 'EtcdOperationStalled', 'EtcdOperationSlow'] as const),
   ...(['EtcdOperatorAbsent', 'EtcdBackupDestinationShared'] as const),
+  ...(['EtcdReplicaStopped', 'EtcdReplicaDiffers', 'EtcdReplicaLagging'] as const),
+  ...(['EtcdSourceTakesPuts'] as const),
 ];
 
 export type AlertName = (typeof alertNames)[number];

@@ -4,6 +4,7 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { usedShareMax } from '../../core/template/volume-quota.ts';
 import { defaultQuotaBytes, hasOwnQuota, volumeBytesFor } from '../../resources/store-quota.ts';
+import { isOrWasReplica, lagSecondsMax, replicaSeriesOf } from './replica.ts';
 import { clusterMetricNames, type Series, seriesOf } from './series.ts';
 
 type Alert = {
@@ -27,6 +28,7 @@ const whileHibernated: readonly AlertName[] = [
 export function alertRules(cluster: EtcdCluster, spec: MonitoringSpec) {
   const { namespace, name } = cluster.metadata;
   const series = seriesOf(cluster);
+  const ofReplica = replicaAlerts(series);
   const all: Record<AlertName, Alert> = {
     ...quorumAlerts(series, cluster),
     ...leaderAlerts(series),
@@ -35,10 +37,12 @@ export function alertRules(cluster: EtcdCluster, spec: MonitoringSpec) {
     ...clientAlerts(series),
     ...deadlineAlerts(series),
     ...operatorAlerts(series),
+    ...ofReplica,
   };
   const isHibernated = conditionIn(cluster.status, 'Hibernated')?.status === 'True';
   const rules = alertNames
     .filter((alert) => !spec.disabledAlerts?.includes(alert))
+    .filter((alert) => isOrWasReplica(cluster) || !(alert in ofReplica))
     .filter((alert) => !isHibernated || whileHibernated.includes(alert))
     .map((alert) => ({
       alert,
@@ -280,6 +284,36 @@ function operatorAlerts({ condition, anyCondition }: Series) {
       for: '5m',
       severity: 'warning',
       says: 'is not managed by any operator',
+    },
+  } satisfies Alerts;
+}
+
+function replicaAlerts(series: Series) {
+  const { stopped, lagSeconds } = replicaSeriesOf(series);
+  return {
+    EtcdReplicaStopped: {
+      expr: stopped('reason!="WrongHash"'),
+      for: '1m',
+      severity: 'critical',
+      says: 'has stopped following its source for good ({{ $labels.reason }})',
+    },
+    EtcdReplicaDiffers: {
+      expr: `max(${stopped('reason="WrongHash"')})`,
+      for: '1m',
+      severity: 'critical',
+      says: 'differs from its source, and has stopped following it',
+    },
+    EtcdReplicaLagging: {
+      expr: `${lagSeconds} > ${lagSecondsMax} unless on () ${stopped()}`,
+      for: '2m',
+      severity: 'warning',
+      says: "may lack its source's changes of the last {{ $value | humanizeDuration }}",
+    },
+    EtcdSourceTakesPuts: {
+      expr: series.warning('SourceTakesPuts'),
+      for: '1m',
+      severity: 'critical',
+      says: 'lacks puts that its former source has taken after the promotion',
     },
   } satisfies Alerts;
 }

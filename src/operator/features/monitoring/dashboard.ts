@@ -2,8 +2,9 @@ import type { MonitoringSpec } from '../../api/cluster/monitoring.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { quorumOf } from '../../core/state.ts';
 import { contentHash } from '../../resources/content-hash.ts';
+import { isOrWasReplica, lagSecondsMax, replicaSeriesOf } from './replica.ts';
 import { clusterMetricNames, type Series, seriesOf } from './series.ts';
-import { memberStatusQuery, writeStatusQuery } from './status-queries.ts';
+import { memberStatusQuery, roleQuery, writeStatusQuery } from './status-queries.ts';
 
 /** The queries are keyed by their legend. A tile with the unit `name` shows that, not a value. */
 type Panel = readonly [
@@ -24,27 +25,17 @@ const grid = { columns: 24, tileHeight: 4, chart: { w: 8, h: 8 } };
 export function dashboard(cluster: EtcdCluster, { interval, runbookUrl }: MonitoringSpec) {
   const { namespace, name } = cluster.metadata;
   const series = seriesOf(cluster);
-  const tiles = tilesOf(series, cluster);
-  const edge = (at: number) => Math.round((at * grid.columns) / tiles.length);
+  const rows = [tilesOf(series, cluster)];
+  if (isOrWasReplica(cluster)) rows.push(replicaTiles(series));
   const { w, h } = grid.chart;
   const panels = [
-    ...tiles.map((one, at) => ({
-      ...panelOf(one, interval, true),
-      type: 'stat',
-      gridPos: { x: edge(at), y: 0, w: edge(at + 1) - edge(at), h: grid.tileHeight },
-      options: {
-        textMode: one[1] === 'name' ? 'name' : 'value',
-        // Grafana colors a value, but not a name.
-        colorMode: one[3]?.thresholds ? 'background' : 'none',
-        graphMode: 'none',
-      },
-    })),
+    ...rows.flatMap((tiles, row) => tileRow(tiles, row * grid.tileHeight, interval)),
     ...[...serviceCharts(series), ...resourceCharts(series)].map((one, at) => ({
       ...panelOf(one, interval, false),
       type: 'timeseries',
       gridPos: {
         x: (at * w) % grid.columns,
-        y: grid.tileHeight + h * Math.floor((at * w) / grid.columns),
+        y: rows.length * grid.tileHeight + h * Math.floor((at * w) / grid.columns),
         w,
         h,
       },
@@ -77,6 +68,21 @@ export function dashboard(cluster: EtcdCluster, { interval, runbookUrl }: Monito
   };
 }
 
+function tileRow(tiles: readonly Panel[], y: number, interval: string) {
+  const edge = (at: number) => Math.round((at * grid.columns) / tiles.length);
+  return tiles.map((one, at) => ({
+    ...panelOf(one, interval, true),
+    type: 'stat',
+    gridPos: { x: edge(at), y, w: edge(at + 1) - edge(at), h: grid.tileHeight },
+    options: {
+      textMode: one[1] === 'name' ? 'name' : 'value',
+      // Grafana colors a value, but not a name.
+      colorMode: one[3]?.thresholds ? 'background' : 'none',
+      graphMode: 'none',
+    },
+  }));
+}
+
 function panelOf([title, unit, queries, more]: Panel, interval: string, instant: boolean) {
   const defaults = {
     unit: unit === 'name' ? 'none' : unit,
@@ -102,16 +108,18 @@ function colors(base: string, from: Readonly<Record<string, number>>) {
   return { mode: 'absolute', steps: [{ color: base, value: null }, ...steps] };
 }
 
-function tilesOf(series: Series, { spec, status }: EtcdCluster): readonly Panel[] {
+const verdict = { thresholds: colors('red', { green: 1 }) };
+
+function tilesOf(series: Series, cluster: EtcdCluster): readonly Panel[] {
+  const { spec, status } = cluster;
   const { member, operator, healthyVoters, used, quota, timestamp } = series;
   const ready = operator(clusterMetricNames.condition, 'type="Ready"');
   const timeLeft = (title: string, until: Parameters<typeof timestamp>[0]): Panel => {
     const thresholds = colors('red', { text: 0 });
     return [title, 's', { left: `${timestamp(until)} - time()` }, { thresholds }];
   };
-  const verdict = { thresholds: colors('red', { green: 1 }) };
   const tiles: Panel[] = [
-    ['Writes', 'name', { '{{says}}': writeStatusQuery(series) }, verdict],
+    ['Writes', 'name', { '{{says}}': writeStatusQuery(series, isOrWasReplica(cluster)) }, verdict],
     ['Members in trouble', 'name', { '{{says}}': memberStatusQuery(series) }, verdict],
     ['State', 'name', { '{{reason}}': `max by (reason) (${ready})` }],
     [
@@ -136,6 +144,20 @@ function tilesOf(series: Series, { spec, status }: EtcdCluster): readonly Panel[
   if (certificate) tiles.push(timeLeft('Certificate expires in', 'certificateExpiry'));
   if (backupDueTime) tiles.push(timeLeft('Backup due within', 'backupDue'));
   return tiles;
+}
+
+function replicaTiles(series: Series): readonly Panel[] {
+  const { lagSeconds, lagRevisions, verifiedRevision, verifiedSeconds } = replicaSeriesOf(series);
+  const thresholds = colors('text', { green: 0, orange: lagSecondsMax });
+  const description = "By the follower's last report, so it stands still while no follower runs.";
+  return [
+    ['Role', 'name', { '{{says}}': roleQuery(series) }, verdict],
+    ['Lag behind the source', 's', { lag: lagSeconds }, { thresholds }],
+    ['Revisions behind the source', 'none', { revisions: lagRevisions }, { description }],
+    // Grafana takes a time in milliseconds.
+    ['Last verified', 'dateTimeFromNow', { time: `${verifiedSeconds} * 1000` }],
+    ['Last verified revision', 'none', { revision: verifiedRevision }],
+  ];
 }
 
 function queriesOf({ member, p99 }: Series) {

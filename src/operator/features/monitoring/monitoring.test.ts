@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -65,6 +66,42 @@ test("where etcd's own rules select the jobs, one pod that is down is no lost qu
     assert.match(operator, /pod_ready/);
   }
   assert.match(relabelingsOf({}).join(), /"targetLabel":"member"/);
+});
+
+/** The PrometheusRule and the dashboard's ConfigMap of a cluster with these further fields. */
+function objectsWith(spec: object, status?: object) {
+  const plain = clusterOf({ monitoring: {} }, { status: {} });
+  const cluster = {
+    ...plain,
+    spec: { ...plain.spec, ...spec },
+    status: { ...plain.status, ...status } as EtcdClusterStatus,
+  };
+  return monitoringObjects(cluster, 'system')
+    .slice(2)
+    .map(({ wanted }) => JSON.stringify(wanted));
+}
+
+test('a cluster that never was a replica keeps its alerts and dashboard byte for byte', () => {
+  // Renew these only with a change that is meant for every cluster.
+  const digests = ['62e1f30130340328', 'dc2b4b3d976cbfa8'];
+  const digestOf = (text: string) => createHash('sha256').update(text).digest('hex').slice(0, 16);
+  for (const fields of [{}, { replica: undefined }])
+    assert.deepEqual(objectsWith(fields, fields).map(digestOf), digests);
+});
+
+test('a replica has its alerts and tiles, also once only its status tells of it', () => {
+  for (const objects of [objectsWith({ replica: {} }), objectsWith({}, { replica: {} })])
+    for (const text of objects) assert.match(text, /etcd_ts_replica_lag_seconds/);
+});
+
+test("no panel of a replica's dashboard covers another", () => {
+  const plain = clusterOf({ monitoring: {} });
+  const spec = { ...plain.spec, replica: {} };
+  const { panels } = dashboard({ ...plain, spec }, spec.monitoring ?? assert.fail());
+  const cells = panels.flatMap(({ gridPos: { x, y, w, h } }) =>
+    Array.from({ length: w * h }, (_, at) => `${x + (at % w)},${y + Math.floor(at / w)}`),
+  );
+  assert.equal(new Set(cells).size, cells.length);
 });
 
 const read = (path: string) => readFileSync(join(repositoryRoot, path), 'utf8');

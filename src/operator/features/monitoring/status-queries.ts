@@ -1,8 +1,9 @@
 /**
- * The queries of the dashboard's first two tiles. Each result has its text in the label `says`, and
- * the value 1 if healthy or 0 if not. They prefer the members' own metrics, because the operator
- * may be down in the same outage.
+ * The queries of the dashboard's tiles that show a verdict. Each result has its text in the label
+ * `says`, and the value 1 if healthy or 0 if not. They prefer the members' own metrics, because the
+ * operator may be down in the same outage.
  */
+import { replicaSeriesOf } from './replica.ts';
 import { clusterMetricNames, type Series } from './series.ts';
 
 /** `$1` in the text stands for the value of `label`. */
@@ -15,7 +16,9 @@ function firstOf(...verdicts: readonly string[]): string {
 }
 
 /** Whether the cluster takes writes, and why not. */
-export function writeStatusQuery({ member, operator, healthyVoters, outages }: Series): string {
+export function writeStatusQuery(series: Series, mayBeReplica: boolean): string {
+  const { member, operator, healthyVoters, outages } = series;
+  const healthyReplica = `${healthyVoters} and ${replicaSeriesOf(series).active}`;
   const alarms = `max by (alarm_type) (${member('etcd_debugging_server_alarms')})`;
   const hasLeader = member('etcd_server_has_leader');
   const available = (status: string) => {
@@ -24,6 +27,7 @@ export function writeStatusQuery({ member, operator, healthyVoters, outages }: S
   };
   return firstOf(
     saying('refused: alarm $1', 0, alarms, 'alarm_type'),
+    ...(mayBeReplica ? [saying('refused: this is a replica', 1, healthyReplica)] : []),
     saying('accepted', 1, healthyVoters),
     saying(
       'time out: no member can serve',
@@ -32,7 +36,8 @@ export function writeStatusQuery({ member, operator, healthyVoters, outages }: S
     ),
     saying('refused: no leader', 0, `count(${hasLeader})`),
     saying('refused: $1', 0, available('False'), 'reason'),
-    saying('accepted, says the operator', 1, available('True')),
+    // The condition does not tell a replica from a promoted cluster.
+    saying(`${mayBeReplica ? 'available' : 'accepted'}, says the operator`, 1, available('True')),
     saying('no member answers', 0, 'vector(0)'),
   );
 }
@@ -68,5 +73,16 @@ export function memberStatusQuery({ member, outages }: Series): string {
     troubles.join(' or '),
     saying('none', 1, `count(${hasLeader})`),
     saying('no member answers', 0, 'vector(0)'),
+  );
+}
+
+/** Whether the cluster is still a replica, and why it has stopped. */
+export function roleQuery(series: Series): string {
+  const { stopped, active, promoted } = replicaSeriesOf(series);
+  return firstOf(
+    saying('stopped replica: $1', 0, stopped(), 'reason'),
+    saying('replica', 1, active),
+    saying('promoted', 1, promoted),
+    saying('unknown', 0, 'vector(0)'),
   );
 }

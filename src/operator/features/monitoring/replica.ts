@@ -1,0 +1,35 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { Series } from './series.ts';
+
+/** A follower reports every second. This allows for a failover, and for clocks that differ. */
+export const lagSecondsMax = 30;
+
+/** Only such a cluster gets the alerts and tiles of a replica. */
+export function isOrWasReplica({ spec, status }: EtcdCluster): boolean {
+  return [spec, status ?? {}].some((part) => 'replica' in part && part.replica !== undefined);
+}
+
+/**
+ * The PromQL about a replica that alerts and dashboard share. A member that is cut off keeps an old
+ * record, so the member with the newest one decides.
+ */
+export function replicaSeriesOf({ member }: Series) {
+  const role = `min(${member('etcd_ts_replica_active')})`;
+  const promoted = `${role} == 0`;
+  const untilPromoted = (series: string) => `(${series} unless on () ${promoted})`;
+  return {
+    active: `${role} == 1`,
+    promoted,
+    lagSeconds: untilPromoted(`min(${member('etcd_ts_replica_lag_seconds')})`),
+    // An old record has an old revision of the source, so its member seems to lack nothing.
+    lagRevisions: untilPromoted(
+      `min(${member('etcd_ts_replica_lag_revisions')} and ` +
+        `bottomk(1, ${member('etcd_ts_replica_lag_seconds')}))`,
+    ),
+    verifiedRevision: `max(${member('etcd_ts_replica_verified_revision')})`,
+    verifiedSeconds: `max(${member('etcd_ts_replica_verified_timestamp_seconds')})`,
+    /** By reason; no value unless the replica has stopped. */
+    stopped: (...matchers: readonly string[]) =>
+      untilPromoted(`max by (reason) (${member('etcd_ts_replica_stopped', ...matchers)})`),
+  };
+}
