@@ -77,7 +77,12 @@ export function clusterOf(stored: StoredObject): Cluster {
 /** Refuses a hibernated cluster. */
 export async function findAwakeCluster(call: CommandContext, hint = ''): Promise<Cluster> {
   const cluster = await findCluster(call, hint);
-  if (cluster.spec.hibernate !== true) return cluster;
+  requireAwake(call, cluster);
+  return cluster;
+}
+
+export function requireAwake(call: CommandContext, cluster: Cluster): void {
+  if (cluster.spec.hibernate !== true) return;
   throw new Error(
     `${cluster.name} is hibernated; to start it: ${kubectlCommand(call, 'etcd wake', cluster.name)}`,
   );
@@ -96,15 +101,19 @@ export function findMember({ name, status: { members } }: Cluster, word: string)
 /** Requests a change. Refused while the cluster is paused, as it would apply unexpectedly later. */
 export async function requestChange(
   call: CommandContext,
-  { name, metadata }: Cluster,
+  cluster: Cluster,
   { annotations, spec }: { readonly annotations?: object; readonly spec?: object },
 ): Promise<void> {
-  if (metadata.annotations[reconcileAnnotation] === 'disabled') {
-    const resume = kubectlCommand(call, 'annotate etcdcluster', name, `${reconcileAnnotation}-`);
-    throw new Error(`nothing was changed: ${name} is paused; to resume it: ${resume}`);
-  }
+  requireUnpaused(call, cluster);
+  const { metadata } = cluster;
   const patch = { metadata: { uid: metadata.uid, annotations }, spec };
   await call.api.mergePatch(resources.etcdCluster, metadata, patch);
+}
+
+export function requireUnpaused(call: CommandContext, { name, metadata }: Cluster): void {
+  if (metadata.annotations[reconcileAnnotation] !== 'disabled') return;
+  const resume = kubectlCommand(call, 'annotate etcdcluster', name, `${reconcileAnnotation}-`);
+  throw new Error(`nothing was changed: ${name} is paused; to resume it: ${resume}`);
 }
 
 /** Whether the cluster has its size and a leader, and every member that should run votes. */

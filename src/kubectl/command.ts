@@ -34,6 +34,8 @@ export type Terminal = Surroundings & {
   readonly clock: Clock;
   /** Whether a person can answer a question. */
   readonly isInteractive: boolean;
+  /** Resolves on the next Ctrl-C or SIGTERM, which then does not end the program. */
+  readonly stopAsked?: () => Promise<unknown>;
 };
 
 export type CommandContext = Kubernetes &
@@ -61,11 +63,16 @@ export function printLine({ output }: Terminal, ...lines: readonly string[]): vo
 
 export const yesFlag: Flag = { name: 'yes', short: 'y', type: 'bool', about: 'Do not ask' };
 
-/** Says what will be lost, and throws unless `name` is typed or `--yes` was given. */
-export function confirm(call: CommandContext, name: string, loss: string): void {
+/** Says what will be lost, and throws unless `name` is typed, `--yes` was given or `isConfirmed`. */
+export function confirm(
+  call: CommandContext,
+  name: string,
+  loss: string,
+  { isConfirmed = false } = {},
+): void {
   const { output, input, flags, context, namespace } = call;
   output.complaint(printable(`In namespace ${namespace} of ${context}: ${loss}`));
-  if (flags.isOn('yes')) return;
+  if (isConfirmed || flags.isOn('yes')) return;
   if (!call.isInteractive)
     throw new Error(
       'nothing was changed: there is no terminal for a prompt, so confirm with --yes',

@@ -9,6 +9,15 @@ import { parseAllDocuments } from 'yaml';
 import { ManualClock } from '../../test/support/manual-clock.ts';
 import { FakeApiServer } from '../../test/support/operator/fake-api-server.ts';
 import { clusterOf, startMs } from '../../test/support/operator/operator-fixtures.ts';
+import {
+  destination,
+  healthy,
+  main,
+  quorumLoss,
+  refuse,
+  stalled,
+  world,
+} from '../../test/support/operator/plugin-world.ts';
 import { formed, run } from '../../test/support/operator/reconcile-rows.ts';
 import { backupOf, historyOf, scheduleWith } from '../../test/support/operator/stored-backups.ts';
 import { readFlags } from '../command-line/read-flags.ts';
@@ -21,57 +30,6 @@ import { type StoredObject, clusterOf as storedCluster } from './cluster.ts';
 import { withArgumentSeparator } from './passed-arguments.ts';
 import { runPluginIn } from './plugin.ts';
 import { readKubeconfig } from './without-kubectl.ts';
-
-const main = { namespace: 'db', name: 'main' };
-const healthy = run(clusterOf({}, formed), { 'main-0': {}, 'main-1': {}, 'main-2': {} }).status;
-const destination = { pvc: { claimName: 'backups' } };
-const quorumLoss = {
-  phase: 'WaitingForConfirmation',
-  confirmation: 'abc',
-  survivor: 'main-1',
-  revision: 7,
-  lostMembers: ['main-0'],
-};
-const stalled = (reason: string) => ({
-  conditions: [{ type: 'Stalled', status: 'True', reason, message: 'it is broken' }],
-});
-const refuse = (code: number) => () => {
-  throw new KubernetesError(code, '', `answer ${code}`);
-};
-
-/** A namespace with one cluster and one backup, and no operator. Waiting takes no time. */
-function world(spec: object = {}, status: object = {}, annotations = {}) {
-  const api = Object.assign(new FakeApiServer(), {
-    log: async (_pod: object, _query: Record<string, string>) => '',
-  });
-  const put = (kind: keyof typeof resources, name: string, fields: object, metadata = {}) =>
-    api.store(resources[kind], { metadata: { ...main, name, ...metadata }, ...fields });
-  put('etcdCluster', 'main', { spec, status: { ...healthy, ...status } }, { annotations });
-  put('etcdBackup', 'good', {
-    spec: { clusterRef: 'main', destination },
-    status: { phase: 'Completed' },
-  });
-  const specOf = async (kind: keyof typeof resources = 'etcdCluster', name = 'main') =>
-    (await api.get<StoredObject>(resources[kind], { ...main, name }))?.spec;
-  const exec = mock.fn(async (_pod: string, _command: readonly string[], _input: string) => {});
-  /** Resolves to the exit code and all output. With an `answer` there is a terminal. */
-  const plugin = async (line: string, answer?: string): Promise<string> => {
-    const said: unknown[] = [];
-    const clock = new ManualClock(startMs);
-    clock.after = async (ms) => clock.advance(ms);
-    const write = (text: unknown) => void said.push(text);
-    const output = {
-      lines: (all: Iterable<unknown>) => void said.push(...all),
-      raw: write,
-      complaint: write,
-    };
-    const input = { ...processInput, line: () => answer };
-    const terminal = { output, input, clock, environment: {}, isInteractive: answer !== undefined };
-    const open = async () => ({ api, namespace: 'db', context: 'lab', forward: refuse(403), exec });
-    return `${await runPluginIn(terminal, open, line.split(' '))} ${said.join('\n')}`;
-  };
-  return { api, put, plugin, specOf, exec };
-}
 
 test('what loses data needs the typed name or --yes', async () => {
   for (const [line, name] of [

@@ -8,6 +8,7 @@ import { flagsOf, readCommandLine } from '../command-line/command-line.ts';
 import type { FlagValues } from '../command-line/flag-values.ts';
 import { helpText, parseErrorText } from '../command-line/help.ts';
 import type { Environment } from '../ctl/session/global-flags.ts';
+import { stopAsked } from '../ctl/session/program.ts';
 import { processInput } from '../ctl/terminal/input.ts';
 import { processOutput } from '../ctl/terminal/output.ts';
 import { rawArguments } from '../ctl/terminal/raw-arguments.ts';
@@ -20,6 +21,7 @@ import { diff } from './commands/diff.ts';
 import { giveUp } from './commands/give-up.ts';
 import { hibernate, wake } from './commands/hibernate.ts';
 import { moveLeader } from './commands/move-leader.ts';
+import { promote } from './commands/promote.ts';
 import { recover } from './commands/recover.ts';
 import { replace } from './commands/replace.ts';
 import { replaceCa } from './commands/replace-ca.ts';
@@ -32,7 +34,7 @@ import { withArgumentSeparator } from './passed-arguments.ts';
 
 const commands: readonly Command[] = [
   ...[status, diff, top, ctl, report],
-  ...[backup, restore, giveUp, recover, resetRoot, adopt],
+  ...[backup, restore, giveUp, recover, resetRoot, adopt, promote],
   ...[restart, moveLeader, replace, replaceCa, hibernate, wake],
 ];
 
@@ -51,7 +53,7 @@ const root: Command = {
 /** Returns the exit code. */
 export function runPlugin(argv: readonly string[], environment: Environment): Promise<number> {
   const streams = { output: processOutput, input: processInput, isInteractive: isatty(0) };
-  const terminal = { ...streams, environment, clock: systemClock };
+  const terminal = { ...streams, environment, clock: systemClock, stopAsked };
   // The help does not need these modules.
   const open = async (flags: FlagValues) =>
     (await import('./connect.ts')).openKubernetes(flags, terminal);

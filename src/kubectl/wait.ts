@@ -18,33 +18,42 @@ export const waitFlags: readonly Flag[] = [
   { name: 'timeout', type: 'duration', initial: '30m', about: 'How long to wait' },
 ];
 
-export type Progress = { readonly kind: 'done' | 'in-progress' | 'failed'; readonly text: string };
+export type Progress = {
+  readonly kind: 'done' | 'in-progress' | 'failed';
+  readonly text: string;
+  readonly moreLines?: readonly string[];
+};
 
-export const done = (text: string): Progress => ({ kind: 'done', text });
+export const done = (text: string, ...moreLines: readonly string[]): Progress => ({
+  kind: 'done',
+  text,
+  moreLines,
+});
 export const failed = (text: string): Progress => ({ kind: 'failed', text });
 export const inProgress = (text: string): Progress => ({ kind: 'in-progress', text });
 
+/** `staysInEffect` is false if the caller withdraws its request after a timeout. */
 export async function follow(
   call: CommandContext,
   { name }: Cluster,
   look: () => Promise<Progress>,
+  { pollMs = POLL_MS, staysInEffect = true } = {},
 ): Promise<void> {
   const { clock, flags, output } = call;
   const later = `to follow it: ${kubectlCommand(call, 'etcd status', name)}`;
   if (!flags.isOn('wait')) return printLine(call, `The operator has been asked; ${later}`);
   const startedMs = clock.monotonicMs();
-  for (let last = ''; ; await clock.after(POLL_MS)) {
-    const { kind, text } = await look().catch(tolerateTransientError);
-    if (kind === 'done') return printLine(call, text);
+  for (let last = ''; ; await clock.after(pollMs)) {
+    const { kind, text, moreLines = [] } = await look().catch(tolerateTransientError);
+    if (kind === 'done') return printLine(call, text, ...moreLines);
     if (kind === 'failed') throw new Error(text);
     const waitedMs = clock.monotonicMs() - startedMs;
     if (text !== last)
       output.complaint(`${(waitedMs / 1_000).toFixed().padStart(4)}s  ${printable(text)}`);
     last = text;
     if (waitedMs >= flags.number('timeout')) {
-      throw new Error(
-        `not done within --timeout (${text}). The request remains in effect; ${later}`,
-      );
+      const fate = staysInEffect ? `. The request remains in effect; ${later}` : '';
+      throw new Error(`not done within --timeout (${text})${fate}`);
     }
   }
 }
