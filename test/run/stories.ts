@@ -67,6 +67,12 @@ export const storySuites: readonly Suite[] = [
     's3',
   ),
   e2e(
+    'e2e-standby',
+    `On a real Kubernetes, an application with a lock and a watch switches to a standby and back,
+      and a Go etcd outside Kubernetes moves in. It prints the pauses of writes.`,
+    'peers',
+  ),
+  e2e(
     'e2e-losses',
     `Losses on a real Kubernetes. It prints how long each recovery takes, with and without
       the operator.`,

@@ -48,6 +48,8 @@ export const reconcileLimits = Object.freeze({
    */
   restMinMs: 80_000,
   restMaxMs: 100_000,
+  /** A replica's lag that is no fault: it allows for a new follower, and for clocks that differ. */
+  replicaLagMsMax: 30_000,
   /** How long what a pass has read of passwords and users serves the next ones. */
   freshMs: 10_000,
   /** The delay before the pass that reads a status just written. */

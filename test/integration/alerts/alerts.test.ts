@@ -433,7 +433,10 @@ for (const [claim, minute, given, firing] of rows) {
 function groupsOf(namespace: string, { size = 3, spec, status = {}, isOrWasReplica }: Given) {
   const cluster = clusterOf({ size, ...spec, monitoring: { runbookUrl } }, { status });
   assert.ok(cluster.spec.monitoring);
-  const whole = { ...cluster.spec, ...(isOrWasReplica && { replica: {} }) };
+  const whole = {
+    ...cluster.spec,
+    ...(isOrWasReplica && { replica: { source: { endpoints: ['source:2379'] } } }),
+  };
   return alertRules(
     { ...cluster, spec: whole, metadata: { ...cluster.metadata, namespace } },
     cluster.spec.monitoring,

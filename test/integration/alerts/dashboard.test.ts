@@ -106,7 +106,7 @@ test('every query is valid, and the last chart keeps a stall that one scrape saw
   });
 });
 
-const replicaSpec = { ...cluster.spec, replica: {} };
+const replicaSpec = { ...cluster.spec, replica: { source: { endpoints: ['source:2379'] } } };
 const replicaBoard = dashboard(
   { ...cluster, spec: replicaSpec },
   cluster.spec.monitoring ?? assert.fail(),

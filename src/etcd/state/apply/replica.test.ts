@@ -129,6 +129,45 @@ test('a planned promotion is refused if a revision or a lease came after the com
   assert.ok(replica.state.replica.isActive);
 });
 
+test('a requested promotion applies only while that request is open and in time', () => {
+  const replica = newReplica();
+  const [first, second] = [
+    { id: 'a', untilMs: 9 },
+    { id: 'b', untilMs: 9 },
+  ];
+  const promote = (requestId: string, atMs = 9) =>
+    outcomeOf(replica, { promotion: { revision: 1, requestId, atMs } });
+  assert.match(promote('a'), /expired or was withdrawn/);
+  replica.apply({ replay: { request: first } });
+  replica.apply({ replay: { refusal: { ...first, reason: 'SourceWrites' } } });
+  // Neither a repeated request nor a second refusal changes the first.
+  replica.apply({ replay: { request: first } });
+  replica.apply({ replay: { refusal: { ...first, reason: 'Failed' } } });
+  assert.equal(replica.state.replica.record?.request?.reason, 'SourceWrites');
+  assert.match(promote('a'), /expired or was withdrawn/);
+  replica.apply({ replay: { request: second } });
+  replica.apply({ replay: { refusal: { ...first, reason: 'Failed' } } });
+  assert.match(promote('a'), /expired or was withdrawn/);
+  assert.match(promote('b', 10), /expired or was withdrawn/);
+  assert.equal(promote('b'), 'ok');
+  assert.equal(replica.state.replica.isActive, false);
+});
+
+test('a stopped replica still records the refusal of a request', () => {
+  const replica = newReplica();
+  replica.apply({ replay: { request: { id: 'a' } } });
+  replica.apply({ replay: { stop: { reason: 'WrongHash' } } });
+  replica.apply({ replay: { refusal: { id: 'a', reason: 'Stopped' } } });
+  assert.equal(replica.state.replica.record?.request?.reason, 'Stopped');
+});
+
+test('a forced promotion also passes a revision that its caller has seen', () => {
+  const replica = newReplica();
+  replica.apply({ promotion: { isForced: true, revision: revisionBump + 5 } });
+  assert.equal(replica.state.store.currentRevision, 2 * revisionBump + 5);
+  assert.equal(replica.state.replica.record?.promotion?.revision, 1);
+});
+
 test("a lease comes with its first key, gets the source's TTL, and ends only without keys", () => {
   const replica = newReplica();
   const { lessor } = replica.state;

@@ -88,9 +88,11 @@ function* fits({ write }: ApplyContext, { revision, changes }: Revision): Steps<
 /** Applies any step but a revision. */
 export function applyStep(context: ApplyContext, step: Step): CompactionJob | undefined {
   const { state, write } = context;
-  const record = followingRecord(context);
-  if (record === undefined) return undefined;
   const { leases, compaction, report, check, stop, request, refusal: refused } = step;
+  // A stopped replica still answers requests, or one would stay open for ever.
+  const isAnswer = (request ?? refused) !== undefined && state.replica.isActive;
+  const record = isAnswer ? state.replica.record : followingRecord(context);
+  if (record === undefined) return undefined;
   const update = (fields: Partial<ReplicaRecord>): void =>
     state.replica.store(write.txn, { ...record, ...fields });
   if (leases !== undefined) applyLeases(context, leases);

@@ -90,13 +90,16 @@ test('a cluster that never was a replica keeps its alerts and dashboard byte for
 });
 
 test('a replica has its alerts and tiles, also once only its status tells of it', () => {
-  for (const objects of [objectsWith({ replica: {} }), objectsWith({}, { replica: {} })])
+  for (const objects of [
+    objectsWith({ replica: { source: { endpoints: ['source:2379'] } } }),
+    objectsWith({}, { replica: {} }),
+  ])
     for (const text of objects) assert.match(text, /etcd_ts_replica_lag_seconds/);
 });
 
 test("no panel of a replica's dashboard covers another", () => {
   const plain = clusterOf({ monitoring: {} });
-  const spec = { ...plain.spec, replica: {} };
+  const spec = { ...plain.spec, replica: { source: { endpoints: ['source:2379'] } } };
   const { panels } = dashboard({ ...plain, spec }, spec.monitoring ?? assert.fail());
   const cells = panels.flatMap(({ gridPos: { x, y, w, h } }) =>
     Array.from({ length: w * h }, (_, at) => `${x + (at % w)},${y + Math.floor(at / w)}`),

@@ -1,12 +1,12 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { reconcileLimits } from '../../core/limits.ts';
 import type { Series } from './series.ts';
 
-/** A follower reports every second. This allows for a failover, and for clocks that differ. */
-export const lagSecondsMax = 30;
+export const lagSecondsMax = reconcileLimits.replicaLagMsMax / 1_000;
 
 /** Only such a cluster gets the alerts and tiles of a replica. */
 export function isOrWasReplica({ spec, status }: EtcdCluster): boolean {
-  return [spec, status ?? {}].some((part) => 'replica' in part && part.replica !== undefined);
+  return (spec.replica ?? status?.replica) !== undefined;
 }
 
 /**

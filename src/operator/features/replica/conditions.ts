@@ -2,12 +2,12 @@
 import { type BareCondition, type Cause, conditionIn, withRemedies } from '../../api/conditions.ts';
 import { actionDescriptions } from '../../core/action.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
+import { reconcileLimits } from '../../core/limits.ts';
 import type { ReplicaRecord } from '../../core/observed/replica.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
 import type { PlanInput } from '../../core/step.ts';
 
-/** A follower reports every second. This allows for its restart, an election, and clocks that differ. */
-export const lagMsMax = 30_000;
+const lagMsMax = reconcileLimits.replicaLagMsMax;
 
 /** `record` is undefined if no member has answered. */
 export function replicaConditions(

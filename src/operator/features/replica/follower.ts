@@ -1,7 +1,7 @@
 /** Runs the follower while the cluster is a replica, and after its promotion to watch the source. */
 import { needsRootLogin, rootSecret } from '../../api/cluster/users.ts';
 import { event } from '../../core/action.ts';
-import { formedClusterId } from '../../core/active-restore.ts';
+import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
 import type { FollowerPlan } from '../../core/observed/replica.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { act, chore, type PlanInput, proceed } from '../../core/step.ts';
@@ -15,8 +15,8 @@ export const ensureFollower = chore({ needs: [] }, (input) => {
   const present = observed.follower;
   const follower = followerPlan(input);
   if (follower === undefined) {
-    // The role is unknown only after the status was lost, which must not interrupt the copying.
-    const isUnsure = isWanted(input) && roleOf(input) === undefined;
+    // A lost status must not interrupt the copying.
+    const isUnsure = isWanted(input) && roleOf(input) !== 'Primary';
     if (present === undefined || isUnsure) return proceed;
     const stop = { kind: 'stop-follower', uid: present.uid } as const;
     const stopped = event('Normal', 'FollowerStopped', 'stopped the follower');
@@ -31,7 +31,7 @@ export const ensureFollower = chore({ needs: [] }, (input) => {
 function isWanted({ cluster }: PlanInput): boolean {
   const { replica, hibernate } = cluster.spec;
   const isAsleep = hibernate === true && cluster.status?.phase === 'Hibernated';
-  return replica !== undefined && !isAsleep && formedClusterId(cluster) !== '';
+  return replica !== undefined && !isAsleep && !activeRestore(cluster);
 }
 
 export function followerPlan(input: PlanInput): FollowerPlan | undefined {
@@ -40,7 +40,7 @@ export function followerPlan(input: PlanInput): FollowerPlan | undefined {
   const role = roleOf(input);
   if (!replica || !isWanted(input) || (role !== 'Replica' && role !== 'Promoted')) return undefined;
   const { client = '', members = [], secret } = cluster.status?.endpoints ?? {};
-  if (client === '') return undefined;
+  if (client === '' || formedClusterId(cluster) === '') return undefined;
   const { name, key } = rootSecret(cluster);
   // A new template reaches the follower last, so that a bad one does not stop the copying.
   const { image, podTemplate } =
