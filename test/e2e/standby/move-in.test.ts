@@ -86,7 +86,7 @@ step(
     await putSecret(cluster, 'other-tls', trusting('other.crt'));
     await putSecret(cluster, 'source-login', { password: 'wrong' });
     const mistakes = [
-      [{ endpoints: [`https://${host}:${await freePort()}`] }, /refused/],
+      [{ endpoints: [`https://${host}:${await freePort()}`] }, /ECONNREFUSED/],
       [{ clientSecretRef: { name: 'missing' } }, /missing has neither ca.crt nor tls.crt/],
       [{ clientSecretRef: { name: 'other-tls' } }, /certificate/],
       [{}, /invalid user ID or password/],
