@@ -63,7 +63,7 @@ export function printLine({ output }: Terminal, ...lines: readonly string[]): vo
 
 export const yesFlag: Flag = { name: 'yes', short: 'y', type: 'bool', about: 'Do not ask' };
 
-/** Says what will be lost, and throws unless `name` is typed, `--yes` was given or `isConfirmed`. */
+/** Says what will be lost. Without `--yes` or `isConfirmed`, it throws unless `name` is typed. */
 export function confirm(
   call: CommandContext,
   name: string,

@@ -25,6 +25,9 @@ const troubles: readonly (readonly [Condition['type'], Condition['status']])[] =
   ['Stalled', 'True'],
   ['Degraded', 'True'],
   ['DataLossPossible', 'True'],
+  ['Following', 'False'],
+  ['Verified', 'False'],
+  ['UsersMatch', 'False'],
   ['StorageHealthy', 'False'],
   ['TLSReady', 'False'],
   ['AuthReady', 'False'],
@@ -67,6 +70,7 @@ export function findingsOf(
       ? [{ what: 'all members are stopped', next: kubectlCommand(call, 'etcd wake', name) }]
       : [
           ...members.flatMap((member) => memberFindings(call, cluster, member)),
+          ...replicaDoubts(cluster),
           ...warningFindings(call, cluster),
           ...(lacksSchedule
             ? [{ what: 'no backups are scheduled: create an EtcdBackupSchedule' }]
@@ -121,6 +125,17 @@ function conditionFindings(call: CommandContext, cluster: Cluster): readonly Fin
       );
     return { what, next: nextByReason[found.reason] };
   });
+}
+
+/** A new replica has not been compared yet either, but has no cause to give for that. */
+function replicaDoubts({ status }: Cluster): readonly Finding[] {
+  const [following, verified] = [conditionIn(status, 'Following'), conditionIn(status, 'Verified')];
+  return [
+    ...(following?.reason === 'FollowerStarting' ? [{ what: following.message }] : []),
+    ...(verified?.status === 'Unknown' && verified.message
+      ? [{ what: `the replica could not be compared with its source: ${verified.message}` }]
+      : []),
+  ];
 }
 
 function memberFindings(

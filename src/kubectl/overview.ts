@@ -3,6 +3,7 @@ import { messageOf } from '../base/text/error-text.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
 import { readEtcdBackup } from '../operator/api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../operator/api/backup/etcd-backup-schedule.ts';
+import { replicaStatusOf } from '../operator/api/cluster/replica.ts';
 import { conditionIn, isoSeconds } from '../operator/api/conditions.ts';
 import { replaceAnnotation } from '../operator/core/operations/remedy.ts';
 import { isRollingOut } from '../operator/core/template/last-good.ts';
@@ -75,6 +76,7 @@ export async function overviewOf(call: CommandContext, cluster: Cluster, isRepea
     isStale: stale.length > 0,
     remedies: status.remedies,
     ...{ clusterID: status.clusterID, endpoint: status.endpoints.client },
+    replica: replicaOf(cluster),
     image: status.lastGoodTemplate?.image,
     authentication: auth?.status === 'Unknown' ? undefined : auth?.reason,
     ...{ members, certificates, schedules, backup: status.backup, underWay },
@@ -84,6 +86,11 @@ export async function overviewOf(call: CommandContext, cluster: Cluster, isRepea
     productionGaps: productionGaps(cluster, schedules),
     unread: [...unread],
   };
+}
+
+function replicaOf(cluster: Cluster) {
+  const replica = replicaStatusOf(cluster);
+  return replica && { ...replica, sourceEndpoints: cluster.spec.replica?.source.endpoints };
 }
 
 /** An operator that runs reports a missed deadline well within this time. */

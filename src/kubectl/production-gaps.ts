@@ -1,5 +1,6 @@
 /** Lists the settings of examples/production.yaml that a cluster lacks. */
 
+import { isReplica } from '../operator/api/cluster/replica.ts';
 import { willRequireAuth } from '../operator/api/cluster/users.ts';
 import type { EtcdCluster } from '../operator/api/etcd-cluster.ts';
 import { hasAutoCompaction } from '../operator/features/maintenance/compaction.ts';
@@ -37,7 +38,8 @@ export function productionGaps(given: EtcdCluster, schedules: readonly Schedule[
     [!willRequireAuth(cluster), 'users', 'spec.auth.enabled'],
     [
       !hasAutoCompaction(cluster),
-      'compaction',
+      // Until then a replica compacts when its source does.
+      isReplica(cluster) ? 'compaction after a promotion' : 'compaction',
       'spec.maintenance.compaction, unless clients compact as kube-apiserver does',
     ],
     [

@@ -54,7 +54,7 @@ export function findingLines({ what, next }: Finding): readonly string[] {
 /** Prefers the plugin's own commands, which ask before they lose data, and wait for the result. */
 function commandOf(
   call: CommandContext,
-  { name }: Cluster,
+  { name, spec }: Cluster,
   { cause, command, member }: Pick<RemedyStatus, 'cause' | 'command' | 'member'>,
 ): string {
   if (command.includes(recoverAnnotation)) return kubectlCommand(call, 'etcd recover', name);
@@ -62,6 +62,13 @@ function commandOf(
     return kubectlCommand(call, 'etcd recover', name, '--acknowledge');
   if (command.includes(replaceAnnotation) && member)
     return kubectlCommand(call, 'etcd replace', name, member);
+  if (/"promote":\{[^}]*"force":true/.test(command))
+    return kubectlCommand(call, 'etcd promote', name, '--force');
+  if (command.includes('"promote":{"attempt"')) {
+    const users = spec.replica?.promote?.acknowledgeUsers;
+    const flags = users ? [`--acknowledge-users=${users}`] : [];
+    return kubectlCommand(call, 'etcd promote', name, ...flags);
+  }
   if (cause === 'Hibernated') return kubectlCommand(call, 'etcd wake', name);
   // The operator knows no context, and `kubectl delete node` must not reach another Kubernetes.
   return command.replace(/(?<=^|&& )kubectl (etcd )?\S+/g, (verb) =>

@@ -24,11 +24,13 @@ export function renderOverview(overview: Overview, nowMs: number): readonly stri
     notAfter && `valid until ${notAfter.slice(0, 10)} (${distance(notAfter, nowMs)})`,
     caNotAfter && `CA until ${caNotAfter.slice(0, 10)}`,
   ]);
-  const summary = `${phase}${ready && `, ${ready} members ready`}`;
+  const role = ['Replica', 'Promoting'].includes(overview.replica?.role ?? '') ? ' replica' : '';
+  const summary = `${phase}${role}${ready && `, ${ready} members ready`}`;
   const headline = overview.isStale ? `the status is stale (it was: ${summary})` : summary;
   return [
     `${namespace}/${name}: ${headline}`,
     ...indented(columns(facts.filter(([, value]) => value))),
+    ...section('Replica', columns(replicaRows(overview, nowMs))),
     ...section('Members', memberLines(overview)),
     ...section('Certificates', overview.hasTls ? columns(lifetimes) : ['none: TLS is off']),
     ...section('Backups', columns(backupRows(overview, nowMs))),
@@ -63,6 +65,31 @@ function sectionsOf([, ...lines]: readonly string[]): ReadonlyMap<string, readon
     if (line === '') title = lines[at + 1] ?? '';
     return title;
   });
+}
+
+function replicaRows({ replica }: Overview, nowMs: number): readonly Row[] {
+  if (replica === undefined) return [];
+  const { role, sourceClusterID: id, sourceEndpoints, promotion, lagSeconds } = replica;
+  if (role === 'Primary') return [['Role', role]];
+  const source = [id && `cluster ${id}`, sourceEndpoints?.join(', ')].filter(Boolean).join(' at ');
+  if (role === 'Promoted') {
+    const { time, message } = promotion ?? {};
+    return [
+      ['Role', role],
+      ['Former source', source],
+      ['When', time && `${time} (${distance(time, nowMs)})`],
+      ['How', message],
+    ];
+  }
+  const { revision, sourceRevision, verifiedRevision, verifiedTime } = replica;
+  const lag = `${lagSeconds} s, at revision ${revision} of the source's ${sourceRevision}`;
+  const verified = verifiedTime && `${distance(verifiedTime, nowMs)}, revision ${verifiedRevision}`;
+  return [
+    ['Role', `${role}${role === 'Replica' ? ', which refuses writes' : ''}`],
+    ['Source', source],
+    ['Lag', lagSeconds === undefined ? 'unknown' : lag],
+    ['Verified', verified ?? 'not yet'],
+  ];
 }
 
 function memberLines({ members }: Overview): readonly string[] {

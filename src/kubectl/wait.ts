@@ -100,11 +100,13 @@ export function followCluster(
 }
 
 /**
- * A failed update or a lost login stays in `Stalled` while other work goes on. A repair, which is a
- * restore or a recovery, needs neither a quorum nor the member that an update has left down.
+ * A failed update, a lost login or a replica that does not follow stays in `Stalled` while other
+ * work goes on. A repair, which is a restore or a recovery, needs neither a quorum nor the member
+ * that an update has left down.
  */
 function holdsUp({ reason }: Condition, { status }: Cluster, isRepair: boolean): boolean {
   if (['RolledBack', 'BackupFailed', 'OperatorRefused'].includes(reason)) return false;
+  if (reason === conditionIn(status, 'Following')?.reason) return false;
   const isDamage =
     reason === status.update?.reason || reason === conditionIn(status, 'QuorumLost')?.reason;
   return !(isRepair && isDamage);

@@ -1,5 +1,6 @@
+import { isReplica } from '../../operator/api/cluster/replica.ts';
 import { findCluster, isFullyAvailable, kubectlCommand, requestChange } from '../cluster.ts';
-import type { Command } from '../command.ts';
+import { type Command, printLine } from '../command.ts';
 import { done, followCluster, stalledCondition, waitFlags } from '../wait.ts';
 
 export const hibernate: Command = {
@@ -10,6 +11,11 @@ export const hibernate: Command = {
   async run(call) {
     const cluster = await findCluster(call);
     await requestChange(call, cluster, { spec: { hibernate: true } });
+    if (isReplica(cluster))
+      printLine(
+        call,
+        'The follower stops too. If the source compacts, this replica needs a new seed.',
+      );
     const next = kubectlCommand(call, 'etcd wake', cluster.name);
     const text = `${cluster.name} is hibernated; to start it: ${next}`;
     await followCluster(call, cluster, ({ status }) => status.phase === 'Hibernated' && done(text));

@@ -1,4 +1,5 @@
 import { acceptLossAnnotation, recoverAnnotation } from '../../operator/api/cluster/recovery.ts';
+import { isReplica } from '../../operator/api/cluster/replica.ts';
 import { conditionIn } from '../../operator/api/conditions.ts';
 import {
   type Cluster,
@@ -44,11 +45,14 @@ async function recoverQuorum(call: CommandContext, cluster: Cluster): Promise<vo
     throw new Error(state);
   const { survivor, revision, lostMembers, confirmation } = loss;
   const source = `${survivor} at revision ${revision}`;
+  const fate = isReplica(cluster)
+    ? 'must come from the source again, and is lost if that is gone'
+    : 'will be lost';
   confirm(
     call,
     name,
     `${name} will recover from ${source}. ` +
-      `Any later write that only ${lostMembers.join(' or ')} had will be lost; ` +
+      `Any later write that only ${lostMembers.join(' or ')} had ${fate}; ` +
       'there may have been none.',
   );
   // The code stands for what was just shown. The operator ignores it if the survivor has changed.

@@ -1,9 +1,17 @@
-import { restoreFields } from '../../operator/api/cluster/restore.ts';
+import { isReplica, replicaStatusOf } from '../../operator/api/cluster/replica.ts';
+import { restoreFields, seedOf } from '../../operator/api/cluster/restore.ts';
 import { omitUndefined } from '../../operator/api/schema.ts';
 import { textsOf, validate } from '../../operator/api/validate.ts';
+import { requestedRestore } from '../../operator/core/active-restore.ts';
 import { replacingPatch } from '../../operator/kubernetes-client/replacing-patch.ts';
 import { hasRestoreSettings } from '../../operator/resources/founder-restore.ts';
-import { type Cluster, findAwakeCluster, isFullyAvailable, requestChange } from '../cluster.ts';
+import {
+  type Cluster,
+  findAwakeCluster,
+  isFullyAvailable,
+  kubectlCommand,
+  requestChange,
+} from '../cluster.ts';
 import { type Command, type CommandContext, confirm, yesFlag } from '../command.ts';
 import {
   done,
@@ -47,6 +55,7 @@ further. A trial restore runs before any member stops, and the old volumes are k
     const replaces = status.clusterID;
     if (replaces === '')
       throw new Error(`${name} has not formed: a new cluster restores by spec.bootstrap.restore`);
+    requireNoReplica(call, cluster);
     const { source, text, notes, isEncrypted } = await chooseSource(call, cluster);
     const [secret, key] = call.flags.text('identity-secret').split('/');
     if (isEncrypted && !secret) throw new Error('the backup is encrypted: give --identity-secret');
@@ -73,6 +82,20 @@ further. A trial restore runs before any member stops, and the old volumes are k
     await followCluster(call, cluster, (now) => judge(call, now, replaces), { isRepair: true });
   },
 };
+
+function requireNoReplica(call: CommandContext, cluster: Cluster): void {
+  const { name, spec } = cluster;
+  const see = `see ${kubectlCommand(call, 'etcd status', name)}`;
+  if (isReplica(cluster))
+    throw new Error(
+      `${name} is a replica, and a restored cluster would take writes beside its source. ` +
+        'Promote it first, or restore into a new EtcdCluster',
+    );
+  if (seedOf(requestedRestore(cluster)))
+    throw new Error(`spec.replica.reseeds already asks to replace the data of ${name}; ${see}`);
+  if (spec.replica && !spec.replica.promote && replicaStatusOf(cluster) === undefined)
+    throw new Error(`${name} may be a replica, because no member has reported its role; ${see}`);
+}
 
 async function judge(
   call: CommandContext,
