@@ -6,8 +6,6 @@ import { mock, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import type { V1Secret } from '@kubernetes/client-node';
 import { parseAllDocuments } from 'yaml';
-import { ManualClock } from '../../test/support/manual-clock.ts';
-import { FakeApiServer } from '../../test/support/operator/fake-api-server.ts';
 import { clusterOf, startMs } from '../../test/support/operator/operator-fixtures.ts';
 import {
   destination,
@@ -18,17 +16,13 @@ import {
   stalled,
   world,
 } from '../../test/support/operator/plugin-world.ts';
-import { formed, run } from '../../test/support/operator/reconcile-rows.ts';
 import { backupOf, historyOf, scheduleWith } from '../../test/support/operator/stored-backups.ts';
 import { readFlags } from '../command-line/read-flags.ts';
-import { processInput } from '../ctl/terminal/input.ts';
-import { KubernetesError } from '../operator/kubernetes-client/kubernetes-client.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
 import { founderHash } from '../operator/resources/founder-restore.ts';
 import { memberLabels } from '../operator/resources/labels.ts';
 import { type StoredObject, clusterOf as storedCluster } from './cluster.ts';
 import { withArgumentSeparator } from './passed-arguments.ts';
-import { runPluginIn } from './plugin.ts';
 import { readKubeconfig } from './without-kubectl.ts';
 
 test('what loses data needs the typed name or --yes', async () => {

@@ -133,7 +133,7 @@ async function ask(call: CommandContext, cluster: Cluster, request: Request): Pr
   } catch (error) {
     if (request.force && !isRefused) throw error;
     const fate = await read()
-      .then((now) => now && hasRequest(now, id) && withdraw(call, cluster, now, isRefused))
+      .then((now) => (now && hasRequest(now, id) ? withdraw(call, cluster, now, isRefused) : ''))
       .catch((failure: unknown) => {
         const command = patchCommand(call, cluster, { replica: { promote: null } });
         return `The request may remain in effect (${messageOf(failure)}). To withdraw it: ${command}`;

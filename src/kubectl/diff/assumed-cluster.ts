@@ -22,6 +22,7 @@ import { memberStatefulSet } from '../../operator/resources/member-stateful-set.
 import { AssumedIssuer } from './assumed-certificates.ts';
 import { AssumedMembers } from './assumed-members.ts';
 import { addedTolerations, nextPod } from './assumed-pods.ts';
+import { AssumedReplica } from './assumed-replica.ts';
 import { newVolume, withVolumeChange } from './assumed-volumes.ts';
 
 /** The API server refuses the operator's write, or admits a StatefulSet and then refuses its pod. */
@@ -31,6 +32,7 @@ const uidPrefix = 'assumed-';
 
 export class AssumedCluster {
   readonly members: AssumedMembers;
+  readonly replica: AssumedReplica;
   cluster: EtcdCluster;
   nowMs: number;
   readonly #settings: ReconcileSettings;
@@ -47,6 +49,7 @@ export class AssumedCluster {
     this.#observed = observed;
     this.#tolerations = addedTolerations(observed);
     this.members = new AssumedMembers(cluster.status, observed.workloads);
+    this.replica = new AssumedReplica(cluster);
     for (const { name, state, phase } of cluster.status?.members ?? []) {
       const workload = observed.workloads.find(({ memberName }) => memberName === name);
       const pod = observed.instances.find(({ memberName }) => memberName === name);
@@ -67,13 +70,15 @@ export class AssumedCluster {
         ? { ...pod, isReady: members.hasQuorum && members.isVoter(pod.memberName) }
         : pod,
     );
-    const observed = { ...this.#observed, instances, views: members.views() };
+    const replica = this.replica.observed(members, nowMs);
+    const observed = { ...this.#observed, ...replica, instances, views: members.views() };
     return { cluster, observed, nowMs, settings: this.#settings };
   }
 
   execute(action: Action, refusal: Refusal | undefined): void {
     const { cluster } = this;
     const { objects, volumes } = this.#observed;
+    if (refusal?.of !== 'write') this.replica.execute(action, this.nowMs);
     if ('via' in action) return this.members.call(action);
     if ('volumeName' in action)
       return this.#set(withVolumeChange(cluster, this.#observed, action, refusal?.why));
@@ -117,7 +122,8 @@ export class AssumedCluster {
       }
       case 'change-access':
         return this.#switchAuthentication(action.change.do === 'enable');
-      // Pods need no help here, no leader dies, and takeovers are not forecast.
+      // Pods need no help here, no leader dies, takeovers are not forecast, and AssumedReplica
+      // has the follower.
       case 'start-instance':
       case 'delete-instance':
       case 'mark-unready':

@@ -45,6 +45,15 @@ export class AssumedMembers {
     return this.hasQuorumWithout('');
   }
 
+  /** In hexadecimal. */
+  get clusterId(): string {
+    return this.#status?.clusterID || assumedClusterId;
+  }
+
+  get revision(): number {
+    return Math.max(this.#highest('revision'), this.#status?.highestRevision ?? 0);
+  }
+
   hasQuorumWithout(absent: string): boolean {
     const voters = this.#voters();
     const { length } = voters.filter((name) => name !== absent && this.running.has(name));
@@ -97,7 +106,7 @@ export class AssumedMembers {
       case 'move-leader':
         this.#leader = action.toName;
         return;
-      // The stores are assumed to need no maintenance.
+      // The stores are assumed to need no maintenance, and AssumedReplica has the role.
       case 'compact':
       case 'defragment':
       case 'disarm-alarm':
@@ -116,10 +125,10 @@ export class AssumedMembers {
       this.#leader = this.#voters().find((name) => this.running.has(name));
     const [index, size] = [this.#highest('raftIndex'), this.#highest('dbSizeInUse')];
     const shared = {
-      clusterId: BigInt(`0x${this.#status?.clusterID || assumedClusterId}`),
+      clusterId: BigInt(`0x${this.clusterId}`),
       leader: (hasQuorum && this.#list.get(this.#leader ?? '')?.id) || 0n,
       term: this.#highest('raftTerm'),
-      revision: Math.max(this.#highest('revision'), this.#status?.highestRevision ?? 0),
+      revision: this.revision,
       ...{ raftIndex: index, raftAppliedIndex: index, dbSize: size, dbSizeInUse: size },
       ...{ version: '', alarms: [], errors: [] },
     };

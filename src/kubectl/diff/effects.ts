@@ -1,8 +1,10 @@
 /** Collects what the actions of a forecast mean for members, writes and data. */
 
-import { describeSource } from '../../operator/api/cluster/restore.ts';
+import { replicaStatusOf } from '../../operator/api/cluster/replica.ts';
+import { describeSource, seedOf } from '../../operator/api/cluster/restore.ts';
 import type { Action } from '../../operator/core/action.ts';
 import type { AssumedCluster } from './assumed-cluster.ts';
+import { isPlannedPromotion } from './assumed-replica.ts';
 
 export type MemberEffect = {
   readonly name: string;
@@ -39,7 +41,23 @@ export class Effects {
     if (action.kind === 'save-backup')
       this.notes.add('the update begins once a backup is verified');
     if (action.kind === 'try-restore')
-      this.notes.add('the members stop once a trial restore has passed');
+      this.notes.add(
+        `the members stop once a trial ${seedOf(action.source) ? 'seed' : 'restore'} has passed`,
+      );
+    this.#noteReplica(world, action);
+  }
+
+  #noteReplica({ replica }: AssumedCluster, action: Action): void {
+    if (action.kind === 'run-follower')
+      this.notes.add(`the follower ${replica.hasFollower ? 'restarts' : 'starts'}`);
+    if (action.kind === 'stop-follower') this.notes.add('the follower stops');
+    if (isPlannedPromotion(action))
+      this.notes.add(
+        'the replica is promoted if its source stands still and both are equal: cut all clients off from the source first',
+      );
+    if (action.kind !== 'force-promotion') return;
+    this.dataLoss.add("the source's changes that have not arrived are lost");
+    this.notes.add('the replica is promoted by force, and clients list again');
   }
 
   #noteStart(
@@ -50,6 +68,12 @@ export class Effects {
     const { name, restore, recovery } = member;
     if (restore !== undefined && world.cluster.status?.restoring)
       this.dataLoss.add(`all keys, leases and users are replaced by ${describeSource(restore)}`);
+    if (restore !== undefined && seedOf(restore)) {
+      this.notes.add(`${name} begins as ${describeSource(restore)}, and the cluster is a replica`);
+      const { role } = replicaStatusOf(world.cluster) ?? {};
+      if (world.cluster.status?.restoring && role !== 'Replica')
+        this.dataLoss.add('this cluster takes writes, and all that the source lacks are lost');
+    }
     if (recovery !== undefined)
       this.dataLoss.add(`the writes that ${name} has not received are lost`);
     if (world.members.isLearner(name) && recovery === undefined) return;

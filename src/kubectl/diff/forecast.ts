@@ -14,12 +14,16 @@ import { reconcile } from '../../operator/reconcile.ts';
 import { AssumedCluster, type Refusal } from './assumed-cluster.ts';
 import { assumedClusterId } from './assumed-members.ts';
 import { Effects, type MemberEffect, type VolumeEffect } from './effects.ts';
+import { replicaNotes } from './replica-notes.ts';
 
 export type Forecast = {
   /** In the order in which they happen. */
   readonly members: readonly MemberEffect[];
-  /** After a `pause` they go on by themselves. They `start` in a cluster that takes none now. */
-  readonly writes: 'continue' | 'pause' | 'stop' | 'start';
+  /**
+   * After a `pause` they go on by themselves. They `start` in a cluster that takes none now, and
+   * are `refused` in a replica that has not taken them before either.
+   */
+  readonly writes: 'continue' | 'pause' | 'stop' | 'start' | 'refused';
   readonly volumes: readonly VolumeEffect[];
   readonly dataLoss: readonly string[];
   /** Why the cluster would not reach its spec. */
@@ -49,26 +53,32 @@ export async function forecast(
 ): Promise<Forecast> {
   const world = new AssumedCluster(input);
   const effects = new Effects();
-  const takesWrites = () => world.members.hasQuorum && !world.members.isOverQuota;
+  const takesWrites = () =>
+    world.members.hasQuorum && !world.members.isOverQuota && !world.replica.refusesWrites;
   const tookWrites = takesWrites();
-  const present = before && reconcile({ ...world.input, cluster: before }).status;
+  const present = before && reconcile({ ...world.input, cluster: before });
+  if (before && present)
+    world.replica.assumeFollower({ ...world.input, cluster: before, state: present.state });
   const last = await runToEnd(world, effects, dryRun);
   const { members, volumes, dataLoss, notes, hasOutage } = effects;
   if (world.members.isOverQuota) notes.add("the data is larger than the members' quota");
   const refusals = refusalsOf(last);
   const warnings = last.status.warnings
     .filter(
-      (text) => !present?.warnings.includes(text) && !refusals.some((one) => one.includes(text)),
+      (text) =>
+        !present?.status.warnings.includes(text) && !refusals.some((one) => one.includes(text)),
     )
     .map((text) => text.replaceAll(assumedClusterId, 'CLUSTER-ID'));
   const meanwhile = hasOutage ? 'pause' : 'continue';
+  const isRefused = !tookWrites && world.members.hasQuorum && world.replica.refusesWrites;
+  const otherwise = isRefused ? 'refused' : 'stop';
   return {
     members,
-    writes: takesWrites() ? (tookWrites ? meanwhile : 'start') : 'stop',
+    writes: takesWrites() ? (tookWrites ? meanwhile : 'start') : otherwise,
     volumes,
     dataLoss: [...dataLoss],
     refusals,
-    notes: [...notes, ...warnings],
+    notes: [...notes, ...(before ? replicaNotes(before, input.cluster) : []), ...warnings],
   };
 }
 
@@ -135,7 +145,7 @@ function rotatesAuthority(status: EtcdClusterStatus): boolean {
 }
 
 function refusalsOf({ outcome, status }: ReconcileResult): readonly string[] {
-  const unmet = (['TLSReady', 'AuthReady', 'Fenced'] as const)
+  const unmet = (['TLSReady', 'AuthReady', 'Fenced', 'Following'] as const)
     .flatMap((type) => conditionIn(status, type) ?? [])
     .filter((condition) => condition.status === 'False');
   const causes = [...('message' in outcome ? [outcome] : []), ...unmet];

@@ -9,6 +9,7 @@ const writesTexts = {
   pause: 'pause while too few members run, and then resume',
   stop: 'are not possible afterwards',
   start: 'are possible afterwards',
+  refused: 'are refused, because the cluster is a replica',
 };
 
 const volumeTexts = {

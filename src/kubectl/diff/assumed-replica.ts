@@ -1,0 +1,94 @@
+/** A replica's role and follower, starting from the status. Its source answers, and is equal. */
+
+import { replicaStatusOf } from '../../operator/api/cluster/replica.ts';
+import { seedOf } from '../../operator/api/cluster/restore.ts';
+import { conditionIn } from '../../operator/api/conditions.ts';
+import type { EtcdCluster } from '../../operator/api/etcd-cluster.ts';
+import type { Action } from '../../operator/core/action.ts';
+import type { ReplicaRecord } from '../../operator/core/observed/replica.ts';
+import type { Observed } from '../../operator/core/observed.ts';
+import type { PlanInput } from '../../operator/core/step.ts';
+import { followerPlan } from '../../operator/features/replica/follower.ts';
+import { contentHash } from '../../operator/resources/content-hash.ts';
+import type { AssumedMembers } from './assumed-members.ts';
+
+const seeded: ReplicaRecord = {
+  ...{ sourceId: '', sourceRevision: 0, completeMs: 0, reportMs: 0 },
+  ...{ problem: '', changedUsers: '', unverified: '' },
+};
+
+export class AssumedReplica {
+  #record: ReplicaRecord | undefined;
+  /** False for volumes that a new EtcdCluster adopts, which may be those of a replica. */
+  #isRoleKnown: boolean;
+  #followerHash: string | undefined;
+
+  constructor(cluster: EtcdCluster) {
+    const { role = 'Primary', sourceClusterID = '', promotion } = replicaStatusOf(cluster) ?? {};
+    this.#isRoleKnown = Boolean(cluster.status?.clusterID);
+    if (role === 'Primary') return;
+    const { revision = 0, isForced = false } = promotion ?? {};
+    this.#record = {
+      ...seeded,
+      sourceId: sourceClusterID,
+      stop: stopOf(cluster),
+      ...(role === 'Promoted' && { promotion: { revision, isForced, atMs: 0 } }),
+    };
+  }
+
+  get refusesWrites(): boolean {
+    return this.#record !== undefined && this.#record.promotion === undefined;
+  }
+
+  get hasFollower(): boolean {
+    return this.#followerHash !== undefined;
+  }
+
+  /** The follower runs as the stored manifest, which `input` has, asks for. */
+  assumeFollower(input: PlanInput): void {
+    const plan = followerPlan(input);
+    this.#followerHash = plan && contentHash(plan);
+  }
+
+  observed(members: AssumedMembers, nowMs: number): Pick<Observed, 'role' | 'follower'> {
+    const { clusterId, hasQuorum: isConfirmed, revision, running } = members;
+    const record = this.#record && { ...this.#record, completeMs: nowMs, reportMs: nowMs };
+    const isKnown = this.#isRoleKnown && running.size > 0;
+    const hash = this.#followerHash;
+    return {
+      role: isKnown ? { clusterId, isConfirmed, revision, record } : undefined,
+      follower:
+        hash === undefined ? undefined : { uid: 'assumed', hash, obstacle: '', report: undefined },
+    };
+  }
+
+  /** Ignores the actions that change neither the role nor the follower. */
+  execute(action: Action, nowMs: number): void {
+    if (action.kind === 'run-follower') this.#followerHash = action.hash;
+    if (action.kind === 'stop-follower') this.#followerHash = undefined;
+    if (action.kind === 'ensure-member' && action.member.restore !== undefined) {
+      this.#record = seedOf(action.member.restore) && seeded;
+      this.#isRoleKnown = true;
+    }
+    if (this.#record === undefined) return;
+    if (action.kind === 'request-promotion' || action.kind === 'refuse-promotion')
+      this.#record = { ...this.#record, request: action.request };
+    const isForced = action.kind === 'force-promotion';
+    if (isForced || isPlannedPromotion(action))
+      this.#record = { ...this.#record, promotion: { revision: 0, atMs: nowMs, isForced } };
+  }
+}
+
+/** The status has the stop only as a condition's message, which goes on with the remedies. */
+function stopOf({ status }: EtcdCluster): ReplicaRecord['stop'] {
+  const following = conditionIn(status, 'Following');
+  if (following?.reason !== 'ReplicaStopped') return undefined;
+  const [, reason = '', message = following.message] =
+    /\((\w+)\), because (.*?)\. To replace /s.exec(following.message) ?? [];
+  return { reason, message };
+}
+
+/** The operator also writes a request that it has refused already. */
+export function isPlannedPromotion(action: Action): boolean {
+  return action.kind === 'request-promotion' && action.request.reason === '';
+}
