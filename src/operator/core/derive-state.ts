@@ -50,7 +50,7 @@ export function stateOf(seen: StepInput): ClusterState {
     const view = observed.views.find(isOfMember);
     const report = view?.kind === 'reported' ? view.report : undefined;
     const workload = observed.workloads.find(isOfMember);
-    const volume = volumeOf(observed.volumes.filter(isOfMember), listed, workload);
+    const volume = volumeOf(observed.volumes.filter(isOfMember), listed, workload, membership);
     const old = observed.oldMembers?.find((one) => one.name === name);
     const newest = old?.instance ?? newestInstance(observed.instances.filter(isOfMember), workload);
     const isNew = !hasFormed || listed?.name === '' || volume?.state === 'pending';
@@ -95,19 +95,24 @@ export function stateOf(seen: StepInput): ClusterState {
 }
 
 /**
- * A user may retain a silent member's volume, and then the member returns and votes. That volume
+ * A silent member's volume may be retained, and then the member returns and votes. That volume
  * leaves like a deleted one. As a loss, it could keep the others from being a quorum for ever.
+ *
+ * A rebuild retains the volume before the removal. If the quorum goes in between, no user has given
+ * that data up, and the member's return may bring the quorum back.
  */
 function volumeOf(
   volumes: readonly ObservedVolume[],
   listed: ListedMember | undefined,
   workload: ObservedWorkload | undefined,
+  { members }: Membership,
 ): ObservedVolume | undefined {
   const own = volumes.find(({ isRetained }) => !isRetained);
-  const used = listed && volumes.find((one) => one.id === workload?.volumeId);
-  return (
-    own ?? (used && used.keptUntilMs === undefined ? { ...used, state: 'deleting' } : undefined)
-  );
+  const used = volumes.find((one) => one.id === workload?.volumeId);
+  if (own !== undefined || used === undefined) return own;
+  if (listed !== undefined) return { ...used, state: 'deleting' };
+  const isStillListed = members.some(({ name }) => name === used.memberName);
+  return isStillListed && used.keptUntilMs !== undefined ? used : undefined;
 }
 
 /** The scheduler refuses every pod until its new claim is bound, which is no trouble at first. */

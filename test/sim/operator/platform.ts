@@ -241,9 +241,10 @@ function observe(world: World): PlatformObserved {
     }),
     nodes: new Map([...world.nodes.all].map(([name, one]) => [name, readNode(nodeObject(one))])),
     volumeAffinities: new Map(
-      ours.flatMap(([, { id, selectedNode, affinity, retained }]) => {
+      ours.flatMap(([, { id, selectedNode, affinity, retained, keptUntilMs }]) => {
         const rule = affinity && { key: affinity.key, operator: 'In', values: [affinity.value] };
-        return selectedNode && !retained ? [[id, rule ? [{ matchExpressions: [rule] }] : []]] : [];
+        const isRead = selectedNode && (!retained || keptUntilMs !== undefined);
+        return isRead ? [[id, rule ? [{ matchExpressions: [rule] }] : []]] : [];
       }),
     ),
     foreignObjects: [],

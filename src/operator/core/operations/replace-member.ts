@@ -90,8 +90,8 @@ const LATEST_MS = Date.UTC(9999, 11, 31);
 
 /**
  * Keeps a damaged member's claim for inspection. This must precede the removal, after which the
- * member looks like one that was scaled away. A member with a retained volume counts as lost, so
- * an operator that is killed in between still removes it.
+ * member looks like one that was scaled away. A silent member with a retained volume counts as
+ * lost, so an operator that is killed in between still removes it.
  */
 function keepDamagedVolume(input: PlanInput, member: MemberState, why: string): readonly Action[] {
   const { cluster, nowMs } = input;

@@ -207,3 +207,12 @@ test('lost voters are named in their order, and one without a name yet still cou
   assert.equal(unnamed.length, 3);
   assert.match(unnamed.join(), /main-1\b.*main-2\b.*main-10\b/);
 });
+
+test('a voter whose rebuild has only kept its volume is awaited, if it can restore the quorum', () => {
+  const kept = { ...silent, volume: { isRetained: true, keptUntilMs: startMs + 1 } };
+  assert.equal(found([{}, lost, kept]), undefined);
+  assert.deepEqual(unresponsiveMembers(...seen([{}, lost, kept])), []);
+  assert.equal(found([{}, lost, lost, lost, kept])?.best, 'main-0', 'it cannot restore it');
+  const givenUp = { ...silent, volume: { isRetained: true } };
+  assert.equal(found([{}, lost, givenUp])?.best, 'main-0', 'a user has given it up');
+});

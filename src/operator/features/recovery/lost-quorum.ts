@@ -69,7 +69,8 @@ function assess(state: ClusterState, cluster: EtcdCluster) {
     revision: best.member.report?.revision ?? 0,
     others: living.filter((one) => one !== best).map(({ member }) => member.name),
   };
-  return { quorum, silent };
+  // Retaining its volume is how a silent member is given up, so such a member holds nothing back.
+  return { quorum, silent: silent.filter(({ volume }) => !volume?.isRetained) };
 }
 
 /**

@@ -21,10 +21,13 @@ export const deleteExpiredVolume = chore(
   ({ cluster, observed, state, nowMs }) => {
     if (healthyCount(voters(state)) < Math.max(cluster.spec.size, voters(state).length))
       return proceed;
-    const expired = observed.volumes.find(
-      ({ isRetained, keptUntilMs = Infinity, state }) =>
-        isRetained && keptUntilMs <= nowMs && state !== 'deleting',
-    );
+    // A member that has returned before its removal votes on its kept claim.
+    const expired = observed.volumes
+      .filter(({ memberName }) => !state.list?.some(({ name }) => name === memberName))
+      .find(
+        ({ isRetained, keptUntilMs = Infinity, state }) =>
+          isRetained && keptUntilMs <= nowMs && state !== 'deleting',
+      );
     if (expired === undefined) return proceed;
     const actions: Action[] = [
       { kind: 'delete-volume', ...volumeNamed(expired) },

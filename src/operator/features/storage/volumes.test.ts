@@ -346,6 +346,16 @@ const rows: readonly Row[] = [
     'remove-member main-1',
   ],
   [
+    'a member that returns on its kept volume votes, so that a lost one can be removed',
+    three,
+    {
+      ...healthy3,
+      'main-1': { volume: { isRetained: true, keptUntilMs: startMs + 1 } },
+      'main-2': { ...down, volume: false },
+    },
+    'remove-member main-2',
+  ],
+  [
     'a member that votes on a volume that a user has retained gets a successor first',
     three,
     { ...healthy3, 'main-1': { volume: { isRetained: true } } },
@@ -380,6 +390,12 @@ const rows: readonly Row[] = [
     three,
     { ...healthy3, 'main-3': expiringIn(0) },
     'delete-volume main-3',
+  ],
+  [
+    'an expired volume stays while its member votes',
+    three,
+    { ...healthy3, 'main-1': { volume: { isRetained: true, keptUntilMs: startMs } } },
+    'add-learner main-3',
   ],
   [
     'an expired volume stays while a member is unhealthy',

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../../../../test/support/manual-clock.ts';
 import { type ApiVerbs, KubernetesError } from '../../../kubernetes-client/kubernetes-client.ts';
+import { annotationKeys, labelKeys } from '../../../resources/labels.ts';
 import { VolumeAffinities } from './volume-affinities.ts';
 
 const terms = [{ matchFields: [{ key: 'metadata.name', operator: 'In', values: ['node1'] }] }];
@@ -54,4 +55,13 @@ test('a volume is unread until its first read succeeds, unless it may not be rea
   };
   assert.deepEqual(await unreadAfter(500, 429, 200, 500), [true, true, false, false]);
   assert.deepEqual(await unreadAfter(403), [false]);
+});
+
+test('of the retained claims, only those that a rebuild keeps are read', async () => {
+  const read = async (annotations: Record<string, string>) => {
+    const metadata = { uid: 'claim', labels: { [labelKeys.retained]: 'true' }, annotations };
+    return (await setUp(() => Promise.resolve({})).affinities.read([{ ...bound, metadata }])).size;
+  };
+  assert.equal(await read({ [annotationKeys.keptUntil]: '2026-11-02T00:00:00Z' }), 1);
+  assert.equal(await read({}), 0);
 });

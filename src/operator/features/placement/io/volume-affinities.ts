@@ -6,7 +6,7 @@ import type {
 import type { Clock } from '../../../../base/clock.ts';
 import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
-import { labelKeys } from '../../../resources/labels.ts';
+import { annotationKeys, labelKeys } from '../../../resources/labels.ts';
 
 /** An affinity is set once, but possibly after the volume was bound. */
 const FRESH_MS = 10_000;
@@ -46,7 +46,9 @@ export class VolumeAffinities {
     this.#hasUnread = false;
     const readOne = async ({ metadata, spec }: V1PersistentVolumeClaim) => {
       const [uid, name] = [metadata?.uid ?? '', spec?.volumeName];
-      if (!name || metadata?.labels?.[labelKeys.retained] === 'true') return [];
+      // A rebuild keeps a claim before it removes the member, which may still be in use then.
+      const isKept = metadata?.annotations?.[annotationKeys.keptUntil] !== undefined;
+      if (!name || (metadata?.labels?.[labelKeys.retained] === 'true' && !isKept)) return [];
       const terms = await this.#client
         .get<V1PersistentVolume>(
           resources.volume,
