@@ -67,7 +67,7 @@ step('a user is deleted with its declaration', async () => {
   await cluster.declare('EtcdUser', 'guest');
   await until('the guest is there', async () => {
     const status = await statusOf('guest');
-    return status?.login === 'Certificate';
+    return status?.login === 'Certificate' && status.conditions[0]?.reason !== 'Changing';
   });
   await kubectl('delete', 'etcduser', '-n', namespace, 'guest', '--timeout=60s');
 });

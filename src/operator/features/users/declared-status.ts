@@ -90,10 +90,12 @@ function driftOf(
   return { time: now, message: changes.slice(0, 8).map(describeChange).join('; ') };
 }
 
-/** The login method that the user was created with. Changing it recreates the user. */
+/**
+ * The login method that the user was created with. Changing it recreates the user. It is recorded
+ * before the creation, because the declaration may change before etcd answers again.
+ */
 function loginOf(user: EtcdUser, { found }: ObservedAccess): DeclaredStatus['login'] {
   if (found === undefined) return user.status?.login;
-  if (!found.users.has(user.userName)) return undefined;
   const login = user.passwordSecretRef === undefined ? 'Certificate' : 'Password';
-  return user.status?.login ?? login;
+  return found.users.has(user.userName) ? (user.status?.login ?? login) : login;
 }

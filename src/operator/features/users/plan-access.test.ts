@@ -322,6 +322,23 @@ for (const [state, reason, words] of secretProblems) {
   });
 }
 
+const logins: readonly [string, recorded: string | undefined, Found | false, expected?: string][] =
+  [
+    ['is recorded before the user is added', undefined, {}, 'Password'],
+    ['stays while the user has its old one', 'Certificate', { users: { app: [] } }, 'Certificate'],
+    ['stays while etcd does not answer', 'Certificate', false, 'Certificate'],
+    ['changes once the user is deleted', 'Certificate', {}, 'Password'],
+  ];
+
+for (const [claim, login, found, expected] of logins) {
+  test(`the login method ${claim}`, () => {
+    const status = { observedGeneration: 1, conditions: [], login };
+    const one = readEtcdUser({ ...objectOf('app', secret), ...{ status } });
+    const access = accessOf({ users: [one], found, passwords: { [appId]: current } });
+    assert.equal(declaredStatus(one, access, planAccess(untold, access), 'now').login, expected);
+  });
+}
+
 test('an object that stops matching its declaration is reported as drift once', () => {
   const ready = {
     observedGeneration: 1,
