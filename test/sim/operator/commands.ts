@@ -232,6 +232,13 @@ export const corrections: readonly Command[] = [
     run: (world) => world.store.isOutgrown && world.set('etcdOptions', [largerQuotaOption]),
   },
   {
+    name: 'open the peer port',
+    pattern: /^DeadlineExceeded: .*neither process nor volume/,
+    isLast: true,
+    run: (world, _, { action }) =>
+      action.includes('peer port') && Object.assign(world, { isPeerPortClosed: false }),
+  },
+  {
     name: 'add a node',
     pattern: /^Scheduling:/,
     isLast: true,

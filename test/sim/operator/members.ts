@@ -65,7 +65,6 @@ export class WorldMembers implements Members {
     this.#wire = wire;
     this.#reach = reach;
     this.#options = options;
-    world.isPeerPortClosed = reach.loginKind.endsWith('closed port');
     options.tokens.join((user) => this.#logIn(user, false));
   }
 

@@ -57,6 +57,7 @@ export class Operator {
   constructor(world: World, options: OperatorOptions = {}) {
     this.#world = world;
     this.#options = options;
+    world.isPeerPortClosed = options.loginKind?.endsWith('closed port') === true;
     this.#runner = this.#start();
     this.#standby = options.hasStandby ? this.#start(true) : undefined;
   }
