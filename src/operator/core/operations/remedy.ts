@@ -29,6 +29,7 @@ import type { Liveness, MemberState } from '../state.ts';
 import { hasQuorum } from '../state.ts';
 import { describeOutcome, type PlanInput, type StepInput } from '../step.ts';
 import { isGrowing } from '../template/volume-growth.ts';
+import { listedVoters } from '../voting-status.ts';
 import { mayRemove } from './gate.ts';
 import type { OperationRequest } from './request.ts';
 
@@ -123,8 +124,12 @@ function lastResort({ cluster, state, settings: { advice } }: PlanInput): Sugges
       action: 'The operator keeps trying, and its events say what fails',
       command: advice.describe(cluster, `etcdcluster/${cluster.metadata.name}`),
     };
+  // Only the members' own list tells a lost voter of which nothing is left from a removed one.
+  const needsList =
+    state.membership.isGuessed && listedVoters(state, cluster).some(({ member }) => !member);
+  const port = needsList ? ' and the operator reach their peer port' : '';
   return {
-    action: 'Let the members reach each other, or restore a backup with spec.restore',
+    action: `Let the members reach each other${port}, or restore a backup with spec.restore`,
     command: advice.describe(cluster, 'networkpolicy'),
   };
 }

@@ -209,6 +209,29 @@ for (const [change, state, size, causes] of [
   });
 }
 
+test('the status asks for the peer port only where a recovery waits for the members’ list', async () => {
+  for (const loginKind of loginKinds) {
+    const world = new World(clusterOf({ size: 4, ...secured }), seededRandom(1));
+    await new Operator(world).settle();
+    lose(world, 'main-2', 'main-3');
+    for (const name of ['main-2', 'main-3']) world.deleteWorkload(name);
+    for (let tick = 0; tick < 5; tick += 1) world.tick();
+    const [operator, person] = [new Operator(world, { loginKind }), new Person(world)];
+    for (let minute = 0; minute < 30; minute += 1) {
+      world.tick(60_000);
+      await operator.pass();
+      person.follow(true);
+    }
+    await operator.settle(person);
+    const first = loginKind === 'released, closed port' ? ['open the peer port'] : [];
+    assert.deepEqual(
+      [[...person.typed], world.violations, world.cluster.status?.ready],
+      [[...first, ...recovery], [], '4/4'],
+      loginKind,
+    );
+  }
+});
+
 test('a recreated cluster that rejects the operator keeps the member that starts last', async () => {
   const world = new World(clusterOf({ size: 3, ...secured }), seededRandom(1));
   await new Operator(world).settle();
