@@ -117,6 +117,8 @@ export class Operator {
       }
       Object.assign(world, present);
     };
+    // A defragmentation is no proposal. A member begins it on arrival, and only its answer is late.
+    if (name === 'Defragment') return land();
     const isRpc = /^[A-Z]/.test(name);
     const delayMs = pick(world.random, isRpc ? delaysMs.etcd : delaysMs.kubernetes);
     this.#inFlight.push({ byMs: world.clock.wallMs() + delayMs, land });
