@@ -80,8 +80,12 @@ function voteOf(
   if ((hasData === 'no' && report?.store !== 'alone') || tls.cutOff.includes(name)) return 'no';
   // Kubelet reports late, so an answer outweighs the pod's status. A member that answers and has
   // missed its deadline may lack only a quorum, which a restart that is under way may bring.
-  const hangs = liveness.cause === 'Hang' && !members.some((one) => isRestarting(one, nowMs));
-  if ((report === undefined || hangs) && staysDown(member, nowMs)) return 'no';
+  // An open stream shows that as well as an answer.
+  const isIdle =
+    liveness.cause === 'Hang' && (report ?? member.logEnd) !== undefined
+      ? !members.some((one) => isRestarting(one, nowMs))
+      : report === undefined;
+  if (isIdle && staysDown(member, nowMs)) return 'no';
   const isStopping =
     instance?.isBeingDeleted ||
     workload?.isBeingDeleted ||
@@ -97,8 +101,13 @@ function staysDown(member: AssessedMember, nowMs: number): boolean {
   return isLate || cannotStart(member);
 }
 
-/** A pod that a finalizer holds beyond its grace period may never restart. */
+/**
+ * A restart lasts until the next process answers. A pod that a finalizer holds beyond its grace
+ * period may never restart, and a process may never answer without a leader.
+ */
 function isRestarting({ instance, workload, liveness }: AssessedMember, nowMs: number): boolean {
+  const isRecent = nowMs - liveness.sinceMs < reconcileLimits.startingMs;
+  if (workload !== undefined && liveness.state === 'Starting' && isRecent) return true;
   if (instance === undefined || workload === undefined || liveness.state === 'Down') return false;
   return awaitsRestart(instance, workload) && !isStuckTerminating(instance, nowMs);
 }

@@ -208,6 +208,26 @@ test('a member that lacks only a quorum is not rolled back beside a restart unde
   assert.equal(planned(besideStuckPod)?.name, 'main-2');
 });
 
+for (const [who, report, hasStream, expected] of [
+  ['answers waits a minute for', {}, false, [undefined, undefined, 'main-1']],
+  ['has only its stream waits a minute for', false, true, [undefined, undefined, 'main-1']],
+  ['is silent does not wait for', false, false, ['main-1', 'main-1', 'main-1']],
+] as const) {
+  test(`the rollback of a member that ${who} another member's next pod`, () => {
+    const passes = failed(next, good, 2);
+    passes.after(1, { 'main-1': on(next) });
+    passes.more = { ...noQuorum, streams: hasStream ? [streamOf('main-1', 2n, 0n)] : [] };
+    const members = {
+      'main-0': on(good, waiting('ContainerCreating')),
+      'main-1': { ...on(next, {}), report },
+    };
+    assert.deepEqual(
+      [1, 59, 1].map((seconds) => planned(passes.after(seconds, members))?.name),
+      expected,
+    );
+  });
+}
+
 test('a refused rollback says that the old template is meant, and a corrected spec heals', () => {
   const passes = failed(next);
   passes.more = { refusedWrites: [{ what: 'starting main-2', why: 'policy', atMs: 0 }] };
