@@ -53,7 +53,9 @@ function symptomOf({ observed }: StepInput, member: Unjudged): Symptom {
   const cause = pod?.heldBy === undefined ? undefined : 'Pod';
   if (report !== undefined) return { state: 'Unready', cause };
   const mayServe = !(identity ?? member.old) || pod?.isReady;
-  return mayServe ? { state: 'Unseen', cause: 'Network' } : { state: 'Starting', cause };
+  if (mayServe) return { state: 'Unseen', cause: 'Network' };
+  // An open stream shows that it has started, also if an answer is missed and kubelet is late.
+  return { state: member.logEnd === undefined ? 'Starting' : 'Unready', cause };
 }
 
 function failureOf(instance: ObservedInstance): Liveness['cause'] {

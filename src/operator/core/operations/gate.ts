@@ -198,7 +198,7 @@ function quorumSurvivesRemoval({ member, others }: Case): string | undefined {
 
 /** Whether the server runs, and only another container keeps its pod unready. */
 export function isUnreadyBySidecar({ liveness: { state, cause }, report }: MemberState): boolean {
-  return state === 'Unready' && cause === 'Pod' && report?.isLoading !== true;
+  return state === 'Unready' && cause === 'Pod' && report !== undefined && !report.isLoading;
 }
 
 /** A voter that lags or is unready does vote, but no change relies on it. */

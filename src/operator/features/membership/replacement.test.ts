@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf, startMs } from '../../../../test/support/operator/operator-fixtures.ts';
+import {
+  clusterOf,
+  startMs,
+  streamOf,
+} from '../../../../test/support/operator/operator-fixtures.ts';
 import {
   doing,
   formed,
@@ -74,6 +78,19 @@ testRows([
     { objects: settled(asking(''), 4) },
   ],
   ['a member that is back is exchanged', downFor(60_000), three, 'add-learner main-3'],
+  [
+    'one that stays silent leaves first',
+    downFor(60_000),
+    oneDown,
+    'retain-volume main-1, remove-member main-1',
+  ],
+  [
+    'one whose stream has just opened does not',
+    downFor(60_000),
+    oneDown,
+    'add-learner main-3',
+    { streams: [streamOf('main-1', 2n, 1n)] },
+  ],
 ]);
 
 test('a member leaves first only if it stays down and the others are a quorum', () => {
