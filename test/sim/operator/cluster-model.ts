@@ -119,7 +119,7 @@ export class World {
   isPeerPortClosed = false;
   readonly facts = new Facts(this);
   /** The moment at which this pass began, and that of its cached nodes, which may be older. */
-  seen = { at: 0, nodesAt: 0, isStale: false, backupCount: 0 };
+  seen = { at: 0, nodesAt: 0, isStale: false, backupCount: 0, voterCount: 0 };
   /** Since when the manifest and the members have been the same in every status. */
   stillSince: { readonly situation: string; readonly ms: number } | undefined;
   /** Every operation that a status has had. */
@@ -632,7 +632,8 @@ export class World {
   /** The operator begins a pass, or a check between two. */
   look(isStale = false): void {
     const at = this.facts.now();
-    this.seen = { at, nodesAt: at, isStale, backupCount: this.backups.length };
+    const counts = { backupCount: this.backups.length, voterCount: this.voters().length };
+    this.seen = { at, nodesAt: at, isStale, ...counts };
   }
 
   /**

@@ -94,7 +94,8 @@ export function judgeReplacement(world: World, name: string): void {
   const { size, placement, recovery = defaultRecovery } = world.cluster.spec;
   const volume = world.volumes.get(name);
   const nowMs = world.clock.wallMs();
-  if (!world.isVoter(name) || world.voters().length > size) return;
+  // MemberRemove has no precondition, so that of a scale-in may land after a lost voter has left.
+  if (!world.isVoter(name) || Math.max(world.voters().length, world.seen.voterCount) > size) return;
   if (!volume || volume.memberId === 0n || volume.deleting || volume.retained) return;
   if (makesRoom(world, name)) return void world.events.push('left before its successor');
   // A size that grew during the pass does not turn a scale-in into a replacement.
