@@ -133,8 +133,7 @@ function stageOf(
  */
 function stageWithoutWorkloads(input: StepInput, surface: TlsSurface, goal: TlsStage): TlsStage {
   if (goal === 'both') return goal;
-  const { status, metadata } = input.cluster;
-  const recorded = status?.tlsStages?.uid === metadata.uid ? status.tlsStages[surface] : 'plain';
+  const recorded = recordedStage(input, surface);
   if (goal === 'tls')
     return input.observed.oldMembers?.length && recorded === 'plain' ? 'both' : 'tls';
   // A read that has failed does not show that the certificates are gone.
@@ -142,6 +141,13 @@ function stageWithoutWorkloads(input: StepInput, surface: TlsSurface, goal: TlsS
     ({ refusal }) => refusal?.reason === 'SecretUnreadable',
   );
   return isUnsure || hasCertificates(input, surface) ? recorded : goal;
+}
+
+function recordedStage(
+  { cluster: { status, metadata } }: StepInput,
+  surface: TlsSurface,
+): TlsStage {
+  return status?.tlsStages?.uid === metadata.uid ? status.tlsStages[surface] : 'plain';
 }
 
 function stagesOf({ observed }: StepInput, surface: TlsSurface): ReadonlySet<TlsStage> {
@@ -187,7 +193,10 @@ function needsPlainPeers(
 ): boolean {
   const lists = confirmed ? [confirmed] : input.observed.views.map(storedPeerUrls);
   const plain = lists.filter((urls) => hasOwnUrl(input, urls, 'plain'));
-  if (stagesOf(input, 'peer').has('both')) return plain.length > 0;
+  // Silence does not show that the URLs have changed, so a change that is under way pauses.
+  const isUnknown = lacksQuorum && lists.flat().length === 0;
+  if (stagesOf(input, 'peer').has('both'))
+    return isUnknown ? recordedStage(input, 'peer') === 'both' : plain.length > 0;
   return lacksQuorum && plain.some(({ length }) => length > 1 && plain.length >= length / 2);
 }
 

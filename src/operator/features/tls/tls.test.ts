@@ -282,6 +282,20 @@ test('closed peer ports that keep the members apart all open, also if the spec h
   assert.deepEqual(state.tls.cutOff, ['main-1', 'main-2']);
 });
 
+for (const [claim, recorded, first, expected] of [
+  ['a peer port that has not closed yet stays open', 'both', 'both', 'both'],
+  ['an older copy of a workload opens no peer port', 'tls', 'both', 'tls'],
+  ['the status alone opens no peer port', 'both', 'tls', 'tls'],
+] as const) {
+  test(`while no member answers, ${claim}`, () => {
+    const { status } = run(secured, members(recorded, recorded === 'tls'), { tls });
+    const seen = members('tls', false, { 'main-0': memberAt('main-0', first, false) });
+    const silent = Object.entries(seen).map(([name, one]) => [name, { ...one, report: false }]);
+    const { state } = run({ ...secured, status }, Object.fromEntries(silent), { ...noQuorum, tls });
+    assert.equal(state.tls.stages?.peer, expected);
+  });
+}
+
 test('a closed peer port cuts off only a member that is listed with an http URL', () => {
   const seen = members('tls', true, { 'main-2': memberAt('main-2', 'tls', false) });
   assert.deepEqual(run(secured, seen, { ...noQuorum, tls }).state.tls.cutOff, ['main-2']);
