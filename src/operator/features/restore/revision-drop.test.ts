@@ -39,6 +39,19 @@ test('the highest revision lasts through a restore, which may be called off and 
     assert.equal(run(cluster, members).status.highestRevision, 90);
 });
 
+for (const [claim, bumpFrom, expected] of [
+  ['a second restore records the revision at which it begins', 1_000_000_090, 2_000_000_090],
+  ['a first restore leaves no record of the former cluster', undefined, undefined],
+] as const) {
+  test(claim, () => {
+    const restore = { destination: { pvc: { claimName: 'backups' } }, name: 'b', replaces: 'c0' };
+    const source = { ...clusterOf({ restore }).spec.restore, bumpFrom };
+    const status = { clusterID: 'c0', highestRevision: 90, restoring: { replaces: 'c0', source } };
+    const after = run(clusterOf({ size: 1, restore }, { status }), at(2_000_000_095, 2)).status;
+    assert.deepEqual([after.clusterID, after.highestRevision], ['c1', expected]);
+  });
+}
+
 test('a recreated cluster learns of its earlier revision from its continuous backup', () => {
   for (const clusterID of ['c1', 'c0']) {
     const passes = new Passes({ size: 1 }, at(40, 2));

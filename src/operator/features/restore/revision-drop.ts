@@ -3,6 +3,7 @@
  * It has lost writes, and its clients' caches may hold revisions that will be used again.
  */
 
+import { revisionBump } from '../../../base/revision-bump.ts';
 import { isReplica } from '../../api/cluster/replica.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
@@ -14,10 +15,15 @@ export const revisionDrop: Feature = {
     const { cluster, state } = input;
     const isSameCluster = soFar.clusterID === (cluster.status?.clusterID ?? '');
     // A restore may be called off, so the record lasts through it. Its leader may be the new cluster's.
-    const leader = activeRestore(cluster) ? undefined : state.leader;
-    const highestRevision = Math.max(highestOf(input), leader?.report?.revision ?? 0);
+    const restore = activeRestore(cluster);
+    const leader = restore ? undefined : state.leader;
+    // The new cluster may be replaced before it has answered, but it began at least a bump further.
+    const start = restore?.bumpFrom === undefined ? 0 : restore.bumpFrom + revisionBump;
+    const highestRevision = isSameCluster
+      ? Math.max(highestOf(input), leader?.report?.revision ?? 0)
+      : start;
     return {
-      status: isSameCluster && highestRevision > 0 ? { highestRevision } : {},
+      status: highestRevision > 0 ? { highestRevision } : {},
       ...persistentWarning(
         input,
         'RevisionWentBack',
