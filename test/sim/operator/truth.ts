@@ -155,10 +155,11 @@ function textOf({ conditions, warnings, members }: EtcdClusterStatus): string {
 function needsPerson(world: World): boolean {
   const { spec } = world.cluster;
   const templates = [...world.workloads.values()].map(({ template }) => template);
-  const isRolledOut = templates.every(({ image, etcdOptions, podTemplate }) =>
+  const size = spec.storageSpec.volumeSizeRequest;
+  const isRolledOut = templates.every(({ image, etcdOptions, podTemplate, memorySize }) =>
     isDeepStrictEqual(
-      [image, etcdOptions, podTemplate],
-      [spec.image ?? image, spec.etcdOptions, spec.podTemplate],
+      [image, etcdOptions, podTemplate, memorySize],
+      [spec.image ?? image, spec.etcdOptions, spec.podTemplate, memorySize && size],
     ),
   );
   const isRefused = world.admission.refusedGeneration === world.cluster.metadata.generation;
