@@ -45,8 +45,11 @@ function bumpBase({ status }: StepInput['cluster']): { readonly bumpFrom?: numbe
   const { members = [], restored, recovery, highestRevision = 0 } = status ?? {};
   const start = restored === undefined ? 0 : (restored.revision ?? 0) + revisionBump;
   const seen = Math.max(start, highestRevision, ...members.map(({ revision }) => revision));
-  // A survivor may serve before the operator has seen its new revision.
-  const bumpFrom = recovery?.quorumLoss?.phase === 'Recovering' ? seen + revisionBump : seen;
+  // A survivor may serve before the operator has seen its new revision, and the record of that
+  // recovery may be gone. A first restore gets no such margin, since an old image refuses the flag.
+  const isUnsure = seen >= revisionBump && members.every(({ revision }) => revision === 0);
+  const mayBeAhead = isUnsure || recovery?.quorumLoss?.phase === 'Recovering';
+  const bumpFrom = mayBeAhead ? seen + revisionBump : seen;
   return bumpFrom >= revisionBump ? { bumpFrom } : {};
 }
 

@@ -5,6 +5,7 @@ import { Passes, run } from '../../../../test/support/operator/reconcile-rows.ts
 import { historyOf, scheduleWith } from '../../../../test/support/operator/stored-backups.ts';
 import { readEtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import type { ReconcileResult } from '../../core/pass.ts';
+import { restoreHash } from '../../resources/founder-restore.ts';
 
 const at = (revision: number, term: number) => ({ 'main-0': { report: { revision, term } } });
 const warns = ({ status }: ReconcileResult) => /revision is below 90,/.test(status.warnings.join());
@@ -49,6 +50,36 @@ for (const [claim, bumpFrom, expected] of [
     const status = { clusterID: 'c0', highestRevision: 90, restoring: { replaces: 'c0', source } };
     const after = run(clusterOf({ size: 1, restore }, { status }), at(2_000_000_095, 2)).status;
     assert.deepEqual([after.clusterID, after.highestRevision], ['c1', expected]);
+  });
+}
+
+for (const [claim, highestRevision, report, expected] of [
+  ['a first restore counts from its backup', 90, false, undefined],
+  ['a later one counts from the members’ revision', 1e9, { revision: 1e9 }, 1e9],
+  ['it allows for an unseen recovery if no member shows its revision', 1e9, false, 2e9],
+] as const) {
+  test(claim, () => {
+    const restore = { destination: { pvc: { claimName: 'backups' } }, name: 'b', replaces: 'c1' };
+    const cluster = clusterOf(
+      { size: 1, restore },
+      { status: { clusterID: 'c1', highestRevision } },
+    );
+    const members = { 'main-0': { report } };
+    const hash = restoreHash(cluster.spec.restore ?? assert.fail());
+    const trial = {
+      uid: 'job',
+      hash,
+      state: 'passed',
+      message: '',
+      isBeingDeleted: false,
+    } as const;
+    const { status } = run({ ...cluster, status: run(cluster, members).status }, members, {
+      trial,
+    });
+    assert.deepEqual(
+      [status.restoring?.replaces, status.restoring?.source.bumpFrom],
+      ['c1', expected],
+    );
   });
 }
 
