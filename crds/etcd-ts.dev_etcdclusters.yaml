@@ -5759,6 +5759,16 @@ spec:
                       type: string
                       description: When they were compared.
                       format: date-time
+                    stop:
+                      type: object
+                      description: Present once the replica can no longer become equal.
+                      properties:
+                        reason:
+                          type: string
+                          description: Gap, OtherHistory, WrongHash or TooLarge.
+                        message:
+                          type: string
+                          description: What has happened.
                     promotion:
                       type: object
                       description: The last promotion that was asked for.

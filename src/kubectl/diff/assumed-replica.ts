@@ -31,7 +31,7 @@ export class AssumedReplica {
     this.#record = {
       ...seeded,
       sourceId: sourceClusterID,
-      stop: stopOf(cluster),
+      stop: cluster.status?.replica?.stop,
       ...(role === 'Promoted' && { promotion: { revision, isForced, atMs: 0 } }),
     };
   }
@@ -77,15 +77,6 @@ export class AssumedReplica {
     if (isForced || isPlannedPromotion(action))
       this.#record = { ...this.#record, promotion: { revision: 0, atMs: nowMs, isForced } };
   }
-}
-
-/** The status has the stop only as a condition's message, which goes on with the remedies. */
-function stopOf({ status }: EtcdCluster): ReplicaRecord['stop'] {
-  const following = conditionIn(status, 'Following');
-  if (following?.reason !== 'ReplicaStopped') return undefined;
-  const [, reason = '', message = following.message] =
-    /\((\w+)\), because (.*?)\. To replace /s.exec(following.message) ?? [];
-  return { reason, message };
 }
 
 /** The operator also writes a request that it has refused already. */

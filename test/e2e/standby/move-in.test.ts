@@ -126,7 +126,7 @@ step(
     await cluster.settled(3);
     await isCaughtUp();
     await kubectlEtcd(cluster, 'restart');
-    await kubectlEtcd(cluster, 'replace', 'main', 'main-1');
+    await kubectlEtcd(cluster, 'replace', 'main', 'main-1', '--yes');
     await makeClaim(cluster.namespace, 'backups');
     await cluster.declare('EtcdBackup', 'copy', { destination: { pvc: { claimName: 'backups' } } });
     const complete = ['--for=condition=Complete', '--timeout=5m'];

@@ -139,6 +139,10 @@ const replicaStatus = reported('Present in a cluster that is or was a replica, o
   ).optional(),
   verifiedRevision: integer('The last revision at which both sides had equal hashes.').optional(),
   verifiedTime: time('When they were compared.').optional(),
+  stop: reported('Present once the replica can no longer become equal.', {
+    reason: text('Gap, OtherHistory, WrongHash or TooLarge.'),
+    message: text('What has happened.'),
+  }).optional(),
   promotion: promotion.optional(),
   latePutRevision: integer(
     'The first revision after the promotion at which the former source has taken a put.',

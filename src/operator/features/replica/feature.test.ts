@@ -11,6 +11,7 @@ import {
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import type { ReconcileResult } from '../../core/pass.ts';
 import { isWorthWriting } from '../../kubernetes/status-writer.ts';
+import { restoreHash } from '../../resources/founder-restore.ts';
 import { memberPodTemplate } from '../../resources/member-pod.ts';
 import { networkPolicy } from '../network/network-policy.ts';
 
@@ -91,6 +92,19 @@ for (const [role, record, reseeds, isSeeded] of [
     );
   });
 }
+
+test('a new seed of a cluster that was restored counts no bump', () => {
+  const replica = new ReplicaPasses().ask({ reseeds: 'c1' });
+  replica.members = { report: { revision: 3_000_000_000 } };
+  const [trial] = replica
+    .settled()
+    .pass()
+    .actions.filter((one) => one.kind === 'try-restore');
+  const hash = restoreHash(trial?.source ?? assert.fail());
+  replica.more = { trial: { uid: 't', hash, state: 'passed', message: '', isBeingDeleted: false } };
+  const { restoring } = replica.pass().status;
+  assert.deepEqual([restoring?.replaces, restoring?.source.bumpFrom], ['c1', undefined]);
+});
 
 test('reseeds does nothing to a replica whose promotion may have gone unseen', () => {
   const replica = new ReplicaPasses().settled().ask({ promote: { clusterID: 'c1', force: true } });

@@ -58,13 +58,14 @@ function statusOf(input: PlanInput): ReplicaStatus | undefined {
 }
 
 function figuresOf({ nowMs }: PlanInput, { revision }: ObservedRole, record: ReplicaRecord) {
-  const { sourceRevision, completeMs, verified } = record;
+  const { sourceRevision, completeMs, verified, stop } = record;
   // The follower confirms the time about once a second, so less than three is no lag.
   const seconds = Math.floor((nowMs - completeMs) / 1_000);
   return {
     revision,
     sourceRevision: Math.max(sourceRevision, revision),
     lagSeconds: seconds < 3 ? 0 : seconds,
+    stop,
     verifiedRevision: verified?.revision,
     verifiedTime: verified && isoSeconds(verified.atMs),
   };

@@ -49,7 +49,7 @@ export function followerPlan(input: PlanInput): FollowerPlan | undefined {
     source: replica.source,
     clusterId: formedClusterId(cluster),
     // `etcd-ts up` has no Service in front of its members.
-    endpoints: settings.operatorNamespace === undefined && members.length > 0 ? members : [client],
+    endpoints: settings.ignoresImages && members.length > 0 ? members : [client],
     isSecured: secret !== undefined,
     password: needsRootLogin(cluster) ? { name, key } : undefined,
     ...{ image, podTemplate, pod: replica.follower },
