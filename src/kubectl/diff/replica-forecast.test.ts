@@ -13,14 +13,7 @@ const source = { endpoints: ['https://site-a:2379'] };
 const replica = (more: object = {}) => ({ replica: { source, ...more } });
 const promote = { clusterID: 'c1' };
 const restore = { replaces: 'c1', destination: { pvc: { claimName: 'backups' } }, name: 'good' };
-const stopped = {
-  type: 'Following',
-  status: 'False',
-  reason: 'ReplicaStopped',
-  lastTransitionTime: '',
-  observedGeneration: 1,
-  message: 'the replica has stopped (Gap), because it is so. To replace its data: kubectl',
-} as const;
+const stop = { reason: 'Gap', message: 'it is so' };
 
 /** The forecast in one line. It takes the role from the status, so only that is a replica's. */
 async function told(
@@ -35,9 +28,11 @@ async function told(
   world.cluster = withSpec(before);
   if (status && role !== 'New' && role !== 'Primary') {
     const its = role === 'Stopped' ? 'Replica' : role;
-    const conditions = [...status.conditions, ...(role === 'Stopped' ? [stopped] : [])];
     const recorded = { clusterID: 'c1', role: its, sourceClusterID: 'a1' } as const;
-    world.cluster = { ...world.cluster, status: { ...status, conditions, replica: recorded } };
+    world.cluster = {
+      ...world.cluster,
+      status: { ...status, replica: { ...recorded, ...(role === 'Stopped' && { stop }) } },
+    };
   }
   const stored = world.cluster;
   const cluster = { ...withSpec(after), metadata: { ...metadata, generation: 2 } };
@@ -46,9 +41,7 @@ async function told(
     write: (name) => assert.fail(`the forecast writes: ${name}`),
   });
   const observed = await withSecrets(platform.objects, cluster, platform.snapshot());
-  // As in Kubernetes, the follower connects to the Service.
-  const settings = { ...podSettings, operatorNamespace: 'etcd-operator' };
-  const input = { cluster, observed, nowMs: world.clock.wallMs(), settings };
+  const input = { cluster, observed, nowMs: world.clock.wallMs(), settings: podSettings };
   const { members, writes, dataLoss, refusals, notes } = await forecast(
     input,
     role === 'New' ? undefined : stored,
