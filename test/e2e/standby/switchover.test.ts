@@ -88,7 +88,7 @@ step(
     await second.apply({ ...second.spec, replica: { source: await sourceAt(second, first) } });
     await following(second, 3);
     await saying(second, 'HashesEqual');
-    assert.match(await kubectlEtcd(second, 'status'), /replica/i);
+    assert.match(await kubectlEtcd(second, 'status'), /Role +Replica.*Lag +\d+ s.*Verified/s);
     await assert.rejects(kubectlEtcd(second, 'ctl', 'put', 'a', 'b'), /this cluster is a replica/);
     const versions = new Set<string>();
     const { revision = 0 } = (await second.status())?.replica ?? {};
@@ -153,8 +153,8 @@ step(
   'the primary is cut off, and a forced promotion serves within 30 s',
   async (t) => {
     door.cut();
-    // A connection outlives its Service, so the members restart too.
-    await second.patch({ service: null });
+    // Open connections outlast a new policy, so the members restart too.
+    await second.patch({ networkPolicy: { clients: [{ podSelector: {} }] } });
     await second.settled(3);
     await kubectl('delete', 'pods', '-n', second.namespace, '-l=etcd-ts.dev/member');
     await saying(first, 'FollowerFailing', /cannot read the source/);
@@ -176,7 +176,7 @@ step(
 step(
   'when the lost site returns and takes a put, the promoted one says so',
   async () => {
-    await second.patch({ service: second.spec.service });
+    await second.patch({ networkPolicy });
     await second.settled(3);
     await kubectlEtcd(second, 'ctl', 'put', '/app/late', '1');
     await saying(first, 'SourceTakesPuts');

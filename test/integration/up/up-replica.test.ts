@@ -6,9 +6,11 @@ import { type TestContext, test } from 'node:test';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import { freePort } from '../../support/network/ports.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { UpCluster, withClient } from '../../support/processes/up-cluster.ts';
 import { until } from '../../support/until.ts';
+import { openFrontDoor } from '../replica/front-door.ts';
 import { outputOf, type Site, startSource } from '../replica/sites.ts';
 
 const skip =
@@ -216,3 +218,20 @@ test(
     assert.equal(standby.status.replica?.promotion?.revision, 2);
   },
 );
+
+test('one balanced address is enough, also when its connections end', limit, async (t) => {
+  // In another site, the URLs in the source's member list lead nowhere.
+  const flags = [`--advertise-client-urls=http://127.0.0.1:${await freePort()}`];
+  const site = await startSource(t, { kind: 'etcd', size: 3, flags });
+  const door = await openFrontDoor(t, site);
+  const source = { endpoints: [`http://${door.endpoint}`] };
+  const standby = await Standby.start(t, 1, { replica: { source } });
+  for (const key of ['first', 'second', 'third']) {
+    door.cut();
+    await site.etcdctl('put', key, '1');
+    door.pointAt(site);
+    await standby.has(key);
+  }
+  standby.edit({ replica: { source, promote: { clusterID: standby.status.clusterID } } });
+  await standby.hasRole('Promoted');
+});
