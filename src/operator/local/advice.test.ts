@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import type { Condition } from '../api/etcd-cluster.ts';
-import { localAdvice, quorumAdvice, securityNotices } from './advice.ts';
+import { conditionNotices, localAdvice, quorumAdvice } from './advice.ts';
 
 const logEnd = { term: 2, index: 9 };
 const command = ['etcd-ts', 'server', '--data-dir=/my data/c-0/data'];
@@ -66,7 +66,7 @@ test('a locked-out operator is a problem, reported with the location of Secrets'
     condition('AuthReady', 'False', 'OperatorRefused', "root's password into Secret main-root"),
   ];
   const where = ' (Secrets are folders in secrets/ here)';
-  assert.deepEqual(securityNotices({ conditions, clusterID: 'a1' }), [
+  assert.deepEqual(conditionNotices({ conditions, clusterID: 'a1' }), [
     { type: 'TLSReady', text: 'TLS: client: TLS only', isProblem: false },
     {
       type: 'AuthReady',
@@ -81,5 +81,5 @@ test('changes in progress are not reported', () => {
     condition('TLSReady', 'False', 'Changing', 'on the way'),
     condition('AuthReady', 'Unknown', 'NotAsked', 'nothing known'),
   ];
-  assert.deepEqual(securityNotices({ conditions, clusterID: 'a1' }), []);
+  assert.deepEqual(conditionNotices({ conditions, clusterID: 'a1' }), []);
 });

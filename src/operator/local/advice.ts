@@ -50,24 +50,31 @@ export function progressOf(status: EtcdClusterStatus): string | undefined {
   return `${kind}${member ? ` of ${member}` : ''}: ${message}`;
 }
 
-export type SecurityNotice = {
+export type ConditionNotice = {
   readonly type: string;
   readonly text: string;
   /** Whether the user has to act. */
   readonly isProblem: boolean;
 };
 
-/** Describes the state of TLS and authentication for the output of `etcd-ts up`. */
-export function securityNotices({
+const subjects: Readonly<Record<string, string>> = {
+  TLSReady: 'TLS',
+  AuthReady: 'authentication',
+  Following: 'replica',
+  UsersMatch: "the replica's users",
+};
+
+/** Describes the state of TLS, authentication and a replica for the output of `etcd-ts up`. */
+export function conditionNotices({
   conditions,
   clusterID,
-}: Pick<EtcdClusterStatus, 'conditions' | 'clusterID'>): readonly SecurityNotice[] {
+}: Pick<EtcdClusterStatus, 'conditions' | 'clusterID'>): readonly ConditionNotice[] {
   return conditions.flatMap(({ type, status, reason, message }) => {
-    if (type !== 'TLSReady' && type !== 'AuthReady') return [];
+    const what = subjects[type];
+    if (what === undefined) return [];
     // Events report changes in progress, and an unformed cluster has nothing to fix yet.
     if (status === 'Unknown' || reason === 'Changing' || clusterID === '') return [];
     const where = message.includes('Secret ') ? ' (Secrets are folders in secrets/ here)' : '';
-    const what = type === 'TLSReady' ? 'TLS' : 'authentication';
     return [{ type, text: `${what}: ${message}${where}`, isProblem: status === 'False' }];
   });
 }

@@ -12,7 +12,7 @@ import type { ClusterState } from '../core/state.ts';
 import { lostQuorumOf } from '../features/recovery/lost-quorum.ts';
 import { inPass, withPassFields } from '../runner/pass-log.ts';
 import { ActionError, Runner } from '../runner/runner.ts';
-import { localAdvice, quorumAdvice, securityNotices, statusNotices } from './advice.ts';
+import { conditionNotices, localAdvice, quorumAdvice, statusNotices } from './advice.ts';
 import { runInBackground } from './background.ts';
 import { clientCommand } from './client-access.ts';
 import { acquireDirectory } from './directory-lock.ts';
@@ -246,7 +246,7 @@ class Up {
     this.#writeStatus('running');
     this.#display.show(status, (name) => this.#local.pidOf(name));
     this.#answerFirst(status, state);
-    for (const { type, text } of securityNotices(status)) this.#tell(type, text);
+    for (const { type, text } of conditionNotices(status)) this.#tell(type, text);
     if (status.phase === 'Healthy') this.#tell('use', `to use it: ${this.#clientCommand(status)}`);
     // The manifest's own warnings are printed as it is read.
     const news = [...new Set([...refused, ...statusNotices(status)])];
@@ -263,7 +263,7 @@ class Up {
 
   /** What the user has to fix in TLS, authentication, users and roles. */
   #accessProblems(status: EtcdClusterStatus): readonly string[] {
-    const unsafe = securityNotices(status).filter(({ isProblem }) => isProblem);
+    const unsafe = conditionNotices(status).filter(({ isProblem }) => isProblem);
     return [...unsafe.map(({ text }) => text), ...this.#local.users.problems];
   }
 

@@ -20,7 +20,7 @@ const forbidden = new Set([
   ...['nodeSelector', 'tolerations', 'affinity', 'priorityClassName', 'service', 'adopt'],
   ...['issuerRef', 'issuerName', 'secret', 'authoritySecret'],
   ...['rootCredentialsSecretRef', 'passwordSecretRef', 'secretTemplate'],
-  ...['runtimeClassName', 'dnsPolicy', 'dnsConfig', 'egress'],
+  ...['runtimeClassName', 'dnsPolicy', 'dnsConfig', 'egress', 'replica'],
 ]);
 /** Maps and Kubernetes' own types, which the policy allows whole. */
 const allowedWhole = /\.(labels|limits|(clients|metrics|topologySpreadConstraints)\[\])$/;
