@@ -2,7 +2,6 @@
 
 import { replicaStatusOf } from '../../operator/api/cluster/replica.ts';
 import { seedOf } from '../../operator/api/cluster/restore.ts';
-import { conditionIn } from '../../operator/api/conditions.ts';
 import type { EtcdCluster } from '../../operator/api/etcd-cluster.ts';
 import type { Action } from '../../operator/core/action.ts';
 import type { ReplicaRecord } from '../../operator/core/observed/replica.ts';

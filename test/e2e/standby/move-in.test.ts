@@ -155,11 +155,8 @@ step(
   'the follower reads a renewed password without a restart',
   async () => {
     const before = await followerPods(cluster);
-    await command(
-      'sh',
-      '-c',
-      `echo renewed | ${[peerProgram('etcdctl'), ...flags()].join(' ')} user passwd admin --interactive=false`,
-    );
+    const change = [peerProgram('etcdctl'), ...flags(), 'user passwd admin --interactive=false'];
+    await command('sh', '-c', `echo renewed | ${change.join(' ')}`);
     password = 'renewed';
     await putSecret(cluster, 'source-login', { password });
     await saying(cluster, 'UsersChanged');

@@ -1,4 +1,4 @@
-/** `etcd-ts up` with `spec.replica`: the operator's reconcile with real members and a real follower. */
+/** `etcd-ts up` with `spec.replica`: the reconcile with real members and a real follower. */
 import assert from 'node:assert/strict';
 import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
