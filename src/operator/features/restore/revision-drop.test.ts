@@ -46,7 +46,10 @@ for (const [claim, bumpFrom, expected] of [
 ] as const) {
   test(claim, () => {
     const restore = { destination: { pvc: { claimName: 'backups' } }, name: 'b', replaces: 'c0' };
-    const source = { ...clusterOf({ restore }).spec.restore, bumpFrom };
+    const source = {
+      ...(clusterOf({ restore }).spec.restore ?? assert.fail()),
+      ...(bumpFrom && { bumpFrom }),
+    };
     const status = { clusterID: 'c0', highestRevision: 90, restoring: { replaces: 'c0', source } };
     const after = run(clusterOf({ size: 1, restore }, { status }), at(2_000_000_095, 2)).status;
     assert.deepEqual([after.clusterID, after.highestRevision], ['c1', expected]);
