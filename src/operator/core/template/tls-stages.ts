@@ -197,7 +197,10 @@ function needsPlainPeers(
   const isUnknown = lacksQuorum && lists.flat().length === 0;
   if (stagesOf(input, 'peer').has('both'))
     return isUnknown ? recordedStage(input, 'peer') === 'both' : plain.length > 0;
-  return lacksQuorum && plain.some(({ length }) => length > 1 && plain.length >= length / 2);
+  // A member without a volume says nothing, and an emptied one shows that only once it has a peer.
+  const { length: volumes } = input.observed.volumes.filter(({ isRetained }) => !isRetained);
+  const asked = plain.map(({ length }) => Math.min(length, volumes > 1 ? volumes : length));
+  return lacksQuorum && asked.some((count) => count > 1 && plain.length >= count / 2);
 }
 
 /** The URL of a member that was added by hand changes no port. */

@@ -296,6 +296,17 @@ for (const [claim, recorded, first, expected] of [
   });
 }
 
+for (const [claim, third, expected] of [
+  ['one of three members opens no peer port', { report: false }, 'tls'],
+  ['one of two that still have a volume does', { ...withoutWorkload, volume: false }, 'both'],
+] as const) {
+  test(`with its http URLs, ${claim}`, () => {
+    const second = { ...memberAt('main-1', 'tls', false), report: false } as const;
+    const seen = members('tls', false, { 'main-1': second, 'main-2': third });
+    assert.equal(run(secured, seen, { ...noQuorum, tls }).state.tls.stages?.peer, expected);
+  });
+}
+
 test('a closed peer port cuts off only a member that is listed with an http URL', () => {
   const seen = members('tls', true, { 'main-2': memberAt('main-2', 'tls', false) });
   assert.deepEqual(run(secured, seen, { ...noQuorum, tls }).state.tls.cutOff, ['main-2']);
