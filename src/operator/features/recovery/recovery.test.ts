@@ -86,6 +86,19 @@ test('a learner is restarted as the survivor only with the log that was confirme
   assert.match(doing(pass(alone, { ...given, lastIndex: 699 })), /^wait: /);
 });
 
+test('a survivor whose list is guessed is restarted although the status has dropped the lost', () => {
+  const annotations = { [recoverAnnotation]: wordOf(pass(two)) };
+  const given = { before: pass(two, { annotations }), annotations };
+  const members = [{ id: 2n, name: 'main-1', peerUrls: [], isLearner: false }];
+  const alone = (source: 'status' | 'metrics') => ({
+    'main-0': stopped,
+    'main-1': { ...isolated, report: { memberList: { isConfirmed: false, members, source } } },
+  });
+  assert.equal(doing(pass(alone('status'), given)), 'ensure-member main-1');
+  assert.match(doing(pass(alone('status'), { ...given, lastIndex: 701 })), /^wait: /);
+  assert.match(doing(pass(alone('metrics'), given)), /^wait: /, 'its own list shows no loss');
+});
+
 test('a confirmed recovery stops the others, keeps their volumes and restarts the survivor', () => {
   const five = { ...two, 'main-3': lost, 'main-4': isolated };
   const first = pass(five);

@@ -33,7 +33,7 @@ export function recoveryOf(input: PlanInput): Recovery | undefined {
   if (quorum === undefined) {
     const isUnderWay = before?.phase === 'Recovering' && isWanted(input, state, before);
     if (!isUnderWay || !hasSurvivor(state, before)) return undefined;
-    return { loss: before, isCertain: isUnchangedLearner(state, before) };
+    return { loss: before, isCertain: isUnchangedWithoutList(state, before) };
   }
   const confirmation = confirmationOf(input, quorum);
   const since = isoSeconds(nowMs);
@@ -87,9 +87,12 @@ function hasSurvivor({ members }: ClusterState, { survivor }: QuorumLossStatus):
   return members.some(({ name, loss }) => name === survivor && !loss);
 }
 
-/** A learner gives no member list, so once the others have stopped only its log shows the loss. */
-function isUnchangedLearner({ members }: ClusterState, loss: QuorumLossStatus): boolean {
-  const { report, logEnd } = members.find(({ name }) => name === loss.survivor) ?? {};
-  if (report?.isLearner !== true || report.leader !== 0n) return false;
+/**
+ * A learner gives no member list, and a guessed one lacks the lost members once they have stopped.
+ * Only the survivor's log then shows the loss.
+ */
+function isUnchangedWithoutList(state: ClusterState, loss: QuorumLossStatus): boolean {
+  const { report, logEnd } = state.members.find(({ name }) => name === loss.survivor) ?? {};
+  if (report?.leader !== 0n || !(report.isLearner || state.membership.isGuessed)) return false;
   return (logEnd?.index ?? report.raftIndex) === loss.raftIndex;
 }
