@@ -55,6 +55,32 @@ test('a refused promotion is not tried again, also without a status, until attem
   assert.deepEqual([again.id === request.id, again.reason], [false, '']);
 });
 
+test('a refused value that comes back after another one gets no second attempt', () => {
+  const { replica, request } = withOpenRequest();
+  replica.record = { request: { ...request, reason: 'SourceWrites', message: 'a client writes' } };
+  replica.ask({ promote: { clusterID: 'c1', attempt: 1 } });
+  replica.record = { request: requestOf(replica.pass()) };
+  replica.status = { clusterID: 'c1' };
+  const repeated = requestOf(replica.ask(planned).pass());
+  assert.equal(repeated.reason, 'Repeated');
+  replica.record = { request: repeated };
+  const result = replica.pass();
+  assert.deepEqual([kindsOf(result), verdictOf(result, 'Stalled')], [[], 'True PromotionRefused']);
+});
+
+for (const [reason, spec, changedUsers, patch] of [
+  ['UsersChanged', {}, '0000abcd', '"acknowledgeUsers":"0000abcd"'],
+  ['RestorePending', { restore }, '', '"restore":null'],
+] as const) {
+  test(`the command to try again removes the cause of ${reason}`, () => {
+    const { replica, request } = withOpenRequest();
+    replica.spec = { ...replica.spec, ...spec };
+    replica.record = { changedUsers, request: { ...request, reason, message: 'why' } };
+    const command = replica.pass().status.remedies?.[0]?.command ?? '';
+    assert.ok(command.includes(patch) && command.includes('"attempt"'), command);
+  });
+}
+
 test('a request is closed when its field is removed, or after two minutes', () => {
   assert.equal(requestOf(withOpenRequest().replica.ask({}).pass()).reason, 'Withdrawn');
   const { replica } = withOpenRequest();

@@ -27,12 +27,23 @@ import { observedRole, recordedRole, roleOf } from './role.ts';
 export const promotionMsMax = 120_000;
 /** Writes pause for as long as it takes. */
 const lookMs = 250;
+/** How many values the record remembers. A rollback in Git brings one of the last few back. */
+const valuesMax = 16;
 
 type Promote = NonNullable<ReplicaSpec['promote']>;
 type Refusal = Pick<PromotionRequest, 'reason' | 'message'>;
 
 export function promotionRequestId(promote: Promote): string {
   return contentHash(promote);
+}
+
+/** The record has room for one request, so its ID also lists the earlier values, newest first. */
+function valuesIn(record: ReplicaRecord | undefined): readonly string[] {
+  return record?.request?.id.split(',') ?? [];
+}
+
+function storedRequest(record: ReplicaRecord | undefined, value: string) {
+  return valuesIn(record)[0] === value ? record?.request : undefined;
 }
 
 /** The field, if it names this cluster and that is still a replica. */
@@ -50,9 +61,9 @@ export function requestStatus(input: PlanInput): PromotionStatus | undefined {
   const last = recordedRole(input)?.promotion;
   const before = last?.request === request ? last : undefined;
   const requestTime = before?.requestTime ?? isoSeconds(input.nowMs);
-  const stored = observedRole(input)?.record?.request;
+  const stored = storedRequest(observedRole(input)?.record, request);
   // An open request may still promote, so it counts as refused only once the replica says so.
-  const refusal = stored?.id === request ? stored : promote.force ? undefined : before;
+  const refusal = stored ?? (promote.force ? undefined : before);
   const { reason, message } = (refusal?.reason ? refusal : obstacleOf(input, promote)) ?? {};
   const isShown = reason && (promote.force || refusal?.reason);
   return { request, requestTime, ...(isShown && { reason, message }) };
@@ -92,7 +103,7 @@ function confirmedRecord(input: PlanInput): ReplicaRecord | undefined {
 }
 
 function planPromotion(input: PlanInput, asked: Promote, withdrawal: Suggestion): StepOutcome {
-  const { request: id = '', requestTime, reason, message = '' } = requestStatus(input) ?? {};
+  const { request: value = '', requestTime, reason, message = '' } = requestStatus(input) ?? {};
   const record = confirmedRecord(input);
   if (reason !== undefined) {
     const why = `the replica is not promoted, because ${message}`;
@@ -107,8 +118,9 @@ function planPromotion(input: PlanInput, asked: Promote, withdrawal: Suggestion)
   if (asked.force) return force(input, 'promoted the replica by force');
   // The status has the time before the request is sent, so no restart of the operator extends it.
   const untilMs = (timeOf(requestTime) ?? 0) + promotionMsMax;
+  const id = [...new Set([value, ...valuesIn(record)])].slice(0, valuesMax).join();
   const open = { id, untilMs, acknowledgedUsers: asked.acknowledgeUsers ?? '' };
-  const stored = record.request?.id === id ? record.request : undefined;
+  const stored = storedRequest(record, value);
   const refusal = ownRefusal(input, asked, record, stored?.untilMs ?? untilMs);
   const call = { sourceId: record.sourceId, via: membersToCall(input.state) };
   if (stored === undefined) {
@@ -124,27 +136,42 @@ function planPromotion(input: PlanInput, asked: Promote, withdrawal: Suggestion)
 
 function ownRefusal(input: PlanInput, asked: Promote, record: ReplicaRecord, untilMs: number) {
   if (record.stop) return { reason: 'Stopped', message: `it has stopped: ${record.stop.message}` };
+  if (valuesIn(record).indexOf(promotionRequestId(asked)) > 0)
+    return { reason: 'Repeated', message: 'this value has had its one attempt' };
   if (input.nowMs <= untilMs) return obstacleOf(input, asked);
   const message = `it took more than ${promotionMsMax / 1_000} s, and clients may be back at the source`;
   return { reason: 'Expired', message };
 }
 
-function retries({ cluster, settings }: PlanInput, asked: Promote, reason: string): Suggestion[] {
+function retries(input: PlanInput, asked: Promote, reason: string): Suggestion[] {
+  const { cluster, settings } = input;
   if (reason === 'RestorePending' && asked.force)
     return [
       { action: 'To promote it', command: settings.advice.patch(cluster, { restore: null }) },
     ];
   const patch = (more: object) => settings.advice.patch(cluster, { replica: { promote: more } });
-  const again = {
-    action: 'To try again, while all clients are cut off from the source',
-    command: patch({ attempt: (asked.attempt ?? 0) + 1 }),
-  };
+  const again = retry(input, asked, reason);
   const forced = {
     action: 'Only if the source is lost, and at the cost of its last changes',
     command: patch({ force: true }),
   };
   if (reason === 'Stopped') return [forced];
   return reason === 'Failed' || reason === 'Expired' ? [again, forced] : [again];
+}
+
+/** Also removes what the last attempt has met, or the next one would be refused too. */
+function retry(input: PlanInput, asked: Promote, reason: string): Suggestion {
+  const { cluster, settings } = input;
+  // No earlier value has this number, if it came from here or from the plugin.
+  const attempt = Math.max(cluster.metadata.generation, (asked.attempt ?? 0) + 1);
+  const users = reason === 'UsersChanged' && observedRole(input)?.record?.changedUsers;
+  const promote = { attempt, ...(users && { acknowledgeUsers: users }) };
+  const restore = obstacleOf(input, asked) && { restore: null };
+  const first = users ? 'once the same users and roles are here, and ' : '';
+  return {
+    action: `To try again${restore ? ' without spec.restore' : ''}, ${first}while all clients are cut off from the source`,
+    command: settings.advice.patch(cluster, { replica: { promote }, ...restore }),
+  };
 }
 
 function force({ cluster, state, nowMs }: PlanInput, what: string): StepOutcome {
