@@ -14,6 +14,8 @@ export function activeRestore(cluster: EtcdCluster): RestoreSpec | undefined {
   const restore = requestedRestore(cluster);
   const { restoring } = cluster.status ?? {};
   if (restore === undefined || restoring?.replaces !== restore.replaces) return undefined;
+  // A seed has the revision of its source.
+  if (seedOf(restore)) return restore;
   const { bumpFrom } = restoring.source;
   // The EtcdBackup may have been deleted since; the status remembers its location.
   return 'backupRef' in restore.place

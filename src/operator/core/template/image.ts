@@ -1,4 +1,4 @@
-import { isReplica } from '../../api/cluster/replica.ts';
+import { isReplica, replicaStatusOf } from '../../api/cluster/replica.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 
 /** Chooses the members' image. A replica never gets one that does not know its role. */
@@ -8,7 +8,14 @@ export function memberImage(
   present: string | undefined,
 ): string {
   const asked = askedImage(cluster, defaultImage, present);
-  if (!isReplica(cluster) || !isBeforeReplicas(asked, defaultImage)) return asked;
+  if (!isBeforeReplicas(asked, defaultImage)) return asked;
+  // Until a member has told the role, only an old image that runs shows that this is no replica.
+  const isUnknown = cluster.spec.replica !== undefined && replicaStatusOf(cluster) === undefined;
+  const mayKnowRole =
+    present === undefined
+      ? Boolean(cluster.status?.clusterID)
+      : !isBeforeReplicas(present, defaultImage);
+  if (!isReplica(cluster) && !(isUnknown && mayKnowRole)) return asked;
   return present === undefined || isBeforeReplicas(present, defaultImage) ? defaultImage : present;
 }
 

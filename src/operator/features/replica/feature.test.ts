@@ -9,7 +9,9 @@ import {
   verdictOf,
 } from '../../../../test/support/operator/replica-passes.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
+import { activeRestore } from '../../core/active-restore.ts';
 import type { ReconcileResult } from '../../core/pass.ts';
+import { memberImage } from '../../core/template/image.ts';
 import { isWorthWriting } from '../../kubernetes/status-writer.ts';
 import { restoreHash } from '../../resources/founder-restore.ts';
 import { memberPodTemplate } from '../../resources/member-pod.ts';
@@ -93,7 +95,7 @@ for (const [role, record, reseeds, isSeeded] of [
   });
 }
 
-test('a new seed of a cluster that was restored counts no bump', () => {
+test('a new seed of a cluster that was restored counts no bump, but a backup in its place does', () => {
   const replica = new ReplicaPasses().ask({ reseeds: 'c1' });
   replica.members = { report: { revision: 3_000_000_000 } };
   const [trial] = replica
@@ -102,8 +104,22 @@ test('a new seed of a cluster that was restored counts no bump', () => {
     .actions.filter((one) => one.kind === 'try-restore');
   const hash = restoreHash(trial?.source ?? assert.fail());
   replica.more = { trial: { uid: 't', hash, state: 'passed', message: '', isBeingDeleted: false } };
-  const { restoring } = replica.pass().status;
-  assert.deepEqual([restoring?.replaces, restoring?.source.bumpFrom], ['c1', undefined]);
+  replica.pass();
+  const seed = activeRestore(replica.cluster);
+  assert.deepEqual([seed?.replaces, seed?.bumpFrom], ['c1', undefined]);
+  replica.status = { ...replica.status, replica: undefined };
+  const destination = { pvc: { claimName: 'backups' } };
+  replica.spec = { restore: { replaces: 'c1', name: 'good', destination } };
+  assert.equal(activeRestore(replica.cluster)?.bumpFrom, 3_000_000_000);
+});
+
+test('a cluster whose role is still unknown gets no image before 0.8', () => {
+  const replica = new ReplicaPasses({ image: 'etcd-ts:v0.7.0', replica: { source } });
+  const imageOf = (present?: string) => memberImage(replica.cluster, 'etcd-ts:v0.9.0', present);
+  assert.deepEqual(
+    [imageOf('etcd-ts:v0.8.0'), imageOf(), imageOf('etcd-ts:v0.6.0')],
+    ['etcd-ts:v0.8.0', 'etcd-ts:v0.9.0', 'etcd-ts:v0.7.0'],
+  );
 });
 
 test('reseeds does nothing to a replica whose promotion may have gone unseen', () => {

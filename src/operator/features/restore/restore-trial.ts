@@ -1,10 +1,5 @@
 import { revisionBump } from '../../../base/revision-bump.ts';
-import {
-  describeSource,
-  type RestoringStatus,
-  restoreRequest,
-  seedOf,
-} from '../../api/cluster/restore.ts';
+import { describeSource, type RestoringStatus, restoreRequest } from '../../api/cluster/restore.ts';
 import { activeRestore, isOfRestoredCluster, requestedRestore } from '../../core/active-restore.ts';
 import type { ObservedTrial } from '../../core/observed/restore.ts';
 import { recordedVoters } from '../../core/state.ts';
@@ -33,8 +28,8 @@ export function restoringOf({ cluster, observed }: StepInput): RestoringStatus |
   if (trial?.state !== 'passed' || trial.hash !== hash || trial.claimRefusal) return undefined;
   const { replaces, ...source } = restore;
   const voters = known?.voters ?? longestKnownFirst(cluster);
-  // A seed has the revision of its source.
-  return { replaces, source: { ...source, ...(!seedOf(source) && bumpBase(cluster)) }, voters };
+  // A seed needs no bump, but a backup that takes its place does.
+  return { replaces, source: { ...source, ...bumpBase(cluster) }, voters };
 }
 
 function longestKnownFirst({ status }: StepInput['cluster']): readonly string[] {
