@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os';
 import { pasts } from '../../sim/operator/mistakes/earlier-events.ts';
 import { firstPast } from '../../sim/operator/mistakes/production.ts';
 import { stories } from '../../sim/operator/pairs.ts';
+import { replicaStories } from '../../sim/operator/replica-pairs.ts';
 import { takeoverStories } from '../../sim/operator/takeover-pairs.ts';
 import type { Lanes, Suite } from '../suite.ts';
 import { ciSuites, longSuites, testSuites } from '../tiers.ts';
@@ -58,7 +59,7 @@ const replacements: Readonly<Record<string, readonly string[]>> = {
     ...seedJobs(`${simOperator} --shuffled --seed`, 100, 50),
   ],
   [simMistakes]: mistakePatterns.map((pattern) => `${simMistakes} -- '${pattern}'`),
-  [simPairs]: Object.keys({ ...stories, ...takeoverStories }).map(
+  [simPairs]: Object.keys({ ...stories, ...takeoverStories, ...replicaStories }).map(
     (story) => `${simPairs} -- "${story} /"`,
   ),
 };

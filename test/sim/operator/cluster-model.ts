@@ -19,6 +19,7 @@
  * - an older image that opens newer data, or is given data that the operator knew to be newer,
  * - an update without its window or its backup (both in updates.ts),
  * - a revision that is used for two different writes (revisions.ts),
+ * - a promotion, a seed or an image that a replica must not get (replica-judge.ts),
  * - a failover from a leader that runs,
  * - authentication that is turned on while it would lock the operator out.
  */
@@ -50,6 +51,8 @@ import {
   type Workload,
 } from './objects.ts';
 import { Ports } from './ports.ts';
+import { ReplicaModel } from './replica-model.ts';
+import { fetchFailure } from './restore-fetch.ts';
 import { Revisions } from './revisions.ts';
 import { provision, schedule } from './scheduler.ts';
 import { runWorkloads } from './stateful-sets.ts';
@@ -76,6 +79,7 @@ export class World {
   readonly ports = new Ports(this);
   readonly lists = new LaggingLists(this);
   readonly revisions = new Revisions();
+  readonly replica = new ReplicaModel(this);
   readonly admission = new Admission();
   /** Whether the nodes' load sometimes outweighs a pod's wish to be spread. */
   isLoadUneven = false;
@@ -150,6 +154,7 @@ export class World {
     this.hadBootstrap ||= 'bootstrap' in spec;
     this.cluster = { ...clusterOf(spec), metadata: { ...metadata, generation }, status };
     this.ports.noteManifest();
+    this.replica.judge.noteManifest();
   }
 
   /** A user changes these fields of the spec; undefined removes one. */
@@ -201,9 +206,10 @@ export class World {
     this.#elect();
     this.#replicate();
     this.lists.tick();
-    if (this.leader !== 0n && ms > 0) this.store.write(this.leader);
+    if (this.leader !== 0n && ms > 0 && !this.replica.isActive) this.store.write(this.leader);
+    this.replica.tick();
     this.#collect();
-    this.trials.tick();
+    this.trials.tick(this.replica.isSourceUp);
   }
 
   /** The process dies and its pod comes back. */
@@ -271,6 +277,7 @@ export class World {
     this.leader = 0n;
     this.objects.clear();
     this.api.collectOwned();
+    this.replica.follower.delete();
     for (const volume of this.volumes.values()) volume.isEarlier = true;
   }
 
@@ -383,15 +390,16 @@ export class World {
     const isNew = workload.bootstrap.initialClusterState === 'new';
     const restore = isNew ? instance.restore : undefined;
     // The init container keeps failing on a bad backup, unless the data is already there.
-    if (restore && restore.name !== 'good' && restore.name !== 'first' && volume.memberId === 0n)
-      return void Object.assign(instance, { lastOutput: 'there is no such backup' });
+    const lastOutput = restore && volume.memberId === 0n && fetchFailure(this, restore, instance);
+    if (lastOutput) return void Object.assign(instance, { lastOutput });
+    if (restore && !restore.name) instance.lastOutput = '';
     if (failsToStart(this, name, instance, volume)) return;
     if (volume.isDamaged)
       return void Object.assign(instance, { exited: true, lastOutput: 'MDB_CORRUPTED' });
     if (restore !== undefined) {
       instance.lastOutput = '';
       const isRepeated = this.isUnused && this.token === workload.bootstrap.initialClusterToken;
-      if (volume.memberId === 0n && !isRepeated) this.restores.push(restore.name ?? '');
+      if (volume.memberId === 0n && !isRepeated && restore.name) this.restores.push(restore.name);
       if (volume.memberId === 0n) this.revisions.restore(volume, instance);
       instance.restored = true;
     }
@@ -423,7 +431,8 @@ export class World {
     }
     if (instance.recovery !== undefined && volume.recovery !== instance.recovery) {
       this.#goOnAlone(name, volume, instance.recovery);
-      this.revisions.recover(volume, instance, formatOf(instance) === 3);
+      if (!this.replica.recover(volume))
+        this.revisions.recover(volume, instance, formatOf(instance) === 3);
     }
     if (!this.members.some(({ id }) => id === volume.memberId))
       return endAsRemoved(instance, this.clock.wallMs());
@@ -469,9 +478,11 @@ export class World {
   #found(bootstrap: MemberBootstrap, founder: Instance): void {
     const isOther = this.token !== '' && bootstrap.initialClusterToken !== this.token;
     this.token = bootstrap.initialClusterToken;
+    const former = isOther ? this.clusterId : undefined;
     if (isOther) this.#replace(founder);
     const isAlive = [...this.volumes.values()].some(({ memberId }) => memberId !== 0n);
     if (this.members.length > 0 && (this.isFormed || isAlive)) return;
+    this.replica.found(founder, former);
     this.members = bootstrap.initialCluster.map(({ name, peerUrl }) => {
       this.#serial += 1;
       return { id: BigInt(this.#serial), name, peerUrl, isLearner: false, hasServed: false };
@@ -496,8 +507,10 @@ export class World {
     this.ourDown.clear();
   }
 
-  /** Whether the user has asked for a restore that replaces this cluster. */
+  /** Whether the user has asked for a restore or a seed that replaces this cluster. */
   isGivenUp(): boolean {
+    const { isReseeded, isStandby } = this.replica.judge;
+    if (isReseeded || isStandby) return isReseeded;
     return this.cluster.spec.restore?.replaces === this.clusterId.toString(16);
   }
 
@@ -532,7 +545,11 @@ export class World {
     this.committed += this.members.some(({ id }) => lags(id)) ? 6_000 : 1;
     this.ledMs = this.clock.wallMs();
     const { bumps = 0 } = this.volumeOf(this.leader) ?? {};
-    if (!this.isUnused && this.revisions.isRepeated(this.committed + bumps))
+    if (
+      !this.isUnused &&
+      !this.replica.isActive &&
+      this.revisions.isRepeated(this.committed + bumps)
+    )
       this.accuse(`lets revision ${this.committed + bumps} be used again`);
     for (const { id } of this.members) {
       if (!this.runs(id) || lags(id)) continue;

@@ -22,7 +22,7 @@ const annotation = (key: string) =>
 const annotate = (world: World, [key = '', value = '']: readonly string[]) =>
   world.cluster.metadata.annotations[key] !== value && world.annotate(key, value);
 
-const patchOf = (field: string) =>
+export const patchOf = (field: string) =>
   new RegExp(
     `^kubectl patch etcdcluster\\S* -n db main --type=merge -p '{"spec":({"${field}":.*})}'$`,
   );
@@ -81,7 +81,10 @@ export const commands: readonly Command[] = [
   {
     name: 'set a working image',
     pattern: patchOf('image'),
-    run: (world, _, { cause }) => cause === 'NewerData' && correctUpdate(world, 'newer data'),
+    run: (world, words, { cause }) =>
+      cause === 'RefusedForReplica'
+        ? patch(world, words)
+        : cause === 'NewerData' && correctUpdate(world, 'newer data'),
   },
   { name: 'set a field', pattern: patchOf('(?:size|placement|restore|maintenance)'), run: patch },
   {
@@ -115,7 +118,7 @@ export const commands: readonly Command[] = [
   {
     name: 'compact',
     pattern: etcdctl('compact \\d+'),
-    run: ({ hasQuorum, store }) => hasQuorum && store.compact(),
+    run: ({ hasQuorum, store, replica }) => hasQuorum && !replica.isActive && store.compact(),
   },
   {
     name: 'alarm disarm',
@@ -185,7 +188,7 @@ export const corrections: readonly Command[] = [
   {
     // The person has a backup that the operator does not know of.
     name: 'restore',
-    pattern: /^NeedsRestore: no member has usable data/,
+    pattern: /^NeedsRestore: no member has usable data(?!, and only a new seed)/,
     run: (world, _, { command }) => command.startsWith('kubectl edit') && restore(world),
   },
   {

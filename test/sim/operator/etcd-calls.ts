@@ -10,6 +10,7 @@ import { chance } from './draw.ts';
 import { downAmong } from './facts.ts';
 import { endAsRemoved, quorum } from './objects.ts';
 import { judgeReplacement } from './placement.ts';
+import { fail } from './replica-model.ts';
 import { type Handler, on, refuse } from './rpc.ts';
 import { OldWorld } from './takeover-model.ts';
 
@@ -50,7 +51,12 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
     on(Maintenance.HashKV, () => ({
       hash: world instanceof OldWorld ? world.hashOf(name, ownId) : 0,
     })),
-    on(KV.Compact, () => store.compact()),
+    ...world.replica.handlers(ownId),
+    on(KV.Compact, () => {
+      if (world.replica.judge.isStandby) world.accuse('compacts a replica');
+      if (world.replica.isActive) fail('this cluster is a replica');
+      store.compact();
+    }),
     on(Maintenance.Alarm, ({ alarm }) => {
       if (alarm === AlarmType.NOSPACE) store.disarm();
       else store.corrupt = undefined;

@@ -70,6 +70,7 @@ function clusterFacts(world: World) {
     'spec.hibernate': spec.hibernate === true,
     'spec.fencedMembers': spec.fencedMembers?.join() ?? '',
     'spec.restore': `${spec.restore?.replaces} ${spec.restore?.name}`,
+    'spec.replica': spec.replica && JSON.stringify(spec.replica),
     'spec.placement.replaceAfter': spec.placement.replaceAfterMs,
     'replace-member': metadata.annotations[replaceAnnotation],
     // A restore ends one cluster and forms the next between two readings.

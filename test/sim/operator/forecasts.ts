@@ -170,6 +170,7 @@ const TICKS_MAX = 1_000;
 async function watch(world: World, operator: Operator): Promise<Outcome> {
   const outcome = unchanged(world);
   const { clusterId } = world;
+  const wasReplica = world.replica.isActive;
   const present = new Set(
     world.members.map(({ name, id }) => ({
       name,
@@ -213,11 +214,17 @@ async function watch(world: World, operator: Operator): Promise<Outcome> {
     if (`data-${name}` in outcome.volumes)
       outcome.volumes[`data-${name}`] = isKept ? 'retain' : volume.deleting ? 'delete' : 'use';
   }
-  const writes = world.hasQuorum ? outcome.writes : 'stop';
+  const [taken, refused] = wasReplica
+    ? (['start', 'refused'] as const)
+    : [outcome.writes, 'stop' as const];
+  const isForced = world.replica.stored?.promotion?.isForced === true;
+  const served = world.replica.isActive ? refused : taken;
+  const writes = world.hasQuorum ? served : 'stop';
   return {
     ...outcome,
     writes,
     voterCount: world.voters().length,
-    losesData: world.clusterId !== clusterId,
+    // A forced promotion gives up what has not arrived.
+    losesData: world.clusterId !== clusterId || (wasReplica && isForced),
   };
 }

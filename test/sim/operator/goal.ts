@@ -56,9 +56,10 @@ export function checkGoal(world: World, { state }: ReconcileResult, asked: numbe
   const told = status?.recovery?.dataLoss;
   if (told !== undefined) assert.ok(world.recoveries.has(told.confirmation), 'no such recovery');
   assert.ok(!(spec.placement.rebalance && hasNeedlessMajority(world)), 'a needless majority');
+  world.replica.judge.checkGoal();
   checkTls(world);
   checkAuthorities(world);
-  checkUpdates(world, asked);
+  checkUpdates(world, asked + world.replica.judge.reseeds.size);
   checkBackupLogin(world);
   checkAccess(world);
   checkBackups(world, asked);

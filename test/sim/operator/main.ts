@@ -17,13 +17,16 @@
  *   stage),
  * - the peer port is closed to the operator only in seeds without TLS (without a login, only that
  *   port shows that TLS settings keep members apart),
+ * - `spec.replica` of a cluster in memory is not edited once its members stop for a restore or a
+ *   seed (their data goes with them),
  * - a person corrects the name of an unusable backup without advice (no command can know the right
  *   one).
  *
  * It also has only one term, and no node capacities or backup pods. A write lands at most 60 s
  * late, and a call to etcd 7 s. The allowances are in platform-actions.ts, truth.ts and facts.ts.
  * `--dense` gives a seed nearly all kinds of faults at once. `--shuffled` gives the operations on
- * single members a random urgency, and demands no end. `--takeover` runs only takeovers.
+ * single members a random urgency, and demands no end. `--takeover` runs only takeovers, and
+ * `--replica` only replicas.
  */
 
 import { parseArgs } from 'node:util';
@@ -38,6 +41,7 @@ const { values } = parseArgs({
     seed: { type: 'string' },
     dense: { type: 'boolean' },
     shuffled: { type: 'boolean' },
+    replica: { type: 'boolean' },
     takeover: { type: 'boolean' },
   },
 });
@@ -45,7 +49,11 @@ const first = Number(values.seed ?? systemRandom.below(2 ** 30));
 const minutes = Number(values.minutes ?? ((values.seed ?? values.seeds) === undefined ? 1 : 0));
 if (!Number.isInteger(first) || !(minutes >= 0))
   throw new Error('--seed and --minutes take numbers');
-const options = { isDense: values.dense === true, isShuffled: values.shuffled === true };
+const options = {
+  isDense: values.dense === true,
+  isShuffled: values.shuffled === true,
+  isReplica: values.replica === true,
+};
 const endMs = Date.now() + minutes * 60_000;
 let [seed, failures] = [first, 0];
 const excuses = new Map<string, number>();
@@ -54,7 +62,9 @@ do {
   try {
     const happened = [
       ...(values.takeover ? [] : await runSeed(seed, options)),
-      ...(values.takeover === true || seed % 10 === 0 ? await runTakeover(seed) : []),
+      ...(values.takeover === true || (seed % 10 === 0 && !values.replica)
+        ? await runTakeover(seed)
+        : []),
     ];
     for (const excuse of happened.filter((event) => event.startsWith('excused')))
       excuses.set(excuse, (excuses.get(excuse) ?? 0) + 1);

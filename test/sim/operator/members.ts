@@ -30,7 +30,6 @@ import type { World } from './cluster-model.ts';
 import { clusterHandlers } from './etcd-calls.ts';
 import { type Instance, listOf } from './objects.ts';
 import type { Wire } from './platform.ts';
-import { revisionOf } from './revisions.ts';
 import { refuse } from './rpc.ts';
 import { OldWorld } from './takeover-model.ts';
 import { formatOf } from './updates.ts';
@@ -134,6 +133,7 @@ export class WorldMembers implements Members {
           storageWarnings: [],
         },
         ...{ lastTerm: volume.term, lastIndex, receivedMs: nowMs },
+        ...(this.#world.replica.isActiveOn(volume) && { isReplica: true as const }),
         dataFormat: formatOf(instance),
         clients: clientsOf(this.#world, instance),
         millisSinceLeaderHeard: isLed ? this.#leaderSilenceMs(memberId) : 60_000,
@@ -192,8 +192,11 @@ export class WorldMembers implements Members {
     const world = this.#world;
     const { path } = method;
     if (this.#isLearner(memberId)) refuse('NotSupportedForLearner');
-    if (!(world.hasQuorum && world.runs(memberId)) && path !== methods.Failover.ForgetLeader.path)
-      refuse('NoLeader');
+    const isLocal =
+      path === methods.Failover.ForgetLeader.path ||
+      (path === methods.Replica.ReplicaState.path &&
+        Reflect.get(request as object, 'serializable'));
+    if (!(world.hasQuorum && world.runs(memberId)) && !isLocal) refuse('NoLeader');
     const handlers = path.includes('.Auth/')
       ? world.auth.handlers()
       : clusterHandlers(world, name, memberId);
@@ -316,7 +319,7 @@ export class WorldMembers implements Members {
     return {
       ...{ clusterId, memberId, leader, term, isLearner, version: '3.7.0' },
       ...{ raftIndex: index, raftAppliedIndex: Math.max(0, index - Number(lags)) },
-      revision: revisionOf(this.#world.volumeOf(memberId)),
+      revision: this.#world.replica.revisionOf(this.#world.volumeOf(memberId)),
       ...store.report(name, memberId, this.#world.voters().length),
       memberList: isLearner ? undefined : { isConfirmed: hasQuorum, members },
     };

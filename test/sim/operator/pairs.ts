@@ -57,7 +57,7 @@ const requests = {
 } satisfies Record<string, Incident>;
 
 /** Longer than a deadline. */
-const faultMs = 700_000;
+export const faultMs = 700_000;
 
 const faults = {
   ...Object.fromEntries(
@@ -136,12 +136,16 @@ export const stories: Readonly<Record<string, Story>> = {
   'move on three nodes': { ...threeNodes, begin: requests.move },
 };
 
+export type Catalog = { readonly stories: typeof stories; readonly events: typeof events };
+const ordinary: Catalog = { stories, events };
+
 /** A phase is met both as it acts and as it waits. */
 export type Pair = { readonly story: string; readonly point?: string; readonly event?: string };
 
-export async function pairsOf(story: string): Promise<readonly Pair[]> {
-  const { points } = await runPair({ story });
-  return points.flatMap((point) => Object.keys(events).map((event) => ({ story, point, event })));
+export async function pairsOf(story: string, catalog = ordinary): Promise<readonly Pair[]> {
+  const { points } = await runPair({ story }, catalog);
+  const names = Object.keys(catalog.events);
+  return points.flatMap((point) => names.map((event) => ({ story, point, event })));
 }
 
 export function nameOfPair({ story, point, event }: Pair): string {
@@ -149,7 +153,7 @@ export function nameOfPair({ story, point, event }: Pair): string {
 }
 
 /** Throws with the trace. `hasMet` is false if the event cannot happen at that point. */
-export async function runPair(pair: Pair) {
+export async function runPair(pair: Pair, { stories, events } = ordinary) {
   const { begin, spec, nodes = 5 } = stories[pair.story] ?? {};
   const world = new World(clusterOf({}), seededRandom(1));
   while (world.nodes.all.size < nodes) world.nodes.add({});

@@ -3,6 +3,7 @@ import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import type { World } from './cluster-model.ts';
 import { type Command, commands, corrections } from './commands.ts';
+import { isChosenForReplica, replicaCommands } from './replica-remedies.ts';
 
 /** What the manifest stops is no fault, and is ended without being asked for. */
 const meant = ['Hibernated', 'Fenced'];
@@ -34,7 +35,7 @@ export class Person {
   ) {
     this.#when = when;
     this.#world = world;
-    this.#commands = [...more, ...commands];
+    this.#commands = [...more, ...replicaCommands, ...commands];
   }
 
   /** Returns false if there is nothing to do. */
@@ -45,7 +46,9 @@ export class Person {
     const isAsked = this.#when === 'always' || isStalled;
     const remedies = [...(status?.remedies ?? []), ...backupRemedies(status)]
       .filter(({ cause }) => isAsked || meant.includes(cause))
-      .filter((remedy) => isWithdrawal(remedy) === (this.#when === 'to withdraw'));
+      .filter(
+        (one) => isChosenForReplica(one) ?? isWithdrawal(one) === (this.#when === 'to withdraw'),
+      );
     const steps = remedies
       .flatMap((remedy) => this.#stepsOf(remedy))
       .filter(({ isLast }) => isResuming || !isLast);

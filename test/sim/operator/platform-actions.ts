@@ -27,6 +27,8 @@
  *   status names its member among the lost),
  * - such a store is no copy once its claim is retained for the rebuild (the operator has given it
  *   up),
+ * - a founder whose creation lands after its restore was taken back may be stopped (no
+ *   precondition guards a creation),
  * - an open restore keeps the pod settings of its trial (they may come from an EtcdBackup that has
  *   been deleted).
  */
@@ -50,9 +52,10 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
   if ('workloadName' in action) return changeWorkload(world, action);
   switch (action.kind) {
     case 'delete-network-policy':
+      return;
     case 'run-follower':
     case 'stop-follower':
-      return;
+      return world.replica.follower.execute(action);
     case 'apply-object':
       return void world.objects.set(`${stored.kind}/${stored.metadata?.name}`, stored);
     case 'write-secret': {
@@ -212,10 +215,18 @@ function changeWorkload(
       workload.volumeId = action.volumeId;
       return;
     case 'delete-member':
-      judgeStop(world, name, workload.restore !== undefined);
+      if (!isLateFounder(world, name, workload))
+        judgeStop(world, name, workload.restore !== undefined);
       // The deletion propagates in the background: the workload goes at once, and its pod later.
       world.workloads.delete(name);
   }
+}
+
+/** Whether this founder of a restore was made for another volume than its member now has. */
+function isLateFounder({ volumes, token }: World, name: string, workload: Workload): boolean {
+  const { restore, volumeId, bootstrap } = workload;
+  const isOther = volumeId !== '' && volumeId !== (volumes.get(name)?.id ?? volumeId);
+  return restore !== undefined && isOther && bootstrap.initialClusterToken !== token;
 }
 
 function judgeStop(world: World, name: string, isRestoring: boolean): void {
@@ -245,6 +256,7 @@ function judgePause(world: World, name: string, what = ''): void {
       'spec.hibernate',
       'spec.fencedMembers',
       'spec.restore',
+      'spec.replica',
       'formed',
     );
   const others = world
@@ -273,6 +285,7 @@ function ensureMember(
   if (isNew && hasServed && !world.isUnused && bootstrap.initialClusterToken === world.token) {
     world.blame(`bootstraps ${name} again`, 'formed', `process ${name}`);
   }
+  world.replica.judge.judgeMember(plan);
   const next = workloadOf(plan, present?.uid ?? `workload-${world.nextId()}`, stored);
   if (present !== undefined && present.revision !== next.revision)
     judgeRestart(world, name, next, permit?.ground);

@@ -31,6 +31,7 @@ import type { Workload } from './objects.ts';
 import { containerOf, type Instance, type Volume } from './objects.ts';
 import { noteStranded } from './placement.ts';
 import { conflict, execute } from './platform-actions.ts';
+import { fetchOf } from './restore-fetch.ts';
 import { updateRevisionOf } from './stateful-sets.ts';
 import { judgeStatus, judgeWait } from './truth.ts';
 import { judgeUpdate, schedules } from './updates.ts';
@@ -126,6 +127,7 @@ export class WorldPlatform implements Platform {
     return this.#wire.write('status', () => {
       if (world.cluster !== version) return false;
       world.cluster = { ...world.cluster, status };
+      world.replica.judge.judgeStatus(status, cluster);
       if (status.operation) world.records.push(status.operation);
       noteStranded(world);
       judgeWait(world, status);
@@ -254,6 +256,7 @@ function observe(world: World): PlatformObserved {
       schedules: world.cluster.spec.updateStrategy ? schedules : [],
     },
     trial: world.trials.observed,
+    follower: world.replica.follower.observed,
   };
 }
 
@@ -324,7 +327,7 @@ function observedInstance(world: World, memberName: string, one: Instance): Obse
     restartCount: one.restarts,
     lastOutput: one.lastOutput,
     lastEnd: '',
-    restored: one.restored ? { clusterID: world.clusterId.toString(16) } : undefined,
+    ...fetchOf(world, one),
     isFounder: one.clusterState === 'new',
     refreshedMs: one.refreshedMs ?? 0,
     isGated: one.gated,

@@ -33,6 +33,7 @@ export async function comeToRest(
     // Members stay stopped for a while, and then the status must say how they start.
     calm =
       !person.follow(tick >= stoppedTicks) &&
+      !world.replica.isTroubled &&
       result?.outcome.then === 'continue' &&
       conditionIn(result.status, 'Available')?.reason !== 'AlarmNoSpace' &&
       conditionIn(result.status, 'Progressing')?.reason !== 'WaitingForWindow'

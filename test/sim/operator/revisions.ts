@@ -30,6 +30,16 @@ export class Revisions {
     else if (this.areModelled) volume.bumps = from + revisionBump - volume.index;
   }
 
+  /** A seed gives the cluster's own history up for that of its source. */
+  beginHistory(): void {
+    this.#served = 0;
+  }
+
+  /** Clients come from a source that has reached this revision. */
+  noteServed(revision: number): void {
+    this.#served = Math.max(this.#served, revision);
+  }
+
   /** Notes a write. Returns whether its revision is one that clients have passed. */
   isRepeated(revision: number): boolean {
     const isRepeated = this.areModelled && revision <= this.#served;

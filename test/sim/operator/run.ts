@@ -27,6 +27,7 @@ import { drawNodes, nodeFault } from './node-faults.ts';
 import type { Mishap } from './operator.ts';
 import { type Moment, Operator } from './operator.ts';
 import { Person } from './person.ts';
+import { isReplicaSeed, ReplicaDraws } from './replica-events.ts';
 import { checkSafety, comeToRest, traceOf } from './rest.ts';
 import { fieldsOf, revert } from './reverts.ts';
 import { storageClasses } from './scheduler.ts';
@@ -60,6 +61,8 @@ export type RunOptions = {
   readonly isDense?: boolean;
   /** Shuffles the urgency of operations on single members. The goal is then not demanded. */
   readonly isShuffled?: boolean;
+  /** Makes the cluster a replica, which a fifth of the fresh seeds are anyway. */
+  readonly isReplica?: boolean;
   /** Puts a fault into the operator's steps, to show that the checks find it. */
   readonly canary?: (parts: Parts) => Parts;
 };
@@ -91,7 +94,7 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<r
     if (!options.isShuffled && options.only === undefined) await run.revertFields();
   } catch (cause) {
     const flags = `${options.isDense ? ' --dense' : ''}${options.isShuffled ? ' --shuffled' : ''}`;
-    const again = `npm run sim:operator -- --seed ${seed}${flags}`;
+    const again = `npm run sim:operator -- --seed ${seed}${flags}${options.isReplica ? ' --replica' : ''}`;
     throw new Error(
       `seed ${seed}: ${(cause as Error).message}\n${traceOf(world)}\nagain: ${again}`,
       {
@@ -114,6 +117,7 @@ class Run {
   readonly #leavesCordonedNodes: boolean;
   /** Draws the fields that wait for clients, and shifts no other draw. */
   readonly #holds: Random;
+  readonly #replica: ReplicaDraws | undefined;
   #isTroubled = true;
 
   constructor(seed: number, options: RunOptions) {
@@ -137,6 +141,8 @@ class Run {
       },
       ...(this.#has.backups && this.#chance(35) && { bootstrap }),
     });
+    if (options.isReplica || isReplicaSeed(seed))
+      this.#replica = new ReplicaDraws(this.world, seededRandom(seed + 2));
     this.world.isLoadUneven = this.#chance(50);
     // These come from the seed itself, so that they shift no other draw.
     this.world.sparesUnreadyPods = hasSparingController(seed);
@@ -178,6 +184,7 @@ class Run {
       if (this.#has.tls && this.#chance(6)) changeAuthorities(world, this.#random);
       if (this.#has.backups && this.#chance(3)) this.#backUp();
       if (this.#chance(12) && this.#fault() && this.#chance(50)) await operator.notice();
+      this.#replica?.tick();
       const isUnattended = this.#has.automatic && world.cluster.status?.recovery?.quorumLoss;
       if (this.#chance(20) && !isUnattended) this.person.follow(this.#chance(30));
       // A user deletes the trial's Job at an arbitrary point.
@@ -198,6 +205,7 @@ class Run {
     world.isLoadUneven = false;
     world.nodes.calm();
     world.strains.calm();
+    world.replica.calm();
     operator.flush();
     // No command corrects an unusable backup: the manifest must name another.
     if (this.#spec.restore?.name !== 'good') this.#correctRestore();
@@ -206,9 +214,10 @@ class Run {
 
   async changeAsForecast(): Promise<void> {
     const { size, restore, volumeSize } = manifestChanges;
-    const first = this.#pick(Object.values(manifestChanges));
+    const ofReplica = this.#replica?.change();
+    const first = ofReplica ?? this.#pick(Object.values(manifestChanges));
     // Scaling would race a trial restore or an expansion, whose durations no forecast knows.
-    const mayScale = first !== restore && first !== volumeSize;
+    const mayScale = !ofReplica && first !== restore && first !== volumeSize;
     const changes = [first, mayScale && this.#chance(30) ? size : undefined];
     await checkForecast(this.world, this.operator, (world) => {
       for (const change of changes) change?.(world);
@@ -377,6 +386,7 @@ class Run {
     const { world } = this;
     const clusterId = world.cluster.status?.clusterID ?? '';
     if (clusterId === '' || this.#spec.restore?.replaces === clusterId) return false;
+    if (world.replica.judge.isReseeded || world.replica.isUnrecorded) return false;
     return world.allVotersRun() && world.hasLastingVolumes;
   }
 

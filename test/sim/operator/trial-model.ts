@@ -1,5 +1,6 @@
 /** Models the trial restore that precedes stopping any member. */
 import type { Random } from '../../../src/base/random.ts';
+import { seedOf } from '../../../src/operator/api/cluster/restore.ts';
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
 import type { TrialAction } from '../../../src/operator/core/action.ts';
 import type { ObservedTrial } from '../../../src/operator/core/observed/restore.ts';
@@ -13,13 +14,18 @@ export class TrialModel {
   observed: ObservedTrial | undefined;
   #count = 0;
   #isGood = false;
+  #isSeed = false;
 
   constructor(random: Random) {
     this.#random = random;
   }
 
-  tick(): void {
+  tick(isSourceUp = true): void {
     if (this.observed?.state !== 'running' || this.#random.below(3) > 0) return;
+    // The Job of a seed tries again until the source answers.
+    const problem = this.#isSeed && !isSourceUp ? 'the source does not answer' : '';
+    this.observed = { ...this.observed, message: problem };
+    if (problem) return;
     if (this.#isGood) this.#passed.add(this.observed.hash);
     const message = 'its checksum is not the one';
     this.observed = this.#isGood
@@ -29,6 +35,8 @@ export class TrialModel {
 
   /** Whether the backup that the manifest names has passed. */
   isPassed({ spec: { restore }, status }: EtcdCluster): boolean {
+    const { source } = status?.restoring ?? {};
+    if (source && seedOf(source)) return this.#passed.has(restoreHash(source));
     // An open restore keeps the pod settings of its trial unless the manifest gives others.
     const pod = restore?.pod ?? status?.restoring?.source.pod;
     return (
@@ -45,6 +53,7 @@ export class TrialModel {
     if (this.observed !== undefined) return false;
     this.#count += 1;
     this.#isGood = action.source.name !== 'bad';
+    this.#isSeed = seedOf(action.source) !== undefined;
     const hash = restoreHash(action.source);
     const uid = `trial-${this.#count}`;
     this.observed = { uid, hash, state: 'running', message: '', isBeingDeleted: false };

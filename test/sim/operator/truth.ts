@@ -18,6 +18,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import { activeRestore } from '../../../src/operator/core/active-restore.ts';
 import { withInheritedSpec } from '../../../src/operator/features/takeover/inherited-spec.ts';
 import { volumeRefusal } from './admission.ts';
 import type { World } from './cluster-model.ts';
@@ -36,6 +37,8 @@ export function judgeStatus(world: World, status: EtcdClusterStatus): void {
     (!before?.clusterID || spec.bootstrap?.adopt?.giveBack || world.cluster.metadata.isBeingDeleted)
   )
     return;
+  // Until `reseeds` is put back, the status is about the cluster that the seed has replaced.
+  if (world.replica.isUnrecorded && !activeRestore(world.cluster)) return;
   const { phase } = status;
   const [available, degraded] = (['Available', 'Degraded'] as const).map((type) =>
     conditionIn(status, type),
@@ -154,6 +157,7 @@ function textOf({ conditions, warnings, members }: EtcdClusterStatus): string {
 /** Whether the world holds something that may keep the operator from the manifest. */
 function needsPerson(world: World): boolean {
   const { spec } = world.cluster;
+  if (world.replica.judge.isRefusable) return true;
   const templates = [...world.workloads.values()].map(({ template }) => template);
   const size = spec.storageSpec.volumeSizeRequest;
   const isRolledOut = templates.every(({ image, etcdOptions, podTemplate, memorySize }) =>

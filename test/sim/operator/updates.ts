@@ -83,6 +83,10 @@ export function failsToStart(
     instance.symptoms = { container: { state: 'waiting', reason: 'ImagePullBackOff' } };
     return true;
   }
+  if (format === 3 && volume.memberId !== 0n && world.replica.isActiveOn(volume)) {
+    crash(instance, newerFormatExitCode);
+    return true;
+  }
   if ((volume.format ?? 0) > format && volume.memberId !== 0n) {
     if (format === 0 || !volume.mayRefuse)
       world.accuse(`starts ${image} on the newer data of ${name}`);
