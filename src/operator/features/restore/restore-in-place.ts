@@ -1,4 +1,5 @@
-import { describeSource, restoreRequest } from '../../api/cluster/restore.ts';
+import { describeSource, restoreRequest, seedOf } from '../../api/cluster/restore.ts';
+import { withRemedies } from '../../api/conditions.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { activeRestore, isOfRestoredCluster } from '../../core/active-restore.ts';
 import { isRunning, mayHaveServed } from '../../core/member-health.ts';
@@ -6,6 +7,7 @@ import type { ObservedVolume } from '../../core/observed/storage.ts';
 import type { ObservedWorkload } from '../../core/observed.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { requester } from '../../core/operations/request.ts';
+import { reseedRemedy } from '../../core/restore-advice.ts';
 import { isInMemory } from '../../core/state.ts';
 import { act, fail, type PlanInput, proceed, type StepOutcome, waitFor } from '../../core/step.ts';
 import { restoringOf } from './restore-trial.ts';
@@ -26,6 +28,8 @@ export const restoreInPlace = requester(
 /** Proceeds when nothing is left to replace or to take back. */
 function planShutdown(input: PlanInput): StepOutcome {
   const { cluster, observed } = input;
+  const late = lateFounders(input);
+  if (late.length > 0) return act('Restoring', stopAll('Restore', late));
   const restore = activeRestore(cluster);
   if (restore === undefined) return takeBack(input);
   if (restoringOf(input) === undefined) {
@@ -47,6 +51,17 @@ function planShutdown(input: PlanInput): StepOutcome {
       replaces !== restore.replaces && !isRetained && state !== 'deleting',
   );
   return isInMemory(cluster) ? proceed : act('Restoring', setAside(left, restore.replaces));
+}
+
+/** A creation may land after the restore was taken back, and its pod then gets an old volume. */
+function lateFounders({ cluster, observed }: PlanInput): readonly ObservedWorkload[] {
+  const recorded = cluster.status?.clusterID;
+  return observed.workloads.filter(({ memberName, bootstrap, volumeId, isBeingDeleted }) => {
+    if (isBeingDeleted || isInMemory(cluster) || !isOfRestoredCluster(cluster, bootstrap))
+      return false;
+    const volume = observed.volumes.find((one) => one.memberName === memberName);
+    return volume !== undefined && volume.id !== volumeId && volume.replaces !== recorded;
+  });
 }
 
 function setAside(volumes: readonly ObservedVolume[], clusterId: string): readonly Action[] {
@@ -83,10 +98,13 @@ function takeBack(input: PlanInput): StepOutcome {
   if (recorded === '' || (successors.length === 0 && own.length === 0)) return proceed;
   const running = state.members.filter((one) => isRunning(one, nowMs));
   if (own.length === 0 || running.some(({ instance }) => instance && mayHaveServed(instance))) {
+    const source = cluster.status?.restoring?.source;
     const message =
-      `cluster ${recorded} is being replaced by a backup, which can no longer be reverted: put ` +
-      `${restoreRequest(cluster.status?.restoring?.source).field} back until status.clusterID has changed`;
-    return fail('Restoring', message);
+      `cluster ${recorded} is being replaced by ${seedOf(source) ? 'a new seed' : 'a backup'}, which can no longer be reverted: put ` +
+      `${restoreRequest(source).field} back until status.clusterID has changed`;
+    const failure = fail('Restoring', message);
+    // The value that was removed no longer fits if a promotion has been asked for since.
+    return seedOf(source) ? withRemedies(failure, reseedRemedy(input, 'it')) : failure;
   }
   const stopping = stop(input, successors, []);
   if (stopping !== undefined) return stopping;
