@@ -19,7 +19,7 @@ export type Promoted = Promotion & {
   /** When its entry was first sent. */
   readonly heardMs: number;
   /** The replica's leases, with their TTLs in seconds. */
-  readonly ttls: ReadonlyMap<bigint, number>;
+  readonly ttls: Map<bigint, number>;
 };
 
 export function hasFormatFile({ volume }: Node): boolean {
@@ -39,8 +39,10 @@ export class Witness {
   constructor(pair: Pair) {
     this.#pair = pair;
     const { world, replica } = pair;
-    replica.oracle.onCommitted = ({ promotion, leaseRevoke }, heardMs) => {
+    replica.oracle.onCommitted = ({ promotion, leaseGrant, leaseRevoke }, heardMs) => {
       if (promotion !== undefined) this.#notePromotion(heardMs);
+      // The member that showed the leases may have applied later entries in the same batch.
+      if (leaseGrant !== undefined) this.promoted?.ttls.delete(leaseGrant.ID);
       if (leaseRevoke !== undefined) this.#checkExpiry(leaseRevoke.ID, heardMs);
     };
     const look = (): void => {
