@@ -85,13 +85,13 @@ function namesHttps(input: StepInput, next: TlsStage): boolean {
   const wantsTls = next === 'both' ? spec.tls?.client !== undefined : next === 'tls';
   const [goal, other] = wantsTls ? (['tls', 'plain'] as const) : (['plain', 'tls'] as const);
   const stages = stagesOf(input, 'client');
-  if (stages.has(goal) && !stages.has(other)) return wantsTls;
   const namesOther = status?.endpoints.client.startsWith(wantsTls ? 'http:' : 'https:') === true;
   // A pod outlives its workload for a moment, as when the cluster hibernates.
   const { instances, workloads } = input.observed;
   const hasLeftover = instances
     .filter((pod) => isKept(pod) && stageNow(pod, 'client') === other)
     .some((pod) => !workloads.some((one) => isKept(one) && one.memberName === pod.memberName));
+  if (stages.has(goal) && !stages.has(other) && !(namesOther && hasLeftover)) return wantsTls;
   const isBehind = stages.has(other)
     ? next === 'both'
     : namesOther && (hasLeftover || !runsItsTemplate(input));

@@ -344,6 +344,7 @@ const clientPorts = [
   ['held', held, 'https', 'old both both', 'both https Changing'],
   ['held', held, 'https', 'tls tls tls', 'both https Changing'],
   ['enabled', clientOnly, 'http', 'old both both', 'both http Changing'],
+  ['enabled', clientOnly, 'http', 'leftover both tls', 'tls http Changing'],
   ['enabled', clientOnly, 'http', 'both both both', 'tls https Changing'],
   ['enabled', clientOnly, 'https', 'tls tls both', 'tls https Changing'],
   ['disabled', { size: 3 }, 'https', 'tls both both', 'both https Changing'],
