@@ -5,7 +5,7 @@ import { activeRestore, bootstrapSource, formedClusterId } from './active-restor
 import { identityOf } from './identity.ts';
 import { reconcileLimits } from './limits.ts';
 import { livenessOf } from './liveness.ts';
-import { dataLossOf, healthOf, isUnschedulable } from './member-health.ts';
+import { dataLossOf, exitsCleanly, healthOf, isUnschedulable } from './member-health.ts';
 import { plainUrl } from './member-plan.ts';
 import { type Membership, membershipOf } from './membership.ts';
 import { withoutAbortedBootstrap } from './memory-founders.ts';
@@ -261,7 +261,11 @@ function isUnseen(membership: Membership, members: readonly MemberState[]): bool
       !denying.includes(one),
   );
   // A learner gives no list. The size in the spec would be too large while the cluster grows.
-  const known = membership.kind === 'unknown' ? members : membership.members;
+  // A member that has been removed exits cleanly at every start.
+  const left = members.filter(
+    ({ instance }) => instance?.container.state !== 'waiting' || !exitsCleanly(instance),
+  );
+  const known = membership.kind === 'unknown' ? left : membership.members;
   const { length } = known.filter(({ isLearner }) => !isLearner);
   return ready.length >= (denying.length === 0 ? 1 : quorumOf(length));
 }

@@ -156,6 +156,21 @@ test('a pause does not count against a deadline', () => {
   assert.equal(stall(passes.after(3_600)), undefined);
 });
 
+test('a removed member does not count against the quorum that a ready pod shows', () => {
+  const phaseWith = (lastEnd: string) => {
+    const container = { state: 'waiting', reason: 'CrashLoopBackOff' } as const;
+    const learner = { isLearner: true, leader: 0n, memberList: undefined };
+    const members = {
+      'main-0': { report: false, instance: { isReady: false, container, lastEnd } },
+      'main-1': { report: false },
+      'main-2': { report: learner, instance: { isReady: false } },
+    } as const;
+    return new Passes({ size: 1 }, members).after(60).status.phase;
+  };
+  assert.equal(phaseWith('Completed (exit code 0)'), 'Degraded');
+  assert.equal(phaseWith('Error (exit code 1)'), 'QuorumLost');
+});
+
 test('an operator that reaches no ready pod claims no lost quorum', () => {
   const passes = new Passes({}, three);
   passes.after(0);
