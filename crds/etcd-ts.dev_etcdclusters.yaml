@@ -5544,6 +5544,9 @@ spec:
                       description: The voters of the old cluster. The first new member takes one of these names.
                       items:
                         type: string
+                    mayHaveServed:
+                      type: boolean
+                      description: Set once the new cluster has run, after which there is no way back.
                 restored:
                   type: object
                   description: The backup that the cluster was restored from.

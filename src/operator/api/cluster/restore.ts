@@ -256,6 +256,9 @@ const restoring = reported('Present during an in-place restore, once its trial h
   voters: texts(
     'The voters of the old cluster. The first new member takes one of these names.',
   ).exactOptional(),
+  mayHaveServed: flag(
+    'Set once the new cluster has run, after which there is no way back.',
+  ).exactOptional(),
 });
 
 export const restoreFields = {

@@ -83,6 +83,7 @@ export function withRestoreOutage(input: PlanInput, stall: Cause): Cause | undef
   const message = `no member serves, because the restore has stopped the old ones: ${stall.message}`;
   const mayGoBack =
     observed.replacedVolumes?.some(({ clusterId }) => clusterId === restore.replaces) &&
+    !cluster.status?.restoring?.mayHaveServed &&
     !observed.instances.some(mayHaveServed);
   const { field, withdrawn } = restoreRequest(restore);
   const how = `remove ${field}, and the old cluster resumes with its own data`;

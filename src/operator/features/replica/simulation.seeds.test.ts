@@ -83,6 +83,16 @@ test('a seed that can no longer be taken back names the command that finishes it
   assert.deepEqual([world.cluster.status?.clusterID, world.violations], ['c2', []]);
 });
 
+test('a founder that has run is not taken back once its pod has ended', async () => {
+  const { world, operator, founder } = await reseeding();
+  for (let tick = 0; tick < 5; tick += 1) world.tick();
+  replicaEvents['the request is removed'](world);
+  await operator.pass();
+  world.kill(founder[0]);
+  await operator.pass();
+  assert.deepEqual([world.workloads.has(founder[0]), world.violations], [true, []]);
+});
+
 type Change = <Input extends StepInput>(input: Input) => Input;
 
 /** Every part of the operator is shown a changed input. */

@@ -97,7 +97,10 @@ function takeBack(input: PlanInput): StepOutcome {
   const own = (observed.replacedVolumes ?? []).filter(({ clusterId }) => clusterId === recorded);
   if (recorded === '' || (successors.length === 0 && own.length === 0)) return proceed;
   const running = state.members.filter((one) => isRunning(one, nowMs));
-  if (own.length === 0 || running.some(({ instance }) => instance && mayHaveServed(instance))) {
+  const hasRun =
+    cluster.status?.restoring?.mayHaveServed ??
+    running.some(({ instance }) => instance && mayHaveServed(instance));
+  if (own.length === 0 || hasRun) {
     const source = cluster.status?.restoring?.source;
     const message =
       `cluster ${recorded} is being replaced by ${seedOf(source) ? 'a new seed' : 'a backup'}, which can no longer be reverted: put ` +

@@ -1,6 +1,7 @@
 import { revisionBump } from '../../../base/revision-bump.ts';
 import { describeSource, type RestoringStatus, restoreRequest } from '../../api/cluster/restore.ts';
 import { activeRestore, isOfRestoredCluster, requestedRestore } from '../../core/active-restore.ts';
+import { mayHaveServed } from '../../core/member-health.ts';
 import type { ObservedTrial } from '../../core/observed/restore.ts';
 import { recordedVoters } from '../../core/state.ts';
 import type { StepInput } from '../../core/step.ts';
@@ -12,14 +13,17 @@ import { missingBackup } from './named-backups.ts';
  * serving. A changed source needs a new trial only while an old member remains. After the last one
  * has stopped, a trial would only prolong the outage.
  */
-export function restoringOf({ cluster, observed }: StepInput): RestoringStatus | undefined {
+export function restoringOf(input: StepInput): RestoringStatus | undefined {
+  const { cluster, observed } = input;
   const recorded = cluster.status?.clusterID ?? '';
   const before = cluster.status?.restoring;
   const known = before?.replaces === recorded ? before : undefined;
   const isOver = observed.workloads.every(
     ({ isBeingDeleted, bootstrap }) => isBeingDeleted || isOfRestoredCluster(cluster, bootstrap),
   );
-  if (known !== undefined && isOver) return known;
+  // The founder's pod shows that it has run only for as long as it exists.
+  if (known !== undefined && isOver)
+    return successorMayHaveServed(input) ? { ...known, mayHaveServed: true } : known;
   const restore = requestedRestore(cluster);
   if (restore === undefined || missingBackup(restore) !== undefined) return undefined;
   const hash = restoreHash(restore);
@@ -30,6 +34,14 @@ export function restoringOf({ cluster, observed }: StepInput): RestoringStatus |
   const voters = known?.voters ?? longestKnownFirst(cluster);
   // A seed needs no bump, but a backup that takes its place does.
   return { replaces, source: { ...source, ...bumpBase(cluster) }, voters };
+}
+
+/** Whether a member of the restored cluster may have acknowledged a write. */
+function successorMayHaveServed({ cluster, observed }: StepInput): boolean {
+  const founders = observed.workloads
+    .filter(({ bootstrap }) => isOfRestoredCluster(cluster, bootstrap))
+    .map(({ memberName }) => memberName);
+  return observed.instances.some((one) => founders.includes(one.memberName) && mayHaveServed(one));
 }
 
 function longestKnownFirst({ status }: StepInput['cluster']): readonly string[] {
