@@ -90,7 +90,10 @@ export async function overviewOf(call: CommandContext, cluster: Cluster, isRepea
 
 function replicaOf(cluster: Cluster) {
   const replica = replicaStatusOf(cluster);
-  return replica && { ...replica, sourceEndpoints: cluster.spec.replica?.source.endpoints };
+  const isFollowing = conditionIn(cluster.status, 'Following')?.status === 'True';
+  return (
+    replica && { ...replica, isFollowing, sourceEndpoints: cluster.spec.replica?.source.endpoints }
+  );
 }
 
 /** An operator that runs reports a missed deadline well within this time. */

@@ -24,8 +24,10 @@ export function renderOverview(overview: Overview, nowMs: number): readonly stri
     notAfter && `valid until ${notAfter.slice(0, 10)} (${distance(notAfter, nowMs)})`,
     caNotAfter && `CA until ${caNotAfter.slice(0, 10)}`,
   ]);
-  const role = ['Replica', 'Promoting'].includes(overview.replica?.role ?? '') ? ' replica' : '';
-  const summary = `${phase}${role}${ready && `, ${ready} members ready`}`;
+  const { role = '', isFollowing } = overview.replica ?? {};
+  const health = `${phase}${ready && `, ${ready} members ready`}`;
+  const following = isFollowing ? 'a replica' : 'a replica that does not follow';
+  const summary = ['Replica', 'Promoting'].includes(role) ? `${health}, ${following}` : health;
   const headline = overview.isStale ? `the status is stale (it was: ${summary})` : summary;
   return [
     `${namespace}/${name}: ${headline}`,
@@ -82,7 +84,8 @@ function replicaRows({ replica }: Overview, nowMs: number): readonly Row[] {
     ];
   }
   const { revision, sourceRevision, verifiedRevision, verifiedTime } = replica;
-  const lag = `${lagSeconds} s, at revision ${revision} of the source's ${sourceRevision}`;
+  const seconds = `${replica.isFollowing ? '' : 'at least '}${lagSeconds} s`;
+  const lag = `${seconds}, at revision ${revision} of the source's ${sourceRevision}`;
   const verified = verifiedTime && `${distance(verifiedTime, nowMs)}, revision ${verifiedRevision}`;
   return [
     ['Role', `${role}${role === 'Replica' ? ', which refuses writes' : ''}`],

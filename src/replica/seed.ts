@@ -12,6 +12,7 @@ import type { Progress } from '../base/progress.ts';
 import { messageOf } from '../base/text/error-text.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
 import { CallError, hasEtcdError } from '../client/call-error.ts';
+import { badArguments } from '../ctl/failure.ts';
 import { type ClusterView, type MemberView, nameOf } from '../ctl/status/cluster-view.ts';
 import type { DbCall } from '../etcd/db/command.ts';
 import type { Result } from '../etcd/db/output.ts';
@@ -81,7 +82,8 @@ async function requireFitting({ source }: Seeding, view: ClusterView, wanted: Wa
   const origins = [view.clusterId, ...(view.replica ? [view.replica.sourceId] : [])];
   if (origins.map(formatId).includes(wanted.replaces ?? '')) {
     const what = `the source is cluster ${wanted.replaces}, which this seed replaces, or its replica`;
-    throw new Refusal('Circular', `${what}: correct the endpoints, or promote that replica first`);
+    // With this exit code a trial is not retried. It would pass after any later promotion.
+    throw badArguments(`${what}: correct the endpoints, or withdraw the request`);
   }
   if (!wanted.refusesAuthentication) return;
   const connection = await source.session.connect();

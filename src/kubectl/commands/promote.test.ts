@@ -43,8 +43,17 @@ test('a planned promotion asks nothing, keeps no earlier field, and prints the n
     spec: { replica: { promote: { clusterID } } },
   });
   assert.deepEqual(await request(), { clusterID, force: false, attempt: 9 });
-  assert.match(await plugin('promote --force'), /^0 main is already promoted/);
+  assert.match(await plugin('promote --force'), /^0 main is already promoted(?!.*Point the)/s);
   assert.equal((await request())?.force, false);
+});
+
+test('a planned promotion is refused at once while the follower fails', async () => {
+  const { plugin, patch, request } = standby();
+  const failing = { type: 'Following', status: 'False', reason: 'FollowerFailing' };
+  await patch({ status: { conditions: [{ ...failing, message: 'no such Secret' }] } });
+  assert.match(await plugin('promote'), /^1 .*not promoted, because no such Secret/s);
+  assert.equal(await request(), undefined);
+  assert.match(await plugin('promote --force --wait=false --yes'), /does not follow/);
 });
 
 test('a refusal is withdrawn, and is not taken for that of the next request', async () => {

@@ -54,11 +54,17 @@ After a refusal the request is withdrawn, and without --force also after a timeo
     const cluster = await findCluster(call);
     const { name, metadata, spec } = cluster;
     requireNoReseed(call, cluster);
+    // Another site may have been promoted since, so this advises nothing.
     if (replicaStatusOf(cluster)?.role === 'Promoted')
-      return printLine(call, `${name} is already promoted`, ...resultLines(cluster));
+      return printLine(
+        call,
+        `${name} is already promoted, and nothing was changed`,
+        ...howLines(cluster),
+      );
     const replica = promotableReplica(call, cluster);
     const force = call.flags.isOn('force');
     if (force) confirmLoss(call, cluster, replica);
+    else requireFollower(cluster);
     // Each value gets one attempt, and each request makes a new generation.
     const attempt = Math.max(metadata.generation, (spec.replica?.promote?.attempt ?? 0) + 1);
     await ask(call, cluster, { clusterID: replica.clusterID, force, acknowledgeUsers, attempt });
@@ -97,13 +103,26 @@ function promotableReplica(call: CommandContext, cluster: Cluster): ReplicaStatu
   );
 }
 
+/** The request would wait two minutes for it, while clients are cut off. */
+function requireFollower({ name, status }: Cluster): void {
+  const { reason, message } = conditionIn(status, 'Following') ?? {};
+  if (reason === 'FollowerFailing') throw new Error(`${name} is not promoted, because ${message}`);
+}
+
 /** The flag itself is the consent of a script, which must not fail while a site is down. */
-function confirmLoss(call: CommandContext, { name }: Cluster, replica: ReplicaStatus): void {
+function confirmLoss(
+  call: CommandContext,
+  { name, status }: Cluster,
+  replica: ReplicaStatus,
+): void {
+  const following = conditionIn(status, 'Following');
+  const why = following?.status === 'False' ? ` It does not follow (${following.reason}).` : '';
   const { revision = '?', sourceRevision = '?', lagSeconds = '?' } = replica;
   const loss =
     `${name} will be promoted without its source. Any change that has not arrived will be lost, ` +
     `and clients will list again. By its status, which can be a minute old, it has revision ` +
-    `${revision}, last saw the source at ${sourceRevision}, and is ${lagSeconds} s behind.`;
+    `${revision}, last saw the source at ${sourceRevision}, and is ${lagSeconds} s behind.${why} ` +
+    'Nothing checks that the source is down: if it runs, both will take writes.';
   confirm(call, name, loss, { isConfirmed: !call.isInteractive });
 }
 
@@ -191,10 +210,14 @@ function refusalText(call: CommandContext, { name }: Cluster, refusal: Promotion
   ].join('\n');
 }
 
+function howLines(cluster: Cluster): readonly string[] {
+  const { message, time } = replicaStatusOf(cluster)?.promotion ?? {};
+  return message ? [`It was ${message}${time ? ` (${time})` : ''}.`] : [];
+}
+
 function resultLines(cluster: Cluster): readonly string[] {
   const { spec, status } = cluster;
-  const { message } = replicaStatusOf(cluster)?.promotion ?? {};
-  const how = message ? [`It was ${message}.`] : [];
+  const how = howLines(cluster);
   if (spec.replica === undefined) return how;
   const instead = spec.replica.reseeds === status.clusterID ? ', in place of reseeds' : '';
   return [

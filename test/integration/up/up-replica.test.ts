@@ -88,7 +88,7 @@ test('a replica of Go etcd is promoted only by a request that finds it equal', l
   await standby.says('Following');
   await site.etcdctl('put', 'followed', '2');
   await standby.has('followed');
-  assert.match(standby.up.outputTail(100), /replica: the replica follows cluster/);
+  assert.match(standby.up.outputTail(100), /replica: cluster \w+ follows cluster/);
   const { clusterID } = standby.status;
 
   standby.edit({ replica: undefined });

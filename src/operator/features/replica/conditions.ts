@@ -39,7 +39,7 @@ function following(input: PlanInput, record: ReplicaRecord | undefined): BareCon
   const trouble = troubleOf(input, record);
   if (trouble?.reason === 'FollowerStarting') return { type, status: 'Unknown', ...trouble };
   if (trouble !== undefined) return not(trouble);
-  const message = `the replica follows cluster ${record.sourceId}, and refuses writes`;
+  const message = `cluster ${formedClusterId(cluster)} follows cluster ${record.sourceId}, and refuses writes`;
   return { type, status: 'True', reason: 'Following', message };
 }
 

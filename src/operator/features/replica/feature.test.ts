@@ -122,6 +122,18 @@ test('a cluster whose role is still unknown gets no image before 0.8', () => {
   );
 });
 
+test('a new seed whose trial has failed is Stalled, with the command that withdraws it', () => {
+  const replica = new ReplicaPasses().settled().ask({ reseeds: 'c1' });
+  const [trial] = replica.pass().actions.filter((one) => one.kind === 'try-restore');
+  const hash = restoreHash(trial?.source ?? assert.fail());
+  replica.more = {
+    trial: { uid: 't', hash, state: 'failed', message: 'no', isBeingDeleted: false },
+  };
+  const result = replica.pass();
+  assert.deepEqual([kindsOf(result), verdictOf(result, 'Stalled')], [[], 'True Restoring']);
+  assert.match(result.status.remedies?.[0]?.command ?? '', /"reseeds":null/);
+});
+
 test('reseeds does nothing to a replica whose promotion may have gone unseen', () => {
   const replica = new ReplicaPasses().settled().ask({ promote: { clusterID: 'c1', force: true } });
   replica.pass();
@@ -203,6 +215,9 @@ test('a put at the former source is reported until the field is removed', () => 
   };
   cluster.settled();
   assert.deepEqual(reasons({ formerSource: 'gone' }), []);
+  cluster.follower &&= { ...cluster.follower, obstacle: 'no such Secret' };
+  assert.deepEqual(reasons({}), ['SourceNotWatched']);
+  cluster.follower &&= { ...cluster.follower, obstacle: '' };
   assert.deepEqual(reasons({ formerSource: 'runs' }), ['SourceStillRuns']);
   assert.deepEqual(reasons({ formerSource: 'runs', latePutRevision: 10 }), ['SourceTakesPuts']);
   assert.deepEqual(reasons({ formerSource: 'gone' }), ['SourceTakesPuts']);

@@ -5,6 +5,7 @@ import { isoSeconds } from '../../api/conditions.ts';
 import { type Action, event } from '../../core/action.ts';
 import { requestedRestore } from '../../core/active-restore.ts';
 import type { ObservedRole, ReplicaRecord } from '../../core/observed/replica.ts';
+import { reseedRemedy } from '../../core/restore-advice.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 import { replicaConditions } from './conditions.ts';
@@ -108,6 +109,10 @@ function warningsOf(input: PlanInput, status: ReplicaStatus) {
             remedies: [done],
           }
         : undefined,
+    SourceNotWatched:
+      role === 'Promoted' && observed.follower?.obstacle
+        ? `nothing checks the former source for puts, because the follower does not run: ${observed.follower.obstacle}`
+        : undefined,
     PromotionNotInSpec:
       role === 'Promoted' && named === undefined
         ? {
@@ -120,6 +125,7 @@ function warningsOf(input: PlanInput, status: ReplicaStatus) {
                   replica: { promote: { clusterID }, reseeds: null },
                 }),
               },
+              reseedRemedy(input, 'all of its data, as a standby again,'),
             ],
           }
         : undefined,

@@ -168,8 +168,9 @@ function retry(input: PlanInput, asked: Promote, reason: string): Suggestion {
   const promote = { attempt, ...(users && { acknowledgeUsers: users }) };
   const restore = obstacleOf(input, asked) && { restore: null };
   const first = users ? 'once the same users and roles are here, and ' : '';
+  const again = `To try again${restore ? ' without spec.restore' : ''}`;
   return {
-    action: `To try again${restore ? ' without spec.restore' : ''}, ${first}while all clients are cut off from the source`,
+    action: `${again}, ${first}while all clients are cut off from the source`,
     command: settings.advice.patch(cluster, { replica: { promote }, ...restore }),
   };
 }

@@ -36,7 +36,7 @@ function notAReplica(input: PlanInput): Cause | undefined {
   return withRemedies(
     { reason: 'NotAReplica', message },
     withdrawalRemedy(input, 'remove spec.replica', { replica: null }),
-    reseedRemedy(input, 'all of that data'),
+    reseedRemedy(input, 'all of that data, also writes that the source lacks,'),
   );
 }
 

@@ -6,7 +6,7 @@ import { isRunning, mayHaveServed } from '../../core/member-health.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import type { ObservedWorkload } from '../../core/observed.ts';
 import { stopAll } from '../../core/operations/phases.ts';
-import { requester } from '../../core/operations/request.ts';
+import { type Requester, requested } from '../../core/operations/request.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
 import { isInMemory } from '../../core/state.ts';
 import { act, fail, type PlanInput, proceed, type StepOutcome, waitFor } from '../../core/step.ts';
@@ -20,10 +20,10 @@ import { restoringOf } from './restore-trial.ts';
  * The recorded cluster id does not change here, so a restarted operator resumes this step. Members
  * and volumes carry marks that show whether they belong to the new cluster.
  */
-export const restoreInPlace = requester(
-  { kind: 'Restore', cause: 'Backup', phase: 'Stopping', needs: [] },
-  planShutdown,
-);
+export const restoreInPlace: Requester = (input) => {
+  const cause = seedOf(activeRestore(input.cluster)) ? 'Seed' : 'Backup';
+  return requested({ kind: 'Restore', cause, phase: 'Stopping' }, planShutdown(input));
+};
 
 /** Proceeds when nothing is left to replace or to take back. */
 function planShutdown(input: PlanInput): StepOutcome {

@@ -84,8 +84,13 @@ export const awaitTrial: Requester = (input) => {
     'Restoring',
     obstacle ?? message,
   );
+  const remedies = trial?.claimRefusal
+    ? [makeRoom, withdrawal]
+    : hasFailed && seedOf(restore)
+      ? [withdrawal]
+      : [];
   return requested(
     { kind: 'Restore', cause, rank: 'Last', phase: 'Verifying', ...bounds },
-    trial?.claimRefusal ? withRemedies(outcome, makeRoom, withdrawal) : outcome,
+    remedies.length > 0 ? withRemedies(outcome, ...remedies) : outcome,
   );
 };
