@@ -3,8 +3,12 @@ import { test } from 'node:test';
 import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import { FakeApiServer } from '../../../../test/support/operator/fake-api-server.ts';
 import { FormedCluster } from '../../../../test/support/operator/formed-cluster.ts';
-import { clusterOf, volumeOf } from '../../../../test/support/operator/operator-fixtures.ts';
-import { run } from '../../../../test/support/operator/reconcile-rows.ts';
+import {
+  bootstrapOf,
+  clusterOf,
+  volumeOf,
+} from '../../../../test/support/operator/operator-fixtures.ts';
+import { doing, run } from '../../../../test/support/operator/reconcile-rows.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { KubernetesError } from '../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../kubernetes-client/resources.ts';
@@ -84,3 +88,19 @@ test('a refusal after the members have stopped says so, and gives the way back i
   const edit = 'kubectl edit etcdcluster -n db main';
   assert.deepEqual([told([old]), told([])], [[edit, withdrawal], [edit]]);
 });
+
+for (const [sentence, token, expected] of [
+  ['a late workload of the replaced cluster gets no pod in memory', '', 'delete-member main-0'],
+  ['a founder of the restored cluster gets its pod in memory', '-after-c1', 'record-volume main-0'],
+] as const) {
+  test(sentence, () => {
+    const spec = { restore: { ...source, replaces: 'c1' }, storageSpec: { medium: 'Memory' } };
+    const restoring = { replaces: 'c1', source: clusterOf(spec).spec.restore ?? assert.fail() };
+    const cluster = clusterOf(spec, { status: { clusterID: 'c1', restoring } });
+    const initialClusterToken = cluster.metadata.uid + token;
+    const bootstrap = { ...bootstrapOf(clusterOf(spec), ['main-0']), initialClusterToken };
+    const workload = { bootstrap, volumeId: '' };
+    const member = { workload, instance: { isGated: true }, report: false } as const;
+    assert.equal(doing(run(cluster, { 'main-0': member })), expected);
+  });
+}

@@ -1,5 +1,5 @@
 import { type Action, event, workloadNamed } from '../../core/action.ts';
-import { activeRestore } from '../../core/active-restore.ts';
+import { activeRestore, isOfRestoredCluster } from '../../core/active-restore.ts';
 import { isStuckTerminating } from '../../core/member-health.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { requester } from '../../core/operations/request.ts';
@@ -12,10 +12,12 @@ import { act, chore, proceed, waitFor } from '../../core/step.ts';
  * run; any later one has an empty disk, stays gated, and its member is replaced. An operator that
  * crashes between the two actions finds the record and opens the gate in its next pass.
  */
-export const trackVolumes = chore({ needs: [], goesFirst: true }, ({ observed }) => {
+export const trackVolumes = chore({ needs: [], goesFirst: true }, ({ cluster, observed }) => {
   const actions = observed.workloads.flatMap((workload): Action[] => {
     const { memberName, volumeId, isBeingDeleted } = workload;
     if (isBeingDeleted) return [];
+    // A late creation may bring back a workload that a restore has deleted, without its record.
+    if (activeRestore(cluster) && !isOfRestoredCluster(cluster, workload.bootstrap)) return [];
     const volume = observed.volumes.find(
       (one) => one.memberName === memberName && !one.isRetained && one.state !== 'deleting',
     );
