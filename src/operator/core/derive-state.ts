@@ -260,7 +260,7 @@ function isUnseen(membership: Membership, members: readonly MemberState[]): bool
       ['Unseen', 'Unready'].includes(one.liveness.state) &&
       !denying.includes(one),
   );
-  // A learner gives no list. The size in the spec would be too large while the cluster grows.
+  // A learner may give no list. The size in the spec would be too large while the cluster grows.
   const known = membership.kind === 'unknown' ? members : membership.members;
   const { length } = known.filter(({ isLearner }) => !isLearner);
   return ready.length >= (denying.length === 0 ? 1 : quorumOf(length));

@@ -268,7 +268,7 @@ export type MemberReport = {
   readonly errors: readonly string[];
   /** It has acknowledged a snapshot, and cannot serve until that is loaded. */
   readonly isLoading?: boolean;
-  /** undefined: learners give no list, and a voter may answer on neither of its ports. */
+  /** undefined: a learner with a leader is not asked, and a member may answer on neither port. */
   readonly memberList: MemberList | undefined;
   /** How the store compares with a quorum's at one revision, during a CORRUPT alarm. */
   readonly store?: 'as-the-others' | 'alone';
@@ -319,7 +319,7 @@ export function leaderOf(reports: readonly MemberReport[]): { term: number; lead
   return { term, leaderId: knowing?.leader ?? 0n };
 }
 
-/** The list of the member that has applied the most. Learners give none. */
+/** The list of the member that has applied the most. */
 export function newestList(reports: readonly MemberReport[]) {
   const [newest] = reports
     .filter(({ memberList }) => memberList)

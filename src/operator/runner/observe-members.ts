@@ -49,7 +49,9 @@ async function viewOf({
   try {
     const told = await withLogEnd(await reportOf(client), client, probes);
     // With authentication on, the list needs a login, which is impossible without a leader.
-    const own = told.memberList || told.isLearner ? undefined : await readPeerPort?.();
+    // A learner refuses the call, and its list matters once it may be the only survivor.
+    const lacksList = !told.memberList && (!told.isLearner || told.leader === 0n);
+    const own = lacksList ? await readPeerPort?.() : undefined;
     const memberList = own ? { isConfirmed: false, members: own.members } : told.memberList;
     const report = { ...told, memberList };
     return unlessForeign({ ...report, ...memberList }, { kind: 'reported', memberName, report });

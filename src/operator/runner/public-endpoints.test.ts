@@ -77,3 +77,23 @@ test('without a login, the list of another cluster is not taken for ours', async
   assert.equal((await lockedOut(t, 0xc2n, 'http://a:2380')).view?.kind, 'foreign');
   assert.equal((await lockedOut(t, 0xc1n, 'http://c:2380')).view?.kind, 'foreign');
 });
+
+for (const [sentence, leader, expected] of [
+  ['a learner without a leader gives its own list on the peer port', 0n, [false, 2]],
+  ['a learner with a leader is not asked for a list', 1n, undefined],
+] as const) {
+  test(sentence, async (t) => {
+    const address = await serving(t, () => list);
+    const status = { header: { memberId: 2n }, isLearner: true, leader, errors: [] };
+    const client: Partial<MemberClient> = {
+      status: () => Promise.resolve(status as never),
+      foreignReason: () => undefined,
+    };
+    const readPeerPort = () => peerListOf(address, undefined);
+    const [view] = await observeMembers([
+      { memberName: 'b', client: client as MemberClient, readPeerPort },
+    ]);
+    const own = view?.kind === 'reported' ? view.report.memberList : assert.fail();
+    assert.deepEqual(own && [own.isConfirmed, own.members.length], expected);
+  });
+}

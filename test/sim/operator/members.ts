@@ -316,12 +316,14 @@ export class WorldMembers implements Members {
     const isLearner = this.#isLearner(memberId);
     const index = this.#world.indexOf(memberId);
     const { members, lags } = this.#listOf(memberId);
+    // A learner shows its list only on its peer port, which is read when it has no leader.
+    const hasList = !isLearner || (leader === 0n && !this.#world.isPeerPortClosed);
     return {
       ...{ clusterId, memberId, leader, term, isLearner, version: '3.7.0' },
       ...{ raftIndex: index, raftAppliedIndex: Math.max(0, index - Number(lags)) },
       revision: this.#world.replica.revisionOf(this.#world.volumeOf(memberId)),
       ...store.report(name, memberId, this.#world.voters().length),
-      memberList: isLearner ? undefined : { isConfirmed: hasQuorum, members },
+      memberList: hasList ? { isConfirmed: hasQuorum, members } : undefined,
     };
   }
 

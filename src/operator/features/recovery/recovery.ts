@@ -88,8 +88,8 @@ function hasSurvivor({ members }: ClusterState, { survivor }: QuorumLossStatus):
 }
 
 /**
- * A learner gives no member list, and a guessed one lacks the lost members once they have stopped.
- * Only the survivor's log then shows the loss.
+ * A learner behind a closed peer port gives no member list, and a guessed one lacks the lost
+ * members once they have stopped. Only the survivor's log then shows the loss.
  */
 function isUnchangedWithoutList(state: ClusterState, loss: QuorumLossStatus): boolean {
   const { report, logEnd } = state.members.find(({ name }) => name === loss.survivor) ?? {};
