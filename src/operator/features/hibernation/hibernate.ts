@@ -6,13 +6,14 @@ import type { Requester } from '../../core/operations/request.ts';
 import { firstBy, type MemberState } from '../../core/state.ts';
 import type { StepOutcome } from '../../core/step.ts';
 import { act, type PlanInput, proceed, waitFor } from '../../core/step.ts';
+import { unsettledFounders } from '../membership/bootstrap.ts';
 
 /** Whether the members should stop now. Work that must not be interrupted finishes first. */
 export function isHibernating({ cluster, observed, state }: PlanInput): boolean {
   const { spec, status } = cluster;
   if (spec.hibernate !== true || status?.restoring !== undefined) return false;
   if (status?.recovery?.quorumLoss?.phase === 'Recovering') return false;
-  if (state.members.some(holdsDeletedClaim)) return false;
+  if (state.members.some(holdsDeletedClaim) || unsettledFounders(observed).length > 0) return false;
   return (
     formedClusterId(cluster) !== '' || observed.workloads.length + observed.volumes.length === 0
   );

@@ -41,6 +41,12 @@ testRows([
     'wait: main-2 is stopping',
   ],
   ['the leader stops last', asleep, { ...three, 'main-2': stopped }, 'delete-member main-1'],
+  [
+    'a founder is told to join before any member stops',
+    asleep,
+    { ...three, 'main-1': { instance: { isFounder: true } } },
+    'settle-member main-1',
+  ],
   ['a hibernated cluster is left alone', asleep, none, 'nothing'],
   ['a new cluster that hibernates is not formed', clusterOf({ hibernate: true }), {}, 'nothing'],
   [

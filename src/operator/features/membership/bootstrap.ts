@@ -13,7 +13,7 @@ import { awaitsRestart, isStuck, isStuckTerminating } from '../../core/member-he
 import type { MemberBootstrap } from '../../core/member-plan.ts';
 import { freeNames, joiningIdentity, memberPlan, volumePlan } from '../../core/member-plans.ts';
 import { describeMemberProblems } from '../../core/member-reason.ts';
-import type { ObservedWorkload } from '../../core/observed.ts';
+import type { Observed, ObservedWorkload } from '../../core/observed.ts';
 import { exempt } from '../../core/operations/gate.ts';
 import type { Requester } from '../../core/operations/request.ts';
 import { requested, requester } from '../../core/operations/request.ts';
@@ -243,14 +243,19 @@ export const awaitRecordedClusterId = requester(
  */
 export const switchFoundersToExisting = requester(
   { kind: 'Bootstrap', cause: 'NewCluster', phase: 'Verifying', needs: ['formed'] },
-  ({ observed }) => {
-    const actions = observed.workloads.flatMap((workload): Action[] => {
-      const isFounder =
-        isFounding(workload) ||
-        observed.instances.some((one) => one.memberName === workload.memberName && one.isFounder);
-      if (!isFounder || workload.isBeingDeleted) return [];
-      return [{ kind: 'settle-member', ...workloadNamed(workload) }];
-    });
-    return act('Bootstrapping', actions);
-  },
+  ({ observed }) =>
+    act(
+      'Bootstrapping',
+      unsettledFounders(observed).map((one) => ({ kind: 'settle-member', ...workloadNamed(one) })),
+    ),
 );
+
+/** The workloads whose template or pod would found the cluster on an empty disk. */
+export function unsettledFounders({ workloads, instances }: Observed): readonly ObservedWorkload[] {
+  return workloads.filter(
+    (workload) =>
+      !workload.isBeingDeleted &&
+      (isFounding(workload) ||
+        instances.some((one) => one.memberName === workload.memberName && one.isFounder)),
+  );
+}
