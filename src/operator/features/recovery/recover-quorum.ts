@@ -5,7 +5,7 @@ import { memberPlan } from '../../core/member-plans.ts';
 import { exempt } from '../../core/operations/gate.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { requester } from '../../core/operations/request.ts';
-import { withReason } from '../../core/state.ts';
+import { isServing, withReason } from '../../core/state.ts';
 import { act, proceed, waitFor } from '../../core/step.ts';
 import { isRestartDue, isUpdatedExceptImage } from '../../core/template/data-format.ts';
 import { retention } from '../storage/retention.ts';
@@ -44,10 +44,12 @@ export const recoverQuorum = requester(
     const survivor = members.find((one) => one.name === name);
     const workload = survivor?.workload;
     if (survivor === undefined || workload === undefined) return proceed;
-    const hasRecoveryTemplate =
-      workload.recovery === confirmation &&
-      (survivor.isUpdated || isUpdatedExceptImage(input, survivor));
-    if (!hasRecoveryTemplate && (recovery.isCertain || workload.recovery === confirmation)) {
+    // A ready pod has recovered even if it does not answer, and only the gate may restart it.
+    const needsRestart =
+      workload.recovery === confirmation
+        ? !(survivor.isUpdated || isUpdatedExceptImage(input, survivor) || isServing(survivor))
+        : recovery.isCertain;
+    if (needsRestart) {
       const bumpFrom = bumpFromOf(input, recovery.loss);
       const member = { ...memberPlan(input, name, workload), recovery: confirmation, bumpFrom };
       const permit = exempt('Recovery', workload);

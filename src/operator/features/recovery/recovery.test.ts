@@ -132,6 +132,21 @@ test('a confirmed recovery stops the others, keeps their volumes and restarts th
   assert.equal(plan.member.recovery, wordOf(first));
 });
 
+for (const [sentence, isReady, expected] of [
+  ['a silent survivor that is not ready gets a new template', false, /^ensure-member main-1$/],
+  ['a silent survivor that is ready is not restarted for a new template', true, /^wait: main-1/],
+] as const) {
+  test(sentence, () => {
+    const first = pass(two);
+    const annotations = { [recoverAnnotation]: wordOf(first) };
+    const before = pass(two, { before: first, annotations });
+    const workload = { recovery: wordOf(first), templateHash: 'old' };
+    const instance = { isReady, templateHash: 'old' };
+    const survivor = { 'main-1': { id: 2n, workload, instance, report: false } } as const;
+    assert.match(doing(pass(survivor, { before, annotations })), expected);
+  });
+}
+
 test('the status reports the possible data loss until a user accepts it', () => {
   const first = pass(two);
   const annotations = { [recoverAnnotation]: wordOf(first) };
