@@ -3,6 +3,7 @@
 import { replicaStatusOf } from '../../operator/api/cluster/replica.ts';
 import { describeSource, seedOf } from '../../operator/api/cluster/restore.ts';
 import type { Action } from '../../operator/core/action.ts';
+import { activeRestore } from '../../operator/core/active-restore.ts';
 import type { AssumedCluster } from './assumed-cluster.ts';
 import { isPlannedPromotion } from './assumed-replica.ts';
 
@@ -30,6 +31,7 @@ export class Effects {
 
   /** Call it before the action is executed. `batch` has its event. */
   note(world: AssumedCluster, action: Action, batch: readonly Action[]): void {
+    this.#noteRestore(world);
     if ('volumeName' in action) return this.#noteVolume(world, action);
     if (action.kind === 'ensure-member') return this.#noteStart(world, action, batch);
     if (action.kind === 'remove-member') return this.#noteRemoval(world, action.memberName);
@@ -45,6 +47,15 @@ export class Effects {
         `the members stop once a trial ${seedOf(action.source) ? 'seed' : 'restore'} has passed`,
       );
     this.#noteReplica(world, action);
+  }
+
+  /** The old data is given up when its members stop, even if the API server refuses the next pod. */
+  #noteRestore({ cluster }: AssumedCluster): void {
+    const restore = activeRestore(cluster);
+    if (restore === undefined) return;
+    this.dataLoss.add(`all keys, leases and users are replaced by ${describeSource(restore)}`);
+    if (seedOf(restore) && replicaStatusOf(cluster)?.role !== 'Replica')
+      this.dataLoss.add('this cluster takes writes, and all that the source lacks are lost');
   }
 
   #noteReplica({ replica }: AssumedCluster, action: Action): void {
@@ -66,14 +77,8 @@ export class Effects {
     batch: readonly Action[],
   ): void {
     const { name, restore, recovery } = member;
-    if (restore !== undefined && world.cluster.status?.restoring)
-      this.dataLoss.add(`all keys, leases and users are replaced by ${describeSource(restore)}`);
-    if (restore !== undefined && seedOf(restore)) {
+    if (restore !== undefined && seedOf(restore))
       this.notes.add(`${name} begins as ${describeSource(restore)}, and the cluster is a replica`);
-      const { role } = replicaStatusOf(world.cluster) ?? {};
-      if (world.cluster.status?.restoring && role !== 'Replica')
-        this.dataLoss.add('this cluster takes writes, and all that the source lacks are lost');
-    }
     if (recovery !== undefined)
       this.dataLoss.add(`the writes that ${name} has not received are lost`);
     if (world.members.isLearner(name) && recovery === undefined) return;

@@ -113,6 +113,20 @@ for (const [claim, spec, change, expected] of [
   });
 }
 
+for (const [claim, medium, checksWorkloads] of [
+  ['a restore in memory loses the keys although its pod is refused', 'Memory', false],
+  ['a restore in memory loses the keys although its StatefulSet is refused', 'Memory', true],
+  ['a restore gives the keys up although its pod is refused', '', false],
+  ['a restore gives the keys up although its StatefulSet is refused', '', true],
+] as const) {
+  test(claim, async () => {
+    const { world } = await formed({ storageSpec: { medium } });
+    world.admission.policy = { team: 'a', checksWorkloads };
+    const told = await forecastOf(world, () => world.change({ restore }));
+    assert.match(summary(told), /; stop; all keys.* backup good.*pods need the label/);
+  });
+}
+
 test('a restore in memory does not wait for the pod of a replaced member on a dead node', async () => {
   const { world, operator } = await formed(
     {
