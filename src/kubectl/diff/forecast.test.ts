@@ -120,9 +120,9 @@ for (const [claim, medium, checksWorkloads] of [
   ['a restore gives the keys up although its StatefulSet is refused', '', true],
 ] as const) {
   test(claim, async () => {
-    const { world } = await formed({ storageSpec: { medium } });
+    const { world, operator } = await formed({ storageSpec: { medium } });
     world.admission.policy = { team: 'a', checksWorkloads };
-    const told = await forecastOf(world, () => world.change({ restore }));
+    const told = await checkForecast(world, operator, () => world.change({ restore }));
     assert.match(summary(told), /; stop; all keys.* backup good.*pods need the label/);
   });
 }

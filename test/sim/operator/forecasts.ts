@@ -156,7 +156,8 @@ function outcomeIn(
     if (own && (own.at(-1) ?? 'restart') === 'restart')
       own.push(action === 'move' ? 'leave' : action);
     outcome.voterCount += Number(action === 'join') - Number(action === 'leave');
-    if (action === 'start' && outcome.losesData) outcome.voterCount = 1;
+    // A restored cluster begins with one member, and only once that runs.
+    if (action === 'start' && outcome.losesData && writes !== 'stop') outcome.voterCount = 1;
   }
   for (const { name, action } of volumes) {
     if (name in outcome.volumes && (action === 'delete' || action === 'retain'))
@@ -220,11 +221,13 @@ async function watch(world: World, operator: Operator): Promise<Outcome> {
   const isForced = world.replica.stored?.promotion?.isForced === true;
   const served = world.replica.isActive ? refused : taken;
   const writes = world.hasQuorum ? served : 'stop';
+  // A restore takes the old volumes away before its own pod is admitted.
+  const isGivenUp = world.members.every(({ id }) => world.volumeOf(id) === undefined);
   return {
     ...outcome,
     writes,
     voterCount: world.voters().length,
     // A forced promotion gives up what has not arrived.
-    losesData: world.clusterId !== clusterId || (wasReplica && isForced),
+    losesData: world.clusterId !== clusterId || isGivenUp || (wasReplica && isForced),
   };
 }
