@@ -119,7 +119,7 @@ export class WorldPlatform implements Platform {
     if (cluster.metadata.generation !== version.metadata.generation) world.cluster = cluster;
     // It tells what the caches have, so that of a lagging pass is not held against the world.
     if (!world.seen.isStale) {
-      judgeStatus(world, status);
+      judgeStatus(world, status, cluster.status);
       world.ports.judgeConditions(status);
     }
     judgeUpdate(world, status);

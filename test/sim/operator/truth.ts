@@ -26,9 +26,10 @@ import type { Fact } from './facts.ts';
 import type { Listed } from './objects.ts';
 import { isFaultToleranceTrue, overdueNodes } from './placement.ts';
 
-export function judgeStatus(world: World, status: EtcdClusterStatus): void {
+/** `recalled` is the saved record of a takeover that has lost its status. Its phase is in effect. */
+export function judgeStatus(world: World, status: EtcdClusterStatus, recalled = status): void {
   const { status: before } = world.cluster;
-  const { spec } = withInheritedSpec({ ...world.cluster, status: before ?? status });
+  const { spec } = withInheritedSpec({ ...world.cluster, status: before ?? recalled });
   // Before and after a takeover, the cluster that serves is not this EtcdCluster's.
   if (before?.takeover?.phase === 'GivenBack') return;
   const isAdopting = spec.bootstrap?.adopt !== undefined && world.workloads.size === 0;
