@@ -58,3 +58,18 @@ test('a pod that its StatefulSet has not replaced may be deleted only if outdate
   assert.equal(mayDelete('old', true), false);
   assert.equal(mayDelete('new', false), false);
 });
+
+for (const [sentence, isGuessed, expected] of [
+  ['a voter restarts beside a learner that has lost its volume', false, /^undefined$/],
+  ['it waits if the list is guessed, because that learner may vote', true, /waits for main-3/],
+] as const) {
+  test(sentence, () => {
+    const learner = { listed: { isLearner: true }, volume: false, report: false } as const;
+    const members = { 'main-0': {}, 'main-1': {}, 'main-2': {}, 'main-3': learner };
+    const input = inputOf(cluster, observedOf(cluster, members));
+    const seen = stateOf(input);
+    const state = { ...seen, membership: { ...seen.membership, isGuessed } };
+    const member = state.members[2] ?? assert.fail('no main-2');
+    assert.match(String(gate({ ...input, state }, { kind: 'restart', member })), expected);
+  });
+}

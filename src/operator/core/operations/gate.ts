@@ -147,7 +147,9 @@ function learnerHasProvedTemplate(restart: Case): string | undefined {
 }
 
 /** Whether the voter restarts before a learner whose trouble says nothing about the template. */
-function mayOvertake({ member, others }: Case, learner: MemberState): boolean {
+function mayOvertake({ input, member, others }: Case, learner: MemberState): boolean {
+  // A guessed list may lack the learner's promotion, and the restart would take a second vote.
+  if (input.state.membership.isGuessed) return false;
   const { cause } = learner.liveness;
   const canBeSpared = others.length >= 2;
   if (cause === 'Scheduling') {
