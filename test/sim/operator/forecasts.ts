@@ -156,8 +156,7 @@ function outcomeIn(
     if (own && (own.at(-1) ?? 'restart') === 'restart')
       own.push(action === 'move' ? 'leave' : action);
     outcome.voterCount += Number(action === 'join') - Number(action === 'leave');
-    // A restored cluster begins with one member, and only once that runs.
-    if (action === 'start' && outcome.losesData && writes !== 'stop') outcome.voterCount = 1;
+    if (action === 'start' && outcome.losesData) outcome.voterCount = 1;
   }
   for (const { name, action } of volumes) {
     if (name in outcome.volumes && (action === 'delete' || action === 'retain'))
@@ -226,7 +225,8 @@ async function watch(world: World, operator: Operator): Promise<Outcome> {
   return {
     ...outcome,
     writes,
-    voterCount: world.voters().length,
+    // The founder is the only voter from the creation of its StatefulSet, even without a pod.
+    voterCount: (isGivenUp && world.workloads.size) || world.voters().length,
     // A forced promotion gives up what has not arrived.
     losesData: world.clusterId !== clusterId || isGivenUp || (wasReplica && isForced),
   };
