@@ -260,7 +260,7 @@ function isUnseen(membership: Membership, members: readonly MemberState[]): bool
       ['Unseen', 'Unready'].includes(one.liveness.state) &&
       !denying.includes(one),
   );
-  // A learner gives no list. The size in the spec would be too large while the cluster grows.
+  // A learner may give no list. The size in the spec would be too large while the cluster grows.
   // A member that has been removed exits cleanly at every start.
   const left = members.filter(
     ({ instance }) => instance?.container.state !== 'waiting' || !exitsCleanly(instance),

@@ -220,11 +220,14 @@ async function watch(world: World, operator: Operator): Promise<Outcome> {
   const isForced = world.replica.stored?.promotion?.isForced === true;
   const served = world.replica.isActive ? refused : taken;
   const writes = world.hasQuorum ? served : 'stop';
+  // A restore takes the old volumes away before its own pod is admitted.
+  const isGivenUp = world.members.every(({ id }) => world.volumeOf(id) === undefined);
   return {
     ...outcome,
     writes,
-    voterCount: world.voters().length,
+    // The founder is the only voter from the creation of its StatefulSet, even without a pod.
+    voterCount: (isGivenUp && world.workloads.size) || world.voters().length,
     // A forced promotion gives up what has not arrived.
-    losesData: world.clusterId !== clusterId || (wasReplica && isForced),
+    losesData: world.clusterId !== clusterId || isGivenUp || (wasReplica && isForced),
   };
 }
