@@ -43,7 +43,7 @@ test("status shows a replica's role, source, lag and verification", async () => 
     text,
     /Lag +7 s, at revision 40 of the source's 42\n +Verified +5.* ago, revision 30/,
   );
-  assert.match(text, /Healthy, 3.3 members ready, a replica\n.*compaction after a promotion/s);
+  assert.match(text, /Healthy, 3.3 members ready, a replica\)\n.*compaction after a promotion/s);
   const { replica } = JSON.parse((await plugin('status -o json')).slice(2));
   assert.deepEqual([replica.lagSeconds, replica.sourceEndpoints], [7, source.endpoints]);
   assert.doesNotMatch(await world().plugin('status'), /replica/i);
