@@ -46,14 +46,14 @@ function following(input: PlanInput, record: ReplicaRecord | undefined): BareCon
 function stopped(input: PlanInput, reason: string, why: string): Cause {
   const { cluster, settings } = input;
   const promote = { clusterID: formedClusterId(cluster), force: true };
-  return withRemedies(
-    { reason: 'ReplicaStopped', message: `the replica has stopped (${reason}), because ${why}` },
-    reseedRemedy(input, 'its data'),
-    {
-      action: 'Only if the source is lost, go on with this data',
-      command: settings.advice.patch(cluster, { replica: { promote, reseeds: null } }),
-    },
-  );
+  const message = `the replica has stopped (${reason}), because ${why}`;
+  const cause: Cause = { reason: 'ReplicaStopped', message };
+  // Both commands name the cluster ID, which adopted volumes show a pass before it is recorded.
+  if (promote.clusterID === '') return cause;
+  return withRemedies(cause, reseedRemedy(input, 'its data'), {
+    action: 'Only if the source is lost, go on with this data',
+    command: settings.advice.patch(cluster, { replica: { promote, reseeds: null } }),
+  });
 }
 
 /** A follower that restarts or changes members has trouble for a moment, so only a lag counts. */

@@ -181,6 +181,15 @@ for (const [when, lagSeconds, record, verdict] of [
   });
 }
 
+test('a stopped replica gives no command before its cluster ID is recorded', () => {
+  const replica = new ReplicaPasses();
+  replica.status = undefined;
+  replica.record = { stop: { reason: 'Gap', message: 'gone' } };
+  const commands = () => (replica.pass().status.remedies ?? []).map((one) => one.command).join();
+  assert.doesNotMatch(commands(), /reseeds/);
+  assert.match(commands(), /"reseeds":"c1"/);
+});
+
 test('a changing lag is written once a minute, and a condition at once', () => {
   const replica = new ReplicaPasses().settled();
   const before = replica.status as EtcdClusterStatus;
