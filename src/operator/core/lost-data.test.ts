@@ -81,6 +81,19 @@ for (const [what, last] of [
   });
 }
 
+for (const [sentence, isLearner, expected] of [
+  ['the unbound claim of a learner does not hold back the advice to restore', true, 'NeedsRestore'],
+  ['the unbound claim of a voter does', false, undefined],
+] as const) {
+  test(sentence, () => {
+    const joining = { listed: { isLearner } };
+    const passes = new Passes({ size: 2 }, { 'main-0': {}, 'main-1': joining });
+    passes.after(0);
+    const unbound = { volume: { state: 'pending' }, workload: false, instance: false } as const;
+    assert.equal(stallOf(passes.after(1, { 'main-0': lost, 'main-1': unbound })), expected);
+  });
+}
+
 test('the advice names no EtcdBackup that does not exist', () => {
   const { passes } = struck(lost);
   passes.more = { backups: { backups: [], schedules: [] } };

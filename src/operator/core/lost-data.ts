@@ -28,9 +28,14 @@ export function lossOfAllData(input: PlanInput): Cause | undefined {
     ({ peerURL, state }) => peerURL === undefined && state !== undefined && state !== 'Lost',
   );
   if (hasOtherVolumes || hasForeignMember) return undefined;
-  if (!state.members.every((member) => isWithoutData(member, nowMs))) return undefined;
+  // A learner's claim that was never bound is empty. A voter's may be coming back from a snapshot.
+  const learners = status?.members.filter(({ isLearner }) => isLearner).map(({ name }) => name);
+  const members = state.members.filter(
+    ({ name, volume }) => volume?.state !== 'pending' || !learners?.includes(name),
+  );
+  if (!members.every((member) => isWithoutData(member, nowMs))) return undefined;
   const { deletedClaims = [] } = observed;
-  const isTried = state.members.every((member) => exitsWithoutData(member, nowMs));
+  const isTried = members.every((member) => exitsWithoutData(member, nowMs));
   if (deletedClaims.some(({ kind }) => kind === 'recreated') && !isTried) return undefined;
   const restores = isReplica(cluster) ? [reseedRemedy(input, 'it')] : restoreSuggestions(input);
   const steps = restores.length > 0 ? restores : [withoutBackupObject(input)];
