@@ -285,7 +285,7 @@ const following = {
   Unknown: {
     FollowerStarting:
       'No follower has reported in the last 30 seconds, and nothing is known to fail.',
-    RoleUnread: 'No member answers the operator.',
+    RoleUnread: 'No member answers the operator, or accepts its login.',
   },
 } as const;
 

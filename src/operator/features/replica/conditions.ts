@@ -9,6 +9,11 @@ import type { PlanInput } from '../../core/step.ts';
 
 const lagMsMax = reconcileLimits.replicaLagMsMax;
 
+export const roleUnread: BareCondition = {
+  ...{ type: 'Following', status: 'Unknown', reason: 'RoleUnread' },
+  message: "no member tells the operator the replica's state",
+};
+
 /** `record` is undefined if no member has answered. */
 export function replicaConditions(
   input: PlanInput,
@@ -34,8 +39,7 @@ function following(input: PlanInput, record: ReplicaRecord | undefined): BareCon
     return not(withRemedies({ reason: 'SourceRemoved', message }, remedy));
   }
   if (record?.stop) return not(stopped(input, record.stop.reason, record.stop.message));
-  if (record === undefined)
-    return { type, status: 'Unknown', reason: 'RoleUnread', message: 'no member answers' };
+  if (record === undefined) return roleUnread;
   const trouble = troubleOf(input, record);
   if (trouble?.reason === 'FollowerStarting') return { type, status: 'Unknown', ...trouble };
   if (trouble !== undefined) return not(trouble);

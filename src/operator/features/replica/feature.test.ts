@@ -67,6 +67,13 @@ test('a lost status and silent members do not stop the follower', () => {
   }
 });
 
+test('a cluster with the field is not Ready while its role is unknown', () => {
+  const replica = new ReplicaPasses();
+  replica.more = { role: undefined };
+  const result = replica.settled().pass();
+  assert.equal(verdictOf(result, 'Ready'), 'False RoleUnread');
+});
+
 test('the field is refused on a cluster with data, whose members stay', () => {
   const cluster = new ReplicaPasses();
   cluster.record = undefined;

@@ -8,14 +8,17 @@ import type { ObservedRole, ReplicaRecord } from '../../core/observed/replica.ts
 import { reseedRemedy } from '../../core/restore-advice.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
-import { replicaConditions } from './conditions.ts';
+import { replicaConditions, roleUnread } from './conditions.ts';
 import { requestStatus } from './promotion.ts';
 import { currentClusterId, observedRole, recordedRole, roleOf } from './role.ts';
 
 export const replica: Feature = {
   report: (input) => {
     const status = statusOf(input);
-    if (status === undefined) return {};
+    if (status === undefined) {
+      const isUnread = input.cluster.spec.replica && currentClusterId(input) !== '';
+      return isUnread ? { conditions: [roleUnread] } : {};
+    }
     // While a new seed is made, these conditions would be about a cluster that has stopped.
     const hasConditions = roleOf(input) === 'Replica' && currentClusterId(input) !== '';
     const warnings = Object.entries(warningsOf(input, status)).map(([reason, problem]) =>
