@@ -161,6 +161,10 @@ export class WorldMembers implements Members {
     const call = async <Q, R>(method: Method<Q, R>, request: Q, how: 'read' | 'write') => {
       const instance = await this.#enter(name).catch((error: unknown) => {
         this.#world.isLoginRefused ||= isAuthRefusal(error);
+        // Like Status, this call needs a user, but no role.
+        const isServed = method.path === methods.Replica.ReplicaState.path && this.#isUser(error);
+        const known = this.#world.processes.get(name);
+        if (isServed && known !== undefined) return known;
         throw error;
       });
       const rpc = method.path.slice(method.path.lastIndexOf('/') + 1);
@@ -245,6 +249,12 @@ export class WorldMembers implements Members {
     );
   }
 
+  /** Whether a caller whom this error denies root's rights is still a user. */
+  #isUser(error: unknown): boolean {
+    const hasCertificate = this.#reach.loginKind === 'certificate';
+    return isAccessDenied(error) && (hasCertificate || mentions(error, 'PermissionDenied'));
+  }
+
   #hasToken(name: string, instanceUid: string): boolean {
     const { tokens, credentials } = this.#options;
     try {
@@ -292,7 +302,7 @@ export class WorldMembers implements Members {
       this.#world.isLoginRefused ||= isAuthRefusal(error);
       const shown = this.#publicReport(report);
       // Status and the member list need a user, but no role.
-      if (this.#reach.loginKind === 'certificate' || mentions(error, 'PermissionDenied')) {
+      if (this.#isUser(error)) {
         if (!shown.hasLeader) report = { ...report, lacksLogin: true, logEnd: shown.logEnd };
       } else if (isAuthRefusal(error)) return { kind: 'public', memberName, report: shown };
       else {
