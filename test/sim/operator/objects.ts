@@ -38,6 +38,7 @@ export type Workload = {
   isAltered: boolean;
   /** Why its last pod was refused. */
   refusal?: string | undefined;
+  hasHadPod?: boolean;
 };
 export type Volume = {
   id: string;
@@ -90,6 +91,8 @@ export type Instance = {
   uid: string;
   /** Its workload's UID. */
   owner: string;
+  /** Absent for a workload's first pod, which is as old as the workload. */
+  createdMs?: number;
   recovery: string | undefined;
   tls: MemberTls | undefined;
   hash: string;

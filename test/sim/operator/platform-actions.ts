@@ -291,7 +291,7 @@ function ensureMember(
     judgeRestart(world, name, next, permit?.ground);
   if (present === undefined) world.ports.noteCreation();
   world.ports.noteWorkloads();
-  world.workloads.set(name, next);
+  world.workloads.set(name, { ...next, hasHadPod: present?.hasHadPod === true });
   noteImage(world, world.volumes.get(name), plan.image);
 }
 

@@ -32,6 +32,7 @@ function createPod(world: World, name: string, workload: Workload): void {
   world.instances.set(name, {
     uid,
     owner: workload.uid,
+    ...(workload.hasHadPod && { createdMs: world.clock.wallMs() }),
     tls: workload.tls,
     recovery: workload.recovery,
     hash: workload.templateHash,
@@ -49,6 +50,7 @@ function createPod(world: World, name: string, workload: Workload): void {
     restore: workload.restore,
     restored: false,
   });
+  workload.hasHadPod = true;
   if (isMemory) world.volumes.set(name, emptyVolume(uid));
 }
 

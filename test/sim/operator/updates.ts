@@ -83,6 +83,9 @@ export function failsToStart(
     instance.symptoms = { container: { state: 'waiting', reason: 'ImagePullBackOff' } };
     return true;
   }
+  // The init container ends first, and has nothing to do on a volume with data.
+  if (instance.restore && instance.clusterState === 'new' && volume.memberId !== 0n)
+    instance.restored = true;
   if (format === 3 && volume.memberId !== 0n && world.replica.isActiveOn(volume)) {
     crash(instance, newerFormatExitCode);
     return true;
