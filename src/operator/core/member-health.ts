@@ -404,7 +404,10 @@ export function isStuckTerminating(
 
 /** Whether the founder of a restored cluster may have acknowledged writes. */
 export function mayHaveServed(instance: ObservedInstance): boolean {
-  return instance.restored !== undefined || instance.container.state === 'running';
+  const { restored, container, restoringSinceMs } = instance;
+  return (
+    restored !== undefined || (container.state === 'running' && restoringSinceMs === undefined)
+  );
 }
 
 /** A pod on a dead node never ends. Once it is overdue and silent, it is not waited for. */

@@ -115,6 +115,8 @@ export type ObservedWorkload = {
   readonly uid: string;
   /** Changes with every write; absent on a platform whose writes cannot arrive late. */
   readonly version?: string | undefined;
+  /** By the API server's clock. Absent on other platforms. */
+  readonly createdMs?: number;
   readonly ordinal: number;
   /** How the member is told to start on an empty disk (see MemberBootstrap). */
   readonly bootstrap: MemberBootstrap;
@@ -169,6 +171,8 @@ export type ObservedInstance = {
   readonly message: string;
   /** The mount or other container that keeps the process from starting, or the pod unready. */
   readonly heldBy?: string;
+  /** By the API server's clock. Absent on other platforms. */
+  readonly createdMs?: number;
   /** When the instance was created; absent once its process has started. */
   readonly waitingSinceMs?: number;
   readonly restartCount: number;

@@ -42,6 +42,7 @@ export function readWorkload(statefulSet: V1StatefulSet): ObservedWorkload {
     ...omitUndefined({ template: readTemplate(metadata) }),
     uid: metadata?.uid ?? '',
     version: metadata?.resourceVersion,
+    createdMs: toMs(metadata?.creationTimestamp),
     ordinal: Number(annotations[annotationKeys.ordinal] ?? 0),
     bootstrap: {
       initialCluster: parseInitialCluster(annotations[annotationKeys.initialCluster] ?? ''),
@@ -269,6 +270,7 @@ export function readInstance(
     container: readContainer(pod, status?.state),
     message: status?.state?.waiting?.message ?? schedulingOf(pod)?.message ?? '',
     ...omitUndefined({ heldBy: holdingContainer(pod, container) }),
+    createdMs: toMs(pod.metadata?.creationTimestamp),
     ...(isUnstarted && { waitingSinceMs: toMs(pod.metadata?.creationTimestamp) }),
     restartCount: status?.restartCount ?? 0,
     lastOutput: refused?.refusal ?? ended?.message ?? '',

@@ -2,15 +2,19 @@ import { describeSource, restoreRequest, seedOf } from '../../api/cluster/restor
 import { withRemedies } from '../../api/conditions.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { activeRestore, isOfRestoredCluster } from '../../core/active-restore.ts';
-import { isRunning, mayHaveServed } from '../../core/member-health.ts';
+import { reconcileLimits } from '../../core/limits.ts';
+import { isRunning, isStuck, isUnschedulable, mayHaveServed } from '../../core/member-health.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import type { ObservedWorkload } from '../../core/observed.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { type Requester, requested } from '../../core/operations/request.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
-import { isInMemory } from '../../core/state.ts';
+import { isInMemory, type MemberState } from '../../core/state.ts';
 import { act, fail, type PlanInput, proceed, type StepOutcome, waitFor } from '../../core/step.ts';
 import { restoringOf } from './restore-trial.ts';
+
+/** A pod that is created this soon after its StatefulSet had no predecessor that could serve. */
+const firstPodMsMax = 5_000;
 
 /**
  * Shuts down the old cluster once the trial of `spec.restore` has passed (try-restore.ts): it stops
@@ -109,6 +113,13 @@ function takeBack(input: PlanInput): StepOutcome {
     // The value that was removed no longer fits if a promotion has been asked for since.
     return seedOf(source) ? withRemedies(failure, reseedRemedy(input, 'it')) : failure;
   }
+  const unsure = state.members.find(
+    (one) => one.workload && successors.includes(one.workload) && isUndecided(one, nowMs),
+  );
+  if (unsure !== undefined) {
+    const message = `${unsure.name} is starting, and the old cluster resumes only if that fails`;
+    return waitFor('Restoring', message);
+  }
   const stopping = stop(input, successors, []);
   if (stopping !== undefined) return stopping;
   const made = observed.volumes.filter(({ replaces }) => replaces === recorded);
@@ -117,4 +128,21 @@ function takeBack(input: PlanInput): StepOutcome {
     ...own.map((one): Action => ({ kind: 'take-volume-back', ...volumeNamed(one) })),
     event('Normal', 'RestoreTakenBack', `cluster ${recorded} resumes with its own data`),
   ]);
+}
+
+/**
+ * Whether the founder may serve at any moment, or an earlier pod of it may have served while the
+ * operator was away. Its restore settles both: it fails only on a volume without data. A pod that
+ * cannot start settles nothing, and does not hold up the way back.
+ */
+function isUndecided({ workload, instance, volume }: MemberState, nowMs: number): boolean {
+  if (instance?.container.state === 'running') return true;
+  const { createdMs, refusal } = workload ?? {};
+  if (createdMs === undefined || refusal !== undefined || volume?.state !== 'bound') return false;
+  if (instance === undefined) return true;
+  const podMs = instance.createdMs ?? createdMs;
+  const isLater = podMs - createdMs > firstPodMsMax;
+  const isOverdue = nowMs - podMs > reconcileLimits.joinMsMax;
+  const hasFailed = instance.lastEnd !== '' || isStuck(instance) || isUnschedulable(instance);
+  return isLater && !isOverdue && !hasFailed;
 }
