@@ -25,6 +25,9 @@ const emptied: MemberOptions = {
   instance: { ...waiting('CrashLoopBackOff'), ...alone },
 };
 const differing: MemberOptions = { report: { leader: 0n, store: 'alone', alarms: ['CORRUPT'] } };
+const learnerAt = (raftIndex: number): MemberOptions => ({
+  report: { leader: 0n, isLearner: true, raftIndex },
+});
 const restarted = (agoMs: number): MemberOptions => ({
   report: false,
   instance: {
@@ -57,6 +60,7 @@ for (const [what, ...members] of [
   ['the emptied volume of the only member', emptied],
   ['lost and emptied volumes, also between two crashes', lost, emptied, restarted(0)],
   ['a lost volume beside a store that differs', differing, lost],
+  ['lost volumes beside a learner with an empty log', lost, lost, learnerAt(0)],
 ] as const) {
   test(`a restore is the only advice, at once and after the deadline, for ${what}`, () => {
     const { passes, result } = struck(...members);
@@ -70,6 +74,7 @@ for (const [what, ...members] of [
 
 for (const [what, last] of [
   ['is only silent', { instance: false }],
+  ['is a learner with a log', learnerAt(7)],
   ['has run for a while since it found no data', restarted(60_000)],
   [
     'still runs on its deleted claim',

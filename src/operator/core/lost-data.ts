@@ -62,6 +62,8 @@ function isWithoutData(member: MemberState, nowMs: number): boolean {
   const { loss, report, volume, workload, instance, nodeProblem } = member;
   // No recovery starts from a store that differed from a quorum of others.
   if (exitsWithoutData(member, nowMs) || report?.store === 'alone') return true;
+  // No leader has reached this learner yet.
+  if (report?.isLearner && report.raftIndex === 0) return true;
   const holdsClaim =
     volume?.state === 'deleting' &&
     volume.id === workload?.volumeId &&
