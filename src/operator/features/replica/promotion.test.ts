@@ -96,6 +96,13 @@ test('a request that has waited two minutes for a quorum is recorded as refused'
   assert.equal(requestOf(replica.pass(121)).reason, 'Expired');
 });
 
+test('a promotion does not hide why there is no quorum', () => {
+  const replica = new ReplicaPasses().settled().ask(forced);
+  replica.members = { report: false };
+  const { kind, cause } = replica.pass().status.operation ?? {};
+  assert.deepEqual([kind, cause], ['Repair', 'Quorum']);
+});
+
 test('a stopped replica refuses a planned promotion, and takes a forced one', () => {
   const replica = new ReplicaPasses().settled().ask(planned);
   replica.record = { stop: { reason: 'Gap', message: 'the source compacted' } };

@@ -10,7 +10,7 @@ import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
 import type { PromotionRequest, ReplicaRecord } from '../../core/observed/replica.ts';
 import { withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { type Requester, requested } from '../../core/operations/request.ts';
-import { membersToCall } from '../../core/state.ts';
+import { hasQuorum, membersToCall } from '../../core/state.ts';
 import {
   act,
   blockedBy,
@@ -88,6 +88,8 @@ export const promote: Requester = (input) => {
   const outcome = asked ? planPromotion(input, asked, withdrawal) : settle(input);
   // A refusal only tells a person what to do, and holds no other work up.
   const rank = outcome.then === 'fail' ? 'Last' : 'Promote';
+  // The repair knows why there is no quorum, and what helps.
+  if (rank === 'Promote' && !hasQuorum(input.state)) return [];
   return requested(
     { kind: 'Promote', cause, rank, phase: 'Verifying', ...(asked && { withdrawal }) },
     outcome,
