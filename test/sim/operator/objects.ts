@@ -1,5 +1,6 @@
 /** The objects of the model in cluster-model.ts. */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { V1PodTemplateSpec, V1StatefulSet } from '@kubernetes/client-node';
 import type { RestoreSource } from '../../../src/operator/api/cluster/restore.ts';
 import { bytesOf } from '../../../src/operator/api/quantity.ts';
@@ -147,7 +148,8 @@ export function isOutdated(instance: Instance, workload: Workload): boolean {
   return (
     instance.owner !== workload.uid ||
     instance.revision !== workload.revision ||
-    (workload.bootstrap.initialClusterState === 'new' && instance.restore !== workload.restore) ||
+    (workload.bootstrap.initialClusterState === 'new' &&
+      !isDeepStrictEqual(instance.restore, workload.restore)) ||
     (workload.recovery !== undefined && instance.recovery !== workload.recovery)
   );
 }
