@@ -31,6 +31,11 @@ test('a new leader that is still applying entries causes no warning', () => {
   assert.ok(![at(88, 3), at(90, 3)].some((members) => warns(passes.after(1, members))));
 });
 
+test('the status that first has the cluster ID has its revision too', () => {
+  const { status } = run(clusterOf({ size: 1 }), at(1_000_000_040, 2));
+  assert.deepEqual([status.clusterID, status.highestRevision], ['c1', 1_000_000_040]);
+});
+
 test('the highest revision lasts through a restore, which may be called off and begin again', () => {
   const restore = { destination: { pvc: { claimName: 'backups' } }, name: 'b', replaces: 'c1' };
   const source = clusterOf({ restore }).spec.restore ?? assert.fail();

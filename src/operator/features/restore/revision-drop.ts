@@ -19,9 +19,8 @@ export const revisionDrop: Feature = {
     const leader = restore ? undefined : state.leader;
     // The new cluster may be replaced before it has answered, but it began at least a bump further.
     const start = restore?.bumpFrom === undefined ? 0 : restore.bumpFrom + revisionBump;
-    const highestRevision = isSameCluster
-      ? Math.max(highestOf(input), leader?.report?.revision ?? 0)
-      : start;
+    const known = isSameCluster ? highestOf(input) : start;
+    const highestRevision = Math.max(known, leader?.report?.revision ?? 0);
     return {
       status: highestRevision > 0 ? { highestRevision } : {},
       ...persistentWarning(
