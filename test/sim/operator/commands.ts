@@ -192,6 +192,11 @@ export const corrections: readonly Command[] = [
     run: (world, _, { command }) => command.startsWith('kubectl edit') && restore(world),
   },
   {
+    name: 'put spec.restore back',
+    pattern: /^Restoring: .* put spec\.restore back/,
+    run: (world) => world.isMemory() && restore(world),
+  },
+  {
     name: 'raise the quota',
     pattern: /exceeded quota: (\w+)/,
     run: ({ admission }, [kind]) =>
