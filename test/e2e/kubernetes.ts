@@ -62,19 +62,36 @@ export function makeClaim(namespace: string, name: string): Promise<void> {
 
 export const operatorNamespace = 'etcd-operator';
 
+/** Stories that run side by side take turns, because Helm refuses two changes at once. */
+let lastInstall = Promise.resolve();
+
 /** Installs or upgrades the operator in its own namespace. */
-export async function installOperator(
+export function installOperator(
   from = image,
-  chart = 'charts/etcd-operator',
+  tree = repositoryRoot,
   ...flags: readonly string[]
 ): Promise<void> {
-  await makeNamespace(operatorNamespace);
-  const colon = from.lastIndexOf(':');
+  const install = async (): Promise<void> => {
+    await makeNamespace(operatorNamespace);
+    await installChart('etcd-operator', { image: from, tree }, ...flags);
+  };
+  lastInstall = lastInstall.then(install, install);
+  return lastInstall;
+}
+
+/** Installs or upgrades a Helm release in the operator's namespace, from a checkout's chart. */
+export async function installChart(
+  name: string,
+  from: { readonly image: string; readonly tree: string },
+  ...flags: readonly string[]
+): Promise<void> {
+  const colon = from.image.lastIndexOf(':');
   await command(
-    ...(['helm', 'upgrade', '--install', 'etcd-operator', chart] as const),
+    'helm',
+    ...['upgrade', '--install', name, join(from.tree, 'charts/etcd-operator')],
     ...['--namespace', operatorNamespace, '--wait', '--timeout', '300s'],
-    ...['--set', `image.repository=${from.slice(0, colon)}`],
-    ...['--set', `image.tag=${from.slice(colon + 1)}`],
+    ...['--set', `image.repository=${from.image.slice(0, colon)}`],
+    ...['--set', `image.tag=${from.image.slice(colon + 1)}`],
     ...flags,
   );
 }

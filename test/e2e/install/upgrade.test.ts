@@ -1,11 +1,12 @@
 /**
- * Each release, built from the history, runs a cluster; this version takes it over under load. The
+ * Each release, built from the history, runs a cluster; this version takes them over under load.
+ * The clusters run side by side, each with a Helm release that watches only its namespace. The
  * first release's chart refuses a CRD that is there, so this needs a Kubernetes without one.
  */
 import assert from 'node:assert/strict';
-import { appendFileSync, existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { after } from 'node:test';
+import { after, before, describe, type TestContext } from 'node:test';
 import type { V1SecretList } from '@kubernetes/client-node';
 import { repositoryRoot } from '../../support/processes/peers.ts';
 import { missingRelease, releases } from '../../support/processes/released.ts';
@@ -13,6 +14,7 @@ import { ContinuousWriter } from '../continuous-writer.ts';
 import {
   command,
   image,
+  installChart,
   installOperator,
   kubectl,
   loadArchive,
@@ -28,103 +30,142 @@ import { crashingOption, TestedCluster } from '../tested-cluster.ts';
 
 const skip = missingRelease() || missingLoader;
 const volume = { pvc: { claimName: 'backups' }, prefix: 'main' };
+const current = { image, tree: repositoryRoot };
+const inTurn = 1;
+/** More clusters that start or restart at once would only wait for two cores. */
+const together = 4;
 
-after(() =>
-  command('helm', 'uninstall', 'etcd-operator', '-n', operatorNamespace, '--ignore-not-found'),
-);
-
-for (const { version, commit } of releases) {
+const upgrades = releases.map(({ version, commit }) => {
   const cluster = new TestedCluster(`e2e-from-${commit}`, 'quickstart');
-  const { namespace } = cluster;
   // The first release has no TLS, users or backups.
   const isSecured = version !== '0.1.0';
   const application = isSecured ? applicationOf(cluster) : undefined;
   const writer = new ContinuousWriter(cluster, application);
+  // The load of all writers together does not grow with the releases.
+  writer.everyMs = 20 * releases.length;
+  const tree = join(repositoryRoot, '.cache/released-trees', commit);
+  const released = { image: `localhost/etcd-ts:${commit}`, tree };
+  const seen = { pods: new Set() as ReadonlySet<string>, secrets: new Map<string, unknown>() };
   const step = story(writer);
-  let pods: ReadonlySet<string> = new Set();
-  let secrets = new Map<string, unknown>();
-  after(() => writer.stop());
+  return { version, commit, released, cluster, isSecured, application, writer, seen, step };
+});
+type Upgrade = (typeof upgrades)[number];
+const ownOperators = upgrades.map(({ cluster }) => cluster.namespace);
 
-  step(
-    `the operator of ${version} runs a cluster with all that it offers`,
-    async () => {
-      const released = await buildRelease(commit);
-      await makeNamespace(namespace);
-      await installOperator(released.image, `${released.tree}/charts/etcd-operator`);
-      if (isSecured) await applySecured(cluster);
-      else
-        await kubectl('apply', '-n', namespace, '-f', `${released.tree}/examples/quickstart.yaml`);
-      await cluster.settled(3);
-      if (isSecured) await backUp(cluster, 'before');
-      secrets = await secretsOf(cluster);
-      pods = await cluster.podUids();
-      for (const { spec } of await cluster.pods()) {
-        assert.equal(spec?.containers[0]?.image, released.image);
-      }
-      await writer.start();
-    },
-    skip,
-  );
+after(async () => {
+  await Promise.all(upgrades.map(({ writer }) => writer.stop()));
+  await uninstall('etcd-operator', ...ownOperators);
+});
 
-  step(
-    `this operator takes over from ${version} and restarts nothing`,
-    async () => {
-      await installOperator();
-      await until('only new operators', async () => {
-        const images = '-o=jsonpath={.items[*].spec.containers[0].image}';
-        const found = await kubectl('get', 'pods', '-n', operatorNamespace, images);
-        return found.split(' ').every((one) => one === image);
-      });
-      // A new generation that changes no pod: its status shows that a new operator has made a pass.
-      await cluster.patch({ storageSpec: { retentionPolicy: { whenDeleted: 'Retain' } } });
-      await until('every member is managed', async () => {
-        const strategy = '-o=jsonpath={.items[*].spec.updateStrategy.type}';
-        const found = await kubectl('get', 'sts', '-n', namespace, strategy);
-        return found.trim() === 'OnDelete OnDelete OnDelete';
-      });
-      await cluster.settled(3);
-      if (isSecured) await backupsGoOn(cluster);
-      // Users of 0.2.0 gain a connection Secret; none of the others changes.
-      const kept = [...(await secretsOf(cluster))].filter(
-        ([name]) => secrets.has(name) || !name.endsWith('-connection'),
-      );
-      assert.deepEqual(new Map(kept), secrets);
-      assert.deepEqual(await cluster.podUids(), pods);
-      await cluster.assertNoRestarts();
-    },
-    skip,
-  );
+// In turn, because a manifest must be stored with the defaults of its own release's CRDs. Those
+// belong to a Helm release for all namespaces, which has no pods while the others act.
+stage('its operator accepts a manifest, and its chart is upgraded', inTurn, async (upgrade) => {
+  const { cluster, released, isSecured } = upgrade;
+  await buildRelease(upgrade);
+  await makeNamespace(operatorNamespace);
+  await installChart('etcd-operator', released, '--set=replicas=0');
+  await makeNamespace(cluster.namespace);
+  await installOwnOperator(cluster, released);
+  const quickstart = `${released.tree}/examples/quickstart.yaml`;
+  if (isSecured) await applySecured(cluster);
+  else await kubectl('apply', '-n', cluster.namespace, '-f', quickstart);
+  await cluster.statusWith('a status', () => true);
+  await installChart('etcd-operator', current, '--set=replicas=0');
+});
 
-  step(
-    `a failed upgrade rebuilds its canary, and ${version} does not start on that data`,
-    async () => {
-      const before = (await cluster.settled(3)).members;
-      await cluster.patch({ image, etcdOptions: [crashingOption] });
-      const { members, update } = await cluster.rolledBack(before);
-      const gone = before.filter(
-        ({ id, volume }) => !members.some((one) => one.id === id || one.volume === volume),
-      );
-      assert.deepEqual(
-        gone.map(({ name }) => name),
-        [update?.failedMember],
-      );
-      assert.equal([...(await cluster.podUids())].filter((uid) => pods.has(uid)).length, 2);
-    },
-    skip,
-  );
+stage('its operator runs a cluster with all that it offers', together, async (upgrade) => {
+  const { cluster, released, isSecured, writer, seen } = upgrade;
+  await cluster.settled(3);
+  if (isSecured) await backUp(cluster, 'before');
+  seen.secrets = await secretsOf(cluster);
+  seen.pods = await cluster.podUids();
+  for (const { spec } of await cluster.pods()) {
+    assert.equal(spec?.containers[0]?.image, released.image);
+  }
+  await writer.start();
+});
 
-  step(
-    `members of ${version} are rolled to this version when the manifest says so`,
-    async (t) => {
-      await cluster.patch({ image, etcdOptions: null });
-      await cluster.settled(3);
-      for (const { spec } of await cluster.pods()) assert.equal(spec?.containers[0]?.image, image);
-      await cluster.assertKept(t, writer, application);
-      // The next release's operator is older than this one, and must not meet this cluster.
-      await kubectl('delete', 'namespace', namespace);
-    },
-    skip,
+stage('this operator takes over and restarts nothing', together, takeOver);
+
+describe('with one operator for all clusters', { skip }, () => {
+  before(async () => {
+    await uninstall(...ownOperators);
+    await installOperator();
+  });
+  stage('a failed upgrade rebuilds its canary, and no old server opens that data', together, fail);
+  stage('the members are rolled to this version when the manifest says so', together, roll);
+});
+
+/** One step of each release's story. */
+function stage(
+  name: string,
+  concurrency: number,
+  body: (upgrade: Upgrade, t: TestContext) => Promise<void>,
+): void {
+  describe(name, { concurrency }, () => {
+    for (const one of upgrades) one.step(`${one.version}: ${name}`, (t) => body(one, t), skip);
+  });
+}
+
+async function takeOver({ cluster, isSecured, seen }: Upgrade): Promise<void> {
+  const { namespace } = cluster;
+  await installOwnOperator(cluster, current);
+  await until('only new operators', async () => {
+    const own = ['-n', operatorNamespace, '-l', `app.kubernetes.io/instance=${namespace}`];
+    const images = '-o=jsonpath={.items[*].spec.containers[0].image}';
+    return (await kubectl('get', 'pods', ...own, images)).split(' ').every((one) => one === image);
+  });
+  // A new generation that changes no pod: its status shows that a new operator has made a pass.
+  await cluster.patch({ storageSpec: { retentionPolicy: { whenDeleted: 'Retain' } } });
+  await until('every member is managed', async () => {
+    const strategy = '-o=jsonpath={.items[*].spec.updateStrategy.type}';
+    const found = await kubectl('get', 'sts', '-n', namespace, strategy);
+    return found.trim() === 'OnDelete OnDelete OnDelete';
+  });
+  await cluster.settled(3);
+  if (isSecured) await backupsGoOn(cluster);
+  // Users of 0.2.0 gain a connection Secret; none of the others changes.
+  const kept = [...(await secretsOf(cluster))].filter(
+    ([name]) => seen.secrets.has(name) || !name.endsWith('-connection'),
   );
+  assert.deepEqual(new Map(kept), seen.secrets);
+  assert.deepEqual(await cluster.podUids(), seen.pods);
+  await cluster.assertNoRestarts();
+}
+
+async function fail({ cluster, seen }: Upgrade): Promise<void> {
+  const { members: earlier } = await cluster.settled(3);
+  await cluster.patch({ image, etcdOptions: [crashingOption] });
+  const { members, update } = await cluster.rolledBack(earlier);
+  const gone = earlier.filter(
+    ({ id, volume }) => !members.some((one) => one.id === id || one.volume === volume),
+  );
+  assert.deepEqual(
+    gone.map(({ name }) => name),
+    [update?.failedMember],
+  );
+  assert.equal([...(await cluster.podUids())].filter((uid) => seen.pods.has(uid)).length, 2);
+}
+
+async function roll({ cluster, writer, application }: Upgrade, t: TestContext): Promise<void> {
+  await cluster.patch({ image, etcdOptions: null });
+  await cluster.settled(3);
+  for (const { spec } of await cluster.pods()) assert.equal(spec?.containers[0]?.image, image);
+  await cluster.assertKept(t, writer, application);
+  await kubectl('delete', 'namespace', cluster.namespace);
+}
+
+/** The Helm release has the name of the cluster's namespace. All of them must fit on two cores. */
+function installOwnOperator({ namespace }: TestedCluster, from: typeof current): Promise<void> {
+  const values = [`watchNamespaces={${namespace}}`, 'crds.install=false', 'replicas=1'];
+  values.push('resources.requests.cpu=25m');
+  const known = readFileSync(join(from.tree, 'charts/etcd-operator/values.yaml'), 'utf8');
+  if (known.includes('defaultMemberRequests:')) values.push('defaultMemberRequests.cpu=10m');
+  return installChart(namespace, from, ...values.map((value) => `--set=${value}`));
+}
+
+function uninstall(...names: readonly string[]): Promise<string> {
+  return command('helm', 'uninstall', ...names, '-n', operatorNamespace, '--ignore-not-found');
 }
 
 async function applySecured(cluster: TestedCluster): Promise<void> {
@@ -166,9 +207,8 @@ async function secretsOf({ namespace }: TestedCluster): Promise<Map<string, unkn
 }
 
 /** Builds the release's image once, by its own recipe, and gives it to the nodes. */
-async function buildRelease(commit: string): Promise<{ image: string; tree: string }> {
-  const tree = join(repositoryRoot, '.cache/released-trees', commit);
-  const [name, archive] = [`localhost/etcd-ts:${commit}`, `${tree}.tar`];
+async function buildRelease({ commit, released: { image: name, tree } }: Upgrade): Promise<void> {
+  const archive = `${tree}.tar`;
   if (!existsSync(archive)) {
     rmSync(tree, { recursive: true, force: true });
     mkdirSync(join(tree, '.cache'), { recursive: true });
@@ -179,5 +219,4 @@ async function buildRelease(commit: string): Promise<{ image: string; tree: stri
     await command('test/e2e/build-image.sh', tree, name, archive);
   }
   await command('sh', '-c', `${loadArchive} "$0"`, archive);
-  return { image: name, tree };
 }
