@@ -147,6 +147,17 @@ test('a failure stands until it is retried with a reason, which every later verd
   assert.match((await check()).text, /tried again: a full disk\n.*only after failing$/s);
 });
 
+test("a job's notes of passed tests reach its next attempt, but only on the same inputs", async (t) => {
+  const note = 'cat "$PASSED_TESTS" >>.cache/ran; printf + >>"$PASSED_TESTS"';
+  const { root, append, check } = repository(t, { a: `${note}; sh .cache/also; false` });
+  const retry = async () => (await check({ retryReason: 'a full disk' })).summary;
+  assert.deepEqual([await retry(), await retry()], ['ran [a], red', 'ran [a+], red']);
+  append('.cache/also', 'echo >>src/store.ts');
+  assert.equal(await retry(), 'ran [a++], red');
+  git(root, 'checkout', '-q', '.');
+  assert.equal(await retry(), 'ran [a], red');
+});
+
 test('a skipped test, or a suite that cannot run, leaves the commit without a verdict', async (t) => {
   const { append, commit, check } = repository(t, {});
   append('a.mjs', "import test from 'node:test'; test('a'); test('b', { skip: 'needs etcd' });");

@@ -60,7 +60,9 @@ function verdictOf(records: readonly JobRecord[], { root, isPartial }: CheckOpti
   if (isPartial)
     return { hasPassed: isComplete, line: 'no verdict: only some suites were asked for' };
   if (git(root, 'status', '--porcelain', '--untracked-files=normal') !== '')
-    return refused('no verdict: the checkout has uncommitted changes; a commit keeps the results');
+    return refused(
+      'no verdict: the checkout has uncommitted changes; committing them repeats no job',
+    );
   const commit = git(root, 'rev-parse', 'HEAD');
   if (records.some((record) => stateOf(record) === 'failed'))
     return refused(`release check failed for ${commit}`);
@@ -174,9 +176,12 @@ class Run {
     );
     const signal = AbortSignal.any([this.#stopped, hung.signal]);
     const job = record.suite.turn === 'background' ? withLowPriority(record.job) : record.job;
-    const result = await runJob(job, { root, logs, env, signal });
+    // A job of many independent tests may note here which have passed, for its later attempts.
+    const passed = join(record.folder, 'passed');
+    const result = await runJob(job, { root, logs, env: { ...env, PASSED_TESTS: passed }, signal });
     clearTimeout(timer);
-    if (this.#stopped.aborted || !this.#isCurrent(record)) return;
+    if (!this.#isCurrent(record)) return rmSync(passed, { force: true });
+    if (this.#stopped.aborted) return;
     const retryReason = stateOf(record) === 'failed' ? this.#options.retryReason : undefined;
     addAttempt(record, { ...result, logPath: relative(root, result.logPath), retryReason });
     if (hasFailed(result)) print(lastLines(result.logPath, 80));
