@@ -25,6 +25,15 @@ export function kubectlEtcd({ namespace }: TestedCluster, ...args: readonly stri
   return command(join(etcdTs, '../kubectl-etcd'), '-n', namespace, ...args);
 }
 
+/** Stories that run side by side share the image. */
+let imageLoaded: Promise<void> | undefined;
+
+async function loadImage(): Promise<void> {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'application-'));
+  copyFileSync(peerProgram('client-application'), join(folder.path, 'application'));
+  await command('test/e2e/folder-image.sh', image, folder.path, '/application');
+}
+
 export class Application {
   /** A second application in a namespace needs another one. */
   podPrefix = 'app';
@@ -49,9 +58,7 @@ export class Application {
 
   /** Gives the nodes its image, and declares the role `app` for its users. */
   async install(): Promise<void> {
-    using folder = mkdtempDisposableSync(join(tmpdir(), 'application-'));
-    copyFileSync(peerProgram('client-application'), join(folder.path, 'application'));
-    await command('test/e2e/folder-image.sh', image, folder.path, '/application');
+    await (imageLoaded ??= loadImage());
     const permissions = [{ prefix: '/app/', access: 'ReadWrite' }];
     await this.#cluster.declare('EtcdRole', 'app', { permissions });
   }

@@ -1,11 +1,18 @@
 /** The suites that need a real Kubernetes. */
 import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import type { Suite } from './suite.ts';
 import { hasProgram, missingRoot, missingTool, type Tool } from './tools.ts';
 import type { AllowedSkip } from './verdict.ts';
 
 /** Stories mostly wait, so two labs run side by side. On kind they would share one cluster. */
 const labs = hasProgram('kind') ? [{}] : [{ K8S_LAB_ID: '18' }, { K8S_LAB_ID: '19' }];
+
+/**
+ * The suite's stories share one lab and its operator, and wait for their timers together. So none of
+ * them may stop the operator or a node. Beside kind's own pods, two cores have no room for them.
+ */
+const sideBySide = hasProgram('kind') ? {} : { processOf: dirname, env: { FILES_AT_ONCE: '4' } };
 
 export const storySuites: readonly Suite[] = [
   {
@@ -27,14 +34,23 @@ export const storySuites: readonly Suite[] = [
   platform('1.35', { K8S_VERSION: '1.35.2' }, 'kubernetes-1.35.2'),
   platform('1.30', { K8S_VERSION: '1.30.14' }, 'kubernetes-1.30.14'),
   platform('ipv6', { K8S_IP_FAMILY: 'ipv6', K8S_DOMAIN: 'k8s.test' }),
-  e2e('e2e-security', 'TLS and users go on and off under load, and certificates and CAs change.'),
-  e2e(
-    'e2e-applications',
-    `On a real Kubernetes, a pod with etcd's Go client, a lock and a watch sees what
+  {
+    ...e2e(
+      'e2e-security',
+      'TLS and users go on and off under load, and certificates and CAs change.',
+    ),
+    ...sideBySide,
+  },
+  {
+    ...e2e(
+      'e2e-applications',
+      `On a real Kubernetes, a pod with etcd's Go client, a lock and a watch sees what
       docs/guides/applications.md#what-each-operation-means says.`,
-    'bundle',
-    'peers',
-  ),
+      'bundle',
+      'peers',
+    ),
+    ...sideBySide,
+  },
   e2e('e2e-kubectl', "Each command of the plugin, run by a namespace's admin, with TLS and users."),
   e2e('e2e-cert-manager', 'Certificates from a real cert-manager.', 'cert-manager'),
   e2e(
@@ -171,7 +187,7 @@ export const allowedSkips: readonly AllowedSkip[] = hasProgram('kind')
   : [];
 
 /**
- * The stories in the folder that the name gives: test/e2e/disks for `e2e-disks`. Each file gets a
+ * The stories in the folder that the name gives: test/e2e/disks for `e2e-disks`. Each job gets a
  * Kubernetes of its own. `more` are the tools that the stories need beside it.
  */
 export function e2e(name: string, shows: string, ...more: readonly Tool[]): Suite {
