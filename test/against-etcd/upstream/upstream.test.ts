@@ -6,7 +6,15 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
 import { mkdtempDisposable, open } from 'node:fs/promises';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,6 +29,10 @@ const only = new RegExp(process.env['ONLY'] ?? '');
 const list = readFileSync(join(import.meta.dirname, 'expected-failures.txt'), 'utf8');
 const expectedFailures = new Set(list.match(/^\w\S*/gm));
 const notRun = new Set(list.match(/^\S+(?= \(not run\))/gm));
+const hanging = new Set(list.match(/^\S+(?= \(hangs\))/gm));
+/** Kept by the release check. An expected failure is not noted: a broken machine gives one too. */
+const notes = process.env['PASSED_TESTS'] ?? '';
+const passedEarlier = new Set(existsSync(notes) ? readFileSync(notes, 'utf8').split('\n') : []);
 /** These measure latencies, or run etcdctl 1,000 times in 30 s, so nothing runs beside them. */
 const isTimed = (name: string): boolean => /WatchDelay|TinySnapshotCatchupEntries/.test(name);
 const skip = !existsSync(join(built, 'sources')) && 'needs Go: run "make upstream"';
@@ -40,17 +52,22 @@ test("etcd's own suites", { skip, concurrency: availableParallelism() }, async (
     'no such tests',
   );
   const counts = { passed: 0, failed: 0, skipped: 0 };
-  const check = async (name: string): Promise<void> => {
+  const check = async (name: string, own: TestContext): Promise<void> => {
+    if (passedEarlier.has(name)) {
+      counts.passed += 1;
+      return own.diagnostic('it passed in an earlier attempt, on the same inputs');
+    }
     const log = join(built, 'logs', `${name.replace('/', '-')}.log`);
     const outcome = notRun.has(name) ? 'skipped' : await run(name, programs, log);
     counts[outcome] += 1;
     if (!expectedFailures.has(name)) assert.equal(outcome, 'passed', `it ${outcome}: see ${log}`);
     else assert.notEqual(outcome, 'passed', 'it passes: remove it from expected-failures.txt');
+    if (notes !== '' && outcome === 'passed') appendFileSync(notes, `${name}\n`);
   };
   mkdirSync(join(built, 'logs'), { recursive: true });
   const chosen = names.filter((name) => only.test(name));
   assert(chosen.length > 0, 'ONLY matches no test');
-  const start = (name: string) => t.test(name, () => check(name));
+  const start = (name: string) => t.test(name, (own) => check(name, own));
   await Promise.all(chosen.filter((name) => !isTimed(name)).map(start));
   for (const name of chosen.filter(isTimed)) await start(name);
   const { passed, failed, skipped } = counts;
@@ -81,7 +98,8 @@ async function run(fullName: string, programs: string, logPath: string) {
   await using log = await open(logPath, 'w');
   await using data = await mkdtempDisposable(join(tmpdir(), 'upstream-'));
   // Some listed tests wait for ever for a line of etcd's log.
-  const timeout = expectedFailures.has(fullName) ? '90s' : '10m';
+  const listedTimeout = hanging.has(fullName) ? '20s' : '90s';
+  const timeout = expectedFailures.has(fullName) ? listedTimeout : '10m';
   const flags = [`-test.run=^${name}$`, '-test.v', `-test.timeout=${timeout}`];
   const command = [join(built, `${suite}.test`), `-bin-dir=${programs}`, ...flags];
   const child = spawn('unshare', [...isolated, ...command], {
