@@ -8,12 +8,6 @@ import type { AllowedSkip } from './verdict.ts';
 /** Stories mostly wait, so two labs run side by side. On kind they would share one cluster. */
 const labs = hasProgram('kind') ? [{}] : [{ K8S_LAB_ID: '18' }, { K8S_LAB_ID: '19' }];
 
-/**
- * The suite's stories share one lab and its operator, and wait for their timers together. So none of
- * them may stop the operator or a node. Beside kind's own pods, two cores have no room for them.
- */
-const sideBySide = hasProgram('kind') ? {} : { processOf: dirname, env: { FILES_AT_ONCE: '4' } };
-
 export const storySuites: readonly Suite[] = [
   {
     ...e2e(
@@ -25,11 +19,14 @@ export const storySuites: readonly Suite[] = [
       (one) => `test/e2e/install/${one}.test.ts`,
     ),
   },
-  e2e(
-    'e2e-operator',
-    `The life cycle of plain clusters, full stores, fencing and hibernation, and the
+  {
+    ...e2e(
+      'e2e-operator',
+      `The life cycle of plain clusters, full stores, fencing and hibernation, and the
       settings of pods.`,
-  ),
+    ),
+    ...sideBySide('test/e2e/operator/operator.test.ts'),
+  },
   platform('1.37', { K8S_VERSION: '1.37.3' }),
   platform('1.35', { K8S_VERSION: '1.35.2' }, 'kubernetes-1.35.2'),
   platform('1.30', { K8S_VERSION: '1.30.14' }, 'kubernetes-1.30.14'),
@@ -39,7 +36,7 @@ export const storySuites: readonly Suite[] = [
       'e2e-security',
       'TLS and users go on and off under load, and certificates and CAs change.',
     ),
-    ...sideBySide,
+    ...sideBySide(),
   },
   {
     ...e2e(
@@ -49,7 +46,7 @@ export const storySuites: readonly Suite[] = [
       'bundle',
       'peers',
     ),
-    ...sideBySide,
+    ...sideBySide(),
   },
   e2e('e2e-kubectl', "Each command of the plugin, run by a namespace's admin, with TLS and users."),
   e2e('e2e-cert-manager', 'Certificates from a real cert-manager.', 'cert-manager'),
@@ -200,6 +197,16 @@ export function e2e(name: string, shows: string, ...more: readonly Tool[]): Suit
     tools: ['kubernetes', 'buildah', 'image', ...more],
     missing: () => missingKubernetes() || more.map(missingTool).find(Boolean) || false,
   };
+}
+
+/**
+ * The suite's stories share one lab and its operator, and wait for their timers together. One that
+ * stops the operator or a node must stay `apart`. Beside kind's own pods, two cores have no room.
+ */
+function sideBySide(...apart: readonly string[]): Partial<Suite> {
+  if (hasProgram('kind')) return {};
+  const processOf = (file: string): string => (apart.includes(file) ? file : dirname(file));
+  return { processOf, env: { FILES_AT_ONCE: '4' } };
 }
 
 /** One story on another version or network of Kubernetes. */
