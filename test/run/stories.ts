@@ -1,5 +1,6 @@
 /** The suites that need a real Kubernetes. */
 import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import type { Suite } from './suite.ts';
 import { hasProgram, missingRoot, missingTool, type Tool } from './tools.ts';
 import type { AllowedSkip } from './verdict.ts';
@@ -18,23 +19,35 @@ export const storySuites: readonly Suite[] = [
       (one) => `test/e2e/install/${one}.test.ts`,
     ),
   },
-  e2e(
-    'e2e-operator',
-    `The life cycle of plain clusters, full stores, fencing and hibernation, and the
+  {
+    ...e2e(
+      'e2e-operator',
+      `The life cycle of plain clusters, full stores, fencing and hibernation, and the
       settings of pods.`,
-  ),
+    ),
+    ...sideBySide('test/e2e/operator/operator.test.ts'),
+  },
   platform('1.37', { K8S_VERSION: '1.37.3' }),
   platform('1.35', { K8S_VERSION: '1.35.2' }, 'kubernetes-1.35.2'),
   platform('1.30', { K8S_VERSION: '1.30.14' }, 'kubernetes-1.30.14'),
   platform('ipv6', { K8S_IP_FAMILY: 'ipv6', K8S_DOMAIN: 'k8s.test' }),
-  e2e('e2e-security', 'TLS and users go on and off under load, and certificates and CAs change.'),
-  e2e(
-    'e2e-applications',
-    `On a real Kubernetes, a pod with etcd's Go client, a lock and a watch sees what
+  {
+    ...e2e(
+      'e2e-security',
+      'TLS and users go on and off under load, and certificates and CAs change.',
+    ),
+    ...sideBySide(),
+  },
+  {
+    ...e2e(
+      'e2e-applications',
+      `On a real Kubernetes, a pod with etcd's Go client, a lock and a watch sees what
       docs/guides/applications.md#what-each-operation-means says.`,
-    'bundle',
-    'peers',
-  ),
+      'bundle',
+      'peers',
+    ),
+    ...sideBySide(),
+  },
   e2e('e2e-kubectl', "Each command of the plugin, run by a namespace's admin, with TLS and users."),
   e2e('e2e-cert-manager', 'Certificates from a real cert-manager.', 'cert-manager'),
   e2e(
@@ -171,7 +184,7 @@ export const allowedSkips: readonly AllowedSkip[] = hasProgram('kind')
   : [];
 
 /**
- * The stories in the folder that the name gives: test/e2e/disks for `e2e-disks`. Each file gets a
+ * The stories in the folder that the name gives: test/e2e/disks for `e2e-disks`. Each job gets a
  * Kubernetes of its own. `more` are the tools that the stories need beside it.
  */
 export function e2e(name: string, shows: string, ...more: readonly Tool[]): Suite {
@@ -184,6 +197,16 @@ export function e2e(name: string, shows: string, ...more: readonly Tool[]): Suit
     tools: ['kubernetes', 'buildah', 'image', ...more],
     missing: () => missingKubernetes() || more.map(missingTool).find(Boolean) || false,
   };
+}
+
+/**
+ * The suite's stories share one lab and its operator, and wait for their timers together. One that
+ * stops the operator or a node must stay `apart`. Beside kind's own pods, two cores have no room.
+ */
+function sideBySide(...apart: readonly string[]): Partial<Suite> {
+  if (hasProgram('kind')) return {};
+  const processOf = (file: string): string => (apart.includes(file) ? file : dirname(file));
+  return { processOf, env: { FILES_AT_ONCE: '4' } };
 }
 
 /** One story on another version or network of Kubernetes. */
