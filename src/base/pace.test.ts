@@ -63,7 +63,7 @@ void test('time before a step begins does not count as work', async () => {
   assert.equal(await restAfter(clock, pace, 4), 8);
 });
 
-test('a pause is not counted as work, and learns of the rests before it', async (t) => {
+test('a pause is not counted as work, and each earlier rest shortens one pause', async (t) => {
   const clock = new ManualClock();
   let [nowMs, writes] = [0, 0];
   const rests: number[] = [];
@@ -81,10 +81,15 @@ test('a pause is not counted as work, and learns of the rests before it', async 
     restPerWork: 2,
     restMsMax: 50,
   });
+  const pause = (): Promise<void> => pace.pause(10, (ms) => clock.after(ms));
   for (let batch = 0; batch < 3; batch += 1) {
     nowMs += 3;
-    await pace.pause((restedMs) => clock.after(10 - restedMs));
+    await pause();
     await pace.rest();
   }
-  assert.deepEqual(rests, [10, 6, 4, 6, 4, 6]);
+  assert.deepEqual(rests.splice(0), [10, 6, 4, 6, 4, 6]);
+  nowMs += 9;
+  await pace.rest();
+  for (let batch = 0; batch < 4; batch += 1) await pause();
+  assert.deepEqual(rests, [18, 0, 0, 6, 10]);
 });

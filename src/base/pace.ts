@@ -40,14 +40,15 @@ export class Pace {
   }
 
   /**
-   * Runs a pause of the caller's own, which does not count as work. `sleep` is told how long this
-   * pace has rested since the last pause.
+   * Runs a pause of the caller's own, which does not count as work. Earlier rests count towards
+   * `ms`, each of them once, and `sleep` gets what is left.
    */
-  async pause(sleep: (restedMs: number) => Promise<void>): Promise<void> {
+  async pause(ms: number, sleep: (ms: number) => Promise<void>): Promise<void> {
     const { clock } = this.#parts;
     const startMs = clock.monotonicMs();
-    await sleep(this.#restedMs);
-    this.#restedMs = 0;
+    const restedMs = Math.min(ms, this.#restedMs);
+    this.#restedMs -= restedMs;
+    await sleep(ms - restedMs);
     this.#stepMs += clock.monotonicMs() - startMs;
   }
 

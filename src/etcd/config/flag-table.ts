@@ -286,7 +286,7 @@ export const flagTable: readonly Flag[] = [
     'Time of a unary call above which a warning is logged.',
   ),
   features('compaction-batch-limit', 'int', '1000', 'Revisions deleted in one compaction step.'),
-  features('compaction-sleep-interval', 'duration', '10ms', 'Minimum pause per compaction batch.'),
+  features('compaction-sleep-interval', 'duration', '10ms', 'Average pause per compaction batch.'),
   features(
     'bootstrap-defrag-threshold-megabytes',
     'uint',

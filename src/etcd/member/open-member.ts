@@ -169,8 +169,8 @@ async function openState(
     rereadsHistory: config.gates.CompactHashCheck,
     compactionBatch: {
       recordsMax: config.compactionBatchLimit,
-      rest: (signal, restedMs) =>
-        clock.after(Math.max(0, config.compactionSleepIntervalMs - restedMs), signal),
+      sleepMs: config.compactionSleepIntervalMs,
+      sleep: (ms, signal) => clock.after(ms, signal),
     },
     quotaBytes: config.quotaBytes,
     learnersMax: config.learnersMax,

@@ -123,7 +123,8 @@ test('every step of a compaction is sound, and so is a snapshot of it', async ()
   const failures: unknown[] = [];
   const compactionBatch = {
     recordsMax: 1,
-    rest: () => rest().catch((error: unknown) => void failures.push(error)),
+    sleepMs: 0,
+    sleep: () => rest().catch((error: unknown) => void failures.push(error)),
   };
   const machine = new StateMachine(backend, { compactionBatch });
   for (let i = 0; i < 40; i++) {

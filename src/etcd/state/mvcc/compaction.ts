@@ -57,8 +57,9 @@ export type CompactionJob = {
 /** The batch size and sleep of etcd's flags. */
 export type CompactionBatch = {
   readonly recordsMax: number;
-  /** `restedMs`, the batch's rests for client writes, counts towards the sleep. */
-  readonly rest: (signal: AbortSignal | undefined, restedMs: number) => Promise<void>;
+  /** The pause for each batch. The rests for client writes count towards it, also the scan's. */
+  readonly sleepMs: number;
+  readonly sleep: (ms: number, signal: AbortSignal | undefined) => Promise<void>;
 };
 
 type CompactionContext = {
@@ -299,7 +300,7 @@ class Compaction {
     const batchMax = batch?.recordsMax ?? Number.POSITIVE_INFINITY;
     const obsolete = this.#obsolete.take();
     while (this.#obsolete.size > 0) {
-      if (this.#batched >= batchMax) await this.#sleep();
+      if (batch !== undefined && this.#batched >= batchMax) await this.#sleep(batch);
       await this.#letPagesGo();
       if (!(await this.#nextStep())) return false;
       const length = Math.min(stepRecords, batchMax - this.#batched, this.#obsolete.size);
@@ -319,12 +320,11 @@ class Compaction {
     return true;
   }
 
-  async #sleep(): Promise<void> {
-    const { batch, pace, signal } = this.#context;
+  async #sleep(batch: CompactionBatch): Promise<void> {
+    const { pace, signal } = this.#context;
     this.#batched = 0;
-    const sleep = async (restedMs: number): Promise<void> =>
-      await batch?.rest(signal, restedMs).catch(() => {});
-    await (pace?.pause(sleep) ?? sleep(0));
+    const sleep = (ms: number): Promise<void> => batch.sleep(ms, signal).catch(() => {});
+    await (pace?.pause(batch.sleepMs, sleep) ?? sleep(batch.sleepMs));
   }
 
   /** Keeps commits small, and the file too: freed pages are reused only across checkpoints. */

@@ -150,7 +150,7 @@ void test('a compaction that a crash interrupts is finished by the next start', 
 void test('a compaction deletes in revision order, and a crash after any step leaves no rest', async () => {
   const crashes: MemoryBackend[] = [];
   let onRest = (): void => {};
-  const compactionBatch = { recordsMax: 7, rest: async () => onRest() };
+  const compactionBatch = { recordsMax: 7, sleepMs: 10, sleep: async () => onRest() };
   const machine = new StateMachine(new MemoryBackend(), { compactionBatch });
   fill(machine, 300);
   const backend = machine.state.backend as MemoryBackend;
@@ -300,8 +300,8 @@ void test('a compacted store counts and lists only live keys', async () => {
 
 void test('a compaction sleeps after the configured number of records', async () => {
   let rests = 0;
-  const rest = async (): Promise<void> => void (rests += 1);
-  const compactionBatch = { recordsMax: 150, rest };
+  const sleep = async (): Promise<void> => void (rests += 1);
+  const compactionBatch = { recordsMax: 150, sleepMs: 10, sleep };
   const machine = new StateMachine(new MemoryBackend(), { compactionBatch });
   fill(machine, 1_000);
   await machine.apply({ compaction: { revision: 901 } }).compaction?.done;
