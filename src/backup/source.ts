@@ -31,6 +31,8 @@ export type MemberProbe = {
   readonly indexAheadMost: number;
   /** The origin of each member that reported one, beginning with this member's. */
   readonly origins: readonly OriginResponse[];
+  /** This member has an origin, and another one did not answer. */
+  readonly lacksOrigins: boolean;
   /** Whether the member has the backup's keys; undefined if a compaction prevents the comparison. */
   hasHash(metadata: BackupMetadata): Promise<boolean | undefined>;
 };
@@ -108,7 +110,11 @@ export async function probeMember(
     .map(({ endpoint }) =>
       askOnce(source, endpoint, (other) => originAt(other, Date.now() + otherMemberMs)),
     );
-  const answers = await Promise.all(asked.map((one) => one.catch(() => undefined)));
+  const settled = await Promise.allSettled(asked);
+  const answers = settled.map((one) => (one.status === 'fulfilled' ? one.value : undefined));
+  const isAnySilent =
+    others.some((one) => one.status === undefined && one.id !== memberId) ||
+    settled.some((one) => one.status === 'rejected');
   // A connection outlives the process at its other end, and the next may have other data.
   if (own !== undefined && own.id !== (await originAt(connection, deadlineOf(source)))?.id) {
     throw new Error('its data changed while it was asked');
@@ -120,6 +126,7 @@ export async function probeMember(
   const isCurrent = Number(confirmed) > 0;
   return {
     ...{ clusterId: formatId(clusterId), revision, isCurrent, origins },
+    lacksOrigins: own !== undefined && isAnySilent,
     term: after.raftTerm,
     mark: {
       revision,

@@ -12,15 +12,44 @@ import { formatJson, type HistoryRecord, historyId, type Mark, recordName } from
 
 /** Each comparison makes the member read all its keys. */
 const parentTriesMax = 4;
+/** Time enough for a pod to be replaced. A member that stays away must not prevent backups. */
+const founderWait = { msMax: 120_000, pauseMs: 5_000 };
+
+/** `catalog` must be read before the probe, or it may be ahead of the cluster. */
+type Look = { readonly catalog: Catalog; readonly seen: MemberProbe };
 
 /**
- * `catalog` must be read before the probe, or it may be ahead of the cluster. `left` names a
- * history that the cluster is known to have left. Returns the history, or the record of a new one.
+ * Finds the history, or the record of a new one. `left` names a history that the cluster is known
+ * to have left.
+ *
+ * Only the member that restored the data knows its source, and the operator restarts that member
+ * once. A record that was written meanwhile would look like a fork for good, so this waits for it.
  */
 export async function identify(
-  { histories, nextNumber }: Catalog,
-  seen: MemberProbe,
+  { clock, stop, say }: Work,
+  look: () => Promise<Look>,
   left?: string,
+): Promise<Look & { readonly found: History | HistoryRecord }> {
+  let now = await look();
+  const found = await identifyBy(now, left);
+  const isOrphan = !('backups' in found) && found.began === 'unknown' && !found.parent;
+  const mayLearn = ({ catalog, seen }: Look): boolean =>
+    catalog.histories.length > 0 &&
+    seen.lacksOrigins &&
+    seen.origins.every(({ kind }) => kind === 'unknown');
+  if (!isOrphan || !mayLearn(now)) return { ...now, found };
+  say('waiting up to two minutes for a member that may know which backup this cluster continues');
+  const endMs = clock.monotonicMs() + founderWait.msMax;
+  while (mayLearn(now) && clock.monotonicMs() < endMs) {
+    await clock.after(founderWait.pauseMs, stop);
+    now = await look();
+  }
+  return { ...now, found: await identifyBy(now, left) };
+}
+
+async function identifyBy(
+  { catalog: { histories, nextNumber }, seen }: Look,
+  left: string | undefined,
 ): Promise<History | HistoryRecord> {
   const { clusterId, mark } = seen;
   const own = histories.filter((one) => one.clusterId === clusterId);

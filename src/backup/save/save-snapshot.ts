@@ -89,10 +89,14 @@ async function openOn(work: Work, source: Source, chosen: Chosen): Promise<Opene
     report.stage = 'cluster';
     return result;
   };
-  for (let tried = 1; tried <= triesMax; tried += 1) {
+  let looks = 0;
+  const look = async () => {
     const catalog = await atDestination(() => readCatalog(store));
-    const seen = await probeMember(source, connection, view.members);
-    const found = await identify(catalog, seen);
+    const { members } = looks++ === 0 ? view : await findMembers(source);
+    return { catalog, seen: await probeMember(source, connection, members) };
+  };
+  for (let tried = 1; tried <= triesMax; tried += 1) {
+    const { catalog, seen, found } = await identify(work, look);
     const history = await atDestination(() => begin(work, catalog, found));
     if (history === undefined) continue;
     const snapshot = await openSnapshot({ source, connection, member, stop });

@@ -32,10 +32,10 @@ export async function startSeries(
   members: MemberChoice,
   before: Before | undefined,
 ): Promise<Started> {
-  const catalog = await readCatalog(work.store);
-  const seen = await members.look();
+  const look = async () => ({ catalog: await readCatalog(work.store), seen: await members.look() });
   const left = before?.end.hasDiverged === true ? before.history : undefined;
-  const history = await begin(work, catalog, await identify(catalog, seen, left));
+  const { catalog, seen, found } = await identify(work, look, left);
+  const history = await begin(work, catalog, found);
   if (history === undefined) throw new Error('another program began a history at the same time');
   const oldest = before?.history === history.id ? before.end.compactRevision : 0;
   const last = history.series.findLast(({ files }) => files.length > 0);
