@@ -383,6 +383,17 @@ test('restore says what it takes, and what goes further, before it asks', async 
   assert.match(await plugin('restore --backup first --history 0002abcd'), /^1 .*go with --latest/);
 });
 
+test('restore names the earlier cluster whose backups have the point', async () => {
+  const { plugin, put } = world();
+  const { spec, status } = scheduleWith([historyOf(1, 'c0', 90), historyOf(2, 'c1', 50)]);
+  put('etcdBackupSchedule', 'nightly', { spec, status });
+  const said = await plugin('restore --to-revision 70', 'no');
+  assert.match(said, /only for cluster c0: add --cluster-id c0 /);
+  assert.doesNotMatch(said, /--latest/);
+  for (const flags of ['--to-revision 70 --cluster-id c0', '--to-revision 40', '--to-revision 99'])
+    assert.doesNotMatch(await plugin(`restore ${flags}`, 'no'), /add --cluster-id/);
+});
+
 test('a restore is not over before its first member has had its last restart', async () => {
   for (const [isFounder, end] of [
     [true, /not done within/],

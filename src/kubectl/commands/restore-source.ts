@@ -134,6 +134,8 @@ function fromSchedule(
     ? `the last stored change of ${name}`
     : `${toTime ?? `revision ${toRevision}`}${range ? boundsOf(range, point) : ''} of ${name}`;
   const others = all.filter((one) => one !== history);
+  const holder = range ?? status?.continuous?.restorable.findLast((one) => covers(one, point));
+  const isElsewhere = holder !== undefined && !asked.history && holder.clusterID !== clusterID;
   return {
     source: {
       destination: (template as StoredObject['spec'])?.['destination'],
@@ -141,7 +143,12 @@ function fromSchedule(
       ...asked,
     },
     text,
-    notes: furtherThan(others, reached, true),
+    notes: isElsewhere
+      ? [
+          `The backups have this point only for cluster ${holder.clusterID}: ` +
+            `add --cluster-id ${holder.clusterID} to restore it.`,
+        ]
+      : furtherThan(others, reached, true),
     isEncrypted: run.encryption !== undefined,
   };
 }

@@ -2,6 +2,7 @@
  * etcd's side of a forecast: the member list and the members' reports, starting from the status.
  */
 
+import { revisionBump } from '../../base/revision-bump.ts';
 import { optionValue } from '../../operator/api/cluster/etcd-options.ts';
 import type { EtcdClusterStatus } from '../../operator/api/etcd-cluster.ts';
 import type { MemberAction } from '../../operator/core/action.ts';
@@ -22,6 +23,7 @@ export class AssumedMembers {
   #status: EtcdClusterStatus | undefined;
   #leader: string | undefined;
   #lastId = 1n << 64n;
+  #restoredRevision = 0;
 
   constructor(status: EtcdClusterStatus | undefined, workloads: readonly ObservedWorkload[]) {
     this.#status = status;
@@ -51,7 +53,8 @@ export class AssumedMembers {
   }
 
   get revision(): number {
-    return Math.max(this.#highest('revision'), this.#status?.highestRevision ?? 0);
+    const recorded = this.#status?.highestRevision ?? this.#restoredRevision;
+    return Math.max(this.#highest('revision'), recorded);
   }
 
   hasQuorumWithout(absent: string): boolean {
@@ -78,6 +81,7 @@ export class AssumedMembers {
   configure({ name, peerUrl, bootstrap, recovery, restore, ...plan }: MemberPlan): void {
     this.#setQuota(name, plan.etcdOptions, plan.quotaBytes);
     if (restore !== undefined) this.#status = undefined;
+    if (restore?.bumpFrom !== undefined) this.#restoredRevision = restore.bumpFrom + revisionBump;
     if (restore !== undefined || recovery !== undefined) {
       this.#list.clear();
       this.#add(name, peerUrl, false);

@@ -127,6 +127,15 @@ for (const [claim, medium, checksWorkloads] of [
   });
 }
 
+test('a second restore is not forecast to take the revision back', async () => {
+  const { world, operator } = await formed({ size: 1 });
+  await checkForecast(world, operator, () => world.change({ restore }));
+  const again = { ...restore, replaces: world.cluster.status?.clusterID };
+  const told = await checkForecast(world, operator, () => world.change({ restore: again }));
+  assert.match(summary(told), /^stop start restart; retain; pause; all keys/);
+  assert.doesNotMatch(summary(told), /the revision is below/);
+});
+
 test('a restore in memory does not wait for the pod of a replaced member on a dead node', async () => {
   const { world, operator } = await formed(
     {
