@@ -32,10 +32,12 @@ const titles = {
   plain: 'etcd-ts, no failover',
 };
 
-export async function upSubject(kind: keyof typeof titles): Promise<Subject> {
+/** With `isCallAlone` the members run without `--fast-failover`, and only the operator acts. */
+export async function upSubject(kind: keyof typeof titles, isCallAlone = false): Promise<Subject> {
   const isPlain = kind === 'plain';
   const spec = kind === 'secured' ? secured : [];
-  const up = await UpCluster.start({ size, args: isPlain ? ['--no-failover'] : [], spec });
+  const env = isCallAlone ? { ETCDTS_FAST_FAILOVER: 'false' } : {};
+  const up = await UpCluster.start({ size, args: isPlain ? ['--no-failover'] : [], spec, env });
   if (kind === 'secured') {
     await until('authentication is on', () => up.status().client?.passwordFile !== undefined);
   }

@@ -15,11 +15,12 @@ import { prepareNetwork } from './cut.ts';
 import { goSubject, type Subject, upSubject } from './subjects.ts';
 import { type Fault, Trials } from './trials.ts';
 
-type Row = Fault & { readonly title: string };
+type Row = Fault & { readonly title: string; readonly isCallAlone?: true };
 
 const allRows: Readonly<Record<string, Row>> = {
   killed: { title: 'killed', kind: 'kill' },
   'killed-alone': { title: 'killed, no operator', kind: 'kill', freezesOperator: true },
+  'killed-call': { title: "killed, the operator's call alone", kind: 'kill', isCallAlone: true },
   frozen: { title: 'frozen', kind: 'freeze' },
   cut: { title: 'cut off', kind: 'cut' },
   'frozen-alone': {
@@ -31,10 +32,10 @@ const allRows: Readonly<Record<string, Row>> = {
   unharmed: { title: 'left alone', kind: 'none' },
 };
 
-const allColumns: Readonly<Record<string, () => Promise<Subject>>> = {
-  secured: () => upSubject('secured'),
+const allColumns: Readonly<Record<string, (isCallAlone: boolean) => Promise<Subject>>> = {
+  secured: (isCallAlone) => upSubject('secured', isCallAlone),
   'go-secured': () => goSubject('secured'),
-  up: () => upSubject('failover'),
+  up: (isCallAlone) => upSubject('failover', isCallAlone),
   plain: () => upSubject('plain'),
   go: () => goSubject('open'),
 };
@@ -55,11 +56,17 @@ for (const [key, start] of pick(allColumns, COLUMNS_ONLY ?? 'secured,go-secured'
     console.log(`Go etcd: left out, ${missingGo}`);
     continue;
   }
-  const subject = await start();
-  try {
-    columns.set(subject.title, await measure(subject));
-  } finally {
-    await subject.close();
+  // The operator's call alone needs members with other settings.
+  for (const isCallAlone of key.startsWith('go') ? [false] : [false, true]) {
+    const own = rows.filter((row) => (row.isCallAlone ?? false) === isCallAlone);
+    if (own.length === 0) continue;
+    const subject = await start(isCallAlone);
+    try {
+      const before = columns.get(subject.title) ?? [];
+      columns.set(subject.title, new Map([...before, ...(await measure(subject, own))]));
+    } finally {
+      await subject.close();
+    }
   }
 }
 const text = `${measuredBy(`KILLS=${kills} make failover`)}\n${formatTable()}`;
@@ -70,16 +77,22 @@ if (kills >= 10 && isWhole) {
   writeOverview();
 }
 
-async function measure(subject: Subject): Promise<ReadonlyMap<Row, readonly number[]>> {
-  const own = rows.filter(({ freezesOperator }) => !freezesOperator || subject.operatorPid);
+async function measure(subject: Subject, asked: readonly Row[]) {
+  const own = asked.filter(({ freezesOperator }) => !freezesOperator || subject.operatorPid);
   const gaps = new Map(own.map((row) => [row, [] as number[]]));
   // Rows take turns, so that a noisy minute does not fall on one of them. Those with restarts come
   // last: a start on the same machine delays the other members, which makes them more patient.
-  const restarts = ({ kind }: Row): number => Number(kind === 'kill' || kind === 'stop');
-  const turns = Array.from({ length: kills }, () => own.toReversed()).flat();
+  // The order shifts, because members are ended in turn too: a row must not always hit the same.
+  const turnsOf = (rows: readonly Row[]): readonly Row[] =>
+    Array.from({ length: kills }, (_, round) => {
+      const first = round % rows.length;
+      return [...rows.slice(first), ...rows.slice(0, first)];
+    }).flat();
+  const restarts = ({ kind }: Row): boolean => kind === 'kill' || kind === 'stop';
+  const turns = [own.filter((row) => !restarts(row)), own.filter(restarts)].flatMap(turnsOf);
   const trials = new Trials(subject);
   try {
-    for (const row of turns.toSorted((a, b) => restarts(a) - restarts(b))) {
+    for (const row of turns) {
       const ms = await trials.run(row);
       const count = `${gaps.get(row)?.push(ms)}/${kills}`;
       const at = `${process.uptime().toFixed(1)} s`;

@@ -17,11 +17,10 @@ export type Fault = {
 const afterMs = 200;
 /** Members take a silence below the election timeout for a pause, and allow for it the next time. */
 const silenceMsMin = 1_100;
-/**
- * `up` delays the restart of a process that ran for less than ten seconds, and fails over at most
- * five times a minute.
- */
-const lifeMsMin = 12_100;
+/** `up` delays the restart of a process that ran for less than ten seconds. */
+const lifeMsMin = 10_100;
+/** The operator fails over at most five times a minute. */
+const failoverPauseMs = 12_100;
 const heartbeatMs = 100;
 
 /** Hurts one cluster's leader again and again, under a steady flow of writes. */
@@ -31,6 +30,7 @@ export class Trials {
   readonly #gap = new WriteGap();
   /** When each member's process was last ended. */
   readonly #endedMs: number[];
+  #failedOverMs = Number.NEGATIVE_INFINITY;
 
   constructor(subject: Subject) {
     this.#subject = subject;
@@ -46,7 +46,9 @@ export class Trials {
   async run({ kind, freezesOperator }: Fault): Promise<number> {
     const [subject, gap] = [this.#subject, this.#gap];
     const isEnd = kind === 'kill' || kind === 'stop';
+    const needsCall = kind === 'kill' && subject.operatorPid !== undefined && !freezesOperator;
     await this.#connect();
+    if (needsCall) await sleepUntil(this.#failedOverMs + failoverPauseMs);
     if (isEnd) await this.#leadByOldest();
     const { endpoint, term } = await until('the members agree on a leader', () => this.#leader());
     const pid = await until('the leader has a process', () => subject.pidAt(endpoint));
@@ -57,6 +59,7 @@ export class Trials {
     // The fault must not keep step with the members' ticks.
     await sleep(heartbeatMs * (0.5 + Math.random()));
     const hurtMs = performance.now();
+    if (needsCall) this.#failedOverMs = hurtMs;
     if (isEnd) this.#endedMs[subject.endpoints.indexOf(endpoint)] = hurtMs;
     for (const one of frozen) process.kill(one, 'SIGSTOP');
     if (kind === 'kill') process.kill(pid, 'SIGKILL');
