@@ -50,7 +50,7 @@ export async function answerBytes(
 
 /** Sends one request `total` times. Throws unless every response arrives with the right length. */
 export async function runH2load(
-  target: Target,
+  target: Pick<Target, 'folder'>,
   endpoint: string,
   shape: Shape,
   total: number,
