@@ -12,7 +12,7 @@ import { formatJson, type HistoryRecord, historyId, type Mark, recordName } from
 
 /** Each comparison makes the member read all its keys. */
 const parentTriesMax = 4;
-/** Time enough for a pod to be replaced. A member that stays away must not prevent backups. */
+/** Time enough for a pod to be replaced. A member that stays down must not prevent backups. */
 const founderWait = { msMax: 120_000, pauseMs: 5_000 };
 
 /** `catalog` must be read before the probe, or it may be ahead of the cluster. */
@@ -22,8 +22,8 @@ type Look = { readonly catalog: Catalog; readonly seen: MemberProbe };
  * Finds the history, or the record of a new one. `left` names a history that the cluster is known
  * to have left.
  *
- * Only the member that restored the data knows its source, and the operator restarts that member
- * once. A record that was written meanwhile would look like a fork for good, so this waits for it.
+ * Only the founder's origin names the source of a restore, and the operator restarts the founder
+ * once. A record written meanwhile has no parent and stays a fork, so this waits for the founder.
  */
 export async function identify(
   { clock, stop, say }: Work,

@@ -1,4 +1,4 @@
-/** The first backup of a restored cluster, while the only member that knows its source is away. */
+/** The first backup of a restored cluster, while the only member with its source is down. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { currentOf } from '../../../src/backup/history/lines.ts';
@@ -37,7 +37,7 @@ async function stream(site: Site): Promise<void> {
   await ended.catch(() => {});
 }
 
-/** Leaves the first member knowing the source; the others have joined it. */
+/** Only the first member's origin names the source; the others have joined it. */
 async function restoreInPlace(site: Site): Promise<void> {
   const { members, world } = site;
   members.line.write([{ key: 'a', value: '1', lease: 0n }], world.nowMs);
