@@ -54,7 +54,8 @@ if ! command -v go >/dev/null; then
   exit 0
 fi
 mkdir -p "$out"
-export GOBIN="$out" CGO_ENABLED=0 GOFLAGS='-trimpath -ldflags=-s -ldflags=-w'
+# Without debug information and with fewer collections the compiler is quicker, and its code the same.
+export GOBIN="$out" CGO_ENABLED=0 GOGC=400 GOFLAGS='-trimpath -gcflags=all=-dwarf=false -ldflags=-s'
 if [ "${1:-}" = --3.5 ]; then
   echo 'peers: building etcd 3.5 (a minute or two)'
   (cd etcd35 && go install tool)

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds cert-manager's controllers as one program into .cache/cert-manager, with its CRDs beside it.
-# Ten minutes the first time, nothing afterwards. Without Go its tests skip.
+# Some minutes the first time, nothing afterwards. Without Go its tests skip.
 set -eu
 cd "$(dirname "$0")"
 
@@ -13,7 +13,8 @@ if ! command -v go >/dev/null; then
 fi
 rm -rf "$out"
 mkdir -p "$out/crds"
-echo 'cert-manager: building (ten minutes)'
-CGO_ENABLED=0 GOGC=400 go build -trimpath -ldflags '-s -w' -o "$out/cert-manager" .
+echo 'cert-manager: building (some minutes)'
+# Nothing measures its speed, so the compiler saves the time of optimizing it.
+CGO_ENABLED=0 GOGC=400 go build -trimpath '-gcflags=all=-dwarf=false -N -l' -ldflags -s -o "$out/cert-manager" .
 cp "$(go list -m -f '{{.Dir}}' github.com/cert-manager/cert-manager)"/deploy/crds/*.yaml "$out/crds/"
 echo "$stamp" >"$out/.stamp"

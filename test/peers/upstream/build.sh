@@ -8,7 +8,9 @@ command -v go >/dev/null || exit 0
 out=$(CDPATH='' cd ../../.. && pwd)/.cache/upstream
 module=go.etcd.io/etcd/tests/v3
 mkdir -p "$out"
-CGO_ENABLED=0 go test -c -trimpath -vet=off -tags e2e -o "$out/" $module/common $module/e2e
+# With the flags of ../build.sh, Go's cache already holds etcd's packages.
+CGO_ENABLED=0 GOGC=400 go test -c -trimpath -gcflags=all=-dwarf=false -vet=off -tags e2e -o "$out/" \
+  $module/common $module/e2e
 rm -rf "$out/sources"
 cp -R "$(go list -m -f '{{.Dir}}' $module)" "$out/sources"
 chmod -R u+w "$out/sources"

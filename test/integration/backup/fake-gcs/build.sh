@@ -13,5 +13,6 @@ if ! command -v go >/dev/null; then
 fi
 mkdir -p "$out"
 echo 'fake-gcs: building (a few minutes)'
-GOBIN="$out" CGO_ENABLED=0 GOFLAGS='-trimpath -ldflags=-s -ldflags=-w' go install tool
+# Nothing measures its speed, so the compiler saves the time of optimizing it.
+GOBIN="$out" CGO_ENABLED=0 GOGC=400 go install -trimpath '-gcflags=all=-dwarf=false -N -l' -ldflags -s tool
 echo "$stamp" >"$out/.stamp"

@@ -13,5 +13,5 @@ if ! command -v go >/dev/null; then
 fi
 mkdir -p "$out"
 echo 'versitygw: building (a minute or two)'
-GOBIN="$out" CGO_ENABLED=0 GOFLAGS='-trimpath -ldflags=-s -ldflags=-w' go install tool
+GOBIN="$out" CGO_ENABLED=0 GOGC=400 go install -trimpath -gcflags=all=-dwarf=false -ldflags -s tool
 echo "$stamp" >"$out/.stamp"
