@@ -4,7 +4,7 @@
 route_pods() { # network namespace: the way to the pods of each other worker
   local n
   for n in {1..9}; do
-    [ "$1" = "$NETNS-node$n" ] || echo "route add $NET.$((64 + n)).0/24 via $NET.1.$n"
+    [ "$1" = "$NETNS-node$n" ] || echo "route add $(subnet $((64 + n))).0/24 via $(subnet 1).$n"
   done | ip -n "$1" -batch -
 }
 
