@@ -5,9 +5,6 @@ import type { Suite } from './suite.ts';
 import { hasProgram, missingRoot, missingTool, type Tool } from './tools.ts';
 import type { AllowedSkip } from './verdict.ts';
 
-/** Stories mostly wait, so two labs run side by side. On kind they would share one cluster. */
-const labs = hasProgram('kind') ? [{}] : [{ K8S_LAB_ID: '18' }, { K8S_LAB_ID: '19' }];
-
 export const storySuites: readonly Suite[] = [
   {
     ...e2e(
@@ -193,7 +190,6 @@ export function e2e(name: string, shows: string, ...more: readonly Tool[]): Suit
     shows,
     files: [`test/e2e/${name.replace('e2e-', '')}/*.test.ts`],
     through: 'test/e2e/run.sh',
-    lanes: labs,
     tools: ['kubernetes', 'buildah', 'image', ...more],
     missing: () => missingKubernetes() || more.map(missingTool).find(Boolean) || false,
   };

@@ -28,10 +28,11 @@ export type Suite = {
   /** In the release check, all suites with this same list run together, in place of `atOnce`. */
   readonly lanes?: Lanes;
   /**
-   * In the release check, a suite that rewrites sources runs `first` and alone. One that only
-   * computes runs in the `background`, on the processor time that the others leave.
+   * In the release check, a suite that rewrites sources runs `first` and alone. Then those marked
+   * `together` fill all their lanes at once, and the rest follow in turn. One that only computes
+   * runs in the `background` of both, on the processor time that they leave.
    */
-  readonly turn?: 'first' | 'background';
+  readonly turn?: 'first' | 'together' | 'background';
   readonly tools?: readonly Tool[];
   /** Says why the suite cannot run on this machine, if it cannot. */
   readonly missing?: () => string | false;

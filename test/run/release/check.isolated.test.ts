@@ -138,6 +138,18 @@ test('a background suite runs beside the others at low priority, but after a fir
   assert.match((await repository(t, scripts).check({ suites })).summary, /ran \[c(ab|ba)\], green/);
 });
 
+test('suites that run together meet in different lanes, and end before the others begin', async (t) => {
+  const meet = (own: string, other: string) =>
+    `touch .cache/${own}; until [ -e .cache/${other} ]; do sleep 0.05; done`;
+  const scripts = { a: '', b: meet('b', 'c'), c: meet('c', 'b') };
+  const suites = [
+    { name: 'a', commands: ['sh test/a.sh'] },
+    { name: 'b', commands: ['sh test/b.sh'], turn: 'together' },
+    { name: 'c', commands: ['sh test/c.sh'], turn: 'together' },
+  ] as const;
+  assert.match((await repository(t, scripts).check({ suites })).summary, /ran \[(bc|cb)a\], green/);
+});
+
 test('a failure stands until it is retried with a reason, which every later verdict quotes', async (t) => {
   const { append, check } = repository(t, { a: '[ -e .cache/lucky ]', b: '' });
   assert.match((await check()).text, /release check failed for \w+$/);

@@ -35,6 +35,8 @@ type PreparedJob = { readonly record: JobRecord; readonly env: NodeJS.ProcessEnv
 
 /** Only a hang reaches this. */
 const jobMinutesMax = 60;
+/** On a busy machine, a job in the background can wait more than an hour for a processor. */
+const backgroundMinutesMax = 240;
 
 /** Returns whether everything that was asked for has passed. */
 export async function checkRelease(options: CheckOptions): Promise<boolean> {
@@ -78,6 +80,14 @@ function withLowPriority(job: Job): Job {
   return { ...job, program: 'sh', args: ['-c', script, 'sh', job.program, ...job.args] };
 }
 
+/** A suite without `lanes` has `atOnce` of its own. */
+function byLanes(all: readonly JobRecord[]) {
+  return Array.from(Map.groupBy(all, ({ suite }) => suite.lanes ?? suite).values(), (records) => {
+    const { atOnce = 1, lanes } = (records[0] as JobRecord).suite;
+    return { records, lanes: lanes ?? Array.from({ length: atOnce }, () => ({})) };
+  });
+}
+
 class Run {
   readonly #options: CheckOptions;
   readonly #inputs: Inputs;
@@ -101,17 +111,25 @@ class Run {
     const due = this.#records.filter((record) => dueStates.includes(stateOf(record)));
     const turns = Object.groupBy(due, ({ suite }) => suite.turn ?? 'others');
     await this.#runInOrder(turns.first);
-    await Promise.all([this.#runInOrder(turns.others), this.#runInOrder(turns.background)]);
+    await Promise.all([
+      this.#runTogether(turns.together).then(() => this.#runInOrder(turns.others)),
+      this.#runInOrder(turns.background),
+    ]);
     if (this.#stopped.aborted) print(`=== stopped: ${this.#stopped.reason}`);
     print(`=== this run took ${((performance.now() - startMs) / 60_000).toFixed(1)} minutes`);
   }
 
   async #runInOrder(all: readonly JobRecord[] = []): Promise<void> {
-    for (const records of Map.groupBy(all, ({ suite }) => suite.lanes ?? suite).values()) {
-      const { atOnce = 1, lanes } = (records[0] as JobRecord).suite;
-      const jobs = await this.#prepareAll(records);
-      await this.#runAll(jobs, lanes ?? Array.from({ length: atOnce }, () => ({})));
-    }
+    for (const { records, lanes } of byLanes(all))
+      await this.#runAll(await this.#prepareAll(records), lanes);
+  }
+
+  /** All tools are built first, so that no build slows a test. */
+  async #runTogether(all: readonly JobRecord[] = []): Promise<void> {
+    const groups = [];
+    for (const { records, lanes } of byLanes(all))
+      groups.push({ jobs: await this.#prepareAll(records), lanes });
+    await Promise.all(groups.map(({ jobs, lanes }) => this.#runAll(jobs, lanes)));
   }
 
   /** Builds the tools of these jobs' suites, and returns the jobs that can run. */
@@ -170,12 +188,11 @@ class Run {
     mkdirSync(logs, { recursive: true });
     if ((record.suite.atOnce ?? 1) === 1) print(`▶ ${record.job.name}: ${relative(root, logs)}`);
     const hung = new AbortController();
-    const timer = setTimeout(
-      () => hung.abort(`over ${jobMinutesMax} minutes`),
-      jobMinutesMax * 60_000,
-    );
+    const isBackground = record.suite.turn === 'background';
+    const minutes = isBackground ? backgroundMinutesMax : jobMinutesMax;
+    const timer = setTimeout(() => hung.abort(`over ${minutes} minutes`), minutes * 60_000);
     const signal = AbortSignal.any([this.#stopped, hung.signal]);
-    const job = record.suite.turn === 'background' ? withLowPriority(record.job) : record.job;
+    const job = isBackground ? withLowPriority(record.job) : record.job;
     // A job of many independent tests may note here which have passed, for its later attempts.
     const passed = join(record.folder, 'passed');
     const result = await runJob(job, { root, logs, env: { ...env, PASSED_TESTS: passed }, signal });

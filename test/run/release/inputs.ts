@@ -12,7 +12,7 @@ import type { Job } from '../job.ts';
 export type Tree = ReadonlyMap<string, string>;
 
 const isDocument = (path: string): boolean => path.startsWith('docs/') || path.endsWith('.md');
-const buildsTools = /^test\/(run\/|e2e\/.+\/|support\/processes\/(installed-bundle|peers)\.ts)/;
+const buildsTools = /^test\/(run\/|support\/processes\/(installed-bundle|peers)\.ts)/;
 /** Simulations and helpers count too, unless the runner or a tool is made of them. */
 const isTest = (path: string): boolean =>
   path.endsWith('.test.ts') || (/^test\/.+\.ts$/.test(path) && !buildsTools.test(path));

@@ -7,16 +7,24 @@ import { replicaStories } from '../../sim/operator/replica-pairs.ts';
 import { takeoverStories } from '../../sim/operator/takeover-pairs.ts';
 import type { Lanes, Suite } from '../suite.ts';
 import { ciSuites, longSuites, testSuites } from '../tiers.ts';
+import { hasProgram } from '../tools.ts';
 
 /** Two judge no figure, `lab` tests no part of the product, and `rounds` repeats `make test`. */
 const leftOut = ['bench', 'failover', 'lab', 'rounds'];
-/** These limit or measure the processor, so only the simulations run beside them. */
-const alone = ['stable-leader', 'ride', 'slow-links', 'bystander', 'fleet', 'apiserver'];
-/** Most other suites have too few files to keep the processors busy, so they run together. */
-const sharedLanes: Lanes = Array.from(
-  { length: Math.min(8, availableParallelism() + 1) },
-  () => ({}),
-);
+/** These limit, measure or fill the processors, so only the simulations run beside them. */
+const alone = [
+  ...['stable-leader', 'ride', 'slow-links', 'bystander', 'fleet', 'apiserver'],
+  'e2e-install',
+];
+
+const laneForEachCore = (): Lanes =>
+  Array.from({ length: Math.min(8, availableParallelism()) }, () => ({}));
+const sharedLanes = laneForEachCore();
+const backgroundLanes = laneForEachCore();
+/** Stories mostly wait, so several labs run side by side. On kind they would share one cluster. */
+const labs: Lanes = hasProgram('kind')
+  ? [{}]
+  : ['18', '19', '20'].map((id) => ({ K8S_LAB_ID: id }));
 
 /** The smaller fleets make the same assertions, and only add figures. */
 const largestFleetOnly = { FLEET_SIZES: '200' };
@@ -28,6 +36,7 @@ const largestFleetOnly = { FLEET_SIZES: '200' };
 const onceFailed: Suite = {
   name: 'once-failed',
   turn: 'background',
+  lanes: backgroundLanes,
   commands: [
     'SEED=137295391 node src/etcd/db/damage/damage.seeds.test.ts',
     'SEED=1057430526 node src/etcd/db/damage/surgery.seeds.test.ts',
@@ -66,40 +75,43 @@ const replacements: Readonly<Record<string, readonly string[]>> = {
 
 const shortSuites = [...testSuites, ...ciSuites];
 
+/** The short suites leave the simulations no processor time, so they come last. */
 export const releaseSuites: readonly Suite[] = [
-  ...shortSuites.map(fromShortTier),
-  onceFailed,
   ...longSuites.filter(({ name }) => !leftOut.includes(name)).map(fromLongTier),
+  onceFailed,
+  ...shortSuites.map(fromShortTier),
 ];
 
 function fromShortTier(suite: Suite): Suite {
   const seeded = { ...suite, env: { DEFAULT_SEED: '20261123', ...suite.env } };
   // The generators rewrite sources, so a job that ended beside them would find its inputs changed.
-  return suite.name === 'check' ? { ...seeded, atOnce: 1, turn: 'first' } : seeded;
+  if (suite.name === 'check') return { ...seeded, atOnce: 1, turn: 'first' };
+  return isStory(suite) ? { ...seeded, ...scheduleOf(suite) } : seeded;
 }
 
 function fromLongTier(suite: Suite): Suite {
   const { name, commands = [] } = suite;
-  const isSplit = commands.some((command) => command in replacements);
-  const isSerial = suite.atOnce === undefined && suite.lanes === undefined;
-  const turn = turnOf(name);
   return {
     ...suite,
     name: shortSuites.some((short) => short.name === name) ? `long-${name}` : name,
     // With the seed of `.ci/run`, the first rounds would repeat that tier's.
     env: { DEFAULT_SEED: '20261230', ...suite.env, ...(name === 'fleet' && largestFleetOnly) },
     commands: commands.flatMap((command) => replacements[command] ?? command),
-    atOnce: isSplit ? Math.min(8, availableParallelism()) : (suite.atOnce ?? 1),
-    ...(turn && { turn }),
-    ...(isSerial && !turn && !alone.includes(name) && { lanes: sharedLanes }),
+    ...scheduleOf(suite),
   };
 }
 
-function turnOf(name: string): Suite['turn'] {
+function isStory({ through }: Suite): boolean {
+  return through === 'test/e2e/run.sh';
+}
+
+function scheduleOf(suite: Suite): Pick<Suite, 'turn' | 'lanes'> {
   // Even at the lowest priority, the simulations make Go etcd fail etcd's tests of watch latency.
-  if (name === 'upstream') return 'first';
+  if (suite.name === 'upstream') return { turn: 'first' };
   // The simulations have a clock of their own, so no wait for a processor can fail them.
-  return name.startsWith('sim') ? 'background' : undefined;
+  if (suite.name.startsWith('sim')) return { turn: 'background', lanes: backgroundLanes };
+  if (alone.includes(suite.name)) return isStory(suite) ? { lanes: labs.slice(0, 2) } : {};
+  return { turn: 'together', lanes: isStory(suite) ? labs : sharedLanes };
 }
 
 /** The seeds begin beyond those of `make seeds`. */
