@@ -56,8 +56,8 @@ for (const [key, start] of pick(allColumns, COLUMNS_ONLY ?? 'secured,go-secured'
     console.log(`Go etcd: left out, ${missingGo}`);
     continue;
   }
-  // The operator's call alone needs members with other settings.
-  for (const isCallAlone of key.startsWith('go') ? [false] : [false, true]) {
+  // The operator's call alone needs members with other settings, and an operator that makes it.
+  for (const isCallAlone of ['secured', 'up'].includes(key) ? [false, true] : [false]) {
     const own = rows.filter((row) => (row.isCallAlone ?? false) === isCallAlone);
     if (own.length === 0) continue;
     const subject = await start(isCallAlone);
@@ -119,6 +119,6 @@ function formatTable(): string {
 }
 
 function cell(values: readonly number[] | undefined): string {
-  if (values === undefined) return 'has no operator';
+  if (values === undefined) return 'does not apply';
   return `${Math.round(percentile(values, 0.5, 'upper'))} (${Math.round(percentile(values, 1))})`;
 }
