@@ -111,9 +111,12 @@ step(
     const pod = await podOf(application);
     const fromMs = Date.now();
     await using _ = await freezeDisk(pod);
+    // A leader whose disk hangs hands over. During that election, the others know no leader.
     const { members } = await cluster.statusWith(
-      'a member whose disk hangs',
-      (status) => status.members.some(({ cause }) => cause === 'Disk'),
+      'a member whose disk hangs, and no other that is unhealthy',
+      (status) =>
+        status.members.some(({ cause }) => cause === 'Disk') &&
+        status.members.filter(({ reason }) => reason).length === 1,
       15_000,
     );
     t.diagnostic(`the status named the disk after ${Date.now() - fromMs} ms`);
