@@ -21,6 +21,8 @@ import {
 } from './sites.ts';
 
 const operationsPerStep = 100;
+/** A follower ends if its first connection takes too long, as it can beside six busy members. */
+const patience = ['--dial-timeout=30s', '--command-timeout=30s'];
 
 for (const kind of ['etcd-3.4', 'etcd-3.5', 'etcd', 'etcd-ts'] as const) {
   const skip = missingPeers('etcdctl', ...(kind === 'etcd-ts' ? [] : [kind]));
@@ -39,12 +41,13 @@ for (const kind of ['etcd-3.4', 'etcd-3.5', 'etcd', 'etcd-ts'] as const) {
       await load.goOn(operationsPerStep);
       return await compactBehind(sites);
     };
+    const follow = () => startFollower(t, sites, ...patience);
 
-    const first = startFollower(t, sites);
+    const first = follow();
     await goOn();
     await first[Symbol.asyncDispose]();
     await load.goOn(operationsPerStep);
-    const followers = [startFollower(t, sites), startFollower(t, sites)];
+    const followers = [follow(), follow()];
     for (const follower of followers) await follower.waitFor('following ');
     const compacted = await goOn();
     await withoutLeader(source, goOn);
