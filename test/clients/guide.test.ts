@@ -32,7 +32,7 @@ test('each example is a part of its tested application', () => {
 });
 
 test('each row of the table is a step of a story', () => {
-  const steps = globSync(here('../e2e/application-*')).flatMap(
+  const steps = globSync(here('../e2e/applications/*')).flatMap(
     (path) => readFileSync(path, 'utf8').match(/(?<=^row\(')[^']+/gm) ?? [],
   );
   assert.ok(effects.size > 0);
