@@ -150,8 +150,9 @@ export class Follower {
 
   async #recognise(members: MemberChoice, connection: Connection, revision: number) {
     const { replica, say } = this.#sides;
-    const seen = await members.probeMember(connection);
+    // The mark must be older than the probe, and another follower may report one meanwhile.
     const mark = this.#seen.mark || replica.record.report?.mark;
+    const seen = await members.probeMember(connection);
     this.#seen.sourceRevision = seen.revision;
     if (contradicts(mark ? [JSON.parse(mark) as Mark] : [], revision, seen))
       throw new SeriesEnded('it was restored, forced or started empty', { hasDiverged: true });
