@@ -9,7 +9,7 @@ import {
   verdictOf,
 } from '../../../../test/support/operator/replica-passes.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
-import { activeRestore } from '../../core/active-restore.ts';
+import { activeRestore, requestedRestore } from '../../core/active-restore.ts';
 import type { ReconcileResult } from '../../core/pass.ts';
 import { memberImage } from '../../core/template/image.ts';
 import { isWorthWriting } from '../../kubernetes/status-writer.ts';
@@ -127,6 +127,23 @@ test('a cluster whose role is still unknown gets no image before 0.8', () => {
     [imageOf('etcd-ts:v0.8.0'), imageOf(), imageOf('etcd-ts:v0.6.0')],
     ['etcd-ts:v0.8.0', 'etcd-ts:v0.9.0', 'etcd-ts:v0.7.0'],
   );
+});
+
+test('reseeds stops no member of a cluster on an image before 0.8, even after a passed trial', () => {
+  const outcomeOn = (version: string) => {
+    const cluster = new ReplicaPasses({ version, replica: { source } });
+    cluster.record = undefined;
+    // The image is rolled out once the role is known.
+    cluster.settled().pass(60);
+    const asked = cluster.settled().ask({ reseeds: 'c1-primary' }).pass();
+    const hash = restoreHash(requestedRestore(cluster.cluster) ?? assert.fail());
+    const trial = { uid: 't', hash, state: 'passed', message: '', isBeingDeleted: false } as const;
+    cluster.more = { trial };
+    const isRefused = verdictOf(asked, 'Stalled') === 'True RefusedForReplica';
+    return [kindsOf(asked), isRefused, cluster.pass().status.restoring?.replaces];
+  };
+  assert.deepEqual(outcomeOn('v0.7.2'), [[], true, undefined]);
+  assert.deepEqual(outcomeOn('v0.8.0'), [['try-restore'], false, 'c1']);
 });
 
 test('a new seed whose trial has failed is Stalled, with the command that withdraws it', () => {

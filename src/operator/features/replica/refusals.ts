@@ -80,6 +80,12 @@ function imageRefusal(
   );
 }
 
+/** Whether a new seed is asked for with an image that its members would then be refused. */
+export function isReseedRefused(input: PlanInput): boolean {
+  const isAsked = seedOf(requestedRestore(input.cluster)) !== undefined;
+  return isAsked && imageRefusal(input, input.state.template.image) !== undefined;
+}
+
 /** Why a new cluster must not begin to seed. */
 export function seedRefusal(input: PlanInput): Cause | undefined {
   const { cluster, settings, state } = input;

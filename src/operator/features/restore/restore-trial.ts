@@ -4,8 +4,9 @@ import { activeRestore, isOfRestoredCluster, requestedRestore } from '../../core
 import { mayHaveServed } from '../../core/member-health.ts';
 import type { ObservedTrial } from '../../core/observed/restore.ts';
 import { recordedVoters } from '../../core/state.ts';
-import type { StepInput } from '../../core/step.ts';
+import type { PlanInput, StepInput } from '../../core/step.ts';
 import { restoreHash } from '../../resources/founder-restore.ts';
+import { isReseedRefused } from '../replica/refusals.ts';
 import { missingBackup } from './named-backups.ts';
 
 /**
@@ -13,7 +14,7 @@ import { missingBackup } from './named-backups.ts';
  * serving. A changed source needs a new trial only while an old member remains. After the last one
  * has stopped, a trial would only prolong the outage.
  */
-export function restoringOf(input: StepInput): RestoringStatus | undefined {
+export function restoringOf(input: PlanInput): RestoringStatus | undefined {
   const { cluster, observed } = input;
   const recorded = cluster.status?.clusterID ?? '';
   const before = cluster.status?.restoring;
@@ -26,6 +27,7 @@ export function restoringOf(input: StepInput): RestoringStatus | undefined {
     return successorMayHaveServed(input) ? { ...known, mayHaveServed: true } : known;
   const restore = requestedRestore(cluster);
   if (restore === undefined || missingBackup(restore) !== undefined) return undefined;
+  if (isReseedRefused(input)) return undefined;
   const hash = restoreHash(restore);
   if (known !== undefined && restoreHash(known.source) === hash) return known;
   const { trial } = observed;

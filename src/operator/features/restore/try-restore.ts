@@ -13,6 +13,7 @@ import type { Requester } from '../../core/operations/request.ts';
 import { requested } from '../../core/operations/request.ts';
 import type { ClusterState } from '../../core/state.ts';
 import { act, blockedBy, chore, fail, proceed } from '../../core/step.ts';
+import { isReseedRefused } from '../replica/refusals.ts';
 import { missingBackup } from './named-backups.ts';
 import { restoreObstacle, trialOf } from './restore-trial.ts';
 
@@ -26,7 +27,7 @@ export const tryRestore = chore({ needs: [], goesFirst: true }, (input) => {
   if (cluster.spec.hibernate && !cluster.status?.restoring) return proceed;
   const { trial } = observed;
   const isOpen = activeRestore(cluster) !== undefined;
-  const source = requestedRestore(cluster);
+  const source = isReseedRefused(input) ? undefined : requestedRestore(cluster);
   const nodes = isRemote(source) ? exclusiveNodes(state) : [];
   const begin = (isFullSize: boolean): readonly Action[] => {
     if (source === undefined || isOpen || missingBackup(source) !== undefined) return [];
@@ -68,6 +69,8 @@ export const awaitTrial: Requester = (input) => {
   const { cluster, settings } = input;
   const restore = requestedRestore(cluster);
   if (restore === undefined || activeRestore(cluster) !== undefined) return [];
+  // The refusal of the image has the remedy.
+  if (isReseedRefused(input)) return [];
   const obstacle = restoreObstacle(input);
   const trial = trialOf(input);
   const hasFailed = obstacle !== undefined && trial?.state === 'failed';
