@@ -6,6 +6,8 @@
  *   transaction spans etcd and Kubernetes),
  * - a request is open again if a recovery loses its refusal (the follower may come first, and the
  *   request's time limit still holds),
+ * - a promotion that no status has shown is void once a recovery has lost it (only the lost members
+ *   knew of it, and the data is a replica's again),
  * - the status may say `Promoting` of a promoted cluster (it claims only that it does not know).
  */
 import assert from 'node:assert/strict';
@@ -30,6 +32,7 @@ export class ReplicaJudge {
   readonly #sent = new Set<string>();
   readonly #closed = new Set<string>();
   readonly #promoted = new Set<bigint>();
+  readonly #shownPromoted = new Set<bigint>();
   readonly #world: World;
 
   constructor(world: World) {
@@ -125,6 +128,9 @@ export class ReplicaJudge {
   judgeStatus({ replica: told }: EtcdClusterStatus, { spec }: World['cluster']): void {
     const world = this.#world;
     if (told?.clusterID !== this.#id) return;
+    if (told.role === 'Promoted') this.#shownPromoted.add(world.clusterId);
+    const isVoid = world.replica.isActive && !this.#shownPromoted.has(world.clusterId);
+    if (told.role === 'Replica' && isVoid) this.#promoted.delete(world.clusterId);
     const truths: Readonly<Record<string, boolean>> = {
       Primary: world.replica.stored === undefined,
       Replica: this.isStandby,
