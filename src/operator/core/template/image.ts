@@ -16,7 +16,9 @@ export function memberImage(
       ? Boolean(cluster.status?.clusterID)
       : !isBeforeReplicas(present, defaultImage);
   if (!isReplica(cluster) && !(isUnknown && mayKnowRole)) return asked;
-  return present === undefined || isBeforeReplicas(present, defaultImage) ? defaultImage : present;
+  // No member runs during a new seed, and a refused image is no reason for an update.
+  const kept = present ?? cluster.status?.lastGoodTemplate?.image;
+  return kept === undefined || isBeforeReplicas(kept, defaultImage) ? defaultImage : kept;
 }
 
 /** Whether the tag shows a release before 0.8. */

@@ -129,6 +129,12 @@ test('a cluster whose role is still unknown gets no image before 0.8', () => {
   );
 });
 
+test('a replica without members keeps its last image in the place of a refused one', () => {
+  const replica = new ReplicaPasses({ image: 'etcd-ts:v0.8.0', replica: { source } }).settled();
+  replica.spec = { ...replica.spec, image: 'etcd-ts:v0.7.0' };
+  assert.equal(memberImage(replica.cluster, 'etcd-ts:v0.9.0', undefined), 'etcd-ts:v0.8.0');
+});
+
 test('reseeds stops no member of a cluster on an image before 0.8, even after a passed trial', () => {
   const outcomeOn = (version: string) => {
     const cluster = new ReplicaPasses({ version, replica: { source } });
