@@ -16,15 +16,17 @@ load() { # archive: into every node that runs; the others find it at their next 
 }
 if [ "${1:-}" = --load ]; then load "$2"; echo "imported $2"; exit; fi
 
+# Labs share the cached layers, so one that starts beside this one must never find half of a file.
 layer() { # folder, tar
-  tar --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner -C "$1" -cf "$2" .
+  tar --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner -C "$1" -cf "$2.$$" .
+  mv "$2.$$" "$2"
 }
 import() { # image name, entry point as JSON, layer tars...
   local name=$1 entry=$2 dir=$work/archive; shift 2
   rm -rf "$dir"; mkdir "$dir"
   local files=() ids=() tar
   for tar in "$@"; do
-    ln "$tar" "$dir/" 2>/dev/null || cp "$tar" "$dir/"
+    cp "$tar" "$dir/"
     files+=("\"$(basename "$tar")\""); ids+=("\"sha256:$(sha256sum "$tar" | cut -d' ' -f1)\"")
   done
   local IFS=, arch
