@@ -35,6 +35,12 @@ const notes = process.env['PASSED_TESTS'] ?? '';
 const passedEarlier = new Set(existsSync(notes) ? readFileSync(notes, 'utf8').split('\n') : []);
 /** These measure latencies, or run etcdctl 1,000 times in 30 s, so nothing runs beside them. */
 const isTimed = (name: string): boolean => /WatchDelay|TinySnapshotCatchupEntries/.test(name);
+/**
+ * etcd's proxy drops only the connections to a member, and never answers those that came before the
+ * member listened. One that starts last then sends by POST and keeps its quorum, as Go etcd does.
+ */
+const missedPartition = '--- FAIL: TestHTTPHealthHandler/network_partitioned';
+const partitionAttemptsMax = 5;
 const skip = !existsSync(join(built, 'sources')) && 'needs Go: run "make upstream"';
 /** The tests use fixed ports, and a failed one can leave its members running. */
 const isolated = [
@@ -58,7 +64,11 @@ test("etcd's own suites", { skip, concurrency: availableParallelism() }, async (
       return own.diagnostic('it passed in an earlier attempt, on the same inputs');
     }
     const log = join(built, 'logs', `${name.replace('/', '-')}.log`);
-    const outcome = notRun.has(name) ? 'skipped' : await run(name, programs, log);
+    let outcome = notRun.has(name) ? 'skipped' : await run(name, programs, log);
+    for (let n = 1; n < partitionAttemptsMax && outcome === 'failed' && onlyMissed(log); n += 1) {
+      own.diagnostic("repeated: etcd's proxy may not have cut the member off");
+      outcome = await run(name, programs, log);
+    }
     counts[outcome] += 1;
     if (!expectedFailures.has(name)) assert.equal(outcome, 'passed', `it ${outcome}: see ${log}`);
     else assert.notEqual(outcome, 'passed', 'it passes: remove it from expected-failures.txt');
@@ -86,6 +96,14 @@ function linkPrograms(t: TestContext): string {
   };
   for (const [name, path] of Object.entries(programs)) symlinkSync(path, join(folder, name));
   return folder;
+}
+
+function onlyMissed(logPath: string): boolean {
+  return (
+    readFileSync(logPath, 'utf8')
+      .match(/--- FAIL: \w+\/\S+/g)
+      ?.join() === missedPartition
+  );
 }
 
 function testsOf(suite: string): readonly string[] {
