@@ -56,3 +56,12 @@ test("etcd's own suites run before the simulations, and share no lane", () => {
   const upstream = releaseSuites.find(({ name }) => name === 'upstream');
   assert.deepEqual([upstream?.turn, upstream?.lanes], ['first', undefined]);
 });
+
+test('only one story with workers runs at a time', () => {
+  const withWorkers = releaseSuites.filter(({ env = {} }) => 'K8S_NODES' in env);
+  const lanes = new Set(withWorkers.map((suite) => suite.lanes));
+  assert.deepEqual(
+    Array.from(lanes, (one) => one?.length),
+    [1],
+  );
+});

@@ -12,19 +12,19 @@ import { hasProgram } from '../tools.ts';
 /** Two judge no figure, `lab` tests no part of the product, and `rounds` repeats `make test`. */
 const leftOut = ['bench', 'failover', 'lab', 'rounds'];
 /** These limit, measure or fill the processors, so only the simulations run beside them. */
-const alone = [
-  ...['stable-leader', 'ride', 'slow-links', 'bystander', 'fleet', 'apiserver'],
-  'e2e-install',
-];
+const alone = ['stable-leader', 'bystander', 'fleet', 'apiserver', 'e2e-install'];
+/** These judge times too, but mostly wait, so two of them run at once. */
+const waiting = ['ride', 'slow-links', 'fleet-stand-ins'];
 
 const laneForEachCore = (): Lanes =>
   Array.from({ length: Math.min(8, availableParallelism()) }, () => ({}));
 const sharedLanes = laneForEachCore();
 const backgroundLanes = laneForEachCore();
+const waitingLanes: Lanes = [{}, {}];
 /** Stories mostly wait, so several labs run side by side. On kind they would share one cluster. */
-const labs: Lanes = hasProgram('kind')
-  ? [{}]
-  : ['18', '19', '20'].map((id) => ({ K8S_LAB_ID: id }));
+const labs: Lanes = hasProgram('kind') ? [{}] : [{ K8S_LAB_ID: '18' }, { K8S_LAB_ID: '19' }];
+/** Several labs with workers overload two cores, until kube-proxy lags and writes are refused. */
+const labWithWorkers: Lanes = hasProgram('kind') ? labs : [{ K8S_LAB_ID: '20' }];
 
 /** The smaller fleets make the same assertions, and only add figures. */
 const largestFleetOnly = { FLEET_SIZES: '200' };
@@ -77,10 +77,23 @@ const shortSuites = [...testSuites, ...ciSuites];
 
 /** The short suites leave the simulations no processor time, so they come last. */
 export const releaseSuites: readonly Suite[] = [
-  ...longSuites.filter(({ name }) => !leftOut.includes(name)).map(fromLongTier),
+  ...longSuites
+    .filter(({ name }) => !leftOut.includes(name))
+    .flatMap(partsOf)
+    .map(fromLongTier),
   onceFailed,
   ...shortSuites.map(fromShortTier),
 ];
+
+/** One of the fleet's tests fills the processors, and the other only waits. */
+function partsOf(suite: Suite): readonly Suite[] {
+  if (suite.name !== 'fleet') return [suite];
+  const standIns = 'test/fleet/stand-ins.test.ts';
+  return [
+    { ...suite, files: [...(suite.files ?? []), `!${standIns}`] },
+    { ...suite, name: 'fleet-stand-ins', files: [standIns] },
+  ];
+}
 
 function fromShortTier(suite: Suite): Suite {
   const seeded = { ...suite, env: { DEFAULT_SEED: '20261123', ...suite.env } };
@@ -106,12 +119,15 @@ function isStory({ through }: Suite): boolean {
 }
 
 function scheduleOf(suite: Suite): Pick<Suite, 'turn' | 'lanes'> {
+  const { name, env = {} } = suite;
   // Even at the lowest priority, the simulations make Go etcd fail etcd's tests of watch latency.
-  if (suite.name === 'upstream') return { turn: 'first' };
+  if (name === 'upstream') return { turn: 'first' };
   // The simulations have a clock of their own, so no wait for a processor can fail them.
-  if (suite.name.startsWith('sim')) return { turn: 'background', lanes: backgroundLanes };
-  if (alone.includes(suite.name)) return isStory(suite) ? { lanes: labs.slice(0, 2) } : {};
-  return { turn: 'together', lanes: isStory(suite) ? labs : sharedLanes };
+  if (name.startsWith('sim')) return { turn: 'background', lanes: backgroundLanes };
+  if (waiting.includes(name)) return { lanes: waitingLanes };
+  if (alone.includes(name)) return isStory(suite) ? { lanes: labs } : {};
+  if (!isStory(suite)) return { turn: 'together', lanes: sharedLanes };
+  return { turn: 'together', lanes: 'K8S_NODES' in env ? labWithWorkers : labs };
 }
 
 /** The seeds begin beyond those of `make seeds`. */
