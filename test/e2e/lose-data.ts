@@ -1,6 +1,8 @@
 /** Ways to destroy a member's data, shared by the tests with and without the operator. */
 import type { TestContext } from 'node:test';
+import type { V1Pod } from '@kubernetes/client-node';
 import { applyManifest, kubectl } from './kubernetes.ts';
+import { missingNodeShell, signalContainer } from './nodes.ts';
 
 export async function killPods(namespace: string, members: readonly string[]): Promise<void> {
   const pods = members.map((name) => `${name}-0`);
@@ -21,6 +23,20 @@ export async function loseVolumes(namespace: string, members: readonly string[])
   const claims = members.map((name) => `data-${name}-0`);
   await kubectl('delete', 'pvc', '-n', namespace, ...claims, '--wait=false');
   await killPods(namespace, members);
+}
+
+/**
+ * The process of a deleted pod runs on for seconds, even with `--force`. The operator can use them
+ * to remove the members one by one, and then no quorum is lost. So the processes are stopped first,
+ * where the test can reach the node.
+ */
+export async function loseQuorum(namespace: string, members: readonly string[]): Promise<void> {
+  const stop = async (name: string) => {
+    const pod = await kubectl('get', 'pod', '-n', namespace, `${name}-0`, '-o=json');
+    await signalContainer(JSON.parse(pod) as V1Pod, 'STOP');
+  };
+  if (!missingNodeShell) await Promise.all(members.map(stop));
+  await loseVolumes(namespace, members);
 }
 
 /** Overwrites the first records of every log file, which the member reads at its next start. */

@@ -19,7 +19,7 @@ import {
   operatorNamespace,
   until,
 } from '../kubernetes.ts';
-import { loseVolumes } from '../lose-data.ts';
+import { loseQuorum } from '../lose-data.ts';
 import { declareWriter, password, security } from '../secured-cluster.ts';
 import { story } from '../story.ts';
 import { TestedCluster } from '../tested-cluster.ts';
@@ -311,7 +311,7 @@ step('hibernate and wake keep the data', async () => {
 
 step('recover goes on from the last member', async () => {
   const followers = (await cluster.settled(3)).members.filter(({ isLeader }) => !isLeader);
-  await loseVolumes(
+  await loseQuorum(
     namespace,
     followers.map(({ name }) => name),
   );

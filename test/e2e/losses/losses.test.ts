@@ -14,6 +14,7 @@ import {
 import {
   damageLog,
   killPods,
+  loseQuorum,
   loseVolumes,
   printTime,
   tieToDeadNode,
@@ -108,7 +109,7 @@ step('most volumes are gone: the status says so, and what to type', async (t) =>
   const leader = members.filter(({ isLeader }) => isLeader);
   const names = [...leader, ...members.filter(({ isLeader }) => !isLeader)].map(({ name }) => name);
   const beganMs = performance.now();
-  await loseVolumes(namespace, names.slice(0, 2));
+  await loseQuorum(namespace, names.slice(0, 2));
   await advice('QuorumLost');
   printTime(t, 'from the loss to the command in the status', beganMs);
   assert.equal((await cluster.status())?.phase, 'QuorumLost');

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { isIP } from 'node:net';
 import type { TestContext } from 'node:test';
 import { command, kubectl, until } from '../kubernetes.ts';
-import { loseVolumes } from '../lose-data.ts';
+import { loseQuorum } from '../lose-data.ts';
 import { SecuredCluster } from '../secured-cluster.ts';
 import { story } from '../story.ts';
 import { crashingOption } from '../tested-cluster.ts';
@@ -65,7 +65,7 @@ step('a lost quorum is recovered from an unready survivor', async (t) => {
   await cluster.assertKept(t, writer, application);
   const names = (await cluster.settled(3)).members.map(({ name }) => name);
   const [survivor = '', other = ''] = names.filter((name) => name !== canary);
-  await loseVolumes(namespace, [canary, other]);
+  await loseQuorum(namespace, [canary, other]);
   const isUnready = ['--for=condition=Ready=false', '--timeout=4m'];
   await kubectl('wait', '-n', namespace, `pod/${survivor}-0`, ...isUnready);
   await cluster.confirmRecovery();
