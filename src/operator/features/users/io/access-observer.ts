@@ -25,6 +25,7 @@ import { type DesiredUser, desiredAccess, operatorSecret, withRoot } from '../de
 import { type PasswordText, passwordText } from '../password-text.ts';
 import { EtcdAccess } from './etcd-access.ts';
 import { OperatorLogins } from './operator-logins.ts';
+import { readAuthStatus } from './read-access.ts';
 
 export type PasswordReader = Pick<SecretReader, 'get'>;
 
@@ -129,7 +130,9 @@ export class AccessObserver {
       if (by !== undefined || !this.etcd.isProven(name, password ?? '')) continue;
       this.logins.confirm(name);
       const isRoot = this.etcd.found?.users.get(name)?.includes(rootRole);
-      if (name === operatorUser && isRoot) this.logins.leaveRoot();
+      if (name !== operatorUser || !isRoot || !this.logins.leaveRoot()) continue;
+      // The next pass may be a minute away. A failover needs a token, and a login needs a leader.
+      await readAuthStatus(client).catch(() => undefined);
     }
   }
 

@@ -46,11 +46,12 @@ export class OperatorLogins {
     this.#former.delete(name);
   }
 
-  /** The operator's own user has its password and its role. */
-  leaveRoot(): void {
-    if (!this.#isLoggedInAsRoot) return;
+  /** The operator's own user has its password and its role. Returns whether root was in use. */
+  leaveRoot(): boolean {
+    if (!this.#isLoggedInAsRoot) return false;
     this.#tokens.forget(rootUser);
     this.#tokens.forget(operatorUser);
+    return true;
   }
 
   get #isLoggedInAsRoot(): boolean {
