@@ -15,6 +15,8 @@ const leftOut = ['bench', 'failover', 'lab', 'rounds'];
 const alone = ['stable-leader', 'bystander', 'fleet', 'apiserver', 'e2e-install'];
 /** These judge times too, but mostly wait, so two of them run at once. */
 const waiting = ['ride', 'slow-links', 'fleet-stand-ins'];
+/** These stories roll several clusters at once, which makes them as heavy as those with workers. */
+const crowded = ['e2e-security', 'e2e-applications'];
 
 const laneForEachCore = (): Lanes =>
   Array.from({ length: Math.min(8, availableParallelism()) }, () => ({}));
@@ -23,8 +25,8 @@ const backgroundLanes = laneForEachCore();
 const waitingLanes: Lanes = [{}, {}];
 /** Stories mostly wait, so several labs run side by side. On kind they would share one cluster. */
 const labs: Lanes = hasProgram('kind') ? [{}] : [{ K8S_LAB_ID: '18' }, { K8S_LAB_ID: '19' }];
-/** Several labs with workers overload two cores, until kube-proxy lags and writes are refused. */
-const labWithWorkers: Lanes = hasProgram('kind') ? labs : [{ K8S_LAB_ID: '20' }];
+/** Two heavy stories overload two cores, until kube-proxy lags and the API server times out. */
+const heavyLab: Lanes = hasProgram('kind') ? labs : [{ K8S_LAB_ID: '20' }];
 
 /** The smaller fleets make the same assertions, and only add figures. */
 const largestFleetOnly = { FLEET_SIZES: '200' };
@@ -127,7 +129,8 @@ function scheduleOf(suite: Suite): Pick<Suite, 'turn' | 'lanes'> {
   if (waiting.includes(name)) return { lanes: waitingLanes };
   if (alone.includes(name)) return isStory(suite) ? { lanes: labs } : {};
   if (!isStory(suite)) return { turn: 'together', lanes: sharedLanes };
-  return { turn: 'together', lanes: 'K8S_NODES' in env ? labWithWorkers : labs };
+  const isHeavy = 'K8S_NODES' in env || crowded.includes(name);
+  return { turn: 'together', lanes: isHeavy ? heavyLab : labs };
 }
 
 /** The seeds begin beyond those of `make seeds`. */
