@@ -230,7 +230,10 @@ export function flagsOf({ source, replica }: NamedSites): readonly string[] {
 
 /** Disposing of it is a kill -9. */
 export function startFollower(t: TestContext, sites: NamedSites, ...flags: readonly string[]) {
-  const follower = new RunningCommand(etcdTs, ['replica', 'follow', ...flagsOf(sites), ...flags]);
+  const args = ['replica', 'follow', ...flagsOf(sites), ...flags];
+  const follower = new RunningCommand(etcdTs, args, {
+    env: { ...etcdctlPatience(args), ...process.env },
+  });
   t.after(async () => {
     if (!t.passed) t.diagnostic(`--- output of a follower\n${follower.output.slice(-3_000)}`);
     await follower[Symbol.asyncDispose]();

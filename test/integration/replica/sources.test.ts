@@ -21,9 +21,6 @@ import {
 } from './sites.ts';
 
 const operationsPerStep = 100;
-/** A follower ends if its first connection takes too long, as it can beside six busy members. */
-const patience = ['--dial-timeout=30s', '--command-timeout=30s'];
-
 for (const kind of ['etcd-3.4', 'etcd-3.5', 'etcd', 'etcd-ts'] as const) {
   const skip = missingPeers('etcdctl', ...(kind === 'etcd-ts' ? [] : [kind]));
 
@@ -41,7 +38,7 @@ for (const kind of ['etcd-3.4', 'etcd-3.5', 'etcd', 'etcd-ts'] as const) {
       await load.goOn(operationsPerStep);
       return await compactBehind(sites);
     };
-    const follow = () => startFollower(t, sites, ...patience);
+    const follow = () => startFollower(t, sites);
 
     const first = follow();
     await goOn();

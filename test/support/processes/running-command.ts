@@ -4,7 +4,7 @@ import { until } from '../until.ts';
 export type CommandSurroundings = {
   readonly cwd?: string;
   /** Variables in addition to PATH and HOME. */
-  readonly env?: Readonly<Record<string, string>>;
+  readonly env?: NodeJS.ProcessEnv;
 };
 
 /** A command that goes on until it is stopped, like `etcdctl watch`; killed with this process. */
