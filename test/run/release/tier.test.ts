@@ -57,13 +57,18 @@ test("etcd's own suites run before the simulations, and share no lane", () => {
   assert.deepEqual([upstream?.turn, upstream?.lanes], ['first', undefined]);
 });
 
-test('only one story with workers, or with many rolling clusters, runs at a time', () => {
-  const heavy = releaseSuites.filter(
-    ({ name, env = {} }) => 'K8S_NODES' in env || /^e2e-(security|applications)$/.test(name),
-  );
-  const lanes = new Set(heavy.map((suite) => suite.lanes));
+test('only one story with workers runs at a time', () => {
+  const withWorkers = releaseSuites.filter(({ env = {} }) => 'K8S_NODES' in env);
+  const lanes = new Set(withWorkers.map((suite) => suite.lanes));
   assert.deepEqual(
     Array.from(lanes, (one) => one?.length),
     [1],
   );
+});
+
+test('the stories that roll several clusters at once run alone', () => {
+  for (const name of ['e2e-security', 'e2e-applications']) {
+    const { turn, lanes, atOnce } = releaseSuites.find((one) => one.name === name) ?? assert.fail();
+    assert.deepEqual([turn, lanes, atOnce], [undefined, undefined, undefined]);
+  }
 });

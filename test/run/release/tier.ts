@@ -15,7 +15,7 @@ const leftOut = ['bench', 'failover', 'lab', 'rounds'];
 const alone = ['stable-leader', 'bystander', 'fleet', 'apiserver', 'e2e-install'];
 /** These judge times too, but mostly wait, so two of them run at once. */
 const waiting = ['ride', 'slow-links', 'fleet-stand-ins'];
-/** These stories roll several clusters at once, which makes them as heavy as those with workers. */
+/** These roll several clusters at once. Beside other labs, their API server times out. */
 const crowded = ['e2e-security', 'e2e-applications'];
 
 const laneForEachCore = (): Lanes =>
@@ -25,8 +25,8 @@ const backgroundLanes = laneForEachCore();
 const waitingLanes: Lanes = [{}, {}];
 /** Stories mostly wait, so several labs run side by side. On kind they would share one cluster. */
 const labs: Lanes = hasProgram('kind') ? [{}] : [{ K8S_LAB_ID: '18' }, { K8S_LAB_ID: '19' }];
-/** Two heavy stories overload two cores, until kube-proxy lags and the API server times out. */
-const heavyLab: Lanes = hasProgram('kind') ? labs : [{ K8S_LAB_ID: '20' }];
+/** Several labs with workers overload two cores, until kube-proxy lags and writes are refused. */
+const labWithWorkers: Lanes = hasProgram('kind') ? labs : [{ K8S_LAB_ID: '20' }];
 
 /** The smaller fleets make the same assertions, and only add figures. */
 const largestFleetOnly = { FLEET_SIZES: '200' };
@@ -127,10 +127,10 @@ function scheduleOf(suite: Suite): Pick<Suite, 'turn' | 'lanes'> {
   // The simulations have a clock of their own, so no wait for a processor can fail them.
   if (name.startsWith('sim')) return { turn: 'background', lanes: backgroundLanes };
   if (waiting.includes(name)) return { lanes: waitingLanes };
+  if (crowded.includes(name)) return {};
   if (alone.includes(name)) return isStory(suite) ? { lanes: labs } : {};
   if (!isStory(suite)) return { turn: 'together', lanes: sharedLanes };
-  const isHeavy = 'K8S_NODES' in env || crowded.includes(name);
-  return { turn: 'together', lanes: isHeavy ? heavyLab : labs };
+  return { turn: 'together', lanes: 'K8S_NODES' in env ? labWithWorkers : labs };
 }
 
 /** The seeds begin beyond those of `make seeds`. */
