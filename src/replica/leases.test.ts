@@ -41,6 +41,17 @@ test("the ids are the source's, even if another follower removes a lease meanwhi
   assert.deepEqual(await update(source, ours, () => ours.delete(1n)), new Set([1n]));
 });
 
+test('a lease that another follower copies after the list stays on the replica', async () => {
+  // If it were removed, its next key would bring it back with the provisional TTL, which the other
+  // follower would never correct.
+  const ours = new Set([3n]);
+  let replays = 0;
+  await update(connectionTo(new Set([1n]), new Map([[1n, 5]])), ours, () => {
+    if (++replays === 1) ours.add(2n);
+  });
+  assert.deepEqual(ours, new Set([1n, 2n]));
+});
+
 test('a list removes no lease unless its member has just answered a linearizable read', async () => {
   const ours = new Set([1n]);
   let memberId = 0n;

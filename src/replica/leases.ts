@@ -22,7 +22,13 @@ export class LeaseCopy {
   /** Gives the replica the source's leases, and returns their ids. */
   async update(source: Connection, reach: Reach): Promise<ReadonlySet<bigint>> {
     const { replica } = this.#sides;
+    // The replica is listed first: a later list could have a lease that another follower has just
+    // copied, which is missing from the source's list because it is newer, and has not ended.
+    const ours = await this.#list(replica.connection);
     const theirs = await this.#currentList(source);
+    this.#copied = new Set(
+      [...this.#copied].filter((id) => ours.ids.has(id) && theirs.ids.has(id)),
+    );
     for (const some of inParts(without(theirs.ids, this.#copied), leasesPerStep)) {
       const granted = await this.#withTtls(source, some);
       await replica.replay([{ leases: { granted } }]);
@@ -32,14 +38,8 @@ export class LeaseCopy {
     }
     // Until then, a revision that is still on its way may use a lease that has since ended.
     await reach(theirs.revision);
-    let ours = await this.#list(replica.connection);
-    const ended = without(ours.ids, theirs.ids);
-    for (const endedLeases of inParts(ended, leasesPerStep))
+    for (const endedLeases of inParts(without(ours.ids, theirs.ids), leasesPerStep))
       await replica.replay([{ leases: { endedLeases } }]);
-    if (ended.length > 0) ours = await this.#list(replica.connection);
-    this.#copied = new Set(
-      [...this.#copied].filter((id) => ours.ids.has(id) && theirs.ids.has(id)),
-    );
     return theirs.ids;
   }
 
