@@ -122,7 +122,6 @@ for (const isMapped of [true, false]) {
 
 test('a cursor fails on a damaged page, and reads nothing once its pin is closed', async (t) => {
   const { backend, path } = await openStore(t);
-  // Unused parts of pages hold old memory, which can include any text of this file.
   const marker = randomBytes(16);
   backend.write((txn) => txn.put('history', Buffer.from('key'), marker));
   await backend.drain();

@@ -599,7 +599,8 @@ function openRoot(path: string, needs: OpenNeeds): RootDatabase<Uint8Array, Uint
     noSubdir: true,
     noSync: true,
     overlappingSync: false,
-    noMemInit: true,
+    // Unused parts of pages would otherwise carry freed memory, such as passwords, into the file.
+    noMemInit: false,
     maxFreeSpaceToLoad: loadedSlotsMax,
     eventTurnBatching: false,
     maxDbs: buckets.length + 2,
