@@ -123,6 +123,8 @@ step(
       await local.settled(4);
       await local.patch({ size: 3 });
       await settled();
+      // The status lists a removed member until its workload and volume are gone.
+      await local.statusWith('no removed member', ({ members }) => members.length === 3);
     }),
   skip,
 );
