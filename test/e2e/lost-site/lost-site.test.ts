@@ -83,7 +83,7 @@ for (const loss of [1, 2]) {
       await destroy(first);
       t.diagnostic(`the client read again after ${await rebuild(first, `${loss - 1}`)} s`);
       await write(first, `${loss}`);
-      assert.deepEqual((await first.status())?.warnings, []);
+      assertNoWarning((await first.status()) ?? assert.fail('no status'));
     },
     skip,
   );
@@ -97,7 +97,7 @@ step(
     await kubectlEtcd(first, 'hibernate');
     await rebuild(second, '2');
     await write(second, '3');
-    assert.deepEqual((await second.settled(3)).warnings, []);
+    assertNoWarning(await second.settled(3));
   },
   skip,
 );
@@ -162,7 +162,7 @@ step(
     await type(remedies.find(({ action }) => action.includes('in e2e-site-b/main'))?.command);
     assert.equal(await read(), '3');
     await write(second, '4');
-    assert.deepEqual((await second.settled(3)).warnings, []);
+    assertNoWarning(await second.settled(3));
   },
   skip,
 );
@@ -249,6 +249,14 @@ async function stalled(site: TestedCluster, wanted: string): Promise<EtcdCluster
   );
   assert.deepEqual([status.clusterID, status.ready], ['', '0/3']);
   return status;
+}
+
+/** Except one: the client keeps its first certificate, which is reported if the client is seen. */
+function assertNoWarning({ warningDetails = [], clientsAtRisk = [] }: EtcdClusterStatus): void {
+  for (const { reason, user } of clientsAtRisk)
+    assert.deepEqual([reason, user], ['CertificateSuperseded', 'app']);
+  const others = warningDetails.filter(({ reason }) => reason !== 'ClientsAtRisk');
+  assert.deepEqual(others, []);
 }
 
 async function warning(site: TestedCluster, wanted: string) {
