@@ -4,7 +4,7 @@ import { sim } from '../sim-process.ts';
 import { plannedSteps, stepFaults } from './steps.ts';
 
 /** Together they reach all that is asserted. After a change, other seeds may be needed for that. */
-const seeds = [1, 2, 3, 4, 6, 15];
+const seeds = [4, 7, 12, 13, 16, 21];
 
 const rare = [
   'planned promotion',
