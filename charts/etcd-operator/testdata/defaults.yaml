@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 spec:
   minAvailable: 1
   selector:
@@ -28,9 +28,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 
 ---
 # Source: etcd-operator/templates/aggregated-roles.yaml
@@ -41,9 +41,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [etcd-ts.dev]
@@ -60,9 +60,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [etcd-ts.dev]
@@ -78,9 +78,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 rules:
   - apiGroups: [etcd-ts.dev]
     resources: [etcdclusters]
@@ -189,9 +189,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -209,9 +209,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -230,9 +230,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -253,9 +253,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -276,9 +276,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -298,9 +298,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -320,9 +320,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -342,9 +342,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 spec:
   selector:
     app.kubernetes.io/name: etcd-operator
@@ -364,9 +364,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 spec:
   replicas: 2
   selector:
@@ -378,9 +378,9 @@ spec:
       labels:
         app.kubernetes.io/name: etcd-operator
         app.kubernetes.io/instance: etcd-operator
-        app.kubernetes.io/version: "v0.8.0"
+        app.kubernetes.io/version: "v0.9.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: etcd-operator-0.8.0
+        helm.sh/chart: etcd-operator-0.9.0
         # The NetworkPolicy of a cluster admits the operator by this label.
         etcd-ts.dev/operator: "true"
     spec:
@@ -394,11 +394,11 @@ spec:
       terminationGracePeriodSeconds: 15
       containers:
         - name: operator
-          image: ghcr.io/etcd-ts/etcd-ts:v0.8.0
+          image: ghcr.io/etcd-ts/etcd-ts:v0.9.0
           imagePullPolicy: IfNotPresent
           command: [etcd-ts, operator]
           args:
-            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.8.0
+            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.9.0
             - --shared-lease-namespace=default
             - --fast-failover=true
             - --leader-elect=true

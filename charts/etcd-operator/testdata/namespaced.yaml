@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 
 ---
 # Source: etcd-operator/templates/rbac.yaml
@@ -22,9 +22,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 rules:
   - apiGroups: [etcd-ts.dev]
     resources: [etcdclusters]
@@ -134,9 +134,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 rules:
   - apiGroups: [etcd-ts.dev]
     resources: [etcdclusters]
@@ -247,9 +247,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -269,9 +269,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -291,9 +291,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -313,9 +313,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -335,9 +335,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
 spec:
   selector:
     app.kubernetes.io/name: etcd-operator
@@ -357,9 +357,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.8.0"
+    app.kubernetes.io/version: "v0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.8.0
+    helm.sh/chart: etcd-operator-0.9.0
   annotations:
     etcd-ts.dev/crd-left-alone: "true"
 spec:
@@ -373,9 +373,9 @@ spec:
       labels:
         app.kubernetes.io/name: etcd-operator
         app.kubernetes.io/instance: etcd-operator
-        app.kubernetes.io/version: "v0.8.0"
+        app.kubernetes.io/version: "v0.9.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: etcd-operator-0.8.0
+        helm.sh/chart: etcd-operator-0.9.0
         # The NetworkPolicy of a cluster admits the operator by this label.
         etcd-ts.dev/operator: "true"
     spec:
@@ -389,11 +389,11 @@ spec:
       terminationGracePeriodSeconds: 15
       containers:
         - name: operator
-          image: ghcr.io/etcd-ts/etcd-ts:v0.8.0
+          image: ghcr.io/etcd-ts/etcd-ts:v0.9.0
           imagePullPolicy: IfNotPresent
           command: [etcd-ts, operator]
           args:
-            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.8.0
+            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.9.0
             - --watch-namespace=a,b
             - --fast-failover=true
             - --leader-elect=true

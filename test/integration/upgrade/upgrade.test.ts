@@ -32,7 +32,7 @@ for (const { version, format } of releases) {
   test(`this version's \`up\` resumes the folder of ${version}`, { skip }, () =>
     resumesFolder(version),
   );
-  if (format === ordinaryFormat) {
+  if (format >= ordinaryFormat) {
     test(`${version} opens the data of this version, as a rollback needs`, { skip }, (t) =>
       withCluster(t, { size: 1, kind: 'etcd-ts' }, async (cluster) => {
         await cluster.client(cluster.member(0)).put('a', 'kept');

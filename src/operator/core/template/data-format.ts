@@ -23,8 +23,8 @@ function opens(
   if (reader === undefined || writer === undefined) return undefined;
   if (reader >= writer) return true;
   if (reader === release(0, 1)) return false;
-  // 0.3 to 0.8 write format 3.
-  if (writer > release(0, 8)) return undefined;
+  // 0.3 to 0.9 write format 3.
+  if (writer > release(0, 9)) return undefined;
   if (reader >= release(0, 3)) return true;
   // 0.2 deletes a snapshot that they have acknowledged and not yet loaded.
   return reader === release(0, 2) ? !mayBeLoading : undefined;

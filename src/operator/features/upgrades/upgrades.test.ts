@@ -263,6 +263,7 @@ for (const [from, to, size, expected] of [
   ['v0.5.0', 'v0.6.0', 3, 'ensure-member main-2'],
   ['v0.6.0', 'v0.7.0', 3, 'ensure-member main-2'],
   ['v0.7.0', 'v0.8.0', 3, 'ensure-member main-2'],
+  ['v0.8.0', 'v0.9.0', 3, 'ensure-member main-2'],
   ['v0.2.0', 'v0.4.0', 3, rebuilt],
   ['v0.3.0', 'v0.99.0', 3, rebuilt],
   ['v0.2.0', 'v0.3.0', 3, rebuilt],
