@@ -274,6 +274,54 @@ const rows: readonly [string, typeof on, ObservedAccess, next: string][] = [
     }),
     'nothing',
   ],
+  [
+    'a permission that moves to another role is granted before it is revoked',
+    untold,
+    accessOf({
+      roles: [role('a'), role('b', { permissions: [{ key: 'k', access: 'Read' }] })],
+      found: { roles: { a: [keys('k', '', 'Read')], b: [] } },
+    }),
+    'let role b read key "k"',
+  ],
+  [
+    'a wider permission is granted before one of the same range is narrowed',
+    untold,
+    accessOf({
+      roles: [
+        role('a', {
+          permissions: [
+            { key: 'k', access: 'Write' },
+            { prefix: '', access: 'Read' },
+          ],
+        }),
+      ],
+      found: { roles: { a: [keys('k', '', 'Read')] } },
+    }),
+    'let role a read every key',
+  ],
+  [
+    'a user gets its new role before the old one gives the permission up',
+    untold,
+    accessOf({
+      roles: [role('a'), role('b', { permissions: [{ key: 'k', access: 'Read' }] })],
+      users: [user('ann', { roles: ['a', 'b'] })],
+      found: {
+        roles: { a: [keys('k', '', 'Read')], b: [keys('k', '', 'Read')] },
+        users: { ann: ['a'] },
+      },
+    }),
+    'give user ann role b',
+  ],
+  [
+    'a user gets no role that still has a permission to give up',
+    untold,
+    accessOf({
+      roles: [role('b')],
+      users: [user('ann', { roles: ['b'] })],
+      found: { roles: { b: [keys('k', '', 'Read')] }, users: { ann: [] } },
+    }),
+    'no longer let role b read key "k"',
+  ],
 ];
 
 for (const [sentence, cluster, access, next] of rows) {

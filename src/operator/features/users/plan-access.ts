@@ -72,11 +72,39 @@ export function planAccess(
   };
   const isOpen = (change: AccessChange): boolean => !refused.has(changeId(change));
   const first = toSwitch?.do === 'disable' ? [toSwitch] : own.changes;
-  const others = [...declared.values()].flatMap(({ changes }) => changes);
+  const others = grantsFirst([...declared.values()], found);
   const next = [...first, ...entries, ...others].find(isOpen);
   const mayEnable = own.changes.length === 0 && whole.problem === undefined;
   const last = toSwitch !== undefined && mayEnable && isOpen(toSwitch) ? toSwitch : undefined;
   return { change: next ?? last, own: whole, declared };
+}
+
+/**
+ * A permission that moves to another role must not be missing meanwhile, or the user's watches end.
+ * A user gets a role early only if the role has nothing to give up, and its password is settled.
+ */
+function grantsFirst(
+  diffs: readonly AccessDiff[],
+  found: FoundAccess | undefined,
+): readonly AccessChange[] {
+  const all = diffs.flatMap(({ changes }) => changes);
+  const widens = (change: AccessChange): boolean => {
+    if (change.do !== 'grant-permission') return change.do === 'add-role';
+    const { role, permission } = change;
+    const isNew = !found?.roles.get(role)?.some((one) => isSameRange(one, permission));
+    return isNew || permission.access === 'ReadWrite';
+  };
+  const narrowed = new Set(
+    all.flatMap((change) =>
+      'user' in change || !('role' in change) || widens(change) ? [] : change.role,
+    ),
+  );
+  const roleGrants = diffs.flatMap(({ changes }) =>
+    changes[0]?.do === 'grant-role'
+      ? changes.filter((change) => change.do === 'grant-role' && !narrowed.has(change.role))
+      : [],
+  );
+  return [...new Set([...all.filter(widens), ...roleGrants, ...all])];
 }
 
 function switching(
