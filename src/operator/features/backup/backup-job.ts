@@ -77,15 +77,22 @@ const streamLiveness = {
   failureThreshold: 12,
 };
 
+/** Annotates a stream's pod with a hash of the public keys in its Secret, which it reads only once. */
+export const recipientsAnnotation = 'etcd-ts.dev/recipients-hash';
+
 /** Runs `etcd-ts backup stream`. A Deployment replaces a lost pod even while no operator runs. */
 export function streamDeployment(
   schedule: EtcdBackupSchedule,
   source: BackupSource,
   maxLagSeconds: number,
+  recipientsHash?: string,
 ): V1Deployment {
   const matchLabels = { [streamLabel]: schedule.metadata.uid };
   // A stream follows one cluster id, so a restored cluster needs a new pod.
-  const annotations = { 'etcd-ts.dev/cluster-id': source.cluster.status?.clusterID ?? '' };
+  const annotations = {
+    'etcd-ts.dev/cluster-id': source.cluster.status?.clusterID ?? '',
+    ...(recipientsHash !== undefined && { [recipientsAnnotation]: recipientsHash }),
+  };
   const pod = writerPod(schedule.run, source, {
     command: ['backup', 'stream'],
     args: [`--max-lag=${maxLagSeconds}s`, `--listen-status=:${streamStatusPort}`],

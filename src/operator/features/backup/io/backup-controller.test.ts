@@ -413,6 +413,27 @@ test('a continuous schedule reports its coverage, its gaps and why it has stoppe
   bench.kill();
 });
 
+test('a stream restarts when its public keys change, and for no other change of their Secret', async () => {
+  const bench = continuousBench();
+  const encryption = { recipientsSecretRef: { name: 'keys' } };
+  bench.editSchedule('nightly', { template: { destination, encryption } });
+  bench.start();
+  const podWith = async (data: object) => {
+    bench.server.store(resources.secret, {
+      metadata: { namespace: 'db', name: 'keys' },
+      ...{ data },
+    });
+    await bench.streaming();
+    assert.ok(bench.stream);
+    return bench.stream.spec?.template;
+  };
+  const first = await podWith({ recipients: btoa('age1old') });
+  assert.deepEqual(await podWith({ recipients: btoa('age1old'), other: btoa('x') }), first);
+  assert.deepEqual(await podWith({}), first);
+  assert.notDeepEqual(await podWith({ recipients: btoa('age1new') }), first);
+  bench.kill();
+});
+
 test('snapshots continue when the stream is refused or its name is taken', async () => {
   const bench = continuousBench();
   bench.server.refuse = (write) => {

@@ -1,9 +1,16 @@
-import type { V1Deployment, V1Pod } from '@kubernetes/client-node';
+import type { V1Deployment, V1Pod, V1Secret } from '@kubernetes/client-node';
 import type { EtcdBackupSchedule } from '../../../api/backup/etcd-backup-schedule.ts';
 import { matching, resources } from '../../../kubernetes-client/resources.ts';
+import { contentHash } from '../../../resources/content-hash.ts';
 import { isOwnedBy } from '../../../resources/labels.ts';
 import { streamStatusPort } from '../../../resources/names.ts';
-import { isUpToDate, streamDeployment, streamLabel, streamName } from '../backup-job.ts';
+import {
+  isUpToDate,
+  recipientsAnnotation,
+  streamDeployment,
+  streamLabel,
+  streamName,
+} from '../backup-job.ts';
 import { containerOf, isOrphan } from '../backup-pod.ts';
 import {
   reportedStream,
@@ -51,7 +58,8 @@ async function keepDeployment(
   const source = sourceOf(deps, schedule);
   // The Deployment stays: its pod may still hold the last changes of a lost cluster.
   if ('reason' in source) return stoppedStream(source.reason, source.message);
-  const wanted = streamDeployment(schedule, source, continuous.maxLagSeconds);
+  const keys = await recipientsHashOf(deps, schedule, present);
+  const wanted = streamDeployment(schedule, source, continuous.maxLagSeconds, keys);
   if (present?.spec?.replicas === 1 && isUpToDate(present, wanted))
     return await observeStream(deps, schedule, present, source.cluster.status?.clusterID ?? '');
   return unresponsiveStream(
@@ -59,6 +67,23 @@ async function keepDeployment(
     undefined,
     0,
   );
+}
+
+/**
+ * A new hash restarts the stream, so that it stops encrypting to a key that was withdrawn. Without
+ * the Secret no new pod could start, so the running one stays.
+ */
+async function recipientsHashOf(
+  { objects: { client } }: BackupDependencies,
+  { metadata: { namespace }, run }: EtcdBackupSchedule,
+  present: V1Deployment | undefined,
+): Promise<string | undefined> {
+  const { name, key = '' } = run.encryption?.secret ?? {};
+  if (name === undefined) return undefined;
+  const keys = (await client.get<V1Secret>(resources.secret, { namespace, name }))?.data?.[key];
+  return keys
+    ? contentHash(keys)
+    : present?.spec?.template.metadata?.annotations?.[recipientsAnnotation];
 }
 
 async function observeStream(
