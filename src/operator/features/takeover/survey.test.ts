@@ -49,6 +49,16 @@ const variable =
   (name: string, value: string): Edit =>
   ({ container }) =>
     container.env?.push({ name, value });
+
+test('a plan shows no value of a variable that is not passed on to the members', () => {
+  const names = ['DISCOVERY_PASSWORD', 'DISCOVERY_TOKEN', 'DISCOVERY_USER', 'OWN'];
+  const found = surveyOf('official', (...all) => {
+    for (const name of names) variable(`ETCD_${name}`, 'hunter2')(...all);
+  });
+  assert.equal(found.dropped.filter((line) => /discovery|own/.test(line)).length, 4);
+  assert.doesNotMatch(JSON.stringify(found), /hunter2/);
+});
+
 const inSet =
   (part: 'spec' | 'metadata', fields: object): Edit =>
   ({ statefulSet }) =>
