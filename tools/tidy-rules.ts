@@ -167,7 +167,7 @@ const server = rules('src/etcd', serverBasics, {
 
   'state/*': [`${stored} config ${metrics}`, '*'],
   'state/apply': [`${backend} ${tables} ${timing}`],
-  'state/watch': ['state/mvcc'],
+  'state/watch': ['state/mvcc state/auth/key-ranges.ts'],
   'state/mvcc': [backend, crc],
   'state/lease state/replica': [backend],
   'state/auth': [backend, 'node:crypto @node-rs/bcrypt jose'],

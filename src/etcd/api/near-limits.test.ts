@@ -131,7 +131,7 @@ test('a client that pauses again and again may leave the most replies unread eac
   assert.deepEqual(ended(member.hub.endings), { 'watch-replies-unread': 1 });
 });
 
-test('a watch outlasts a new password, a revoked role and the deletion of another user', async () => {
+test('a watch outlasts a new password and the deletion of another user', async () => {
   const member = new RpcMember();
   const root = { ':certificate': 'root' };
   const { Auth, KV, Watch } = methods;
@@ -142,7 +142,6 @@ test('a watch outlasts a new password, a revoked role and the deletion of anothe
   await member.ask(Auth.UserAdd, { name: 'anne', password: 'secret' }, root);
   await member.ask(Auth.UserDelete, { name: 'anne' }, root);
   await member.ask(Auth.UserChangePassword, { name: 'ann', password: 'other' }, root);
-  await member.ask(Auth.UserRevokeRole, { name: 'ann', role: 'r' }, root);
   await member.elapse(1_000);
   await member.ask(KV.Put, { key }, root);
   const events = stream.written.map((bytes) => decodeWatchResponse(bytes).events.length);
@@ -157,7 +156,7 @@ test('a stream that predates authentication lasts until a watch on it would be r
   const member = new RpcMember();
   const { path } = methods.Watch.Watch;
   const [named, anonymous] = [member.open(path, { ':certificate': 'ann' }), member.open(path)];
-  anonymous.onMessage(createRequest);
+  named.onMessage(createRequest);
   await member.enableUsers('secret');
   await member.elapse(1_000);
   const later = member.open(path);
@@ -168,8 +167,8 @@ test('a stream that predates authentication lasts until a watch on it would be r
     ending,
   ]);
   assert.deepEqual(seen, [
-    ['false', undefined],
-    ['false', undefined],
+    ['false,false', undefined],
+    ['', undefined],
     ['true', undefined],
   ]);
   reportFailure(anonymous, member);

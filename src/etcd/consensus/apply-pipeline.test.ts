@@ -65,6 +65,7 @@ function setUp(results: readonly AppliedEntry[] | Error, alarmRaised = Promise.r
     state: { loading: undefined, current: { applier, store: { currentRevision: 4 } } as OpenState },
     proposals,
     hub: {
+      followRights: () => {},
       restored: () => {},
       prepare: () => {},
       publishPrepared: () => {},

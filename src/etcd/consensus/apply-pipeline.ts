@@ -35,7 +35,10 @@ type PipelineOptions = {
   readonly owner: PipelineOwner;
   readonly state: Pick<LiveState, 'current' | 'loading'>;
   readonly proposals: Proposals;
-  readonly hub: Pick<WatchHub, 'publish' | 'prepare' | 'publishPrepared' | 'restored'>;
+  readonly hub: Pick<
+    WatchHub,
+    'followRights' | 'publish' | 'prepare' | 'publishPrepared' | 'restored'
+  >;
   readonly policy: Pick<SnapshotPolicy, 'applied'>;
   readonly clock: Clock;
   readonly turns: Pick<Turns, 'yieldToLoop'>;
@@ -132,7 +135,7 @@ export class ApplyPipeline implements StateMachine {
 
   #announce(entries: readonly Entry[], applied: readonly AppliedEntry[]): void {
     const { state, hub, policy } = this.#options;
-    const { applier, store } = state.current;
+    const { applier, store, auth } = state.current;
     const changes: Change[] = [];
     let hasBumped = false;
     for (const entry of applied) {
@@ -140,6 +143,7 @@ export class ApplyPipeline implements StateMachine {
       hasBumped ||= entry.hasBumped;
       for (const change of entry.changes) changes.push(change);
     }
+    hub.followRights(auth);
     if (hasBumped) hub.restored(store);
     else if (applied[0]?.hasSpilled === true) hub.publishPrepared(store.currentRevision);
     else if (changes.length > 0) hub.publish(changes, store.currentRevision);

@@ -39,7 +39,7 @@ function setUp(changes: Partial<Pick<LiveState, 'openDatabase' | 'receive'>> = {
     clock,
     limits: { ...limits, loadBacklogBytesMax: 1_000 },
     raft: { isPending: () => seen.isAccepted, setLoading: () => {} },
-    hub: { restored: () => {} },
+    hub: { followRights: () => {}, restored: () => {} },
     state: {
       current: { applier: {}, store: { resumeCompaction: () => undefined } } as OpenState,
       logRoomBytes: Number.POSITIVE_INFINITY,

@@ -36,7 +36,7 @@ type ExchangeOptions = {
   >;
   readonly raft: Pick<Raft, 'isPending' | 'setLoading'>;
   readonly peers: Pick<PeerTransport, 'sendSnapshot'>;
-  readonly hub: Pick<WatchHub, 'restored'>;
+  readonly hub: Pick<WatchHub, 'followRights' | 'restored'>;
   readonly policy: Pick<SnapshotPolicy, 'installed' | 'transferStarted' | 'transferEnded'>;
   readonly clock: Clock;
   readonly limits: Limits;
@@ -181,6 +181,7 @@ export class SnapshotExchange {
   #replaced(): void {
     const { state, raft, hub } = this.#options;
     raft.setLoading(state.loading !== undefined);
+    hub.followRights(state.current.auth);
     hub.restored(state.current.store);
   }
 

@@ -301,6 +301,7 @@ export class RpcMember {
   #apply(request: InternalRaftRequestInit): Answer {
     this.machine.nowMs = this.clock.monotonicMs();
     const { outcome, changes } = this.machine.apply(request);
+    this.hub.followRights(this.machine.state.auth);
     this.hub.publish(changes, this.revision);
     if (outcome.kind === 'error') throw outcome.error;
     if (outcome.kind !== 'answer') throw new Error('an entry without answer');

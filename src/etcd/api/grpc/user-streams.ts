@@ -63,6 +63,12 @@ export class UserStream extends AbortableStream {
     this.#identify();
   }
 
+  /** Undefined while authentication has been off, or the credentials name no user. */
+  get userName(): string | undefined {
+    if (this.#user === undefined) this.#identify();
+    return this.#user?.name;
+  }
+
   check(): void {
     if (!this.isCutOff()) return;
     if (this.beforeFailure?.() === true && this.#delays < DELAYS_MAX) this.#delays += 1;

@@ -45,6 +45,8 @@ export function serveWatch(
     drained: () => stream.drained().then(() => stream.resume()),
     fail: (error) => stream.fail(error),
     isCutOff: () => ofUser?.isCutOff() === true,
+    readable: () => service.readableBy(ofUser?.userName),
+    reopen: () => (canReopen(call) ? reopenWithCredentials() : undefined),
   });
   if (ofUser !== undefined) ofUser.beforeFailure = () => watches.cancelProxied();
   const onAbort = (): void => watches.fail(call.signal.reason as Error);
@@ -89,7 +91,7 @@ class WatchRequests {
     this.#service = service;
     this.#call = call;
     this.#observed = observed;
-    this.#predatesAuth = !service.needsPermission && !call.viaGateway && call.isInner !== true;
+    this.#predatesAuth = !service.needsPermission && canReopen(call);
   }
 
   take(request: WatchRequest): void {
@@ -134,6 +136,11 @@ class WatchRequests {
     const reason = refusal && statusText(refusal.code, refusal.message);
     this.#watches.create(watchCreate(request), reason);
   }
+}
+
+/** Only gRPC clients resume their watches on a new stream. */
+function canReopen(call: Call): boolean {
+  return !call.viaGateway && call.isInner !== true;
 }
 
 /**

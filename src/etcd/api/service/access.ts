@@ -9,6 +9,7 @@ import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb
 import { type AuthInfo, anonymous, rootName } from '../../state/auth/auth-info.ts';
 import type { AuthStore } from '../../state/auth/auth-store.ts';
 import type { JwtTokens } from '../../state/auth/jwt-token.ts';
+import type { KeyRanges } from '../../state/auth/key-ranges.ts';
 import type { AttachedKeys, AuthContext } from '../../state/auth/request-permission.ts';
 import { type SimpleTokens, simpleTokenIndex } from '../../state/auth/simple-token.ts';
 import type { Client } from '../../telemetry/calls/client.ts';
@@ -96,6 +97,10 @@ export class Access {
 
   hasUserSince(name: string, revision: number): boolean {
     return this.#options.auth().hasUserSince(name, revision);
+  }
+
+  readableBy(name: string | undefined): KeyRanges {
+    return this.#options.auth().readableBy(name);
   }
 
   /**

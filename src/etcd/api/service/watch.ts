@@ -1,4 +1,5 @@
 import { EtcdError } from '../../errors.ts';
+import type { KeyRanges } from '../../state/auth/key-ranges.ts';
 import type { WatchHub } from '../../state/watch/watch-hub.ts';
 import type { WatchCreate, WatchSink, WatchStream } from '../../state/watch/watch-stream.ts';
 
@@ -25,8 +26,7 @@ export class WatchService {
 
   /**
    * Returns etcd's error if the caller may not watch the range, otherwise undefined. An
-   * open-ended range needs an open-ended permission. An accepted watch continues even if its user
-   * later loses the permission.
+   * open-ended range needs an open-ended permission.
    */
   async refusalOf(
     range: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array },
@@ -41,6 +41,10 @@ export class WatchService {
       if (!(error instanceof EtcdError)) throw error;
       return error;
     }
+  }
+
+  readableBy(user: string | undefined): KeyRanges {
+    return this.#access.readableBy(user);
   }
 
   open(sink: WatchSink): WatchStream {

@@ -27,6 +27,7 @@ import {
   writeRole,
   writeUser,
 } from './auth-record.ts';
+import { everyKey, type KeyRanges, noKeys } from './key-ranges.ts';
 import { decodeHash } from './password-hasher.ts';
 import type { SimpleTokens } from './simple-token.ts';
 import { isValidPermissionRange, permissionsOf, type UserPermissions } from './user-permissions.ts';
@@ -245,6 +246,13 @@ export class AuthStore {
     if (permissions.isRoot) return;
     const ranges = type === 'read' ? permissions.read : permissions.write;
     if (!ranges.hasRange(key, rangeEnd)) throw new EtcdError('PermissionDenied');
+  }
+
+  /** The keys that the user, or a client without one, may read now. */
+  readableBy(name: string | undefined): KeyRanges {
+    if (!this.#isEnabled) return everyKey;
+    const permissions = name === undefined ? undefined : this.#permissionsOf(name);
+    return permissions?.isRoot === true ? everyKey : (permissions?.read ?? noKeys);
   }
 
   /** The first key from `key` on that none of the user's ranges has; undefined if there is none. */

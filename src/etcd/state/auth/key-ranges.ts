@@ -38,6 +38,10 @@ export class KeyRanges {
     return !isOpenEnd(rangeEnd) && compareBytes(rangeEnd, range.to) <= 0;
   }
 
+  covers(other: KeyRanges): boolean {
+    return other.#ranges.every(({ from, to }) => this.hasRange(from, to ?? Uint8Array.of(0)));
+  }
+
   #startingAtOrBefore(key: Uint8Array): KeyRange | undefined {
     let low = 0;
     let high = this.#ranges.length;
@@ -49,6 +53,9 @@ export class KeyRanges {
     return this.#ranges[low - 1];
   }
 }
+
+export const noKeys = new KeyRanges([]);
+export const everyKey = new KeyRanges([{ from: new Uint8Array(0), to: undefined }]);
 
 function merged(ranges: readonly KeyRange[]): KeyRange[] {
   const sorted = ranges

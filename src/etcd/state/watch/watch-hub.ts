@@ -50,6 +50,8 @@ export class WatchHub {
   /** Defined from `prepare` until `publishPrepared`. */
   #prepared: Set<Watcher> | undefined;
   readonly #streams = new Set<WatchStream>();
+  /** The auth revision that the watchers were checked against; 0 without authentication. */
+  #rights = 0;
   /** For metrics: events handed to streams. */
   eventsSent = 0;
 
@@ -102,6 +104,14 @@ export class WatchHub {
     const stream = new WatchStream(this, sink, this.#options.streamLimits);
     this.#streams.add(stream);
     return stream;
+  }
+
+  /** Call it before the changes that were applied with these rights are published. */
+  followRights(auth: { readonly isEnabled: boolean; readonly revision: number }): void {
+    const before = this.#rights;
+    this.#rights = auth.isEnabled ? auth.revision : 0;
+    if (this.#rights !== before)
+      for (const stream of this.#streams) stream.followRights(before === 0);
   }
 
   /**
@@ -183,11 +193,11 @@ export class WatchHub {
     this.#catchUp.wake();
   }
 
-  /** Ends all streams with the error. */
   notifyLastProgress(): void {
     for (const stream of this.#streams) stream.notifyLastProgress();
   }
 
+  /** Ends all streams with the error. */
   close(error: Error): void {
     for (const stream of [...this.#streams]) stream.fail(error);
   }
@@ -228,6 +238,19 @@ export class WatchHub {
     else if (watcher.state === 'prepared') this.#prepared?.delete(watcher);
     else if (watcher.state === 'at-large') this.#large.remove(watcher);
     watcher.state = 'gone';
+  }
+
+  withhold(watcher: Watcher): void {
+    // A large fan-out knows its watchers' place, and tells them only when it passes them on.
+    if (this.#fanOuts.has(watcher)) this.#fanOuts.passOn(Number.POSITIVE_INFINITY);
+    if (!watcher.isBehind)
+      watcher.nextRevision = Math.max(watcher.nextRevision, this.#revision + 1);
+    this.dismiss(watcher);
+    watcher.state = 'withheld';
+  }
+
+  every(ms: number, run: () => void): () => void {
+    return this.#options.clock.every(ms, run);
   }
 
   startProgressTicks(stream: WatchStream): () => void {

@@ -7,7 +7,9 @@ import { unrefusableJob } from '../../scheduling/job.ts';
 import type { MemoryAccount } from '../../scheduling/memory-account.ts';
 import type { Client } from '../../telemetry/calls/client.ts';
 import { type Endings, endedFor } from '../../telemetry/calls/endings.ts';
+import type { KeyRanges } from '../auth/key-ranges.ts';
 import type { EventRun, Events } from './event-run.ts';
+import { hasKeysOf, WatchRights } from './watch-rights.ts';
 import { Watcher, type WatcherOptions, type WatchTarget } from './watcher.ts';
 
 /** Where a stream's responses go. */
@@ -23,6 +25,10 @@ export interface WatchSink {
   fail(error: Error): void;
   /** True for good once the stream's user is deleted. It may get no more events or progress. */
   isCutOff?(): boolean;
+  /** The keys that the stream's user may read now. */
+  readable?(): KeyRanges;
+  /** The error after which the client logs in and resumes on a new stream, if it can. */
+  reopen?(): Error | undefined;
 }
 
 /** What a stream needs of the hub; see watch-hub.ts. */
@@ -34,6 +40,8 @@ interface StreamHub {
   eventsSent: number;
   admit(watcher: Watcher): void;
   dismiss(watcher: Watcher): void;
+  withhold(watcher: Watcher): void;
+  every(ms: number, run: () => void): () => void;
   catchUp(watcher: Watcher): void;
   isUpToDate(watcher: Watcher): boolean;
   startProgressTicks(stream: WatchStream): () => void;
@@ -74,6 +82,7 @@ export class WatchStream {
   readonly #waiting = new Set<Watcher>();
   /** Ids canceled by compaction. As in etcd, they stay reserved until the client cancels them. */
   readonly #compacted = new Set<bigint>();
+  readonly #rights: WatchRights;
   #nextId = 0n;
   #isFull = false;
   /** Set while the sink is full, as opposed to the member's memory. */
@@ -90,6 +99,7 @@ export class WatchStream {
     this.#hub = hub;
     this.#sink = sink;
     this.#limits = limits;
+    this.#rights = new WatchRights(hub, (watcher) => this.#cancelDenied(watcher, 'watch-denied'));
   }
 
   get client(): Client {
@@ -149,6 +159,22 @@ export class WatchStream {
     if (this.#isClosed) return;
     this.#hub.admit(watcher);
     if (request.progressNotify) this.#stopProgress ??= this.#hub.startProgressTicks(this);
+    if (this.#rights.add(watcher)) this.followRights(false);
+  }
+
+  /**
+   * Withholds events that the user may not read. A stream that is older than authentication could
+   * get no token, so its client is sent to a new one instead.
+   */
+  followRights(isJustEnabled: boolean): void {
+    const readable = this.#sink.readable?.();
+    if (readable === undefined || this.#sink.isCutOff?.() === true) return;
+    const error = isJustEnabled ? this.#sink.reopen?.() : undefined;
+    if (error !== undefined && [...this.watchers].some((one) => !hasKeysOf(readable, one))) {
+      this.notifyLastProgress();
+      return this.fail(error);
+    }
+    this.#rights.follow(readable, this.watchers);
   }
 
   /** An unknown id is ignored, as etcd does. */
@@ -215,16 +241,19 @@ export class WatchStream {
    */
   cancelProxied(): boolean {
     const proxied = [...this.#watchers.values()].filter(({ options }) => mayBeProxied(options));
-    const cancelReason = new EtcdError('PermissionDenied').message;
-    for (const watcher of proxied) {
-      const { id: watchId, nextRevision } = watcher;
-      const unsent = this.#hub.isUpToDate(watcher) ? this.#hub.revision + 1 : nextRevision;
-      this.#hub.endings.report('user-deleted', { remote: this.client.address, revision: unsent });
-      this.#forget(watcher);
-      const reply = { watchId, canceled: true, compactRevision: unsent, cancelReason };
-      this.#send(0, emptyBytes, encodeWatchResponse(reply));
-    }
+    for (const watcher of proxied) this.#cancelDenied(watcher, 'user-deleted');
     return proxied.length > 0;
+  }
+
+  #cancelDenied(watcher: Watcher, reason: 'user-deleted' | 'watch-denied'): void {
+    const { id: watchId, nextRevision, options } = watcher;
+    const unsent = this.#hub.isUpToDate(watcher) ? this.#hub.revision + 1 : nextRevision;
+    this.#hub.endings.report(reason, { remote: this.client.address, revision: unsent });
+    this.#forget(watcher);
+    const cancelReason = new EtcdError('PermissionDenied').message;
+    const compactRevision = mayBeProxied(options) ? unsent : 0;
+    const reply = { watchId, canceled: true, compactRevision, cancelReason };
+    this.#send(0, emptyBytes, encodeWatchResponse(reply));
   }
 
   /**
@@ -338,6 +367,7 @@ export class WatchStream {
     if (!this.#watchers.delete(watcher.id)) return;
     this.#hub.memory.close(this.#owner as Client, watcherBytes(watcher.target));
     this.#hub.dismiss(watcher);
+    this.#rights.remove(watcher);
   }
 
   /** Replies keep their order, so they are sent even when the sink is full, up to a limit. */

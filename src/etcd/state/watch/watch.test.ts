@@ -21,6 +21,7 @@ import { internalClient } from '../../scheduling/job.ts';
 import type { ResponseMemoryGuard } from '../../scheduling/memory-account.ts';
 import { unshared } from '../../scheduling/sharing.ts';
 import { clientOf } from '../../telemetry/calls/client.ts';
+import { everyKey, type KeyRanges, noKeys } from '../auth/key-ranges.ts';
 import { WatchHub, type WatchHubOptions } from './watch-hub.ts';
 import type { WatchedChange, WatchedRevision, WatchStore } from './watch-store.ts';
 import type { WatchCreate, WatchSink, WatchStream } from './watch-stream.ts';
@@ -138,10 +139,17 @@ class TestSink implements WatchSink {
   room = Number.POSITIVE_INFINITY;
   readonly received: Received[] = [];
   failure: Error | undefined;
+  mayRead = true;
   #release: (() => void) | undefined;
 
+  readable(): KeyRanges {
+    return this.mayRead ? everyKey : noKeys;
+  }
+
   send(revision: number, start: Uint8Array, rest: Uint8Array): boolean {
-    this.received.push({ revision, response: decodeWatchResponse(concatBytes([start, rest])) });
+    const response = decodeWatchResponse(concatBytes([start, rest]));
+    assert.ok(this.mayRead || response.events.length === 0, 'an event without the permission');
+    this.received.push({ revision, response });
     this.room -= 1;
     return this.room > 0;
   }
@@ -169,6 +177,7 @@ class World {
   readonly ticks: (() => void)[] = [];
   readonly #steps: (() => void)[] = [];
   readonly hub: WatchHub;
+  #authRevision = 0;
 
   constructor(options: Partial<WatchHubOptions> = {}, responseMemoryGuard?: ResponseMemoryGuard) {
     const clock: Clock = {
@@ -196,6 +205,12 @@ class World {
 
   apply(operations: readonly (readonly [string, string | undefined])[]): void {
     this.hub.publish(this.store.apply(operations), this.store.currentRevision);
+  }
+
+  permit(sink: TestSink, mayRead: boolean): void {
+    sink.mayRead = mayRead;
+    this.#authRevision += 1;
+    this.hub.followRights({ isEnabled: true, revision: this.#authRevision });
   }
 
   step(): boolean {
@@ -445,7 +460,7 @@ async function runRandomWorld(seed: number): Promise<void> {
     const which = random.below(sinks.length);
     const sink = sinks[which] as TestSink;
     const stream = streams[which] as WatchStream;
-    const dice = random.below(20);
+    const dice = random.below(21);
     if (dice < 9) world.apply(randomOperations(random));
     else if (dice < 11) {
       const create = randomCreate(random, world.store.currentRevision);
@@ -458,9 +473,11 @@ async function runRandomWorld(seed: number): Promise<void> {
     } else if (dice < 15) world.step();
     else if (dice < 17) sink.drain(random.below(4));
     else if (dice < 18) sink.room = Math.min(sink.room, 1 + random.below(3));
-    else stream.requestProgress();
+    else if (dice < 20) stream.requestProgress();
+    else world.permit(sink, !sink.mayRead);
     await Promise.resolve();
   }
+  for (const sink of sinks) world.permit(sink, true);
   for (let round = 0; round < 3; round += 1) {
     for (const sink of sinks) sink.drain(Number.POSITIVE_INFINITY);
     await world.settleAll();
@@ -470,7 +487,7 @@ async function runRandomWorld(seed: number): Promise<void> {
   }
 }
 
-test('every watcher sees exactly the events of its keys, in order, whatever is slow', async () => {
+test('every watcher sees exactly the events of its keys, in order, whatever is slow or withheld', async () => {
   const first = testSeed();
   for (let seed = first; seed < first + rounds(20); seed += 1) {
     try {
@@ -517,6 +534,17 @@ for (const [what, rangeEnd] of [
     world.settle();
     for (let id = 0; id < 40; id += 1) assert.deepEqual(revisionsOf(id), id === 39 ? [] : [2, 3]);
     assert.deepEqual(world.hub.counts, { streams: 2, synced: 40, catchingUp: 0 });
+  });
+
+  test(`a large fan-out on one ${what} keeps its position while its permission is missing`, () => {
+    const { world, sink, revisionsOf } = manyWatchers();
+    world.apply([['k', 'published']]);
+    world.permit(sink, false);
+    world.apply([['k', 'withheld']]);
+    world.settle();
+    world.permit(sink, true);
+    world.settle();
+    for (let id = 0; id < 40; id += 1) assert.deepEqual(revisionsOf(id), [2, 3]);
   });
 
   test(`a large fan-out on one ${what} waits for the end of a long entry`, async () => {

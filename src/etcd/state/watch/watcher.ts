@@ -28,8 +28,16 @@ export type WatcherOptions = {
  * - waiting: as catching-up, but its stream cannot take more; it costs nothing meanwhile.
  * - prepared: as synced, but the long entry that is being applied may have events for it.
  * - at-large: `nextRevision` is too large for one slice, and is being encoded for it.
+ * - withheld: its user may not read its keys; `nextRevision` keeps its place (watch-rights.ts).
  */
-export type WatcherState = 'synced' | 'catching-up' | 'waiting' | 'prepared' | 'at-large' | 'gone';
+export type WatcherState =
+  | 'synced'
+  | 'catching-up'
+  | 'waiting'
+  | 'prepared'
+  | 'at-large'
+  | 'withheld'
+  | 'gone';
 
 /** The stream that a watcher belongs to; see watch-stream.ts. */
 interface WatcherStream {

@@ -195,13 +195,19 @@ const calls = {
   'auth-enabled': {
     line: 'ended a watch stream: it was opened before authentication was enabled',
     level: 'info',
-    when: 'A new watch would be refused on a gRPC stream that is [older than authentication](../guides/users.md#enabling-and-disabling-authentication).',
+    when: 'An open or a new watch would be refused on a gRPC stream that is [older than authentication](../guides/users.md#enabling-and-disabling-authentication).',
     result: '`UNAVAILABLE`, so that the client logs in and resumes',
   },
   'user-deleted': {
     line: 'ended a stream or watch: its user was deleted',
     level: 'warn',
-    when: 'The user that opened the stream [was deleted](../guides/users.md#drift-and-deletion).',
+    when: 'The user that opened the stream [was deleted](../guides/users.md#watches).',
+    result: '`permission denied`; behind grpc-proxy, a compaction',
+  },
+  'watch-denied': {
+    line: 'canceled a watch: its user may not read its keys any more',
+    level: 'warn',
+    when: "The user has [lacked the permission](../guides/users.md#watches) for the watch's keys for three seconds.",
     result: '`permission denied`; behind grpc-proxy, a compaction',
   },
   'watch-compacted': {
