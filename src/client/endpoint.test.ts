@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseEndpoint } from './endpoint.ts';
+import { memberEndpoints, parseEndpoint } from './endpoint.ts';
 
 const rows = [
   ['127.0.0.1:2379', '127.0.0.1:2379', 'given'],
@@ -19,5 +19,23 @@ const rows = [
 for (const [text, target, security] of rows) {
   test(`${text} is reached as ${target}, with TLS: ${security}`, () => {
     assert.deepEqual(parseEndpoint(text), { target, security });
+  });
+}
+
+const both = ['http://a:1', 'https://a:2'];
+
+for (const [endpoints, tls, advertised, dialed] of [
+  [['https://x:1'], undefined, both, ['https://a:2']],
+  [['x:1'], {}, both, ['https://a:2']],
+  [['https://x:1'], {}, ['http://a:1'], ['https://a:1']],
+  [['https://x:1'], undefined, ['a:1', 'unix:///s'], ['https://a:1', 'unixs:/s']],
+  [['https://x:1'], undefined, [], []],
+  [['x:1'], undefined, both, both],
+  [['http://x:1'], {}, both, both],
+  [['https://x:1', 'http://y:1'], {}, both, both],
+] as const) {
+  const given = `${endpoints.join()}${tls ? ' and a CA' : ''}`;
+  test(`with ${given}, a member at [${advertised.join()}] is dialed at [${dialed.join()}]`, () => {
+    assert.deepEqual(memberEndpoints(advertised, { endpoints, tls }), dialed);
   });
 }

@@ -18,6 +18,27 @@ export function parseEndpoint(text: string): Endpoint {
   return { target: dialed(host), security: scheme.toLowerCase() === 'https' ? 'always' : 'never' };
 }
 
+/**
+ * The client URLs of a member that may be dialed. If all of the user's endpoints have TLS, so do
+ * these, or the login and the data would travel in plaintext. A member without such a URL is tried
+ * with TLS on its other ones, which works on a port that accepts both.
+ */
+export function memberEndpoints(
+  clientUrls: readonly string[],
+  given: { readonly endpoints: readonly string[]; readonly tls: object | undefined },
+): readonly string[] {
+  const hasTls = (text: string): boolean => {
+    const { security } = parseEndpoint(text);
+    return security === 'always' || (security === 'given' && given.tls !== undefined);
+  };
+  if (!given.endpoints.every(hasTls)) return clientUrls;
+  if (clientUrls.some(hasTls)) return clientUrls.filter(hasTls);
+  return clientUrls.map((url) => {
+    const { target } = parseEndpoint(url);
+    return target.startsWith('unix:') ? target.replace('unix:', 'unixs:') : `https://${target}`;
+  });
+}
+
 /** Go dials this machine for `:2379`, takes brackets around any host, and a sign before the port. */
 function dialed(address: string): string {
   const [, inBrackets, bare, port] = /^(?:\[([^\]]*)\]|([^:[\]]*)):\+?(\d+)$/.exec(address) ?? [];

@@ -2,6 +2,7 @@ import { bytesOf, quoted } from '../../base/text/go-text.ts';
 import { humanBytes } from '../../base/text/human-bytes.ts';
 import { formatTable } from '../../base/text/table.ts';
 import { hasEtcdError } from '../../client/call-error.ts';
+import { memberEndpoints } from '../../client/endpoint.ts';
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { formatGoDuration } from '../../etcd/config/go-values.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
@@ -46,7 +47,8 @@ export async function targetEndpoints(
   session: Session,
   flags: FlagValues,
 ): Promise<readonly string[]> {
-  if (!flags.isOn('cluster')) return (await session.settings()).endpoints;
+  const settings = await session.settings();
+  if (!flags.isOn('cluster')) return settings.endpoints;
   const connection = await session.connect();
   try {
     const { deadline } = session;
@@ -55,7 +57,7 @@ export async function targetEndpoints(
       { linearizable: true },
       deadline,
     );
-    return members.flatMap(({ clientURLs }) => clientURLs);
+    return members.flatMap(({ clientURLs }) => memberEndpoints(clientURLs, settings));
   } catch (error) {
     const what = 'failed to fetch endpoints from etcd cluster member list';
     throw new Failure(exitCodes.error, `${what}: ${(error as Error).message}`, true, error);

@@ -30,7 +30,7 @@ async function lagsOf(stuckId?: bigint): Promise<readonly (number | undefined)[]
       },
     };
   };
-  const settings = () => ({ login: { user: 'root', password: 'secret' } });
+  const settings = () => ({ endpoints: ['1'], login: { user: 'root', password: 'secret' } });
   const view = await inspectCluster({ connect, settings } as unknown as Session, ['1']);
   assert.equal(open, 0, 'every connection is closed');
   return view.members.map((member) => lagOf(view, member)?.entries);

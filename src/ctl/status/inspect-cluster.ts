@@ -1,6 +1,7 @@
 import { bytesOf } from '../../base/text/go-text.ts';
 import { CallError, hasEtcdError, isReplicaRefusal } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
+import { memberEndpoints } from '../../client/endpoint.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import type { Member, StatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
 import type { ReplicaRecord } from '../../etcd/proto/generated/replicapb.ts';
@@ -68,8 +69,8 @@ async function probeMember(
 ): Promise<Probe> {
   const known = given.find(({ status }) => status?.header?.memberId === ID);
   if (known !== undefined) return known;
-  let probe = silent(clientURLs[0] ?? '', 'it has no client URL');
-  for (const url of clientURLs) {
+  let probe = silent('', 'it has no client URL');
+  for (const url of memberEndpoints(clientURLs, await session.settings())) {
     probe = await probeEndpoint(session, url);
     const id = probe.status?.header?.memberId;
     if (id === ID) return probe;

@@ -2,6 +2,7 @@ import type { MemberTraffic, Space } from '../../base/page/top-picture.ts';
 import { CallError, hasEtcdError } from '../../client/call-error.ts';
 import type { Method } from '../../client/channel.ts';
 import type { Connection } from '../../client/connection.ts';
+import { memberEndpoints } from '../../client/endpoint.ts';
 import { Code } from '../../etcd/errors.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import type { TrafficRequestInit, TrafficResponse } from '../../etcd/proto/generated/etcdtspb.ts';
@@ -81,7 +82,8 @@ export class Members {
       if (list instanceof Error) continue;
       for (const { ID, clientURLs } of list.members) {
         const isNew = !ids.includes(ID) && ID !== list.header?.memberId;
-        if (isNew && clientURLs[0] !== undefined) this.#endpoints.add(clientURLs[0]);
+        const [url] = memberEndpoints(clientURLs, await this.#session.settings());
+        if (isNew && url !== undefined) this.#endpoints.add(url);
       }
       return await this.askTraffic();
     }
