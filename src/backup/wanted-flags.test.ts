@@ -32,3 +32,10 @@ test('a time is taken as people write it, but only with a zone and a real date',
     assert.throws(() => timeOf(text), /is not a time/, text);
   }
 });
+
+test('a destination means all that it has, and a name means that snapshot', () => {
+  const kindOf = (flags: Record<string, string>, name?: string) =>
+    wantedOf(given(flags), name).point.kind;
+  assert.deepEqual([kindOf({}), kindOf({ history: '0001aaaa' })], ['latest', 'latest']);
+  assert.deepEqual([kindOf({}, 'b'), kindOf({ latest: 'false' })], ['snapshot', 'snapshot']);
+});

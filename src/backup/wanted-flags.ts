@@ -8,7 +8,11 @@ import type { Point, Wanted } from './history/select.ts';
 export const wantedFlags: readonly Flag[] = [
   { name: 'to-revision', type: 'integer', about: 'Restore to this revision' },
   { name: 'to-time', type: 'text', about: 'Restore to this time: 2026-12-23T13:00:00Z' },
-  { name: 'latest', type: 'bool', about: 'Restore every change that "stream" has stored' },
+  {
+    name: 'latest',
+    type: 'bool',
+    about: 'Restore every stored change (the default, unless a backup is named)',
+  },
   {
     name: 'cluster-id',
     type: 'text',
@@ -19,14 +23,15 @@ export const wantedFlags: readonly Flag[] = [
 
 export function wantedOf(flags: FlagValues, name: string | undefined): Wanted {
   const history = givenHistory(flags, 'history');
-  return { point: pointOf(flags), name, clusterId: givenClusterId(flags), history };
+  return { point: pointOf(flags, name), name, clusterId: givenClusterId(flags), history };
 }
 
-function pointOf(flags: FlagValues): Point {
+function pointOf(flags: FlagValues, backup: string | undefined): Point {
   const given = ['to-revision', 'to-time'].filter((name) => flags.isGiven(name));
   if (flags.isOn('latest')) given.push('latest');
   if (given.length > 1) throw badArguments(`say only one of --${given.join(' and --')}`);
-  if (flags.isOn('latest')) return { kind: 'latest' };
+  const isDefault = given.length === 0 && backup === undefined && !flags.isGiven('latest');
+  if (flags.isOn('latest') || isDefault) return { kind: 'latest' };
   if (flags.isGiven('to-time')) return { kind: 'time', atMs: parseTime(flags.text('to-time')) };
   if (!flags.isGiven('to-revision')) return { kind: 'snapshot' };
   const revision = flags.number('to-revision');

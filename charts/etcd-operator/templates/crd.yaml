@@ -3950,7 +3950,8 @@ spec:
                               message: provider must match the destination
                         name:
                           type: string
-                          description: 'Name of a backup, as "etcd-ts backup list" shows it. Default: the newest intact one.'
+                          description: Name of a backup, as "etcd-ts backup list" shows it. Without it and without a restore
+                            point, latest applies.
                           maxLength: 253
                           pattern: ^[A-Za-z0-9][A-Za-z0-9._-]*$
                         toRevision:
@@ -7603,6 +7604,10 @@ spec:
                     revision:
                       type: integer
                       description: The revision that was restored.
+                      format: int64
+                    bumpedRevision:
+                      type: integer
+                      description: The revision at which the restored cluster began.
                       format: int64
                     keys:
                       type: integer

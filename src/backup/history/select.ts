@@ -194,7 +194,7 @@ function assertOneCluster(scope: Scope, wanted: Wanted): void {
 
 function newestSnapshot(scope: Scope, isNamed: boolean): Choice {
   const history = onlyCurrent(scope, '');
-  const { backups, end } = history;
+  const { backups } = history;
   // A named backup is tried even if it is marked as damaged: it may have been repaired.
   const backup = isNamed ? backups[0] : backups.findLast(isIntact);
   if (backup === undefined) {
@@ -208,9 +208,6 @@ function newestSnapshot(scope: Scope, isNamed: boolean): Choice {
     ...(damaged ? [`the newer ${snapshotFile(damaged)} is damaged and was passed over`] : []),
     ...givenUp(scope, history),
   ];
-  if (!isNamed && end > revision && plansToEnd(history).length > 0) {
-    scope.work.say(`changes up to revision ${end} were kept too: --latest restores them`);
-  }
   return { history, revision, plans: [{ backup, files: [], toRevision: undefined }], warnings };
 }
 

@@ -62,6 +62,8 @@ export type RestoreResult = {
   readonly history?: string;
   /** The restored revision, before the bump. */
   readonly revision?: number;
+  /** The cluster begins at this revision or a few later; absent without a bump. */
+  readonly bumpedRevision?: number;
   /** Known only when the snapshot alone was restored. */
   readonly keys?: number;
   readonly warning?: string | undefined;
@@ -71,8 +73,8 @@ export type RestoreResult = {
     | undefined;
   /** Set if `--allow-empty` has let the member start without data. */
   readonly beganEmpty?: true;
-  /** The new cluster's id, in hexadecimal. */
-  readonly clusterId: string;
+  /** The new cluster's id, in hexadecimal. Absent for one of several members that was skipped. */
+  readonly clusterId?: string;
 };
 
 /** Writes in place, because kubelet mounts the termination message as a single file. */

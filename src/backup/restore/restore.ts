@@ -1,4 +1,5 @@
 import { type Log, silentLog } from '../../base/log.ts';
+import { revisionBump, timedBumpVariable } from '../../base/revision-bump.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
 import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
 import type { Call, Command } from '../../ctl/session/command.ts';
@@ -17,30 +18,40 @@ import { type Backup, DamagedBackup, damageIn, snapshotFile } from '../destinati
 import { identityFlags } from '../destination/encryption.ts';
 import { locationOf } from '../destination/location.ts';
 import { assertCanOpen, fetchHistory, fetchSnapshot } from '../fetch.ts';
-import { readCatalog } from '../history/catalog.ts';
+import { type Catalog, readCatalog } from '../history/catalog.ts';
 import type { RestorePlan } from '../history/reach.ts';
 import { type Choice, EmptyDestination, select, type Wanted } from '../history/select.ts';
 import { wantedFlags, wantedOf } from '../wanted-flags.ts';
 import { doWork, type Work } from '../work.ts';
-import { memberStartFlags, reasonToSkip, refusalFor, writeResult } from './member-start.ts';
+import { bumpFor } from './bump.ts';
+import {
+  memberStartFlags,
+  type RestoreResult,
+  reasonToSkip,
+  refusalFor,
+  writeResult,
+} from './member-start.ts';
 import { explainNoSpace } from './no-space.ts';
+import { pinnedCommand, settledCatalog, tokenFor } from './several-members.ts';
 
 export const restore: Command = {
   name: 'restore',
   usage: '<destination or backup>',
-  about: 'Makes a data directory from a backup, by default the newest',
-  details: `Makes a data directory for a member of a new cluster, from a destination's newest
-backup or from the one that is named:
+  about: 'Makes a data directory from a backup, by default with all that was stored',
+  details: `Makes a data directory for a member of a new cluster, from all that a destination has,
+or from the one snapshot that is named:
 
   etcd-ts backup restore /backups/main/ --data-dir=/var/lib/etcd
 
 With the changes that "etcd-ts backup stream" has kept it is the state of any revision or moment:
 
   etcd-ts backup restore /backups/main/ --to-time=2026-12-23T13:00:00Z --data-dir=/var/lib/etcd
-  etcd-ts backup restore /backups/main/ --latest --data-dir=/var/lib/etcd
 
 It says what it has chosen before it writes. Where several histories fit, it refuses and lists them.
-For several members do it once for each, with the same backup and the same --initial-cluster.`,
+It raises the revision and compacts, so that clients resync; --bump-revision=0 keeps the revision.
+
+For several members do it once for each, with the same --initial-cluster. The first prints the
+command for the others. Members that got different data refuse each other.`,
   flags: [
     ...wantedFlags,
     ...restoreCommand.flags.map(flagOf),
@@ -52,7 +63,22 @@ For several members do it once for each, with the same backup and the same --ini
 };
 
 function flagOf(flag: Flag): Flag {
+  if (flag.name === 'bump-revision')
+    return { ...flag, type: 'integer', initial: `${revisionBump}` };
+  if (flag.name === 'mark-compacted') return { ...flag, about: `${flag.about} (on with a bump)` };
   return flag.type === 'unsigned' ? { ...flag, type: 'integer' } : flag;
+}
+
+function assertFlags({ flags }: Call): void {
+  const bump = flags.number('bump-revision');
+  if (bump < 0) throw badArguments('--bump-revision is negative');
+  if (flags.isGiven('bump-from') && bump === 0)
+    throw badArguments('--bump-from needs a --bump-revision above 0');
+  if (flags.isGiven('mark-compacted') && flags.isOn('mark-compacted') !== bump > 0)
+    throw badArguments('a bump and --mark-compacted go together: for neither, --bump-revision=0');
+  for (const path of ['data-dir', 'root-password-file']) {
+    if (flags.isGiven(path) && flags.text(path) === '') throw badArguments(`--${path} is empty`);
+  }
 }
 
 async function runRestore(call: Call): Promise<void> {
@@ -62,59 +88,75 @@ async function runRestore(call: Call): Promise<void> {
   const wanted = { ...wantedOf(flags, name), isUnattended: flags.isGiven('result-file') };
   const { form } = session;
   if (form === 'protobuf') throw new Failure(exitCodes.badFeature, `${form} is not supported`);
-  const bump = flags.number('bump-revision');
-  if (flags.isGiven('bump-from') && bump === 0)
-    throw badArguments('--bump-from needs --bump-revision');
-  for (const path of ['data-dir', 'root-password-file']) {
-    if (flags.isGiven(path) && flags.text(path) === '') throw badArguments(`--${path} is empty`);
-  }
+  assertFlags(call);
   const reason = reasonToSkip(call);
   await doWork(call, store, async (work) => {
-    const clusterId = formatId((await restoredIdentity(flags)).clusterId);
+    const identity = await restoredIdentity(flags);
+    const isAlone = identity.members.length === 1;
+    const clusterId = formatId(identity.clusterId);
     if (reason !== undefined) {
-      writeResult(call, { clusterId });
+      writeResult(call, isAlone ? { clusterId } : {});
       return work.say(reason);
     }
-    const restored = await restoreWanted(work, wanted, async (path, history, chosen) => {
-      const { revision } = chosen;
-      const total = bump > 0 ? bump + Math.max(0, flags.number('bump-from') - revision) : bump;
-      const from = { historyId: chosen.history.id, revision, history };
-      await restoreSnapshot(dbCall(call, work, path, total), from);
-    }).catch((error: unknown) => {
-      if (error instanceof EmptyDestination && flags.isOn('allow-empty')) return undefined;
-      throw refusalFor(call, error);
-    });
-    if (restored === undefined) {
+    try {
+      writeResult(call, await restoreMember(call, work, wanted, isAlone));
+    } catch (error) {
+      if (!(error instanceof EmptyDestination && flags.isOn('allow-empty')))
+        throw refusalFor(call, error);
       writeResult(call, { clusterId, beganEmpty: true });
-      return work.say(`nothing is restored: ${store.location} is empty, and that is allowed`);
+      work.say(`nothing is restored: ${store.location} is empty, and that is allowed`);
     }
-    const { choice, plan } = restored;
-    const { savedAt, keys, hasNoFigures } = plan.backup.metadata;
-    const { later } = choice;
-    writeResult(call, {
-      ...{ backup: store.location + snapshotFile(plan.backup), savedAt, clusterId },
-      ...{ history: choice.history.id, revision: choice.revision },
-      ...(wanted.point.kind === 'snapshot' && !hasNoFigures && { keys }),
-      warning: choice.warnings.join('; ') || undefined,
-      later: later && { history: later.id, clusterID: later.clusterId, revision: later.end },
-    });
   });
 }
 
-/** Makes a data directory from a local snapshot file. It leaves nothing if it throws. */
-export type MakeData = (
-  path: string,
-  history: LaterHistory | undefined,
-  choice: Choice,
-) => Promise<void>;
-
-export async function restoreWanted(
+async function restoreMember(
+  call: Call,
   work: Work,
   wanted: Wanted,
-  makeData: MakeData,
-): Promise<{ readonly choice: Choice; readonly plan: RestorePlan }> {
+  isAlone: boolean,
+): Promise<RestoreResult> {
+  const { flags, session } = call;
+  const { store, clock, say } = work;
+  const catalog = await (isAlone ? readCatalog(store) : settledCatalog(work, wanted));
+  const isTimed = isAlone && Boolean(session.environment[timedBumpVariable]);
+  const request = { amount: flags.number('bump-revision'), from: flags.number('bump-from') };
+  const makeData = async (path: string, history: LaterHistory | undefined, chosen: Chosen) => {
+    const { revision } = chosen.choice;
+    const nowMs = isTimed ? clock.wallMs() : undefined;
+    const bump = bumpFor(catalog.histories, revision, { ...request, nowMs });
+    const given = flags.text('initial-cluster-token');
+    const token = isAlone ? given : tokenFor(given, chosen.plan, bump.amount);
+    const db = dbCall(call, work, path, { bump: bump.amount, token });
+    await restoreSnapshot(db, { historyId: chosen.choice.history.id, revision, history });
+    return { bump, identity: await restoredIdentity(db.flags) };
+  };
+  const { choice, plan, made } = await restoreWanted(work, catalog, wanted, makeData);
+  const { bump, identity } = made;
+  for (const warning of bump.warnings) say(`Warning: ${warning}`);
+  if (!isAlone) say(`for the same data, restore the others with: ${pinnedCommand(work, plan)}`);
+  const { savedAt, keys, hasNoFigures } = plan.backup.metadata;
+  const { later, revision } = choice;
+  return {
+    ...{ backup: store.location + snapshotFile(plan.backup), savedAt },
+    ...{ clusterId: formatId(identity.clusterId), history: choice.history.id, revision },
+    ...(bump.amount > 0 && { bumpedRevision: revision + bump.amount }),
+    ...(plan.toRevision === undefined && !hasNoFigures && { keys }),
+    warning: [...choice.warnings, ...bump.warnings].join('; ') || undefined,
+    later: later && { history: later.id, clusterID: later.clusterId, revision: later.end },
+  };
+}
+
+export type Chosen = { readonly choice: Choice; readonly plan: RestorePlan };
+
+/** `makeData` makes a data directory from a local snapshot file. It leaves nothing if it throws. */
+export async function restoreWanted<Made>(
+  work: Work,
+  catalog: Catalog,
+  wanted: Wanted,
+  makeData: (path: string, history: LaterHistory | undefined, chosen: Chosen) => Promise<Made>,
+): Promise<Chosen & { readonly made: Made }> {
   const { store, scratch, say } = work;
-  const choice = await select(work, await readCatalog(store), wanted);
+  const choice = await select(work, catalog, wanted);
   const { history, revision, warnings } = choice;
   const plans = openable(work, choice.plans);
   say(`restoring revision ${revision} of history ${history.id}, cluster ${history.clusterId}`);
@@ -126,13 +168,14 @@ export async function restoreWanted(
     try {
       assertVersion(named, plan.backup);
       const path = await fetchSnapshot(work, plan.backup);
-      await makeData(path, await fetchHistory(work, plan), choice).catch(async (error: unknown) => {
+      const later = await fetchHistory(work, plan);
+      const made = await makeData(path, later, { choice, plan }).catch(async (error: unknown) => {
         throw await explainNoSpace(error, work, plan, path);
       });
       const changes =
-        wanted.point.kind === 'snapshot' ? '' : `, with the changes to revision ${revision}`;
+        plan.toRevision === undefined ? '' : `, with the changes to revision ${revision}`;
       say(`restored ${named}, saved at ${plan.backup.metadata.savedAt}${changes}`);
-      return { choice, plan };
+      return { choice, plan, made };
     } catch (error) {
       const damage = error instanceof HistoryMismatchError ? error : damageIn(error);
       if (damage === undefined) throw error;
@@ -167,7 +210,12 @@ function assertVersion(named: string, { metadata }: Backup): void {
   throw new Failure(exitCodes.error, `${named} is not restored: ${versions}`);
 }
 
-function dbCall({ flags, session }: Call, work: Work, path: string, bump: number): DbCall {
+function dbCall(
+  { flags, session }: Call,
+  work: Work,
+  path: string,
+  { bump, token }: { readonly bump: number; readonly token: string },
+): DbCall {
   const { progress, say } = work;
   const { output, form } = session;
   const warn = (message: string): void => say(`Warning: ${message}`);
@@ -175,8 +223,8 @@ function dbCall({ flags, session }: Call, work: Work, path: string, bump: number
   return {
     operands: [path],
     flags: {
-      text: (name) => flags.text(name),
-      isOn: (name) => flags.isOn(name),
+      text: (name) => (name === 'initial-cluster-token' ? token : flags.text(name)),
+      isOn: (name) => (name === 'mark-compacted' ? bump > 0 : flags.isOn(name)),
       number: (name) => (name === 'bump-revision' ? bump : flags.number(name)),
     },
     printResult: (result) => {

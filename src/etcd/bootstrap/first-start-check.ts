@@ -75,7 +75,8 @@ export function clusterIdMismatch(claimed: ClaimedIdentity, others: readonly big
       `(data directory ${claimed.dataDir}): start it on the data of that cluster, or correct ` +
       '--initial-cluster and --initial-cluster-token; to make it a new member there, add it with ' +
       'MemberAdd and start it with --initial-cluster-state=existing on an empty directory; if it ' +
-      'is the first member of a restored cluster, stop the former members and start it again',
+      'is the first member of a restored cluster, stop the former members and start it again; ' +
+      'members that "backup restore" gave different data must be restored again, to one point',
   );
 }
 

@@ -1,4 +1,6 @@
 import { assert } from '../../base/assert.ts';
+import { revisionFloorAt } from '../../base/revision-bump.ts';
+import { type RestoreSource, seedOf } from '../api/cluster/restore.ts';
 import { rootSecret } from '../api/cluster/users.ts';
 import { bytesOf } from '../api/quantity.ts';
 import { memberVolumePlan } from '../resources/claim.ts';
@@ -32,7 +34,7 @@ export function memberPlan(
   const initial = bootstrap.initialCluster.find((one) => one.name === name)?.peerUrl ?? peerUrl;
   const isFounder = bootstrap.initialClusterState === 'new';
   const { auth } = cluster.spec;
-  const restore = isFounder ? bootstrapSource(cluster) : undefined;
+  const restore = isFounder ? founderSource(input) : undefined;
   const kept = keptImage(input, name);
   return {
     ...{ name, bootstrap, volumeId, ...identity, ...state.template },
@@ -45,6 +47,13 @@ export function memberPlan(
     ...kept,
     templateHash: founderHash((kept ?? state).templateHash, restore),
   };
+}
+
+/** The bump counts from the operator's clock too, because the image of 0.8.0 does not read its own. */
+function founderSource({ cluster, nowMs }: PlanInput): RestoreSource | undefined {
+  const source = bootstrapSource(cluster);
+  if (source === undefined || seedOf(source)) return source;
+  return { ...source, bumpFrom: Math.max(source.bumpFrom ?? 0, revisionFloorAt(nowMs)) };
 }
 
 function quotaOf({ cluster, state: { members } }: PlanInput, name: string) {

@@ -70,7 +70,7 @@ export type Advice = {
   /** Records in the backups' destination that histories are given up. */
   giveUp(cluster: EtcdCluster, flags: readonly string[]): string;
   /** Restores in place from `spec.bootstrap.restore`, with these fields added. */
-  restoreBootstrapSource(cluster: EtcdCluster, fields: Readonly<Record<string, string>>): string;
+  restoreBootstrapSource(cluster: EtcdCluster, fields: object): string;
   createSecret(cluster: EtcdCluster, name: string, key: string): string;
   /** Gives root the password of its Secret, and first makes one that is missing. */
   resetRoot(cluster: EtcdCluster, isSecretMissing: boolean): string;

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
 import { httpGet } from '../../base/net/http-get.ts';
+import { timedBumpVariable } from '../../base/revision-bump.ts';
 import { invocationCommand } from '../../base/system/invocation-command.ts';
 import { needsRootLogin, rootSecret } from '../api/cluster/users.ts';
 import { isoSeconds } from '../api/conditions.ts';
@@ -421,6 +422,7 @@ export class LocalCluster implements Platform {
           [founderVariables.passwordFile]: password,
           [founderVariables.state]: plan.bootstrap.initialClusterState,
         }),
+        ...(first && { [timedBumpVariable]: 'true' }),
         ETCDTS_DRAIN_WHEN_UNHEALTHY: 'true',
         ETCDTS_FAST_FAILOVER: String(
           cluster.spec.fastFailover.enabled && this.#options.fastFailover !== false,

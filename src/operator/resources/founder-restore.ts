@@ -1,6 +1,6 @@
 import type { V1Container, V1EnvVar, V1PodSpec } from '@kubernetes/client-node';
-import { revisionBump } from '../../base/revision-bump.ts';
-import { type RestoreSource, seedOf } from '../api/cluster/restore.ts';
+import { revisionBump, timedBumpVariable } from '../../base/revision-bump.ts';
+import { type RestoreSource, seedOf, takesLatest } from '../api/cluster/restore.ts';
 import { needsRootLogin, rootSecret } from '../api/cluster/users.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { PodAdditions } from '../api/pod-fields.ts';
@@ -130,16 +130,15 @@ export function fetchOf(from: RestoreSource | undefined): Fetch | undefined {
 }
 
 /** The arguments of `etcd-ts backup restore` that select the backup and the restore point. */
-export function sourceArguments(
-  location: string,
-  { name, point, identity }: RestoreSource,
-): readonly string[] {
-  const { toRevision, toTime, latest, clusterID, history } = point ?? {};
+export function sourceArguments(location: string, source: RestoreSource): readonly string[] {
+  const { name, point, identity } = source;
+  const { toRevision, toTime, clusterID, history } = point ?? {};
   return [
     name === undefined ? location : `${location}${name}.snapshot`,
     ...(toRevision === undefined ? [] : [`--to-revision=${toRevision}`]),
     ...(toTime === undefined ? [] : [`--to-time=${toTime}`]),
-    ...(latest ? ['--latest'] : []),
+    // Without the flag, the image of 0.8.0 would take the newest snapshot alone.
+    ...(takesLatest(source) ? ['--latest'] : []),
     ...(clusterID === undefined ? [] : [`--cluster-id=${clusterID}`]),
     ...(history === undefined ? [] : [`--history=${history}`]),
     ...(identity !== undefined && 'path' in identity ? [`--identity-file=${identity.path}`] : []),
@@ -176,6 +175,7 @@ export function restorePart(
         env: [
           state,
           { name: 'TMPDIR', value: '/scratch' },
+          { name: timedBumpVariable, value: 'true' },
           siteEnv(cluster),
           ...place.env.map(literalVariable),
           ...restoreEnvironment(cluster, restore),

@@ -275,7 +275,7 @@ step(
     const { clusterID = '' } = (await scheduleStatus())?.continuous?.restorable.at(-1) ?? {};
     await kubectl('delete', 'pvc,secret', '-n', namespace, '-l', 'etcd-ts.dev/cluster=main');
     await declareCluster({
-      bootstrap: { restore: { destination: streamed, latest: true, clusterID } },
+      bootstrap: { restore: { destination: streamed, clusterID } },
     });
     await successorOf(clusterID);
     await asRoot(async (client) => {

@@ -204,7 +204,9 @@ async function isAsSaved(cluster: TestedCluster): Promise<void> {
     const { hash } = await client.hashKv(0);
     return { revision: header?.revision, count: kvs.length, values: [...values].join(), hash };
   });
-  const revision = backup.revision + ahead;
+  const { revision: saved, bumpedRevision: revision = 0 } =
+    (await cluster.status())?.restored ?? {};
+  assert.ok(saved === backup.revision && revision > saved + ahead, `${saved} to ${revision}`);
   for (const one of found) {
     assert.deepEqual(one, { revision, count: backup.keys, values: 'good', hash: found[0]?.hash });
   }

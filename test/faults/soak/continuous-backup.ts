@@ -46,7 +46,7 @@ export class ContinuousBackup {
     const restore = this.#backup(
       'restore',
       this.#place,
-      '--latest',
+      '--bump-revision=0',
       `--identity-file=${this.#keyFile}`,
       `--data-dir=${member.config.dataDir}`,
       `--name=${member.name}`,

@@ -50,7 +50,14 @@ for (const kind of ['etcd-ts', 'etcd'] satisfies ServerKind[]) {
     const ours = await world.member('etcd', 'by-etcdutl');
     const theirs = await world.member('etcd-ts', 'by-backup');
     await world.run('etcdutl', 'snapshot', 'restore', backup.location, ...restoreFlags(ours));
-    await world.run('etcd-ts', 'backup', 'restore', place, ...restoreFlags(theirs));
+    await world.run(
+      'etcd-ts',
+      'backup',
+      'restore',
+      place,
+      '--bump-revision=0',
+      ...restoreFlags(theirs),
+    );
     for (const restored of [ours, theirs]) {
       await world.start(restored);
       assert.deepEqual(await world.facts(restored), facts);

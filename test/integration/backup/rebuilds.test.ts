@@ -4,11 +4,13 @@ import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { siteVariable } from '../../../src/base/reports/backup-site.ts';
 import { maybeParseRefusal } from '../../../src/base/reports/restore-refusal.ts';
+import { timedBumpVariable } from '../../../src/base/revision-bump.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';
 import { DbWorld } from '../../support/storage/db-fixture.ts';
 import { listed, patience, restoreFlags } from './backup-commands.ts';
+import { startStream, untilWritten } from './streamed-writes.ts';
 
 const skip = missingPeers('etcdctl');
 
@@ -17,7 +19,7 @@ function sites(t: TestContext) {
   const world = new DbWorld(t);
   const [place, resultFile] = [world.path('backups'), world.path('result')];
   const backup = async (site: string, verb: string, ...flags: readonly string[]) => {
-    const env = { [siteVariable]: site };
+    const env = { [siteVariable]: site, [timedBumpVariable]: 'true' };
     await using command = new RunningCommand(etcdTs, ['backup', verb, place, ...flags], { env });
     return { code: await command.ended(), output: command.output };
   };
@@ -122,4 +124,28 @@ test('a restore onto a full disk says how large the store is', {
   assert.match(command.output, /Error: no space left on device: the restored store needs about/);
   const { code, storeBytes } = maybeParseRefusal(readFileSync(resultFile, 'utf8')) ?? {};
   assert.deepEqual([code, storeBytes], ['no-space', (await listed(world, place))[0]?.bytes]);
+});
+
+test('a restore without flags has the streamed writes, and ends older watches', {
+  skip,
+}, async (t) => {
+  const { world, place } = sites(t);
+  const source = await world.member('etcd-ts', 'source');
+  await world.start(source);
+  await using stream = startStream(source.endpoint, place);
+  await stream.waitFor('saved ');
+  await world.etcdctl(source, 'put', 'orders', 'streamed');
+  await untilWritten(place, 2);
+  const member = await world.member('etcd-ts', 'restored');
+  const restore = ['backup', 'restore', place, ...restoreFlags(member)];
+  for (const flags of [
+    '--mark-compacted=false',
+    '--bump-revision=-1',
+    '--bump-revision=0 --mark-compacted',
+  ])
+    assert.equal((await world.try('etcd-ts', ...restore, ...flags.split(' '))).code, 128, flags);
+  assert.match(await world.run('etcd-ts', ...restore), /revision 1000000002$/m);
+  await world.start(member);
+  assert.match(await world.etcdctl(member, 'get', 'orders'), /streamed/);
+  await assert.rejects(world.etcdctl(member, 'watch', 'orders', '--rev=3'), /compacted/);
 });

@@ -73,7 +73,7 @@ test('a backup is uploaded to S3 in parts, verified and restored', { skip }, asy
   assert.deepEqual(server.uploads(), []);
 
   const dataDir = `--data-dir=${world.path('restored')}`;
-  const restored = await backup(['restore', first.location, dataDir]);
+  const restored = await backup(['restore', first.location, dataDir, '--bump-revision=0']);
   assert.equal(restored.code, 0, restored.output);
   const hash = await world.json('etcd-ts', 'db', 'hash', world.path('restored'));
   assert.equal((hash as { hash: number }).hash, first.hash);

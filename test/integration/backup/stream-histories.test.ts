@@ -99,7 +99,7 @@ test('a restored cluster starts a new history, and both can be restored', {
 
   // The restored member replaces the former one and has the same ids.
   const restored = await world.member('etcd-ts', 'again', { like: member });
-  const flags = world.restoreFlags(restored);
+  const flags = [...world.restoreFlags(restored), '--bump-revision=0'];
   await world.run('etcd-ts', 'backup', 'restore', place, `--to-time=${goodTime}`, ...flags);
   await world.start(restored);
   await stream.waitFor(`the cluster is at revision ${good} and was at ${bad} before`);

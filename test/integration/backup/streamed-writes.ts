@@ -116,6 +116,7 @@ export async function assertRestores(
     'restore',
     place,
     ...how.split(' '),
+    '--bump-revision=0',
     ...world.restoreFlags(member),
   );
   await world.start(member);

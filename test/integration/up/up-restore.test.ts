@@ -6,6 +6,8 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { revisionBump } from '../../../src/base/revision-bump.ts';
+import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import type { ServerKind } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
@@ -26,14 +28,22 @@ import { lastTime, startStream, untilWritten } from '../backup/streamed-writes.t
 const skip =
   process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : missingPeers('etcd', 'etcdctl');
 const limit = { skip, timeout: 900_000 };
-const ahead = 1_000_000_000;
 
 /** Reads the cluster id from up-state.json. */
 function idOf(up: UpCluster): string {
-  const state = JSON.parse(readFileSync(join(up.folder, 'data', 'up-state.json'), 'utf8')) as {
-    readonly status?: { readonly clusterID: string };
-  };
-  return state.status?.clusterID ?? '';
+  return recordedStatus(up)?.clusterID ?? '';
+}
+
+function recordedStatus(up: UpCluster): EtcdClusterStatus | undefined {
+  const text = readFileSync(join(up.folder, 'data', 'up-state.json'), 'utf8');
+  return (JSON.parse(text) as { readonly status?: EtcdClusterStatus }).status;
+}
+
+/** The revision at which the restored cluster began. */
+function startOf(up: UpCluster): number {
+  const { revision = 0, bumpedRevision = 0 } = recordedStatus(up)?.restored ?? {};
+  assert.ok(bumpedRevision > revision + revisionBump);
+  return bumpedRevision;
 }
 
 async function withUp(
@@ -79,7 +89,7 @@ for (const kind of ['etcd-ts', 'etcd'] satisfies ServerKind[]) {
       const [endpoint = ''] = up.status().endpoints;
       const figures = await figuresOf(world, endpoint, '--user=root:secret');
       assert.equal(figures.keys, backup.keys);
-      assert.equal(figures.revision, backup.revision + ahead);
+      assert.equal(figures.revision, startOf(up));
       assert.notEqual(idOf(up), backup.clusterId);
       const unnamed = world.run('etcdctl', `--endpoints=${endpoint}`, ...patience, 'get', 'a');
       await assert.rejects(unnamed, /user name/);
@@ -159,8 +169,9 @@ test('a running cluster goes back to a backup, once, and keeps what it had', lim
     assert.equal(await ctl('get', 'a', '--print-value-only'), 'good');
     assert.deepEqual(up.status().endpoints, before);
     const figures = await Promise.all(before.map((endpoint) => figuresOf(world, endpoint)));
+    assert.equal(recordedStatus(up)?.restored?.revision, revision);
     for (const one of figures) {
-      assert.deepEqual(one, { keys, revision: revision + ahead, hash: figures[0]?.hash });
+      assert.deepEqual(one, { keys, revision: startOf(up), hash: figures[0]?.hash });
     }
     const kept = readdirSync(join(up.folder, 'data', `replaced-${former}`)).sort();
     assert.deepEqual(kept, ['up-0', 'up-1', 'up-2']);
@@ -237,16 +248,25 @@ test(
       assert.equal(await valueIn(up), 'at 3');
 
       // A second attempt at an earlier point must not reuse the revisions of the first.
-      const second = idOf(up);
+      const [second, reached] = [idOf(up), startOf(up)];
       const earlier = `path: ${place}, clusterID: "${former}", toRevision: 2`;
       up.writeManifest(1, [`restore: { replaces: "${second}", ${earlier} }`]);
       await until('a third cluster', () => idOf(up) !== second);
       await up.settled(1);
       assert.equal(await valueIn(up), 'at 2');
-      assert.equal((await figuresOf(world, up.status().endpoints.join())).revision, 3 + 2 * ahead);
+      const { revision } = await figuresOf(world, up.status().endpoints.join());
+      assert.ok(revision >= reached + revisionBump);
     });
-    const spec = [`bootstrap: { restore: { path: ${place}, latest: true } }`];
-    await withUp({ size: 1, spec }, async (up) => assert.equal(await valueIn(up), 'at 4'));
+    // Two rebuilds from one manifest, which names no point. The second knows nothing of the first.
+    const spec = [`bootstrap: { restore: { path: ${place} } }`];
+    const starts: number[] = [];
+    for (const _ of [1, 2]) {
+      await withUp({ size: 1, spec }, async (up) => {
+        assert.equal(await valueIn(up), 'at 4');
+        starts.push(startOf(up));
+      });
+    }
+    assert.ok((starts[1] ?? 0) > (starts[0] ?? 0) + 1_000, starts.join());
   },
 );
 
@@ -288,7 +308,7 @@ test('up and status explain a restore, and a running stream follows it', limit, 
     await until('health', () => status().startsWith('The cluster is healthy'));
     await until('a second snapshot', async () => (await listed(world, place)).length > 1);
     await put();
-    await untilWritten(place, ahead + 3);
+    await untilWritten(place, startOf(up) + 1);
     assert.equal(await stream.stop(), 0);
     const formerEnd = [`--cluster-id=${former}`, `--data-dir=${world.path('former')}`];
     const past = await world.try(

@@ -205,7 +205,7 @@ async function restoresBackups(t: TestContext, version: string): Promise<void> {
     await untilWritten(place, last.revision ?? 0);
     await stream.stop();
     await world.run('etcd-ts', 'backup', 'verify', place);
-    const copy = await restored(world, 'copy', 'backup', 'restore', place, '--latest');
+    const copy = await restored(world, 'copy', 'backup', 'restore', place, '--bump-revision=0');
     assert.deepEqual(await stateOf(copy, ledger), last);
 
     const [before] = await listed(world, place);
@@ -219,7 +219,7 @@ async function restoresBackups(t: TestContext, version: string): Promise<void> {
     const histories = (await listed(world, place)).map(({ history }) => history);
     assert.deepEqual(histories, [before?.history]);
     await world.run('etcd-ts', 'backup', 'verify', place);
-    const later = await restored(world, 'later', 'backup', 'restore', place, '--latest');
+    const later = await restored(world, 'later', 'backup', 'restore', place, '--bump-revision=0');
     assert.deepEqual(await stateOf(later, ledger), end);
     const back = ['backup', 'restore', place, '--latest', `--data-dir=${world.path('back')}`];
     await using release = new RunningCommand(releasedProgram(version), back);

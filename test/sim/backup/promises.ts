@@ -6,7 +6,9 @@ import type { History } from '../../../src/backup/history/histories.ts';
 import { currentOf } from '../../../src/backup/history/lines.ts';
 import { reachOf } from '../../../src/backup/history/reach.ts';
 import type { Wanted } from '../../../src/backup/history/select.ts';
+import { bumpFor } from '../../../src/backup/restore/bump.ts';
 import { verifyDestination } from '../../../src/backup/verify.ts';
+import { revisionBump } from '../../../src/base/revision-bump.ts';
 import { type Line, liveAt, stateText } from './line.ts';
 import type { Restored, Site } from './site.ts';
 
@@ -45,6 +47,22 @@ export async function restore(site: Site, wanted: Wanted, bump = 0): Promise<Res
     world.violate(`history ${wanted.history} was asked for, and ${choice.history.id} restored`);
   }
   return result;
+}
+
+/** The bump of the operator's restores passes every revision that a cluster has ever served. */
+export async function timedBump(site: Site, revision: number): Promise<number> {
+  const { world, plan, lines } = site;
+  const { store, clock } = site.start('bump', true).work;
+  const { histories } = await readCatalog(store);
+  const request = { amount: revisionBump, from: 0, nowMs: clock.wallMs() };
+  const { amount } = bumpFor(histories, revision, request);
+  const served = Math.max(...lines.map(({ data }) => data.revision));
+  // From the second restore on, the bump relies on the backups' times and on their presence.
+  const isExcused = served > revisionBump && (plan.hasWrongClocks || plan.losesFiles);
+  if (revision + amount <= served && !isExcused)
+    world.violate(`a restore begins at ${revision + amount}, and ${served} was served`);
+  world.count(served > revisionBump ? 'a timed bump after another' : 'a timed bump');
+  return amount;
 }
 
 /** Without a history named, a restore refuses wherever a person could have meant other data. */

@@ -27,6 +27,7 @@ import {
   checkVerify,
   historiesIn,
   restore,
+  timedBump,
 } from './promises.ts';
 import { type Program, Site } from './site.ts';
 
@@ -263,7 +264,9 @@ class Story {
       return site.begin({ clusterId, began: 'founded', data: noData, states: new Map() }, noOrigin);
     }
     const revision = Math.max(span.first, span.last - world.pick([0, 0, 1, 4, 12]));
-    const bump = world.chance(0.3) ? 1_000 : 0;
+    const fixed = world.chance(0.3) ? 1_000 : 0;
+    // This takes no draw, so that the fixed seeds keep their stories.
+    const bump = fixed > 0 && revision % 3 > 0 ? await timedBump(site, revision) : fixed;
     const point = { kind: 'revision', revision } as const;
     const result = await restore(site, { point, history: history.id }, bump);
     if (result instanceof Error) return;

@@ -1,4 +1,5 @@
 /** A cluster with its place for backups, and the programs that run there. */
+import { readCatalog } from '../../../src/backup/history/catalog.ts';
 import type { Choice, Wanted } from '../../../src/backup/history/select.ts';
 import { restoreWanted } from '../../../src/backup/restore/restore.ts';
 import type { Source } from '../../../src/backup/source.ts';
@@ -98,30 +99,38 @@ export class Site {
     this.world.tell('site', 'restore', wanted);
     let data = noData;
     try {
-      const { choice } = await restoreWanted(work, wanted, async (path, history, chosen) => {
-        const file = await work.scratch.withSnapshot(path, (opened) => opened);
-        const from = { historyId: chosen.history.id, revision: chosen.revision, history };
-        const source = new RestoredBuckets(file, { bump, from });
-        const copy = (bytes: Uint8Array): Uint8Array => Uint8Array.from(bytes);
-        const entries = Array.from(source.entries('key'), ([k, v]) => [copy(k), copy(v)] as const);
-        const backend = new MemoryBackend();
-        const of = (name: string) => (name === 'key' ? entries : file.entries(name));
-        const buckets = { buckets: () => ['key', 'lease'], entries: of };
-        await importBuckets(backend, buckets, () => Promise.resolve());
-        if (history !== undefined) backend.write((txn) => grantLeases(txn, history.leaseTtls));
-        const granted = backend.read((txn) =>
-          Array.from(txn.range('lease', Uint8Array.of(0), undefined), ([, value]) =>
-            decodeLease(value),
-          ),
-        );
-        const [, compacted] = file.last('meta') ?? [];
-        const compactRevision = compacted ? parseEtcdRevisionKey(compacted).main : -1;
-        data = {
-          ...{ entries, revision: source.latest, index: 0 },
-          leases: new Map(granted.map(({ ID, TTL }) => [ID, TTL])),
-          compactRevision: bump > 0 ? source.latest : compactRevision,
-        };
-      });
+      const { choice } = await restoreWanted(
+        work,
+        await readCatalog(work.store),
+        wanted,
+        async (path, history, { choice: chosen }) => {
+          const file = await work.scratch.withSnapshot(path, (opened) => opened);
+          const from = { historyId: chosen.history.id, revision: chosen.revision, history };
+          const source = new RestoredBuckets(file, { bump, from });
+          const copy = (bytes: Uint8Array): Uint8Array => Uint8Array.from(bytes);
+          const entries = Array.from(
+            source.entries('key'),
+            ([k, v]) => [copy(k), copy(v)] as const,
+          );
+          const backend = new MemoryBackend();
+          const of = (name: string) => (name === 'key' ? entries : file.entries(name));
+          const buckets = { buckets: () => ['key', 'lease'], entries: of };
+          await importBuckets(backend, buckets, () => Promise.resolve());
+          if (history !== undefined) backend.write((txn) => grantLeases(txn, history.leaseTtls));
+          const granted = backend.read((txn) =>
+            Array.from(txn.range('lease', Uint8Array.of(0), undefined), ([, value]) =>
+              decodeLease(value),
+            ),
+          );
+          const [, compacted] = file.last('meta') ?? [];
+          const compactRevision = compacted ? parseEtcdRevisionKey(compacted).main : -1;
+          data = {
+            ...{ entries, revision: source.latest, index: 0 },
+            leases: new Map(granted.map(({ ID, TTL }) => [ID, TTL])),
+            compactRevision: bump > 0 ? source.latest : compactRevision,
+          };
+        },
+      );
       return { choice, data };
     } catch (error) {
       this.expected('restore', error);

@@ -30,7 +30,7 @@ import { adopt } from './takeover.ts';
 /** Where a cluster's data is taken from. */
 export type RestoreSource = {
   readonly place: BackupDestination | LocalFolder | NamedBackup | SeedPlace;
-  /** A name from `etcd-ts backup list`; if undefined, the newest suitable backup is used. */
+  /** A name from `etcd-ts backup list`; if undefined, the restore point chooses the backup. */
   readonly name: string | undefined;
   /** Which history to take, and how far to replay its changes. */
   readonly point?: RestorePoint;
@@ -41,7 +41,7 @@ export type RestoreSource = {
    */
   readonly pod?: BackupPodSettings;
   readonly timeoutSeconds?: number;
-  /** Set by the operator: the revision of the replaced cluster, from which the bump counts. */
+  /** Set by the operator: the revision from which the bump counts at least. */
   readonly bumpFrom?: number;
   /** Set by the operator for the annotation below. */
   readonly allowsEmpty?: true;
@@ -50,7 +50,7 @@ export type RestoreSource = {
 /** With the object's UID: lets a new cluster begin without data if its destination is empty. */
 export const startEmptyAnnotation = 'etcd-ts.dev/start-empty';
 
-/** At most one of `toRevision`, `toTime` and `latest` is set; without any, a snapshot is taken. */
+/** At most one of `toRevision`, `toTime` and `latest` is set; `takesLatest` has the default. */
 type RestorePoint = {
   readonly toRevision?: number;
   readonly toTime?: string;
@@ -111,16 +111,26 @@ export function restoreRequest(from: RestoreSource | undefined) {
     : { field: 'spec.restore', withdrawn: { restore: null } };
 }
 
-export function replaysChanges(point: RestorePoint | undefined): point is RestorePoint {
+/**
+ * Whether all stored changes are restored, which is the default unless one snapshot is named. The
+ * parser does not fill it in, because that would change `restoreHash`, which workloads have stored.
+ */
+export function takesLatest({ place, name, point }: RestoreSource): boolean {
+  if (replaysChanges(point)) return point.latest === true;
+  return name === undefined && ('place' in place || 'path' in place);
+}
+
+function replaysChanges(point: RestorePoint | undefined): point is RestorePoint {
   return (point?.toRevision ?? point?.toTime ?? point?.latest) !== undefined;
 }
 
 /** Names a source in a message: `backup NAME at revision 7`. */
-export function describeSource({ place, name, point }: RestoreSource): string {
+export function describeSource(source: RestoreSource): string {
+  const { place, name, point } = source;
   if ('source' in place) return `a copy of ${place.source.endpoints.join(', ')}`;
   const backup = name === undefined ? 'the backup' : `backup ${name}`;
+  if (takesLatest(source)) return `${backup} with all later changes`;
   if (!replaysChanges(point)) return backup;
-  if (point.latest) return `${backup} with all later changes`;
   return `${backup} at ${point.toTime ?? `revision ${point.toRevision}`}`;
 }
 
@@ -205,7 +215,9 @@ const sourceRules: readonly Rule<Source>[] = [
 ];
 
 const origins = object('The initial data of a new cluster. Has no effect once it has formed.', {
-  restore: checked(sourceFields('Default: the newest intact one.'), { rules: sourceRules })
+  restore: checked(sourceFields('Without it and without a restore point, latest applies.'), {
+    rules: sourceRules,
+  })
     .describe(
       'Begin with the data of a backup. A member that loses its volume later gets its data ' +
         'from the others, never from here.',
@@ -286,6 +298,7 @@ export const restoreFields = {
         revision: integer('Its last stored revision at the time of the restore.'),
       }).exactOptional(),
       revision: integer('The revision that was restored.').exactOptional(),
+      bumpedRevision: integer('The revision at which the restored cluster began.').exactOptional(),
       keys: integer('How many keys were restored.').exactOptional(),
       clusterID: text('ID of the restored cluster, in hexadecimal.'),
     }).exactOptional(),

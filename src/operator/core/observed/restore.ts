@@ -40,6 +40,7 @@ const restoreResult = z
     history: z.string(),
     warning: z.string(),
     revision: z.int(),
+    bumpedRevision: z.int(),
     keys: z.int(),
     beganEmpty: z.boolean(),
     // These go into a command.

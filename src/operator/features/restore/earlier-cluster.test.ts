@@ -80,10 +80,10 @@ test('the warning has no command while a restore is asked for', async () => {
   assert.match(skipped(), /that an earlier cluster left$/);
 });
 
-test('the warning asks for a backup if none is named, and ends with the field', async () => {
+test('the warning names the point if the manifest does not, and ends with the field', async () => {
   const { change, recreate, skipped } = await formed({ size: 1 });
   await recreate({ destination });
-  assert.match(skipped(), /"\/spec\/restore\/name","value":"BACKUP"/);
+  assert.match(skipped(), /"\/spec\/restore\/latest","value":true/);
   await change({ bootstrap: undefined });
   assert.equal(skipped(), '');
 });
@@ -111,7 +111,7 @@ async function rebuilt(restore: object) {
   return { ...cluster, warning };
 }
 
-const pinned = { destination, latest: true, history: '0001aaaa' };
+const pinned = { destination, history: '0001aaaa' };
 
 test('a rebuild from an earlier history is a warning until the cluster is restored again', async () => {
   const { world, replace, restore, warning } = await rebuilt(pinned);
@@ -121,6 +121,7 @@ test('a rebuild from an earlier history is a warning until the cluster is restor
     { op: 'add', path: '/spec/restore/replaces', value: world.cluster.status?.clusterID },
     { op: 'add', path: '/spec/restore/history', value: '0002bbbb' },
     { op: 'add', path: '/spec/restore/clusterID', value: 'c0ffee' },
+    { op: 'add', path: '/spec/restore/latest', value: true },
   ]);
   await replace();
   assert.notEqual(warning(), '', 'it outlasts the member that was restored');

@@ -1,3 +1,4 @@
+import { takesLatest } from '../../api/cluster/restore.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 
@@ -16,13 +17,13 @@ function warningOf({ cluster, settings }: PlanInput, replaces: string) {
   const { spec, status } = cluster;
   const source = spec.bootstrap?.restore;
   const { clusterID, history, later } = status?.restored ?? {};
-  if (later === undefined || clusterID !== replaces || source?.point?.latest !== true) {
+  if (later === undefined || clusterID !== replaces || !source || !takesLatest(source)) {
     return undefined;
   }
   const namesBackup = source.name !== undefined || 'backupRef' in source.place;
   const pins = [
-    source.point.history !== undefined && 'history',
-    source.point.clusterID !== undefined && 'clusterID',
+    source.point?.history !== undefined && 'history',
+    source.point?.clusterID !== undefined && 'clusterID',
     namesBackup && "the backup's name",
   ].filter((pin) => pin !== false);
   if (pins.length === 0) return undefined;
@@ -32,10 +33,10 @@ function warningOf({ cluster, settings }: PlanInput, replaces: string) {
   // The command would overwrite a restore that is already asked for.
   if (spec.restore?.replaces === replaces) return what;
   const keep = `To keep this data, remove ${pins.join(' and ')} from spec.bootstrap.restore`;
-  const fields = { replaces, history: later.history, clusterID: later.clusterID };
+  const fields = { replaces, history: later.history, clusterID: later.clusterID, latest: true };
   // A copy of the source would still name the backup of the earlier history.
   const way = namesBackup
-    ? `set spec.restore to the destination, latest and ${JSON.stringify(fields)}`
+    ? `set spec.restore to the destination and ${JSON.stringify(fields)}`
     : settings.advice.restoreBootstrapSource(cluster, fields);
   const action = 'To replace it with the later data, and lose what was written here';
   return { message: `${what}. ${keep}`, remedies: [{ action, command: way }] };

@@ -58,11 +58,11 @@ function longestKnownFirst({ status }: StepInput['cluster']): readonly string[] 
  */
 function bumpBase({ status }: StepInput['cluster']): { readonly bumpFrom?: number } {
   const { members = [], restored, recovery, highestRevision = 0 } = status ?? {};
-  const start = restored === undefined ? 0 : (restored.revision ?? 0) + revisionBump;
+  const start = restored ? (restored.bumpedRevision ?? (restored.revision ?? 0) + revisionBump) : 0;
   const seen = Math.max(start, highestRevision, ...members.map(({ revision }) => revision));
   // A survivor may serve before the operator has seen its new revision, and the record of that
-  // recovery may be gone. A first restore gets no such margin, since an old image refuses the flag.
-  const isUnsure = seen >= revisionBump && members.every(({ revision }) => revision === 0);
+  // recovery may be gone.
+  const isUnsure = members.every(({ revision }) => revision === 0);
   const mayBeAhead = isUnsure || recovery?.quorumLoss?.phase === 'Recovering';
   const bumpFrom = mayBeAhead ? seen + revisionBump : seen;
   return bumpFrom >= revisionBump ? { bumpFrom } : {};

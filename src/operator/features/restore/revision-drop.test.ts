@@ -62,7 +62,8 @@ for (const [claim, bumpFrom, expected] of [
 }
 
 for (const [claim, highestRevision, report, expected] of [
-  ['a first restore counts from its backup', 90, false, undefined],
+  ['a first restore counts from its backup', 90, { revision: 90 }, undefined],
+  ['it allows for a first recovery that was not seen', 90, false, 1e9 + 90],
   ['a later one counts from the members’ revision', 1e9, { revision: 1e9 }, 1e9],
   ['it allows for an unseen recovery if no member shows its revision', 1e9, false, 2e9],
 ] as const) {

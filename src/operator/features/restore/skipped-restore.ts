@@ -1,4 +1,4 @@
-import { replaysChanges } from '../../api/cluster/restore.ts';
+import { takesLatest } from '../../api/cluster/restore.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 
@@ -28,11 +28,9 @@ function warningOf({ cluster, state, settings }: PlanInput, replaces: string) {
   if (!isSkipped) return undefined;
   // The command would overwrite a restore that is already asked for.
   if (spec.restore?.replaces === replaces) return what;
-  // A restore in place does not take the newest backup by default.
-  const isNamed = source.name || 'backupRef' in source.place || replaysChanges(source.point);
-  const fields = { replaces, ...(!isNamed && { name: 'BACKUP' }) };
-  const backup = isNamed ? 'the backup' : 'a BACKUP from "etcd-ts backup list"';
+  // A restore in place has no default point.
+  const fields = { replaces, ...(takesLatest(source) && { latest: true }) };
   const command = settings.advice.restoreBootstrapSource(cluster, fields);
-  const remedies = [{ action: `To replace it with ${backup}`, command }];
+  const remedies = [{ action: 'To replace it with the backup', command }];
   return { message: `${what}. To keep it, remove spec.bootstrap`, remedies };
 }

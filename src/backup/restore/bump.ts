@@ -1,0 +1,76 @@
+/** Decides the revision at which a restored cluster begins. No I/O. */
+import {
+  exactRevisionLimit,
+  revisionAt,
+  revisionFloorAt,
+  timedRevisionMax,
+} from '../../base/revision-bump.ts';
+import type { History } from '../history/histories.ts';
+import { endOf, hasBegun } from '../stream/series.ts';
+
+export type BumpRequest = {
+  /** 0 keeps the revision. */
+  readonly amount: number;
+  /** The amount counts from this revision if it is later than the restored one. */
+  readonly from: number;
+  /** The present time, if the bump counts it. Members that are restored one by one must not. */
+  readonly nowMs: number | undefined;
+};
+
+export type Bump = { readonly amount: number; readonly warnings: readonly string[] };
+
+/** Clocks that are kept in sync differ by less. */
+const skewMsMax = 60_000;
+
+type Stored = { readonly revision: number; readonly atMs: number };
+
+export function bumpFor(all: readonly History[], revision: number, request: BumpRequest): Bump {
+  const { amount, from, nowMs } = request;
+  if (amount === 0) return { amount, warnings: [] };
+  // A revision past the limit, which only a bump by hand makes, must not spread to other histories.
+  const stored = all.flatMap(storedIn).filter((one) => one.revision < exactRevisionLimit);
+  const highest = stored.reduce((most, one) => Math.max(most, one.revision), 0);
+  const timed = nowMs === undefined ? undefined : timedBase(stored, nowMs);
+  const start = Math.max(revision, from, timed ? Math.max(timed.base, highest) : 0) + amount;
+  const warnings = [
+    timed?.doubt &&
+      `${timed.doubt}, so an earlier restore may have used the same revisions: restart all clients`,
+    start <= highest &&
+      `the destination has revision ${highest}, and this cluster begins at ${start}: ` +
+        `restart all clients, or restore with --bump-from=${highest}`,
+    start >= exactRevisionLimit &&
+      `revision ${start} has more than 14 digits, which clients in Lua print rounded`,
+  ];
+  return { amount: start - revision, warnings: warnings.flatMap((one) => one || []) };
+}
+
+function storedIn({ backups, series }: History): readonly Stored[] {
+  return [
+    ...backups.map(({ metadata: { revision, savedAt } }) => ({
+      revision,
+      atMs: Date.parse(savedAt),
+    })),
+    ...series.filter(hasBegun).map(endOf),
+  ];
+}
+
+/**
+ * The furthest that any cluster of this destination can have come since it stored a revision. It
+ * ignores which backup is restored, and rises with the clock. So a later restore begins later, even
+ * if it takes an older backup and the cluster in between has stored nothing.
+ */
+function timedBase(stored: readonly Stored[], nowMs: number): { base: number; doubt?: string } {
+  const floor = revisionFloorAt(nowMs);
+  const clock = `the clock says ${new Date(nowMs).toISOString()}`;
+  if (floor === 0) return { base: 0, doubt: clock };
+  const base = stored.reduce(
+    (most, { revision, atMs }) => Math.max(most, revision + Math.max(0, floor - revisionAt(atMs))),
+    floor,
+  );
+  if (base > timedRevisionMax)
+    return { base: timedRevisionMax, doubt: 'the revision is too high to grow with time' };
+  const isBehind = stored.some(
+    ({ revision, atMs }) => atMs > nowMs + skewMsMax && revision >= base,
+  );
+  return isBehind ? { base, doubt: `${clock}, which is before a backup's time` } : { base };
+}

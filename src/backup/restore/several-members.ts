@@ -1,0 +1,55 @@
+/**
+ * Members that are restored one by one must begin with the same data. They share nothing but the
+ * destination, which may grow in between and may be read-only, so nothing is recorded there.
+ */
+import { createHash } from 'node:crypto';
+import { inShell } from '../../base/text/in-shell.ts';
+import { exitCodes, Failure } from '../../ctl/failure.ts';
+import { snapshotSuffix } from '../destination/metadata.ts';
+import { type Catalog, readCatalog } from '../history/catalog.ts';
+import { lastStoredMs } from '../history/lines.ts';
+import type { RestorePlan } from '../history/reach.ts';
+import { select, type Wanted } from '../history/select.ts';
+import type { Work } from '../work.ts';
+
+/** A stream's default lag, and time to write a file. */
+const quietMs = 15_000;
+
+/**
+ * The members' IDs derive from the token. With the restored data in it, members that got different
+ * data refuse each other, even at the same revision.
+ */
+export function tokenFor(token: string, { backup, toRevision }: RestorePlan, bump: number): string {
+  const data = JSON.stringify([backup.metadata.sha256, toRevision, bump]);
+  return `${token}-${createHash('sha256').update(data).digest('hex')}`;
+}
+
+/** The command that restores the same data, whatever the destination gains. */
+export function pinnedCommand({ store }: Work, { backup, toRevision }: RestorePlan): string {
+  const point = toRevision === undefined ? '' : ` --to-revision=${toRevision}`;
+  return `etcd-ts backup restore ${inShell(store.location + backup.name + snapshotSuffix)}${point}`;
+}
+
+/**
+ * Reads the destination, and refuses if its latest revision still moves. That only saves time: the
+ * token keeps the members apart if the destination grows later.
+ */
+export async function settledCatalog(work: Work, wanted: Wanted): Promise<Catalog> {
+  const { store, clock, stop, say } = work;
+  const before = await readCatalog(store);
+  if (wanted.point.kind !== 'latest') return before;
+  const { history, revision } = await select(work, before, wanted);
+  const waitMs = Math.min(quietMs, lastStoredMs(history) + quietMs - clock.wallMs());
+  if (history.series.length === 0 || waitMs <= 0) return before;
+  say(`waiting ${Math.ceil(waitMs / 1_000)} s to see whether a stream still adds changes`);
+  await clock.after(waitMs, stop);
+  const after = await readCatalog(store);
+  const choice = await select(work, after, wanted);
+  const [plan] = choice.plans;
+  if (choice.revision === revision || plan === undefined) return after;
+  throw new Failure(
+    exitCodes.error,
+    'a stream still adds changes, so each member would get another revision. Stop the former ' +
+      `cluster first, or restore every member with this and your other flags:\n  ${pinnedCommand(work, plan)}`,
+  );
+}
