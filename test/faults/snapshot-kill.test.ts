@@ -49,7 +49,9 @@ function countIn(member: MemberProcess, words: string): number {
 
 /** Only one file belongs there: the marker that keeps etcd from starting on this directory. */
 function snapLeftovers(member: MemberProcess): string[] {
-  return readdirSync(join(member.config.dataDir, 'member/snap')).filter((name) => name !== 'db');
+  return readdirSync(join(member.config.dataDir, 'member/snap')).filter(
+    (name) => name !== '.touch',
+  );
 }
 
 /**

@@ -5,7 +5,8 @@ import { plural } from '../../base/text/plural.ts';
 import { positionOf } from '../bootstrap/conversion/file-position.ts';
 import { readTail } from '../bootstrap/conversion/replay-log.ts';
 import { withBbolt } from '../bootstrap/conversion/with-bbolt.ts';
-import { isPlaceholderDatabase } from '../storage/data-dir/etcd-database.ts';
+import { DataDir } from '../storage/data-dir/data-dir.ts';
+import { hasEtcdDatabase, isPlaceholderDatabase } from '../storage/data-dir/etcd-database.ts';
 import { DbRefusal } from '../storage/data-dir/refusal.ts';
 import { nodeDisk } from '../storage/file-system/node-disk.ts';
 import type { BboltFile } from '../storage/snap/bbolt-reader.ts';
@@ -57,10 +58,10 @@ export async function withDatabase<T>(
 }
 
 export async function locateData(path: string): Promise<DataLocation> {
+  // Scripts for etcd name DATA_DIR/member/snap/db where they mean the member's data.
+  const dataDir = await memberMeantBy(path);
+  if (dataDir !== undefined) return { kind: 'member', dataDir };
   if (!(await isDirectory(path))) {
-    // Scripts for etcd name DATA_DIR/member/snap/db where they mean the member's data.
-    const dataDir = await memberOfNotice(path);
-    if (dataDir !== undefined) return { kind: 'member', dataDir };
     await assertFile(path);
     return { kind: 'file', path };
   }
@@ -74,12 +75,14 @@ export async function locateData(path: string): Promise<DataLocation> {
 }
 
 /** The data directory whose own `member/snap/db` this is, if it is one of etcd-ts. */
-async function memberOfNotice(path: string): Promise<string | undefined> {
+async function memberMeantBy(path: string): Promise<string | undefined> {
   const dataDir = dirname(dirname(dirname(resolve(path))));
   const isOwn =
     resolve(path) === join(dataDir, 'member', 'snap', 'db') &&
     (await nodeDisk.exists(join(dataDir, 'member', 'state')));
-  return isOwn && (await isPlaceholderDatabase(nodeDisk, path)) ? dataDir : undefined;
+  return isOwn && !(await hasEtcdDatabase(nodeDisk, new DataDir(dataDir, '')))
+    ? dataDir
+    : undefined;
 }
 
 /** Explains why a Go etcd's database may be incomplete; undefined if it is complete. */
@@ -116,8 +119,10 @@ function sourceOf(file: BboltFile): BboltSource {
   };
 }
 
-/** Throws etcdutl's message if the path is not a file, and ours if it is encrypted or our placeholder. */
+/** Throws etcdutl's message if the path is not a file, and ours if it is encrypted or holds no data. */
 export async function assertFile(path: string): Promise<void> {
+  const dataDir = await memberMeantBy(path);
+  if (dataDir !== undefined) throw noData(path, 'etcd-ts keeps no database there', dataDir);
   if (!(await nodeDisk.exists(path))) {
     throw new DbRefusal(`open ${path}: no such file or directory`);
   }
@@ -128,10 +133,15 @@ export async function assertFile(path: string): Promise<void> {
         'decrypt it first with "age -d"',
     );
   }
-  if (!(await isPlaceholderDatabase(nodeDisk, path))) return;
-  const dataDir = (await memberOfNotice(path)) ?? 'DATA_DIR';
-  throw new DbRefusal(
-    `${path} holds no data: it is the placeholder that etcd-ts leaves as member/snap/db, while the data ` +
+  if (await isPlaceholderDatabase(nodeDisk, path)) {
+    const why = 'it is the placeholder that etcd-ts up to 0.8 leaves as member/snap/db';
+    throw noData(path, why, 'DATA_DIR');
+  }
+}
+
+function noData(path: string, why: string, dataDir: string): DbRefusal {
+  return new DbRefusal(
+    `${path} holds no data: ${why}, while the data ` +
       `is in member/state. "etcd-ts db export ${dataDir} FILE" makes a snapshot of a stopped ` +
       'member, and "etcdctl snapshot save FILE" of a running one',
   );
@@ -147,7 +157,7 @@ async function isDirectory(path: string): Promise<boolean> {
 }
 
 /** Recognizes age's two formats. */
-async function isEncrypted(path: string): Promise<boolean> {
+export async function isEncrypted(path: string): Promise<boolean> {
   if (!(await stat(path)).isFile()) return false;
   const file = await nodeDisk.open(path, 'read');
   const head = Buffer.alloc(32);

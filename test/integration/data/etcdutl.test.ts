@@ -1,11 +1,11 @@
 /** Our `etcdutl` beside the real one: the same command lines give the same output and exit code. */
 import assert from 'node:assert/strict';
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { lockMember } from '../../../src/etcd/db/stopped-member.ts';
 import { DataDir } from '../../../src/etcd/storage/data-dir/data-dir.ts';
-import { writePlaceholderDatabase } from '../../../src/etcd/storage/data-dir/etcd-database.ts';
+import { keepEtcdOut } from '../../../src/etcd/storage/data-dir/etcd-database.ts';
 import { nodeDisk } from '../../../src/etcd/storage/file-system/node-disk.ts';
 import { runEtcdutl } from '../../../src/etcdutl.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
@@ -109,22 +109,25 @@ async function stoppedMember(t: TestContext): Promise<{ world: DbWorld; dir: Dat
   const dir = new DataDir(world.path('m'), '');
   writeFileSync(world.path('s.db'), snapshot);
   await ours('snapshot', 'restore', world.path('s.db'), '--data-dir', dir.root);
-  await writePlaceholderDatabase(nodeDisk, dir);
+  await keepEtcdOut(nodeDisk, dir);
   return { world, dir };
 }
 
-test('member/snap/db stands for the data beside it, and a copy is called empty', async (t) => {
+test('member/snap/db stands for the data beside it, and a placeholder is called empty', async (t) => {
   const { world, dir } = await stoppedMember(t);
   const expected = await ours('hashkv', world.path('s.db'));
   assert.equal(expected.code, 0);
   assert.deepEqual(await ours('hashkv', dir.etcdDatabase), expected);
   const copy = world.path('copy.db');
-  copyFileSync(dir.etcdDatabase, copy);
+  for (const path of [copy, dir.etcdDatabase])
+    writeFileSync(path, 'This is no database of etcd: …');
+  assert.deepEqual(await ours('hashkv', dir.etcdDatabase), expected);
+  rmSync(dir.etcdDatabase);
   const restore = ['snapshot', 'restore', '--data-dir', world.path('new')];
   for (const argv of [['snapshot', 'status'], restore, [...restore, '--skip-hash-check']]) {
     const { code, stderr } = await ours(...argv, copy);
     assert.equal(code, 1);
-    assert.match(stderr, /copy\.db holds no data: it is the placeholder that etcd-ts leaves/);
+    assert.match(stderr, /copy\.db holds no data: it is the placeholder that etcd-ts up to 0\.8/);
   }
   const { stderr } = await ours(...restore, dir.etcdDatabase);
   assert.ok(stderr.includes(`etcd-ts db export ${dir.root} FILE`), stderr);

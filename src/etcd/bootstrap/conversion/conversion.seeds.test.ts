@@ -18,7 +18,7 @@ import { messageWithCauses } from '../../../base/text/error-text.ts';
 import { withStoppedMember } from '../../db/stopped-member.ts';
 import { decodeKeyValue } from '../../proto/generated/mvccpb.ts';
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
-import { hasEtcdDatabase } from '../../storage/data-dir/etcd-database.ts';
+import { keepEtcdOut } from '../../storage/data-dir/etcd-database.ts';
 import type { Disk } from '../../storage/file-system/disk.ts';
 import { nodeDisk } from '../../storage/file-system/node-disk.ts';
 import { convertEtcd } from './conversion.ts';
@@ -278,10 +278,44 @@ test('a damaged etcd database does not stop a member that has its own data', asy
   assert.deepEqual(await keysOf(dir), keys);
 });
 
-test('etcd is kept out of a directory of ours by a file that says why', async (t) => {
+for (const [left, name, text] of [
+  ['a placeholder', 'db', 'This is no database of etcd: …'],
+  ['the test file of a killed etcd', '.touch', ''],
+] as const) {
+  test(`${left} gives way to a folder that keeps etcd out and says why`, async (t) => {
+    const dir = new DataDir(folder(t), '');
+    await nodeDisk.makeDir(dir.snap);
+    writeFileSync(join(dir.snap, name), text);
+    await convert(dir);
+    assert.deepEqual(await nodeDisk.list(dir.snap), ['.touch']);
+    assert.match(readFileSync(join(dir.snap, '.touch/README'), 'utf8'), /etcd-ts db export/);
+  });
+}
+
+test('on a full disk the placeholder stays, and the start goes on', async (t) => {
   const dir = new DataDir(folder(t), '');
   await nodeDisk.makeDir(dir.snap);
+  writeFileSync(dir.etcdDatabase, 'This is no database of etcd: …');
+  const makeDir = () => Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' }));
+  await keepEtcdOut({ ...nodeDisk, makeDir }, dir);
+  assert.deepEqual(await nodeDisk.list(dir.snap), ['db']);
+});
+
+test('a database that was put into a directory of ours is kept without the barrier', async (t) => {
+  const dir = new DataDir(folder(t), '');
+  await makeEtcdDataDir({ dataDir: dir.root, keys: 3, loggedPuts: 2 });
+  await keepEtcdOut(nodeDisk, dir);
   await convert(dir);
-  assert.match(readFileSync(dir.etcdDatabase, 'utf8'), /^This is no database of etcd: .*etcd-ts/);
-  assert.equal(await hasEtcdDatabase(nodeDisk, dir), false);
+  assert.deepEqual(await keysOf(dir), keys);
+  assert.equal(await nodeDisk.exists(join(dir.root, 'before-etcd-ts/member/snap/.touch')), false);
+});
+
+test('an empty database beside our data is removed', async (t) => {
+  const [dir, empty] = [new DataDir(folder(t), ''), new DataDir(folder(t), '')];
+  await makeEtcdDataDir({ dataDir: dir.root, keys: 3, loggedPuts: 2 });
+  await convert(dir);
+  await makeEtcdDataDir({ dataDir: empty.root, keys: 0, appliedIndex: 0 });
+  writeFileSync(dir.etcdDatabase, readFileSync(empty.etcdDatabase));
+  await convert(dir);
+  assert.deepEqual([await keysOf(dir), await nodeDisk.list(dir.snap)], [keys, ['.touch']]);
 });

@@ -7,7 +7,7 @@ import { formatId } from '../../proto/ids.ts';
 import { Membership } from '../../state/membership/membership.ts';
 import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
 import { type DataDir, stateFolderName } from '../../storage/data-dir/data-dir.ts';
-import { hasEtcdDatabase, writePlaceholderDatabase } from '../../storage/data-dir/etcd-database.ts';
+import { hasEtcdDatabase, keepEtcdOut, letEtcdIn } from '../../storage/data-dir/etcd-database.ts';
 import type { Disk } from '../../storage/file-system/disk.ts';
 import { volumeSpace } from '../../storage/file-system/volume-space.ts';
 import { BboltCorruptError } from '../../storage/snap/bbolt-reader.ts';
@@ -52,6 +52,7 @@ export async function convertEtcd(options: ConversionOptions): Promise<void> {
   if (await hasEtcdDatabase(disk, dir)) {
     if (isUnderWay) await discard(options);
     if ((await dir.hasState(disk)) && (await chooseStore(options)) === 'state') {
+      await removeEmptyDatabase(options);
       return await checkEtcdBackupUnchanged(options);
     }
     try {
@@ -67,8 +68,9 @@ export async function convertEtcd(options: ConversionOptions): Promise<void> {
     // This sync also covers an earlier start that crashed right after the rename.
     await disk.syncDir(join(dir.staging, 'member'));
     await disk.syncDir(join(dir.root, 'member'));
+    await letEtcdIn(disk, join(dir.staging, 'member', 'snap'));
   }
-  await writePlaceholderDatabase(disk, dir);
+  await keepEtcdOut(disk, dir);
   if (!(await dir.isBeingConverted(disk))) return await checkEtcdBackupUnchanged(options);
   const taken = await converted(options);
   const kept = await dir.unusedEtcdBackupPath(disk);
@@ -133,10 +135,19 @@ async function fill(options: ConversionOptions): Promise<void> {
 /** etcd makes its database before its log, so a first start that failed leaves an empty one. */
 async function isVoid({ dir, disk }: ConversionOptions): Promise<boolean> {
   if (await Wal.exists(dir.wal, disk)) return false;
-  return await withBbolt(
-    dir.etcdDatabase,
-    (file) => positionOf(file).index === 0 && file.last('key') === undefined,
-  );
+  return await isEmptyDatabase(dir.etcdDatabase);
+}
+
+function isEmptyDatabase(path: string): Promise<boolean> {
+  return withBbolt(path, (file) => positionOf(file).index === 0 && file.last('key') === undefined);
+}
+
+/** A Go tool may create a database where it finds none, and a copy of that would hold no data. */
+async function removeEmptyDatabase({ dir, disk, log }: ConversionOptions): Promise<void> {
+  if (!(await isEmptyDatabase(dir.etcdDatabase).catch(() => false))) return;
+  await keepEtcdOut(disk, dir);
+  await disk.remove(dir.etcdDatabase);
+  log.info('removed an empty database of etcd', { path: dir.etcdDatabase });
 }
 
 function refusal({ root }: DataDir, cause: unknown): Error {
@@ -178,6 +189,7 @@ function tellWayBack(
     kept,
     'to-remove-them': `rm -r ${kept}`,
     'to-go-back-to-etcd': wayBack,
+    'to-back-up': 'etcdctl snapshot save FILE, because there is no member/snap/db to copy',
   });
 }
 

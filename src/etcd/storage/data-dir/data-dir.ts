@@ -6,6 +6,7 @@ import type { Disk, DiskLock } from '../file-system/disk.ts';
  *
  *   <data-dir>/member/wal/                     the write-ahead log, etcd's format (or --wal-dir)
  *   <data-dir>/member/snap/%016x.snap.db       a database received from a leader, bbolt format
+ *   <data-dir>/member/snap/.touch/             stops Go etcd from starting: see etcd-database.ts
  *   <data-dir>/member/state/%016x/             the state; named by the log index it was made from
  *   <data-dir>/member/state/%016x-%08x/        the same, defragmented that many times
  *   <data-dir>/member/state/%016x+outline/     a received database, until its keys are loaded

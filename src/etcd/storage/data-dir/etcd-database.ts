@@ -1,15 +1,23 @@
+/**
+ * Go etcd can read our log but not our state, so it would serve incomplete data and accept writes.
+ * Before it opens any data, it tests `member/snap` by writing the file `.touch`, and ends if that
+ * fails. A folder of that name therefore keeps it out, and survives any copy of the directory.
+ *
+ * `member/snap/db` does not exist, so every way of backing up that one file fails. Releases up to
+ * 0.8 put a placeholder there at each start.
+ */
+import { join } from 'node:path';
 import { equalBytes, utf8Bytes } from '../../../base/bytes.ts';
 import { type Disk, replaceFile } from '../file-system/disk.ts';
 import type { DataDir } from './data-dir.ts';
 
-const firstWords = 'This is no database of etcd: ';
+const barrierName = '.touch';
+const noticeName = 'README';
+const placeholderStart = 'This is no database of etcd: ';
 
-/**
- * The text put in place of etcd's database so that Go etcd cannot start on our directory. It can
- * read our log but not our state, so it would serve incomplete data and accept writes.
- */
+/** The notice also keeps the folder in copies that leave out empty ones. */
 function noticeFor({ root }: DataDir): string {
-  return `${firstWords}the data of this member belongs to etcd-ts (member/state).
+  return `This folder stops etcd from starting: the data of this member belongs to etcd-ts (member/state).
 To start etcd with it: etcd-ts db export ${root} FILE
 then: etcdutl snapshot restore FILE --data-dir NEW_DIR (with the flags of a restore)
 Files of the etcd that was here before, if any: ${root}/before-etcd-ts
@@ -21,11 +29,11 @@ export async function hasEtcdDatabase(disk: Disk, { etcdDatabase }: DataDir): Pr
   return (await disk.exists(etcdDatabase)) && !(await isPlaceholderDatabase(disk, etcdDatabase));
 }
 
-/** Whether the file is the placeholder, or a copy of it. */
+/** Whether the file is the placeholder of an earlier release, or a copy of it. */
 export async function isPlaceholderDatabase(disk: Disk, path: string): Promise<boolean> {
   const file = await disk.open(path, 'read');
   try {
-    const notice = utf8Bytes(firstWords);
+    const notice = utf8Bytes(placeholderStart);
     const start = new Uint8Array(notice.length);
     await file.read(start, 0);
     return equalBytes(start, notice);
@@ -34,9 +42,38 @@ export async function isPlaceholderDatabase(disk: Disk, path: string): Promise<b
   }
 }
 
-/** Writes the placeholder unless the file already exists. */
-export async function writePlaceholderDatabase(disk: Disk, dir: DataDir): Promise<void> {
-  if (await disk.exists(dir.etcdDatabase)) return;
-  await disk.makeDir(dir.snap);
-  await replaceFile(disk, dir.snap, 'db', utf8Bytes(noticeFor(dir)));
+/** A placeholder goes only once the barrier is durable, so a crash leaves at least one of them. */
+export async function keepEtcdOut(disk: Disk, dir: DataDir): Promise<void> {
+  const barrier = join(dir.snap, barrierName);
+  const hasPlaceholder =
+    (await disk.exists(dir.etcdDatabase)) && (await isPlaceholderDatabase(disk, dir.etcdDatabase));
+  const hasNotice = await disk.exists(join(barrier, noticeName)).catch(() => false);
+  if (hasNotice && !hasPlaceholder) return;
+  try {
+    await disk.makeDir(dir.snap);
+    await makeBarrier(disk, barrier);
+    await disk.syncDir(dir.snap);
+    await replaceFile(disk, barrier, noticeName, utf8Bytes(noticeFor(dir)));
+  } catch (error) {
+    // The start must go on, because it frees the room of unfinished files. The next one migrates.
+    if (hasPlaceholder && (error as NodeJS.ErrnoException).code === 'ENOSPC') return;
+    throw error;
+  }
+  if (hasPlaceholder) await disk.remove(dir.etcdDatabase);
+}
+
+async function makeBarrier(disk: Disk, path: string): Promise<void> {
+  try {
+    await disk.makeDir(path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
+    // An etcd that was killed during its test has left the file.
+    await disk.remove(path);
+    await disk.makeDir(path);
+  }
+}
+
+/** Removes the barrier from a `snap` folder that goes back to Go etcd. */
+export async function letEtcdIn(disk: Disk, snap: string): Promise<void> {
+  await disk.removeDir(join(snap, barrierName));
 }
