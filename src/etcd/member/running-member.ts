@@ -27,6 +27,7 @@ import { checkQuotaAtStart } from './quota-at-start.ts';
 import { applyRootPassword, type RootPassword } from './root-password.ts';
 import { createHub, createServices, type MemberServices } from './services.ts';
 import { awaitPeerApproval, StartupGate } from './startup-gate.ts';
+import { rewriteOldStore, rewrittenMember } from './store-rewrite.ts';
 
 export type MemberEnded =
   | { readonly kind: 'removed' }
@@ -57,6 +58,7 @@ export class RunningMember implements Participant {
   readonly #hub: WatchHub;
   readonly #backgroundTasks: BackgroundTasks;
   readonly #volume: VolumeGuard | undefined;
+  readonly #rewriting = new AbortController();
   #origin: Origin;
   #originWritten: Promise<void> | undefined;
   #ports: OpenPorts | undefined;
@@ -232,6 +234,8 @@ export class RunningMember implements Participant {
       this.#isServing = true;
       this.#serving.resolve();
       this.#opened.storage.measure();
+      const member = rewrittenMember(this.#opened, this.replicatedLog);
+      void rewriteOldStore(member, this.clock, this.log.child('storage'), this.#rewriting.signal);
     } catch (error) {
       this.#fail(error);
     }
@@ -245,6 +249,7 @@ export class RunningMember implements Participant {
 
   async #stop(how: 'hand-over' | 'at-once'): Promise<void> {
     const { storage, state, boot, lock } = this.#opened;
+    this.#rewriting.abort();
     if (how === 'hand-over') await this.#leave();
     else this.replicatedLog.loop.refuseRequests();
     this.#backgroundTasks.stop();

@@ -304,7 +304,7 @@ export class LiveState {
       await backend.defragment();
       log.info('finished defragment', { bytes_before: before, bytes: backend.sizeBytes() });
     } catch (error) {
-      log.error('failed to defragment', { error });
+      log[this.#closing.signal.aborted ? 'info' : 'error']('failed to defragment', { error });
       throw error;
     } finally {
       ended?.();

@@ -332,6 +332,21 @@ test('a journal overflow aborts the copy', async () => {
   await backend.close();
 });
 
+test('closing does not wait for the rest of the copy', async () => {
+  const root = newRoot();
+  let [looks, closed] = [0, Promise.resolve()];
+  // The room is measured before the copy, and after each of its steps.
+  const freeBytes = async (): Promise<number> => {
+    if (++looks === 2) closed = backend.close();
+    return Number.POSITIVE_INFINITY;
+  };
+  const backend = await openAt(root, { freeBytes });
+  new Scribbler(backend, seededRandom(5)).scribble(30);
+  await assert.rejects(backend.defragment(), /was closed while it was defragmented/);
+  await closed;
+  assert.deepEqual([looks, readdirSync(root)], [2, ['0000']]);
+});
+
 test('closing ends a defragmentation', async () => {
   const root = newRoot();
   const backend = await openAt(root);

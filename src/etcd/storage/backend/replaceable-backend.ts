@@ -19,6 +19,8 @@ import { WriteJournal } from './write-journal.ts';
 
 /** A backend that has its own folder and can make a compact copy of itself. */
 export interface FileBackend extends Backend {
+  /** True if an earlier release has written the file. A copy is free of that memory. */
+  readonly mayHoldFreedMemory?: boolean;
   /**
    * Copies the latest committed state, in full pages, to a folder that `open` can then use. Reads
    * and writes continue meanwhile. `afterStep` may throw. A failure leaves an unusable folder.
@@ -77,6 +79,10 @@ export class ReplaceableBackend implements Backend {
   /** The folder in use. */
   get dir(): string {
     return this.#live.dir;
+  }
+
+  get mayHoldFreedMemory(): boolean {
+    return this.#live.backend.mayHoldFreedMemory === true;
   }
 
   get isReplacedStoreRead(): boolean {
@@ -204,7 +210,7 @@ export class ReplaceableBackend implements Backend {
     return this.#live.backend.growthSinceCheckpointBytes();
   }
 
-  /** Aborts a running defragmentation, after waiting for any copy that is being written. */
+  /** Aborts a running defragmentation, at the end of its current step. */
   async close(): Promise<void> {
     this.#isClosing = true;
     await this.#defragmenting?.catch(() => {});
@@ -241,7 +247,10 @@ export class ReplaceableBackend implements Backend {
       // Flush the writes that predate the journal into the file.
       await this.checkpoint();
       await disk.removeDir(filling);
-      await old.backend.copyTo(filling, () => this.#checkRoomLeft());
+      await old.backend.copyTo(filling, async () => {
+        this.#assertGoingOn();
+        await this.#checkRoomLeft();
+      });
       const copy = await this.#options.open(filling);
       await this.#following(copy, async () => {
         // The copy may have caught the store between the parts of a commit. The journal has the

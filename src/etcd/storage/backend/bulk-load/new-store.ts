@@ -82,7 +82,8 @@ export class NewStore {
     await this.#file.write(this.#head, 0);
     await this.#file.sync();
     const metaPages = this.#head.subarray(0, metaBytes);
-    await writeCheckpoint(this.#disk, this.#dir, checkpointName, { isWhole: isSynced, metaPages });
+    const checkpoint = { isWhole: isSynced, isClean: true, metaPages };
+    await writeCheckpoint(this.#disk, this.#dir, checkpointName, checkpoint);
   }
 
   async close(): Promise<void> {

@@ -30,7 +30,7 @@ import { ScanAhead, scanStepBytes } from '../prefetch/scan-ahead.ts';
 import { StorePrefetch } from '../prefetch/store-prefetch.ts';
 import type { FileBackend } from '../replaceable-backend.ts';
 import { bucketNumber } from '../write-behind/pending-writes.ts';
-import { pageCountOf, writeCheckpoint } from './checkpoint-file.ts';
+import { type Checkpoint, pageCountOf, writeCheckpoint } from './checkpoint-file.ts';
 import { fileCursors } from './file-cursor.ts';
 import { FileGaps } from './file-gaps.ts';
 import { type Mapping, mappingOf } from './file-mapping.ts';
@@ -120,6 +120,7 @@ type Internals = {
  * docs/adr/0003-durability.md describes the steps and what a crash in each leaves.
  */
 export class LmdbBackend implements CommittingBackend, FileBackend {
+  readonly mayHoldFreedMemory: boolean;
   readonly #options: LmdbOptions;
   readonly #root: RootDatabase<Uint8Array, Uint8Array>;
   readonly #dbs: Dbs;
@@ -162,14 +163,10 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     checkBindingVersion(requireHere.resolve('lmdb'));
     await verifyCheckpoint(options);
     const checkpoint = await prepareFile(options);
-    const wholePages =
-      checkpoint?.metaPages !== undefined && checkpoint.isWhole
-        ? pageCountOf(checkpoint.metaPages)
-        : metaPageCount;
     let backend: LmdbBackend | undefined;
     try {
       // The constructor creates missing tables.
-      const create = (path: string): LmdbBackend => new LmdbBackend(options, path, wholePages);
+      const create = (path: string): LmdbBackend => new LmdbBackend(options, path, checkpoint);
       backend = await withPath(options.disk, `${options.dir}/${dataName}`, create);
       backend.#checkFormat();
       return backend;
@@ -179,7 +176,12 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     }
   }
 
-  private constructor(options: LmdbOptions, path: string, wholePages: number) {
+  private constructor(options: LmdbOptions, path: string, checkpoint: Checkpoint | undefined) {
+    const wholePages =
+      checkpoint?.metaPages !== undefined && checkpoint.isWhole
+        ? pageCountOf(checkpoint.metaPages)
+        : metaPageCount;
+    this.mayHoldFreedMemory = checkpoint !== undefined && checkpoint.isClean !== true;
     this.#options = options;
     this.#root = openRoot(path, { quotaBytes: options.quotaBytes });
     keepLocksInMemory(path);
@@ -555,7 +557,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       const path = `${dir}/${dataName}`;
       if (!(await withPath(disk, path, (route) => leadsTo(route, this.#fd))))
         throw movedError(path);
-      const checkpoint = { isWhole: isSynced, metaPages };
+      const checkpoint = { isWhole: isSynced, isClean: !this.mayHoldFreedMemory, metaPages };
       await writeCheckpoint(disk, dir, checkpointName, checkpoint, this.#identity);
     } catch (cause) {
       pin.done();

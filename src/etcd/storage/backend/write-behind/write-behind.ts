@@ -221,6 +221,10 @@ export class WriteBehindBackend implements FileBackend {
     }
   }
 
+  get mayHoldFreedMemory(): boolean {
+    return this.#below.mayHoldFreedMemory === true;
+  }
+
   /** The copy includes all writes made before the call, and any part of later ones. */
   async copyTo(dir: string, afterStep?: () => Promise<void>): Promise<void> {
     await this.drain();
