@@ -188,16 +188,10 @@ async function parentOf(all: readonly History[], seen: MemberProbe): Promise<Par
  * and the caller then looks again.
  */
 export async function begin(
-  { store, encryption, say }: Work,
+  { store }: Work,
   catalog: Catalog,
   found: History | HistoryRecord,
 ): Promise<History | undefined> {
-  const lasts = catalog.histories
-    .slice(-1)
-    .flatMap((one) => [one.backups.at(-1), one.series.at(-1)]);
-  if (encryption.recipients.length === 0 && lasts.some((one) => one?.metadata.recipients)) {
-    say(`Warning: ${store.location} has encrypted backups, but this is not: give --encrypt-to`);
-  }
   await adoptOlder(store, catalog);
   if ('backups' in found) return found;
   const isOurs = await store.create(recordName(found.id), formatJson(found));

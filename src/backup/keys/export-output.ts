@@ -7,8 +7,11 @@ import type { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout } from 'node:timers/promises';
 import type { Output } from '../../ctl/terminal/output.ts';
+import { isEncrypted } from '../../etcd/db/database.ts';
 import { nodeDisk } from '../../etcd/storage/file-system/node-disk.ts';
 import { writeChunks } from '../../etcd/storage/snap/snapshot-file.ts';
+import { FolderStore } from '../destination/folder-store.ts';
+import { endsEncrypted, KeyMissing } from '../destination/unencrypted.ts';
 import type { CloudFile } from './path-argument.ts';
 
 export type ExportOutput = {
@@ -57,6 +60,20 @@ export async function exportOutput(
     isTerminal: false,
     write: async (chunks) => await pipeline(chunks, await open(), { signal: stop }),
   };
+}
+
+/** Throws if an export without a key would replace an encrypted file, or lie beside encrypted backups. */
+export async function refuseEncryptedPlace(path: string | CloudFile): Promise<void> {
+  if (path === '-') return;
+  const isLocal = typeof path === 'string';
+  // An export needs no right to read its place.
+  if (isLocal && (await isEncrypted(path).catch(() => false))) {
+    throw new KeyMissing(`${path} is encrypted`);
+  }
+  const store = isLocal ? new FolderStore(dirname(path)) : path.store;
+  if (endsEncrypted(await store.list().catch(() => []))) {
+    throw new KeyMissing(`the latest backup in ${store.location} is encrypted`);
+  }
 }
 
 function replaced(path: string): ExportOutput {

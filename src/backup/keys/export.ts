@@ -9,8 +9,10 @@ import type { RangeResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
 import { formatId } from '../../etcd/proto/ids.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { encryptionOf, recipientFlags } from '../destination/encryption.ts';
+import { mayLackKey, unencryptedFlag } from '../destination/unencrypted.ts';
 import { runUntilStopped } from '../run-until-stopped.ts';
-import { exportOutput } from './export-output.ts';
+import { exportOutput, refuseEncryptedPlace } from './export-output.ts';
+import { grantedTtls } from './key-leases.ts';
 import { endLine, headerLine, recordLine } from './keys-file.ts';
 import { pathArgument, pathText } from './path-argument.ts';
 
@@ -33,6 +35,7 @@ s3://BUCKET/a.jsonl, which must not exist yet.`,
       about: 'Export the keys at this revision, unless it is compacted',
     },
     ...recipientFlags,
+    unencryptedFlag,
     ...cloudFlags,
   ],
   run: runExport,
@@ -53,6 +56,7 @@ async function runExport(call: Call): Promise<void> {
     if (isEncrypted && output.isTerminal) {
       throw badArguments('an encrypted export is not written to a terminal: give a file or a pipe');
     }
+    if (mayLackKey(call, encryption)) await refuseEncryptedPlace(path);
     const connection = await session.connect();
     const prefix = bytesOf(flags.text('prefix'));
     let [keys, revision] = [0, flags.number('rev')];
@@ -64,7 +68,9 @@ async function runExport(call: Call): Promise<void> {
         revision ||= page.header?.revision ?? 0;
         const header = { clusterId, revision, prefix };
         const head = keys === 0 ? headerLine(header) : '';
-        yield Buffer.from(head + page.kvs.map(recordLine).join(''));
+        const leases = page.kvs.map(({ lease }) => lease).filter((lease) => lease !== 0n);
+        const ttls = await grantedTtls(connection, leases);
+        yield Buffer.from(head + page.kvs.map((kv) => recordLine(kv, ttls.get(kv.lease))).join(''));
         keys += page.kvs.length;
         progress.advance(page.kvs.length);
       }

@@ -21,7 +21,8 @@ export const importKeys: Command = {
   etcd-ts backup import --prefix=/tenants/a/ --to-prefix=/tenants/b/ a.jsonl
 
 A key that has another value there is not touched without --overwrite: nothing is imported then.
-Leases are not imported. An encrypted export needs --identity-file.`,
+A key that had a lease gets a new one with the same TTL. If the file lacks that TTL, the key is left
+out, unless --lease-ttl gives one. An encrypted export needs --identity-file.`,
   flags: [
     { name: 'prefix', type: 'text', about: 'Import only keys with this prefix' },
     { name: 'to-prefix', type: 'text', about: 'Replace the prefix with this one' },
@@ -35,6 +36,7 @@ Leases are not imported. An encrypted export needs --identity-file.`,
       type: 'bool',
       about: 'Delete keys of the cluster that have the prefix and are not in the file',
     },
+    { name: 'lease-ttl', type: 'duration', about: 'TTL for the leases of which the file has none' },
     { name: 'dry-run', type: 'bool', about: 'Only count what would be done' },
     {
       name: 'max-txn-ops',
@@ -51,6 +53,9 @@ Leases are not imported. An encrypted export needs --identity-file.`,
 async function runImport(call: Call): Promise<void> {
   const path = await pathArgument(call, 'input');
   if (call.flags.number('max-txn-ops') < 1) throw badArguments('--max-txn-ops must be at least 1');
+  if (call.flags.isGiven('lease-ttl') && call.flags.number('lease-ttl') < 1_000) {
+    throw badArguments('--lease-ttl must be at least one second');
+  }
   const encryption = await encryptionOf(call);
   await runUntilStopped(async (stop, progress) => {
     const input = await importInput(path, encryption, stop);
@@ -83,13 +88,21 @@ async function importFrom(
     }
   };
   const operationsMax = flags.number('max-txn-ops');
-  const imported = new ImportedKeys(await session.connect(), { operationsMax, stop });
+  const leaseTtlSeconds = Math.ceil(flags.number('lease-ttl') / 1_000);
+  const settings = { operationsMax, leaseTtlSeconds, stop };
+  const imported = new ImportedKeys(await session.connect(), settings);
   const plan = await imported.compare(chosen.of(keys('comparing')));
   const others = flags.isOn('delete-others') ? await imported.countOthers(chosen.to) : 0;
-  const { created, changed, same, leased, firstChanged } = plan;
+  const { created, changed, same, leased, leftOut, firstChanged, firstLeftOut } = plan;
   const isRefused = changed > 0 && !flags.isOn('overwrite');
   progress.hide();
   if (chosen.leftOutWords !== undefined) session.output.complaint(chosen.leftOutWords);
+  if (leftOut > 0) {
+    const which = `${plural(leftOut, 'key')} with a lease of unknown TTL`;
+    session.output.complaint(
+      `leaving out ${which}, such as ${quoted(firstLeftOut)}: see --lease-ttl`,
+    );
+  }
   chosen.assertMayDelete(others);
   const counts = `${created} new, ${changed} with another value, ${same} the same`;
   if (flags.isOn('dry-run')) {
@@ -109,8 +122,12 @@ async function importFrom(
   const deleted = deletes ? await imported.deleteOthers(chosen.to) : 0;
   progress.hide();
   session.output.lines([`imported: ${counts}, ${plural(deleted, 'other')} deleted`]);
-  if (leased > 0)
-    session.output.complaint(
-      `${plural(leased, 'key')} had a lease and ${leased === 1 ? 'has' : 'have'} none now`,
+  if (leased > 0) {
+    const which = plural(
+      leased,
+      'key has a new lease, and expires',
+      'keys have new leases, and expire',
     );
+    session.output.complaint(`${which} unless a client takes over`);
+  }
 }

@@ -3,13 +3,14 @@
  *
  *   {"format":"etcd-ts keys 1","clusterId":"…","revision":88121,"prefix":"/tenants/a/"}
  *   {"key":"/tenants/a/x","value":"text","createRevision":…,"modRevision":…,"version":…}
- *   {"key":"/tenants/a/y","valueBase64":"/w==","createRevision":…,"modRevision":…,…,"lease":"…"}
+ *   {"key":"/tenants/a/y","valueBase64":"/w==","createRevision":…,…,"lease":"…","ttl":60}
  *   {"end":true,"keys":2}
  *
  * Lines may be taken out, changed or added by hand, also after the closing line. The header and the
  * closing line must be there: without the latter the file was cut short.
  */
 import { isUtf8 } from 'node:buffer';
+import type { ExportedLease } from './key-leases.ts';
 import {
   bytesField,
   bytesOfField,
@@ -34,8 +35,9 @@ export function headerLine({ clusterId, revision, prefix }: KeysHeader): string 
   return lineOf({ format, clusterId, revision, ...bytesField('prefix', prefix) });
 }
 
-export function recordLine(record: KeyRecord): string {
-  return lineOf(keyFields(record));
+/** `ttl` is the one that the key's lease was granted with, or 0 if it has none or has ended. */
+export function recordLine(record: KeyRecord, ttl = 0): string {
+  return lineOf({ ...keyFields(record), ...(ttl > 0 && { ttl }) });
 }
 
 export function endLine(keys: number): string {
@@ -50,7 +52,7 @@ function lineOf(fields: Fields): string {
 export type KeyToImport = {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  readonly hasLease: boolean;
+  readonly lease: ExportedLease | undefined;
   readonly line: number;
 };
 
@@ -106,7 +108,7 @@ async function* keysIn(lines: AsyncIterable<Line>): AsyncGenerator<KeyToImport> 
     yield numbered(line.number, () => ({
       key: keyOf(fields),
       value: bytesOfField(fields, 'value'),
-      hasLease: fields['lease'] !== undefined,
+      lease: leaseIn(fields, line.number),
       line: line.number,
     }));
   }
@@ -134,6 +136,14 @@ function keyOf(fields: Fields): Uint8Array {
   const key = bytesOfField(fields, 'key');
   if (key.length === 0) throw new Error('a key cannot be empty');
   return key;
+}
+
+/** A lease may be a number, as in etcdctl's JSON. A key with only a TTL gets its own lease. */
+function leaseIn(fields: Fields, line: number): ExportedLease | undefined {
+  const id = JSON.stringify(fields['lease'] ?? 0);
+  const ttlSeconds = fields['ttl'] === undefined ? 0 : countOf(fields, 'ttl');
+  if (!/^"?0*"?$/.test(id)) return { id, ttlSeconds };
+  return ttlSeconds > 0 ? { id: `line ${line}`, ttlSeconds } : undefined;
 }
 
 function numbered<T>(line: number, read: () => T): T {

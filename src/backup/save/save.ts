@@ -7,6 +7,12 @@ import { cloudFlags } from '../cloud/clouds.ts';
 import { type Backup, isIntact, snapshotFile } from '../destination/backups.ts';
 import { recipientFlags } from '../destination/encryption.ts';
 import { destinationOf } from '../destination/location.ts';
+import {
+  KeyMissing,
+  mayLackKey,
+  refuseIfEncrypted,
+  unencryptedFlag,
+} from '../destination/unencrypted.ts';
 import { readCatalog } from '../history/catalog.ts';
 import { summariesOf } from '../history/coverage.ts';
 import { type Keep, keepFlags, maybeKeep, planRemoval, remove } from '../history/retention.ts';
@@ -15,6 +21,9 @@ import { verifyBackup } from '../verify.ts';
 import { doWork, type Work } from '../work.ts';
 import { ReportFile } from './report-file.ts';
 import { type Saved, saveBackup } from './save-snapshot.ts';
+
+const remedyInManifest =
+  'make an EtcdBackup with spec.encryption, or else with the annotation etcd-ts.dev/unencrypted=true';
 
 export const save: Command = {
   name: 'save',
@@ -41,6 +50,7 @@ The backup counts only once it is whole. No earlier one is ever changed. With --
     },
     { name: 'report', type: 'text', about: 'File that receives the outcome as JSON' },
     ...recipientFlags,
+    unencryptedFlag,
     ...cloudFlags,
   ],
   run: async (call) => {
@@ -50,9 +60,15 @@ The backup counts only once it is whole. No earlier one is ever changed. With --
       const wanted = { verifies: flags.isOn('verify'), keep: maybeKeep(flags), report };
       const { store } = await destinationOf(call);
       await doWork(call, store, async (work) => {
-        await runSave(work, sourceOf(call), { ...wanted, request: flags.text('once') });
+        const source = sourceOf(call);
+        if (mayLackKey(call, work.encryption)) {
+          report.stage = 'destination';
+          await refuseIfEncrypted(store, work.site === undefined ? undefined : remedyInManifest);
+        }
+        await runSave(work, source, { ...wanted, request: flags.text('once') });
       });
     } catch (error) {
+      if (error instanceof KeyMissing) report.stage = 'settings';
       report.failed((error as Error).message);
       throw error;
     }

@@ -4,6 +4,7 @@ import { etcdMessage } from '../../etcd/errors.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { recipientFlags } from '../destination/encryption.ts';
 import { destinationOf } from '../destination/location.ts';
+import { mayLackKey, refuseIfEncrypted, unencryptedFlag } from '../destination/unencrypted.ts';
 import { type Source, sourceOf } from '../source.ts';
 import { doWork, type Work } from '../work.ts';
 import { ChangeStream, type StreamSettings } from './change-stream.ts';
@@ -36,6 +37,7 @@ begins anew.`,
       about: 'HOST:PORT at which to serve /status (what can be restored, as JSON) and /livez',
     },
     ...recipientFlags,
+    unencryptedFlag,
     ...cloudFlags,
   ],
   run: runStream,
@@ -56,6 +58,7 @@ async function runStream(call: Call): Promise<void> {
   // A frozen member is left soon, unless the flags say that members are slow.
   const frozenMs = flags.isGiven('command-timeout') ? source.answerMs : frozenMsDefault;
   await doWork(call, store, async (work) => {
+    if (mayLackKey(call, work.encryption)) await refuseIfEncrypted(store);
     const address = flags.text('listen-status');
     if (address !== '') await status.listen(address, work, lagMs);
     await keepStreaming(work, source, { lagMs, frozenMs, mergeEveryFiles }, status);

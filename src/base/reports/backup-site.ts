@@ -8,3 +8,6 @@ export const siteVariable = 'ETCD_TS_BACKUP_SITE';
 export function maybeSite(text: unknown): string | undefined {
   return typeof text === 'string' && /^[\w./-]{1,128}$/.test(text) ? text : undefined;
 }
+
+/** `true` stands for `--unencrypted`. The operator sets it, because older images reject the flag. */
+export const unencryptedVariable = 'ETCD_TS_BACKUP_UNENCRYPTED';

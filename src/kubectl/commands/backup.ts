@@ -1,5 +1,6 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Flag } from '../../command-line/flag-values.ts';
-import { readEtcdBackup } from '../../operator/api/backup/etcd-backup.ts';
+import { readEtcdBackup, unencryptedAnnotation } from '../../operator/api/backup/etcd-backup.ts';
 import { conditionIn, isoSeconds } from '../../operator/api/conditions.ts';
 import { resources } from '../../operator/kubernetes-client/resources.ts';
 import {
@@ -57,7 +58,8 @@ export const backup: Command = {
   usage: '[CLUSTER]',
   about: 'Makes a backup now',
   details: `Creates an EtcdBackup with the settings of the cluster's schedule, or else of its
-newest completed EtcdBackup, or with nothing but the place in --to. It deletes no older backup.`,
+newest completed EtcdBackup, or with the place in --to and only their public keys. It deletes no
+older backup.`,
   flags: [
     {
       name: 'name',
@@ -65,19 +67,21 @@ newest completed EtcdBackup, or with nothing but the place in --to. It deletes n
       about: "Name of the EtcdBackup. Default: the cluster's and the time",
     },
     { name: 'to', type: 'text', about: places },
+    { name: 'unencrypted', type: 'bool', about: 'Do not encrypt, even beside encrypted backups' },
     ...[scheduleFlag, ...placeFlags, ...waitFlags],
   ],
   async run(call) {
     const { api, namespace, flags } = call;
     const cluster = await findAwakeCluster(call);
     const name = flags.text('name') || `${cluster.name}-${nameTimestamp(call)}`;
-    const { retention: _, ...settings } = givenPlace(call) ?? (await usualSettings(call, cluster));
+    const { retention: _, ...settings } = await settingsOf(call, cluster);
     const { apiVersion, kind } = resources.etcdBackup;
     const metadata = { namespace, name };
+    const annotations = { [unencryptedAnnotation]: 'true' };
     await api.create(resources.etcdBackup, {
       apiVersion,
       kind,
-      metadata,
+      metadata: { ...metadata, ...(flags.isOn('unencrypted') && { annotations }) },
       spec: { ...settings, clusterRef: cluster.name },
     });
     printLine(call, `EtcdBackup ${name} is created`);
@@ -103,6 +107,31 @@ export function nameTimestamp({ clock }: CommandContext): string {
 
 type Settings = NonNullable<StoredObject['spec']>;
 
+async function settingsOf(call: CommandContext, cluster: Cluster): Promise<Settings> {
+  const place = givenPlace(call);
+  if (call.flags.isOn('unencrypted')) {
+    const { encryption: _, ...settings } = place ?? (await usualSettings(call, cluster));
+    return settings;
+  }
+  if (place === undefined) return await usualSettings(call, cluster);
+  const encryption = await usualEncryption(call, cluster);
+  return encryption === undefined ? place : { ...place, encryption };
+}
+
+/** A schedule without keys does not count, unless `--schedule` names it. */
+async function usualEncryption(call: CommandContext, cluster: Cluster): Promise<unknown> {
+  const schedules = await listForCluster(call, cluster, resources.etcdBackupSchedule);
+  const keysOf = (one: StoredObject): unknown => templateOf(one)['encryption'];
+  if (call.flags.isGiven('schedule')) return keysOf(chooseSchedule(call, cluster, schedules));
+  if (schedules.length === 0) return (await newestSettings(call, cluster))?.['encryption'];
+  const [keys, ...others] = schedules.map(keysOf).filter((one) => one !== undefined);
+  if (others.every((one) => isDeepStrictEqual(one, keys))) return keys;
+  const names = schedules.map(({ metadata }) => metadata?.name).join(', ');
+  throw new Error(
+    `the schedules of ${cluster.name} have different public keys: give --schedule with one of ${names}`,
+  );
+}
+
 function givenPlace({ flags }: CommandContext): Settings | undefined {
   const [, scheme = '', name, prefix] =
     /^(pvc|s3|azblob|gs):\/\/([^/]+)(?:\/(.*))?$/.exec(flags.text('to')) ?? [];
@@ -113,7 +142,6 @@ function givenPlace({ flags }: CommandContext): Settings | undefined {
     throw new Error(`--${stray.name} needs --to ${stray.scheme}://${word}`);
   }
   if (!flags.isGiven('to')) return undefined;
-  if (flags.isGiven('schedule')) throw new Error('give either --to or --schedule');
   const [kind, nameField] = kinds[scheme] ?? [];
   if (kind === undefined || nameField === undefined) throw new Error(`--to must be ${places}`);
   const values = given.map((flag) => [flag.field, flags.text(flag.name) || undefined] as const);
@@ -128,11 +156,19 @@ function givenPlace({ flags }: CommandContext): Settings | undefined {
 async function usualSettings(call: CommandContext, cluster: Cluster): Promise<Settings> {
   const schedules = await listForCluster(call, cluster, resources.etcdBackupSchedule);
   if (schedules.length > 0 || call.flags.isGiven('schedule'))
-    return chooseSchedule(call, cluster, schedules).spec?.['template'] as Settings;
-  const backups = await listForCluster(call, cluster, resources.etcdBackup);
-  const newest = backups.findLast((one) => readEtcdBackup(one).status?.phase === 'Completed');
-  if (newest?.spec !== undefined) return newest.spec;
+    return templateOf(chooseSchedule(call, cluster, schedules));
+  const newest = await newestSettings(call, cluster);
+  if (newest !== undefined) return newest;
   throw new Error(`${cluster.name} has no schedule and no earlier backup: give --to ${places}`);
+}
+
+function templateOf({ spec }: StoredObject): Settings {
+  return spec?.['template'] as Settings;
+}
+
+async function newestSettings(call: CommandContext, cluster: Cluster) {
+  const backups = await listForCluster(call, cluster, resources.etcdBackup);
+  return backups.findLast((one) => readEtcdBackup(one).status?.phase === 'Completed')?.spec;
 }
 
 /** The schedule that `--schedule` names, or the only one. */

@@ -207,3 +207,41 @@ test('a wrong key ends the trial of a restore with the code that no Job retries'
   const twice = '"$@" || echo $?; ETCD_TS_RESTORE_TRIAL=true "$@" || echo $?';
   assert.equal(await shell(world, twice, ...restore), '1\n128\n');
 });
+
+test('without a key nothing is written beside encrypted backups, unless that is meant', {
+  skip,
+}, async (t) => {
+  const { world, place, to, keys } = await start(t);
+  const encryptTo = `--encrypt-to=${keys[0].recipient}`;
+  const backup = (...args: string[]) => world.try('etcd-ts', 'backup', ...args, ...to);
+  assert.equal((await backup('save', place, encryptTo)).code, 0);
+  assert.equal((await backup('export', 'nightly', encryptTo)).code, 0);
+  const before = [world.contents(place), world.contents(world.path('nightly'))];
+  for (const args of [
+    ['save', place, '--report=report'],
+    ['stream', place],
+    ['export', join(place, 'a.jsonl')],
+    ['export', 'nightly'],
+  ]) {
+    const { code, stderr } = await backup(...args);
+    assert.match(stderr, /is encrypted, and this would not be: .*--unencrypted/);
+    assert.equal(code, 1);
+  }
+  assert.match(readFileSync(world.path('report'), 'utf8'), /"at":"settings"/);
+  assert.match((await backup('save', place, encryptTo, '--unencrypted')).stderr, /give either/);
+  assert.deepEqual([world.contents(place), world.contents(world.path('nightly'))], before);
+
+  assert.equal((await backup('export', 'nightly', '--unencrypted')).code, 0);
+  await shell(
+    world,
+    'ETCD_TS_BACKUP_UNENCRYPTED=true "$@"',
+    etcdTs,
+    'backup',
+    'save',
+    place,
+    ...to,
+  );
+  // The destination has stopped being encrypted.
+  assert.equal((await backup('save', place)).code, 0);
+  assert.equal(filesIn(place, '.snapshot').length, 2);
+});

@@ -145,3 +145,40 @@ test('nothing is imported from a truncated or invalid file', { skip }, async (t)
   assert.match(missing.stderr, /future revision/);
   assert.equal(existsSync(`${file}.new`), false);
 });
+
+test('a key that had a lease gets one that expires, or is left out', { skip }, async (t) => {
+  const { world, member, client, file, backup } = await start(t);
+  const ctl = (...args: string[]): Promise<string> => world.etcdctl(member, ...args);
+  const leaseOf = async (key: string): Promise<bigint | undefined> =>
+    (await client.range({ key: Buffer.from(key) })).kvs[0]?.lease;
+  const ttlOf = async (key: string): Promise<string | undefined> =>
+    /TTL\((\d+)s/.exec(
+      await ctl('lease', 'timetolive', `${(await leaseOf(key))?.toString(16)}`),
+    )?.[1];
+  const held = (await ctl('lease', 'grant', '600')).split(' ')[1];
+  for (const key of ['/a/1', '/a/2']) await ctl('put', key, 'x', `--lease=${held}`);
+  await ctl('put', '/a/3', 'x');
+  await backup('export', '--prefix=/a/', file);
+
+  const copied = await backup('import', '--to-prefix=/b/', '--max-txn-ops=1', file);
+  assert.match(copied.stderr, /^2 keys have new leases/);
+  assert.deepEqual([await ttlOf('/b/1'), await leaseOf('/b/3')], ['600', 0n]);
+  assert.equal(await leaseOf('/b/1'), await leaseOf('/b/2'));
+  assert.notEqual(await leaseOf('/b/1'), await leaseOf('/a/1'));
+
+  // A key that is overwritten stays with its holder.
+  await ctl('put', '/a/1', 'changed', '--ignore-lease');
+  assert.equal((await backup('import', '--overwrite', file)).stderr, '');
+  assert.deepEqual([await client.get('/a/1'), await leaseOf('/a/1')], ['x', BigInt(`0x${held}`)]);
+
+  // Earlier releases wrote no TTL, and etcdctl's JSON has a decimal lease.
+  const old = readFileSync(file, 'utf8').replaceAll(',"ttl":600', '');
+  const more =
+    '{"key":"/a/4","value":"","lease":7587869165226917000}\n{"key":"/a/5","value":"","lease":0}\n';
+  writeFileSync(file, old + more);
+  const partial = await backup('import', '--to-prefix=/c/', file);
+  assert.match(partial.stderr, /^leaving out 3 keys with a lease of unknown TTL, such as "\/c\/1"/);
+  assert.deepEqual(await keysBelow(client, '/c/'), { 3: 'x', 5: '' });
+  await backup('import', '--to-prefix=/c/', '--lease-ttl=1h', file);
+  assert.deepEqual([await ttlOf('/c/1'), await ttlOf('/c/4')], ['3600', '3600']);
+});

@@ -31,6 +31,9 @@ export const backupPlural = 'etcdbackups';
 /** Labels an EtcdBackup with the name of the schedule that created it. */
 export const scheduleLabel = 'etcd-ts.dev/backup-schedule';
 
+/** `true` says that an EtcdBackup without `encryption` is meant, even beside encrypted backups. */
+export const unencryptedAnnotation = 'etcd-ts.dev/unencrypted';
+
 /** One backup of a cluster. The stored data outlives this object. */
 export type EtcdBackup = ReturnType<typeof readEtcdBackup>;
 export type EtcdBackupStatus = Parsed<typeof backupStatus>;

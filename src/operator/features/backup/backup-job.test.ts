@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { V1PodTemplateSpec } from '@kubernetes/client-node';
 import { stringify } from 'yaml';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { assertGolden } from '../../../../test/support/text/golden.ts';
@@ -114,4 +115,36 @@ test('kubelet finds no variable to expand in the text of a destination', () => {
     const pod = backupJob(readEtcdBackup(stored), source).spec?.template.spec;
     assert.equal(expand(pod?.containers[0]?.args?.at(-1)), `s3://bb/${prefix}/`);
   }
+});
+
+test('a pod saves unencrypted beside encrypted backups only if a schedule or the user says so', () => {
+  const source = { cluster: clusterOf({}), image, password: undefined };
+  const destination = { pvc: { claimName: 'backups' } };
+  const scheduleOf = (template: object) => {
+    const spec = { clusterRef: 'main', schedule: '@daily', template: { destination, ...template } };
+    return readEtcdBackupSchedule({ metadata, ...{ spec } });
+  };
+  const encryption = { recipients: ['age1one'] };
+  const [plain, encrypted] = [scheduleOf({}), scheduleOf({ encryption })];
+  const elsewhere = scheduleOf({ encryption, destination: { ...destination, prefix: 'other' } });
+  const told = (pod: V1PodTemplateSpec | undefined): string => {
+    const { args = [], env = [] } = pod?.spec?.containers[0] ?? {};
+    return [...args, ...env.map(({ name }) => name)].filter((one) => /encrypt/i.test(one)).join();
+  };
+  const [meant, keyed] = ['ETCD_TS_BACKUP_UNENCRYPTED', '--encrypt-to=age1one'];
+  for (const [marks, schedules, expected] of [
+    [{}, [], ''],
+    [{}, [elsewhere], ''],
+    [{}, [plain], meant],
+    [{}, [plain, encrypted], keyed],
+    [{ annotations: { 'etcd-ts.dev/unencrypted': 'true' } }, [encrypted], meant],
+    [{ labels: { 'etcd-ts.dev/backup-schedule': 'nightly' } }, [plain, encrypted], meant],
+  ] as const) {
+    const spec = { clusterRef: 'main', destination };
+    const backup = readEtcdBackup({ metadata: { ...metadata, ...marks }, ...{ spec } });
+    assert.equal(told(backupJob(backup, source, schedules).spec?.template), expected);
+  }
+  assert.equal(told(backupCronJob(plain, source).spec?.jobTemplate.spec?.template), meant);
+  assert.equal(told(streamDeployment(plain, source, 10).spec?.template), meant);
+  assert.equal(told(streamDeployment(encrypted, source, 10).spec?.template), keyed);
 });

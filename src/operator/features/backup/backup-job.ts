@@ -6,7 +6,7 @@ import type {
   V1Job,
   V1JobSpec,
 } from '@kubernetes/client-node';
-import type { BackupRun } from '../../api/backup/backup-run.ts';
+import { unencryptedVariable } from '../../../base/reports/backup-site.ts';
 import type { EtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { EtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import { apiVersion, type EtcdCluster } from '../../api/etcd-cluster.ts';
@@ -23,6 +23,7 @@ import {
   backupRetryPolicy,
   terminationMessagePath,
 } from './backup-pod.ts';
+import { type WriterRun, withImpliedEncryption } from './implied-encryption.ts';
 
 /** What a Job needs to know of the cluster that it saves. */
 export type BackupSource = {
@@ -35,9 +36,14 @@ export type BackupSource = {
 /** Annotates a CronJob's Job with the spec for its EtcdBackup. */
 export const templateAnnotation = 'etcd-ts.dev/backup-template';
 
-export function backupJob(backup: EtcdBackup, source: BackupSource): V1Job {
+/** `schedules` are those of the backup's cluster. */
+export function backupJob(
+  backup: EtcdBackup,
+  source: BackupSource,
+  schedules: readonly EtcdBackupSchedule[] = [],
+): V1Job {
   // The UID lets a recreated Job find what the first one saved.
-  const spec = jobSpec(backup.run, source, backup.metadata.uid);
+  const spec = jobSpec(withImpliedEncryption(backup, schedules), source, backup.metadata.uid);
   return { apiVersion: 'batch/v1', kind: 'Job', metadata: metadataFor(backup, source), spec };
 }
 
@@ -136,7 +142,7 @@ const jobIdentity: V1EnvVar = {
 
 /** All attempts share `once`, so together they produce one backup. */
 function jobSpec(
-  run: BackupRun,
+  run: WriterRun,
   source: BackupSource,
   once: string,
   env: V1EnvVar[] = [],
@@ -155,7 +161,7 @@ function jobSpec(
 
 /** A pod that reads the cluster and writes to the destination. */
 function writerPod(
-  { destination, encryption, pod: settings }: BackupRun,
+  { destination, encryption, mayLackKey, pod: settings }: WriterRun,
   source: BackupSource,
   work: Pick<BackupWork, 'command' | 'args' | 'env' | 'marks'>,
 ) {
@@ -168,6 +174,9 @@ function writerPod(
   // would ignore a variable and save unencrypted.
   const keys = [...recipients.map(literal), ...fromSecret.map(({ name }) => `$(${name})`)];
   const encrypting = keys.map((key) => `--encrypt-to=${key}`);
+  // A schedule must go on saving after its encryption is removed.
+  const isPlain = encryption === undefined && mayLackKey !== true;
+  const plain = isPlain ? [{ name: unencryptedVariable, value: 'true' }] : [];
   const target = [...place.flags, ...place.writeFlags, place.location].map(literal);
   return backupPod(source.cluster, place, {
     ...work,
@@ -175,7 +184,7 @@ function writerPod(
     image: source.image,
     settings,
     args: [...work.args, ...encrypting, ...target],
-    env: [...(work.env ?? []), ...access.env, siteEnv(source.cluster), ...fromSecret],
+    env: [...(work.env ?? []), ...access.env, siteEnv(source.cluster), ...fromSecret, ...plain],
   });
 }
 

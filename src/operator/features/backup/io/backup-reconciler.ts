@@ -2,7 +2,10 @@ import type { V1Job } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
 import type { StreamReport } from '../../../../base/reports/stream-report.ts';
 import { type EtcdBackup, readEtcdBackup } from '../../../api/backup/etcd-backup.ts';
-import type { EtcdBackupSchedule } from '../../../api/backup/etcd-backup-schedule.ts';
+import {
+  type EtcdBackupSchedule,
+  readEtcdBackupSchedule,
+} from '../../../api/backup/etcd-backup-schedule.ts';
 import { needsRootLogin, rootSecret } from '../../../api/cluster/users.ts';
 import { type Cause, isoSeconds } from '../../../api/conditions.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
@@ -104,8 +107,9 @@ async function jobOf(
   }
   const source = sourceOf(deps, backup);
   if ('reason' in source) return source;
+  const schedules = deps.objects.all(resources.etcdBackupSchedule, backup.clusterRef);
   return await deps.objects
-    .create(resources.job, backupJob(backup, source))
+    .create(resources.job, backupJob(backup, source, schedules.map(readEtcdBackupSchedule)))
     .catch((error: unknown) => ({ reason: 'JobRefused', message: refusalOf(error) }));
 }
 

@@ -14,7 +14,7 @@ metadata:
       uid: u
       controller: true
   annotations:
-    etcd-ts.dev/hash: 4e428257b7b0c357
+    etcd-ts.dev/hash: 90fa031c5aa6ed1d
 spec:
   schedule: 0 3 * * *
   timeZone: Europe/Berlin
@@ -104,6 +104,8 @@ spec:
                       key: password
                 - name: ETCD_TS_BACKUP_SITE
                   value: db/main
+                - name: ETCD_TS_BACKUP_UNENCRYPTED
+                  value: "true"
                 - name: ETCD_TS_S3_CA
                   valueFrom:
                     secretKeyRef:

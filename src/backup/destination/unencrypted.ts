@@ -1,0 +1,58 @@
+/** Keeps a forgotten key from putting readable data beside encrypted backups. */
+import { unencryptedVariable } from '../../base/reports/backup-site.ts';
+import type { Flag } from '../../command-line/flag-values.ts';
+import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
+import type { Call } from '../../ctl/session/command.ts';
+import { changesFilesIn } from '../stream/series.ts';
+import type { Encryption } from './encryption.ts';
+import { encryptedSuffix } from './metadata.ts';
+import type { Store, StoredFile } from './store.ts';
+
+export const unencryptedFlag: Flag = {
+  name: 'unencrypted',
+  type: 'bool',
+  about: `Write without a key, even beside encrypted backups (or ${unencryptedVariable}=true)`,
+};
+
+/** True if the command has no public key, and nothing says that this is meant. */
+export function mayLackKey({ flags, session }: Call, { recipients }: Encryption): boolean {
+  const isMeant = flags.isOn(unencryptedFlag.name);
+  if (recipients.length === 0)
+    return !isMeant && session.environment[unencryptedVariable] !== 'true';
+  if (isMeant) throw badArguments('give either --unencrypted or a public key');
+  return false;
+}
+
+export class KeyMissing extends Failure {
+  /** `fact` says what is encrypted. */
+  constructor(
+    fact: string,
+    remedy = 'give --encrypt-to or --recipients-file, or else --unencrypted',
+  ) {
+    super(exitCodes.error, `${fact}, and this would not be: ${remedy}`);
+  }
+}
+
+export async function refuseIfEncrypted(store: Store, remedy?: string): Promise<void> {
+  if (!endsEncrypted(await store.list())) return;
+  throw new KeyMissing(`the latest backup in ${store.location} is encrypted`, remedy);
+}
+
+const snapshotName = /^(\d{4}-\d\d-\d\dT)(\d\d)(\d\d)(\d\d)Z-rev-(\d+)\.snapshot(?:\.zst\.age)?$/;
+
+/**
+ * Whether the newest snapshot is encrypted, or newer changes are. Names decide, so that lost
+ * metadata changes nothing.
+ */
+export function endsEncrypted(stored: readonly StoredFile[]): boolean {
+  const snapshots = stored.flatMap(({ name }) => {
+    const [, day, hour, minute, second, revision] = snapshotName.exec(name) ?? [];
+    const toMs = Date.parse(`${day}${hour}:${minute}:${second}Z`);
+    return Number.isNaN(toMs) ? [] : [{ name, toMs, last: Number(revision) }];
+  });
+  const newestOf = (files: typeof snapshots) =>
+    files.toSorted((a, b) => a.toMs - b.toMs || a.last - b.last).at(-1);
+  return [newestOf(snapshots), newestOf([...snapshots, ...changesFilesIn(stored)])].some(
+    (file) => file?.name.endsWith(encryptedSuffix) === true,
+  );
+}
