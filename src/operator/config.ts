@@ -107,7 +107,7 @@ const flags = {
     'metrics-address HOST:PORT',
     ':8080',
     address,
-    'where /metrics is served (default: :8080); 0 serves none',
+    'where /metrics is served, and the page on loopback (default: :8080); 0 serves none',
   ),
   healthAddress: flag(
     'health-address HOST:PORT',

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { request } from 'node:http';
 import { test } from 'node:test';
 import { freePorts } from '../../test/support/network/ports.ts';
-import { serveEndpoints } from './http-endpoints.ts';
+import { isOnLoopback, serveEndpoints } from './http-endpoints.ts';
 
 /** Sends the path as it is; fetch would make a URL of it first. */
 function answerOf(port: number, path: string): Promise<{ status: number; text: string }> {
@@ -39,6 +39,21 @@ async function answersOf(...paths: readonly string[]): Promise<readonly string[]
     await stop();
   }
 }
+
+test('a connection is on loopback only if both of its ends are', () => {
+  const rows = [
+    ['127.0.0.1', '127.0.0.1', true],
+    ['::ffff:127.0.0.1', '::ffff:127.0.0.1', true],
+    ['::1', '::1', true],
+    ['::ffff:10.0.0.2', '::ffff:10.0.0.3', false],
+    ['fd00::2', 'fd00::3', false],
+    ['10.0.0.2', '127.0.0.6', false],
+    ['127.0.0.1', '10.0.0.3', false],
+  ] as const;
+  for (const [localAddress, remoteAddress, expected] of rows)
+    assert.equal(isOnLoopback({ localAddress, remoteAddress }), expected, remoteAddress);
+  assert.equal(isOnLoopback({}), false);
+});
 
 test('a path is answered, its query is not looked at', async () => {
   assert.deepEqual(await answersOf('/healthz', '/healthz?verbose', '/readyz'), [

@@ -1,4 +1,6 @@
 import { createServer, type Server } from 'node:http';
+import type { Socket } from 'node:net';
+import { isLoopback } from '../base/net/proxy.ts';
 import type { ListenAddress } from './config.ts';
 
 export type Endpoint = (asked: EndpointRequest) => Promise<EndpointResponse | undefined>;
@@ -6,6 +8,8 @@ export type Endpoint = (asked: EndpointRequest) => Promise<EndpointResponse | un
 export type EndpointRequest = {
   readonly accept: string | undefined;
   readonly query?: URLSearchParams;
+  /** Whether both ends of the connection are loopback addresses, as with `kubectl port-forward`. */
+  readonly isOnLoopback: boolean;
 };
 
 /** The response of an endpoint. */
@@ -42,7 +46,7 @@ export async function serveEndpoints(
     };
     if (endpoint === undefined) return answer(notFound);
     const query = new URLSearchParams(request.url?.slice(path.length));
-    endpoint({ accept: request.headers.accept, query }).then(
+    endpoint({ accept: request.headers.accept, query, isOnLoopback: isOnLoopback(request.socket) }).then(
       (found) => answer(found ?? notFound),
       (error: unknown) =>
         answer({ status: 500, contentType: 'text/plain', body: `${String(error)}\n` }),
@@ -57,6 +61,13 @@ export async function serveEndpoints(
     server.listen(address.port, address.host === '' ? undefined : address.host, resolve);
   });
   return () => closed(server);
+}
+
+/** A service mesh passes other pods' requests on from a loopback address, but to the pod's own. */
+export function isOnLoopback(ends: Pick<Socket, 'localAddress' | 'remoteAddress'>): boolean {
+  return [ends.localAddress, ends.remoteAddress].every(
+    (host = '') => isLoopback({ host, port: 0 }),
+  );
 }
 
 function closed(server: Server): Promise<void> {

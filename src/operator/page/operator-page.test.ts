@@ -9,7 +9,7 @@ import { type OperatorPageSource, operatorPage, pageStateOf } from './operator-p
 import { RecentEventRecorder } from './recent-events.ts';
 
 const clock = new ManualClock();
-const browser = { accept: 'text/html,*/*;q=0.8' };
+const browser = { accept: 'text/html,*/*;q=0.8', isOnLoopback: true };
 
 function sourceOf(clusters: readonly EtcdCluster[]): OperatorPageSource {
   return { clock, namespaces: [], state: () => 'acts', clusters: () => clusters, events: () => [] };
@@ -61,8 +61,8 @@ test('a thousand clusters are counted, a hundred are shown', () => {
 test('only clients that ask for HTML get the page, and its data is built once a second', async () => {
   const clusters: EtcdCluster[] = [];
   const { '/': page, '/page.json': data } = operatorPage(sourceOf(clusters));
-  assert.equal(await page?.({ accept: '*/*' }), undefined);
-  assert.equal(await page?.({ accept: undefined }), undefined);
+  assert.equal(await page?.({ ...browser, accept: '*/*' }), undefined);
+  assert.equal(await page?.({ ...browser, accept: undefined }), undefined);
   const answer = await page?.(browser);
   assert.match(answer?.body ?? '', /^<!doctype html>/);
   assert.match(answer?.headers?.['content-security-policy'] ?? '', /^default-src 'none'/);
@@ -75,6 +75,15 @@ test('only clients that ask for HTML get the page, and its data is built once a 
   assert.equal(await countNow(), 0);
   clock.advance(1_000);
   assert.equal(await countNow(), 1);
+});
+
+test('another pod gets neither the page nor its data', async () => {
+  for (const endpoint of Object.values(operatorPage(sourceOf([named('secret', {})])))) {
+    assert.equal((await endpoint(browser))?.status, 200);
+    const refusal = await endpoint({ ...browser, isOnLoopback: false });
+    assert.equal(refusal?.status, 403);
+    assert.match(refusal.body, /^[^{]* use kubectl port-forward\n$/);
+  }
 });
 
 test('the last twenty events are kept, a recurring one only once', async () => {

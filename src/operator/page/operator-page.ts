@@ -23,18 +23,29 @@ export type OperatorPageSource = {
 const FRESH_MS = 1_000;
 const CLUSTERS_MAX = 100;
 
-/** The endpoints of the status page, for clients that ask for HTML, and of its data. */
+const forbidden = {
+  status: 403,
+  contentType: 'text/plain',
+  body: 'the status page is served only on loopback: use kubectl port-forward\n',
+};
+
+/**
+ * The endpoints of the status page, for clients that ask for HTML, and of its data. They share the
+ * metrics' port, which every pod reaches, and the page shows all namespaces without a login.
+ */
 export function operatorPage(source: OperatorPageSource): EndpointTable {
   let json = '';
   let madeMs = Number.NEGATIVE_INFINITY;
   return {
-    '/': async ({ accept }) => {
+    '/': async ({ accept, isOnLoopback }) => {
       if (!asksForPage(accept)) return undefined;
+      if (!isOnLoopback) return forbidden;
       const { operatorPage: page } = await import('../../base/page/generated/operator-page.ts');
       const contentType = 'text/html; charset=utf-8';
       return { status: 200, contentType, body: page.html, headers: pageHeaders(page.policy) };
     },
-    '/page.json': async () => {
+    '/page.json': async ({ isOnLoopback }) => {
+      if (!isOnLoopback) return forbidden;
       const nowMs = source.clock.monotonicMs();
       if (nowMs - madeMs >= FRESH_MS) {
         json = JSON.stringify(pageStateOf(source));

@@ -41,7 +41,7 @@ export const flows: readonly Flow[] = [
   },
   { from: ['backups', 'clients'], to: 'members', ports: [ports.client], purpose: "etcd's API" },
   { from: ['metrics'], to: 'members', ports: [ports.metrics], purpose: 'scrapes' },
-  { from: ['metrics'], to: 'operator', ports: [8080], purpose: 'scrapes, the status page' },
+  { from: ['metrics'], to: 'operator', ports: [8080], purpose: 'scrapes' },
   {
     from: ['operator'],
     to: 'backups',
