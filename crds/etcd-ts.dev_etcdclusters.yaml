@@ -4498,12 +4498,13 @@ spec:
                       message: "nodePort and externalTrafficPolicy need type: NodePort or LoadBalancer"
                 networkPolicy:
                   type: object
-                  description: NetworkPolicies that admit only members, backup pods, the operator and those listed
-                    here.
+                  description: "NetworkPolicies that admit only members, backup pods, the operator and those listed
+                    here. Without this, a cluster that starts empty and open to all clients admits
+                    only its namespace: see status.network."
                   properties:
                     enabled:
                       type: boolean
-                      description: Whether to create them.
+                      description: Whether to create them. false also turns the default policy off.
                       default: true
                     clients:
                       type: array
@@ -5880,6 +5881,22 @@ spec:
                     moving:
                       type: string
                       description: The ID of the member that leaves once its successor has caught up.
+                network:
+                  type: object
+                  description: Which clients the NetworkPolicies admit to port 2379.
+                  properties:
+                    admits:
+                      type: string
+                      description: In one word. One of Everyone, OwnNamespace, ByPolicies, Unknown.
+                    message:
+                      type: string
+                      description: The same for people, with the reason and how to change it.
+                    startedEmpty:
+                      type: boolean
+                      description: Whether the default policy applies. Clusters from before 0.9.0 have false.
+                    defaultPolicy:
+                      type: string
+                      description: The name of that policy, while the cluster should have it.
               default:
                 observedGeneration: -1
           x-kubernetes-validations:

@@ -76,6 +76,7 @@ export async function overviewOf(call: CommandContext, cluster: Cluster, isRepea
     isStale: stale.length > 0,
     remedies: status.remedies,
     ...{ clusterID: status.clusterID, endpoint: status.endpoints.client },
+    network: status.network,
     replica: replicaOf(cluster),
     image: status.lastGoodTemplate?.image,
     authentication: auth?.status === 'Unknown' ? undefined : auth?.reason,

@@ -14,6 +14,7 @@ export function renderOverview(overview: Overview, nowMs: number): readonly stri
   const revision = Math.max(0, ...members.map((one) => one.revision ?? 0));
   const facts = [
     ['Endpoint', overview.endpoint],
+    ['Admits', overview.network?.message],
     ['Cluster ID', overview.clusterID],
     ['Revision', revision > 0 ? String(revision) : ''],
     ['Image', overview.image],

@@ -52,7 +52,7 @@ test('a connection is on loopback only if both of its ends are', () => {
   ] as const;
   for (const [localAddress, remoteAddress, expected] of rows)
     assert.equal(isOnLoopback({ localAddress, remoteAddress }), expected, remoteAddress);
-  assert.equal(isOnLoopback({}), false);
+  assert.equal(isOnLoopback({ remoteAddress: undefined }), false);
 });
 
 test('a path is answered, its query is not looked at', async () => {

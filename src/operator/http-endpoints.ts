@@ -46,7 +46,11 @@ export async function serveEndpoints(
     };
     if (endpoint === undefined) return answer(notFound);
     const query = new URLSearchParams(request.url?.slice(path.length));
-    endpoint({ accept: request.headers.accept, query, isOnLoopback: isOnLoopback(request.socket) }).then(
+    endpoint({
+      accept: request.headers.accept,
+      query,
+      isOnLoopback: isOnLoopback(request.socket),
+    }).then(
       (found) => answer(found ?? notFound),
       (error: unknown) =>
         answer({ status: 500, contentType: 'text/plain', body: `${String(error)}\n` }),
@@ -65,8 +69,8 @@ export async function serveEndpoints(
 
 /** A service mesh passes other pods' requests on from a loopback address, but to the pod's own. */
 export function isOnLoopback(ends: Pick<Socket, 'localAddress' | 'remoteAddress'>): boolean {
-  return [ends.localAddress, ends.remoteAddress].every(
-    (host = '') => isLoopback({ host, port: 0 }),
+  return [ends.localAddress, ends.remoteAddress].every((host = '') =>
+    isLoopback({ host, port: 0 }),
   );
 }
 

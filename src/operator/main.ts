@@ -123,6 +123,7 @@ class Operator {
         assignedUserIds: config.assignedUserIds,
         defaultRequests: config.defaultRequests,
         operatorNamespace: ownNamespace(kubeConfig),
+        runsInPod: kubeConfig.getCurrentCluster()?.name === 'inCluster',
         addresses: podAddresses,
         advice: kubectlAdvice,
         clusterDomain: existsSync(resolvFile)

@@ -32,9 +32,10 @@ import {
   resetReplicas,
 } from './features/membership/workloads.ts';
 import { monitoring } from './features/monitoring/feature.ts';
+import { admittedClients } from './features/network/admitted-clients.ts';
 import { blockedBuckets } from './features/network/blocked-buckets.ts';
-import { ensureNetworkPolicy } from './features/network/network-policy.ts';
 import { network } from './features/network/service.ts';
+import { ensureNetworkPolicy, followDefaultPolicy } from './features/network/steps.ts';
 import { unreachablePeers } from './features/network/unreachable-peers.ts';
 import { leaveCordonedNodes } from './features/placement/cordoned-nodes.ts';
 import { rebuildStranded } from './features/placement/dead-nodes.ts';
@@ -95,7 +96,15 @@ export const operatorParts: Parts = {
   features: [
     ...[membership, rollout, upgrades, failover, placement, storage, volumeMoves],
     ...[tls, users, backup, recovery, restore, revisionDrop, maintenance, fencing, hibernation],
-    ...[network, blockedBuckets, unreachablePeers, monitoring, takeover, memoryLimits],
+    ...[
+      network,
+      admittedClients,
+      blockedBuckets,
+      unreachablePeers,
+      monitoring,
+      takeover,
+      memoryLimits,
+    ],
     ...[skippedRestore, laterHistory, sharedDestination, clients, replica],
     // This one sums up what the others have said.
     readiness,
@@ -104,6 +113,7 @@ export const operatorParts: Parts = {
   chores: [
     ...[forgetDeadLeader, applyRetention, keepExpiringVolumes, deliverCertificates],
     ...[ensureServices, ensureNetworkPolicy, ensureCertificates, ensureDisruptionBudget],
+    followDefaultPolicy,
     // The selectors and policies must be ready for the trial's pod.
     tryRestore,
     ...[resetReplicas, trackVolumes, holdRestarts, deleteLingeringPods, transferLeaderOnCordon],

@@ -9,6 +9,7 @@ import { type PlanInput, proceed, waitFor } from './core/step.ts';
 import { awaitHealth } from './core/waits.ts';
 import { recreateUnprovisioned } from './features/admission/unprovisioned-volumes.ts';
 import { ensureServices } from './features/membership/services.ts';
+import { ensureNetworkPolicy, followDefaultPolicy } from './features/network/steps.ts';
 import { rebuildStranded } from './features/placement/dead-nodes.ts';
 import { recovery } from './features/recovery/feature.ts';
 import { rebuildFailed } from './features/recovery/rebuild-failed.ts';
@@ -45,6 +46,20 @@ test('in the fixed seeds the cluster is never endangered, its status is true, an
     [],
     'these never happened',
   );
+});
+
+test('the simulation finds a cluster that lacks its default policy, or loses it too early', async () => {
+  const run = async (options: RunOptions) => {
+    for (let seed = 100_002; seed < 100_092; seed += 3)
+      await runSeed(seed, { only: ['users'], ...options });
+  };
+  await run({});
+  await assert.rejects(run({ canary: without(ensureNetworkPolicy) }), /lets every namespace reach/);
+  const needless = misled(followDefaultPolicy, (input) => ({
+    ...input,
+    settings: { ...input.settings, runsInPod: false },
+  }));
+  await assert.rejects(run({ canary: needless }), /opens the client port before/);
 });
 
 for (const [claim, only, expected] of [

@@ -23,7 +23,7 @@ import {
 } from './kubernetes.ts';
 
 type ClusterObject = {
-  readonly metadata?: { readonly generation?: number };
+  readonly metadata?: { readonly generation?: number; readonly uid?: string };
   readonly status?: EtcdClusterStatus;
 };
 
@@ -42,6 +42,7 @@ export const crashingOption =
 export class TestedCluster {
   readonly namespace: string;
   readonly name: string;
+  #openedUid: string | undefined;
 
   constructor(namespace: string, name = 'main') {
     this.namespace = namespace;
@@ -248,8 +249,35 @@ export class TestedCluster {
     assert.deepEqual(await this.ask((client) => ledger.complaints(client), connect), [[], [], []]);
   }
 
-  #object(): Promise<ClusterObject | undefined> {
-    return api.get(resources.etcdCluster, { namespace: this.namespace, name: this.name });
+  async #object(): Promise<ClusterObject | undefined> {
+    const { namespace, name } = this;
+    const found: ClusterObject | undefined = await api.get(resources.etcdCluster, {
+      namespace,
+      name,
+    });
+    if (found?.status?.network?.defaultPolicy) await this.#admitTests(found.metadata?.uid ?? '');
+    return found;
+  }
+
+  /**
+   * The default policy keeps this process out. One more adds it, as a user's would, and leaves the
+   * default in force. It goes with the cluster, so that a successor does not find it there first.
+   */
+  async #admitTests(uid: string): Promise<void> {
+    if (this.#openedUid === uid) return;
+    const { namespace, name } = this;
+    const owner = { apiVersion: 'etcd-ts.dev/v1alpha1', kind: 'EtcdCluster', name, uid };
+    const from = ['0.0.0.0/0', '::/0'].map((cidr) => ({ ipBlock: { cidr } }));
+    await api.apply(resources.networkPolicy, {
+      apiVersion: 'networking.k8s.io/v1',
+      kind: 'NetworkPolicy',
+      metadata: { namespace, name: `tests-${uid}`, ownerReferences: [owner] },
+      spec: {
+        podSelector: { matchLabels: { 'etcd-ts.dev/cluster': name } },
+        ingress: [{ from, ports: [{ port: 2379 }] }],
+      },
+    });
+    this.#openedUid = uid;
   }
 
   #apply(kind: string, name: string, spec: object): Promise<void> {

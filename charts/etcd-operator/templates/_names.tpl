@@ -160,6 +160,7 @@ only, but the right to create workloads allows mounting any: docs/guides/securit
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs: [get, list, watch, create, patch]
+# List and watch include the policies of others, which a cluster's default policy must not widen.
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [get, list, watch, create, patch, delete]

@@ -33,6 +33,19 @@ for (const [what, before, after, change] of rows) {
   });
 }
 
+test('the default policy is in doubt when the last reason to be without it goes', () => {
+  const changeOf = (startedEmpty: boolean, before: object, after: object) => {
+    const status = { network: { admits: 'Everyone', message: '', startedEmpty } } as const;
+    return accessChanges(clusterOf(before, { status }), clusterOf(after, { status })).join();
+  };
+  const [on, off] = [{ auth: { enabled: true } }, { auth: { enabled: false } }];
+  assert.equal(changeOf(true, on, off), 'the network policy');
+  assert.equal(changeOf(true, policy({ clients: shop }), {}), 'the network policy');
+  assert.equal(changeOf(false, on, off), '');
+  assert.equal(changeOf(true, off, on), '');
+  assert.equal(changeOf(true, {}, { size: 5 }), '');
+});
+
 test('each connected client is named once', () => {
   const group = { usesTls: false, hasLogin: false, user: '', addresses: ['10.0.0.2'] };
   const login = { ...group, hasLogin: true, user: 'shop', addresses: ['10.0.0.1'] };

@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { EtcdCluster } from '../../operator/api/etcd-cluster.ts';
+import { needsNoPolicy } from '../../operator/features/network/default-policy.ts';
 import { publishedHosts } from '../../operator/features/network/service.ts';
 
 export function accessChanges(before: EtcdCluster, after: EtcdCluster): readonly string[] {
@@ -12,11 +13,20 @@ export function accessChanges(before: EtcdCluster, after: EtcdCluster): readonly
     !isDeepStrictEqual(part(before), part(after));
   const names = namesOf(after);
   const losesName = namesOf(before).some((name) => !names.includes(name));
+  const policyMayNarrow =
+    after.spec.networkPolicy?.enabled === true
+      ? differs(admitted)
+      : before.status?.network?.startedEmpty === true && !isClosed(before) && isClosed(after);
   return [
-    after.spec.networkPolicy?.enabled === true && differs(admitted) && 'the network policy',
+    policyMayNarrow && 'the network policy',
     differs(exposure) && 'the Service',
     after.spec.tls?.client !== undefined && losesName && "the certificates' names",
   ].filter((change) => change !== false);
+}
+
+/** Whether the manifest leaves a cluster that started empty to the default policy. */
+function isClosed(cluster: EtcdCluster): boolean {
+  return cluster.spec.networkPolicy === undefined && !needsNoPolicy(cluster);
 }
 
 function admitted({ spec: { networkPolicy } }: EtcdCluster) {

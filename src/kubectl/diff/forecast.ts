@@ -62,6 +62,9 @@ export async function forecast(
   const last = await runToEnd(world, effects, dryRun);
   const { members, volumes, dataLoss, notes, hasOutage } = effects;
   if (world.members.isOverQuota) notes.add("the data is larger than the members' quota");
+  const { network } = last.status;
+  const admitted = before?.status?.network?.admits ?? 'Everyone';
+  if (network && ![admitted, 'Unknown'].includes(network.admits)) notes.add(network.message);
   const refusals = refusalsOf(last);
   const warnings = last.status.warnings
     .filter(

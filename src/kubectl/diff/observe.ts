@@ -16,6 +16,7 @@ import {
 import type { Observed } from '../../operator/core/observed.ts';
 import type { ReconcileSettings } from '../../operator/core/step.ts';
 import { currentImage, splitReference } from '../../operator/core/template/image.ts';
+import { readForeignPolicies } from '../../operator/features/network/io/read-foreign-policies.ts';
 import { VolumeAffinities } from '../../operator/features/placement/io/volume-affinities.ts';
 import { readTlsObjects, type SecretReader } from '../../operator/features/tls/io/read-secrets.ts';
 import { desiredAccess } from '../../operator/features/users/desired-access.ts';
@@ -46,15 +47,21 @@ export async function observe(
     list(resources.statefulSet),
     list(resources.pod),
     list<V1PersistentVolumeClaim>(resources.volumeClaim),
-    list(resources.service),
+    Promise.all([list(resources.service), list(resources.networkPolicy).catch(ifForbidden([]))]),
     list<StoredObject>(resources.etcdBackup, ''),
     list<StoredObject>(resources.etcdBackupSchedule, ''),
     list(resources.node, '').then(
       (all) => new Map(all.map(readNode).map((node) => [node.name, node])),
-      (error: unknown) => (hasStatus(error, 403) ? undefined : Promise.reject(error as Error)),
+      ifForbidden(undefined),
     ),
   ]);
-  const found = observeObjects(cluster, { statefulSets, pods, volumeClaims, others, nodes });
+  const found = observeObjects(cluster, {
+    statefulSets,
+    pods,
+    volumeClaims,
+    others: others.flat(),
+    nodes,
+  });
   const reader = {
     list: api.list.bind(api),
     get: async (resource, wanted) =>
@@ -65,6 +72,7 @@ export async function observe(
   return await withSecrets(reader, cluster, {
     ...found,
     foreignObjects: [],
+    foreignPolicies: await readForeignPolicies(api, cluster),
     volumeAffinities: await new VolumeAffinities(api, clock).read(volumeClaims),
     restorable: backups.map(readEtcdBackup),
     backups: {
@@ -74,6 +82,10 @@ export async function observe(
         .map(readEtcdBackupSchedule),
     },
   });
+}
+
+function ifForbidden<T>(instead: T) {
+  return (error: unknown) => (hasStatus(error, 403) ? instead : Promise.reject(error as Error));
 }
 
 export async function withSecrets(
@@ -150,5 +162,6 @@ export function settingsOf(
     advice: kubectlAdvice,
     // Only the content of objects depends on it, and no forecast shows that.
     operatorNamespace: 'etcd-operator',
+    runsInPod: before === undefined || before.status?.network !== undefined,
   };
 }

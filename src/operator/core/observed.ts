@@ -8,6 +8,7 @@ import type { ObservedBackups } from './observed/backup.ts';
 import type { FailoverRecord, ObservedStream } from './observed/failover.ts';
 import type { ObservedStoreWork } from './observed/maintenance.ts';
 import type { ObservedMonitoring } from './observed/monitoring.ts';
+import type { ForeignPolicy } from './observed/network.ts';
 import type { ObservedPlacement } from './observed/placement.ts';
 import type { ObservedFollower, ObservedRole } from './observed/replica.ts';
 import type { ObservedTrial, ReplacedVolume } from './observed/restore.ts';
@@ -48,6 +49,8 @@ export type Observed = ObservedPlacement & {
   /** Foreign objects that have names we need, found when a write was refused. */
   readonly foreignObjects: readonly ForeignObject[];
   readonly refusedWrites?: readonly RefusedWrite[] | undefined;
+  /** Undefined if the namespace's NetworkPolicies are not known. */
+  readonly foreignPolicies?: readonly ForeignPolicy[] | undefined;
   /** The resources that the namespace's policies settle; undefined if they were not read. */
   readonly governedResources?: readonly string[] | undefined;
   /** Whether as many other clusters are adding a member as the operator allows. */

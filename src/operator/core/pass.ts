@@ -95,11 +95,13 @@ function held(input: PlanInput, { holds }: Parts): Planned | undefined {
 }
 
 function working(input: PlanInput, { chores, requesters, obstacles }: Parts): Planned {
-  const planned = (goesFirst: true | undefined) =>
+  const planned = (isOfKind: (one: Chore) => boolean | undefined) =>
     chores
-      .filter((one) => one.goesFirst === goesFirst && meetsPreconditions(input, ...one.needs))
+      .filter((one) => isOfKind(one) && meetsPreconditions(input, ...one.needs))
       .map(({ plan }) => withKnownRefusals(input, plan(input)));
-  const [first, rest] = [planned(true), planned(undefined)];
+  const first = planned((one) => one.goesFirst);
+  const unreported = planned((one) => one.isUnreported);
+  const rest = planned((one) => !one.goesFirst && !one.isUnreported);
   const ruling = arbitrate(
     input,
     requesters.flatMap((ask) => ask(input)),
@@ -125,7 +127,11 @@ function working(input: PlanInput, { chores, requesters, obstacles }: Parts): Pl
   ];
   const outcome = precedence.find((one) => one !== undefined) ?? proceed;
   // The operation acts before the rest, while the answers that the gate has judged are fresh.
-  return { ...ruling, outcome, outcomes: [...first, ...(needed ? [] : [own]), ...rest] };
+  return {
+    ...ruling,
+    outcome,
+    outcomes: [...first, ...unreported, ...(needed ? [] : [own]), ...rest],
+  };
 }
 
 function actionsOf(outcome: StepOutcome): readonly Action[] {

@@ -8,6 +8,7 @@ import { describeAction } from './action.ts';
 import { formedClusterId } from './active-restore.ts';
 import { reconcileLimits } from './limits.ts';
 import type { DefaultRequests, MemberAddress } from './member-plan.ts';
+import type { RefusedWrite } from './observed/admission.ts';
 import type { RequestedUpdate } from './observed/upgrades.ts';
 import type { Observed } from './observed.ts';
 import { type ClusterState, hasQuorum, isInMemory } from './state.ts';
@@ -22,6 +23,8 @@ export type StepInput = {
   readonly settings: ReconcileSettings;
   /** Added by the upgrades feature, once a template has run well. */
   readonly requestedUpdate?: RequestedUpdate;
+  /** Moved here from `observed.refusedWrites` by the network feature. */
+  readonly policyRefusal?: RefusedWrite;
 };
 
 /** The input with the state that is derived from it, once for all steps. */
@@ -44,6 +47,8 @@ export type ReconcileSettings = {
   readonly defaultRequests?: DefaultRequests;
   /** Where the operator's pods run; undefined outside Kubernetes. */
   readonly operatorNamespace?: string;
+  /** Whether it runs in a pod there. No NetworkPolicy could admit an operator from outside. */
+  readonly runsInPod?: boolean;
 };
 
 export type MemberAddresses = {
@@ -157,6 +162,8 @@ type ChoreOptions = {
   readonly needs: readonly Precondition[];
   /** Whether operations rely on it, so that none acts in a pass in which it does. */
   readonly goesFirst?: true;
+  /** Whether the conditions leave it out, so that no wait for them depends on it. */
+  readonly isUnreported?: true;
 };
 
 /** Work that disturbs no member. Every chore runs in every pass, whatever operation waits. */

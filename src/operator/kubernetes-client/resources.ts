@@ -85,6 +85,10 @@ export function havingLabel(key: string): Selector {
   return key as Selector;
 }
 
+export function lackingLabel(key: string): Selector {
+  return `!${havingLabel(key)}` as Selector;
+}
+
 /** No request was sent, and trying again cannot help. */
 export class InvalidNameError extends Error {
   constructor(text: string, what: string) {

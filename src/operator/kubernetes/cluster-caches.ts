@@ -1,4 +1,9 @@
-import type { KubernetesObject, V1Pod, V1StatefulSet } from '@kubernetes/client-node';
+import type {
+  KubernetesObject,
+  V1NetworkPolicy,
+  V1Pod,
+  V1StatefulSet,
+} from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
@@ -8,6 +13,7 @@ import { readEtcdRole } from '../api/users/etcd-role.ts';
 import { readEtcdUser } from '../api/users/etcd-user.ts';
 import { type ObservedNode, readNode } from '../core/observed/placement.ts';
 import { currentImage, memberImage } from '../core/template/image.ts';
+import { foreignPolicySelector } from '../features/network/io/read-foreign-policies.ts';
 import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
 import {
   havingLabel,
@@ -46,6 +52,8 @@ export class ClusterCaches implements WriteCache {
   readonly #onChange: (key: string) => void;
   readonly #onSynced: () => void;
   readonly #informers = new Map<Resource, Informer<KubernetesObject>>();
+  /** It is apart from the others, because no pass waits for it or fails with its eviction. */
+  readonly #foreignPolicies: Informer<V1NetworkPolicy>;
   #observedNodes: ReadonlyMap<string, ObservedNode> | undefined;
 
   constructor(options: ClusterCachesOptions) {
@@ -61,6 +69,14 @@ export class ClusterCaches implements WriteCache {
       const what = { resource, namespaces, labelSelector, isOptional, budget, onEviction };
       this.#informers.set(resource, new Informer(what, client, clock, log, onChange));
     };
+    const policies = { resource: resources.networkPolicy, labelSelector: foreignPolicySelector };
+    this.#foreignPolicies = new Informer(
+      { ...policies, namespaces, isOptional: true, budget, onEviction },
+      client,
+      clock,
+      log,
+      (change) => this.#policyChanged(change),
+    );
     watch(resources.etcdCluster, '', (change) => {
       if (hasNonStatusChange(change)) this.#onChange(keyOf(change.after ?? change.before));
     });
@@ -86,7 +102,8 @@ export class ClusterCaches implements WriteCache {
 
   /** Lists and watches until the signal is aborted. */
   start(signal: AbortSignal): void {
-    for (const informer of this.#informers.values()) void informer.start(signal, this.#onSynced);
+    for (const informer of [...this.#informers.values(), this.#foreignPolicies])
+      void informer.start(signal, this.#onSynced);
   }
 
   /**
@@ -174,6 +191,13 @@ export class ClusterCaches implements WriteCache {
     };
   }
 
+  /** The namespace's NetworkPolicies that are no cluster's; undefined unless all are known. */
+  foreignPoliciesIn(namespace: string): readonly V1NetworkPolicy[] | undefined {
+    const informers = [this.#foreignPolicies, this.#of(resources.networkPolicy)];
+    if (!informers.every((informer) => informer.knows(namespace))) return undefined;
+    return this.#foreignPolicies.cache.inNamespace(namespace);
+  }
+
   known(resource: Resource, { namespace, name }: ObjectName): KubernetesObject | undefined {
     return requireUntrimmed(this.#informers.get(resource)?.cache.get(namespace, name));
   }
@@ -215,6 +239,13 @@ export class ClusterCaches implements WriteCache {
     const object = after ?? before;
     if (object === undefined || !hasNonStatusChange({ before, after })) return;
     this.#onChange(`${object.metadata?.namespace ?? ''}/${readEtcdUser(object).clusterRef}`);
+  }
+
+  #policyChanged(change: Change): void {
+    const { namespace = '' } = (change.after ?? change.before)?.metadata ?? {};
+    const { cache } = this.#of(resources.etcdCluster);
+    if (!hasNonStatusChange(change) || cache.isEvicted(namespace)) return;
+    for (const cluster of cache.inNamespace(namespace)) this.#onChange(keyOf(cluster));
   }
 
   /** Wakes the clusters on a node when it changes, but not for a heartbeat. */

@@ -17,6 +17,8 @@ import { withRefusals } from '../features/admission/io/read-refusals.ts';
 import { RefusedWrites } from '../features/admission/io/refused-writes.ts';
 import type { BackupController } from '../features/backup/io/backup-controller.ts';
 import type { MonitoringWriter } from '../features/monitoring/io/monitoring-writer.ts';
+import { foreignPoliciesOf } from '../features/network/foreign-policies.ts';
+import { readForeignPolicies } from '../features/network/io/read-foreign-policies.ts';
 import { adoptRestored } from '../features/ownership/io/adopt-restored.ts';
 import { claimStrayVolumes } from '../features/ownership/io/claim-stray-volumes.ts';
 import { VolumeAffinities } from '../features/placement/io/volume-affinities.ts';
@@ -53,7 +55,7 @@ export type KubernetesParts = {
   readonly events: Pick<Platform, 'record'>;
   readonly clock: Clock;
   readonly log: Log;
-  readonly settings: Pick<ReconcileSettings, 'defaultImage'>;
+  readonly settings: Pick<ReconcileSettings, 'defaultImage' | 'runsInPod'>;
   /** False as soon as the lease may have been lost. */
   readonly mayAct: () => boolean;
 };
@@ -129,6 +131,7 @@ export class KubernetesPlatform implements Platform {
     }
     // Taken first: a later one could lack objects that have not been looked up.
     const snapshot = this.snapshot(cluster, []);
+    const policies = caches.foreignPoliciesIn(cluster.metadata.namespace);
     const isPlacementUnread = caches.awaitsNodes || this.#affinities.hasUnread;
     const deletedClaims = await this.#deletedClaims.read(cluster, caches.objectsOf(cluster));
     const explained = await withRefusals(client, cluster.metadata.namespace, snapshot);
@@ -149,12 +152,24 @@ export class KubernetesPlatform implements Platform {
       deletedClaims,
       refusedWrites,
       governedResources,
+      foreignPolicies: policies
+        ? foreignPoliciesOf(cluster, policies)
+        : await this.#listPolicies(cluster, snapshot),
       isCopyHeldBack: this.#parts.copies?.holdsBack(this.#key),
       monitoring: this.#monitoring?.observed,
       ...ofBackups,
       follower: await readFollower(client, cluster, clock.wallMs()),
       trial: await withClaimRefusal(client, cluster, snapshot, ofBackups.trial),
     };
+  }
+
+  /** A new cluster cannot wait for the cache, because its policy must precede its pods. */
+  async #listPolicies(cluster: EtcdCluster, { workloads }: Snapshot) {
+    if (cluster.status?.clusterID || !this.#parts.settings.runsInPod) return undefined;
+    return await readForeignPolicies(this.#parts.client, cluster).catch((error: unknown) => {
+      if (workloads.length === 0) throw error;
+      return undefined;
+    });
   }
 
   mayAct(cluster: EtcdCluster): boolean {

@@ -27,6 +27,8 @@ export const annotationKeys = Object.freeze({
   ignoreVolumes: 'etcd-ts.dev/ignore-volumes',
   /** On an EtcdCluster, as UID:CLAIM,CLAIM: the earlier volumes that it starts on. */
   adoptVolumes: 'etcd-ts.dev/adopt-volumes',
+  /** `true` on the peer Service of a cluster to which the default NetworkPolicy applies. */
+  startedEmpty: 'etcd-ts.dev/started-empty',
   /** On a claim that no member uses: what its volume holds. */
   contents: 'etcd-ts.dev/contents',
   ordinal: 'etcd-ts.dev/ordinal',

@@ -12,6 +12,7 @@
  * - a member stopped for a backup that has not passed its trial,
  * - a restore that was not requested, or that runs beside the old cluster,
  * - a port that is more open than the manifest asks, or closed to the member's peers (ports.ts),
+ * - a new cluster that every namespace may write to (network-policies.ts),
  * - a recovery that is needless, repeated, beside old members or not from the best log,
  * - the deletion of a retained volume before its time, or of a replaced member's data at once,
  * - a replacement that is needless, early, or made while many nodes are silent (placement.ts),
@@ -39,6 +40,7 @@ import { AuthModel } from './auth-model.ts';
 import { type Fact, Facts } from './facts.ts';
 import { enableAuthAsFounder, setRestoredRootPassword } from './founder-auth.ts';
 import { LaggingLists } from './lagging-lists.ts';
+import { NetworkPolicies } from './network-policies.ts';
 import { Nodes } from './nodes.ts';
 import {
   containerOf,
@@ -77,6 +79,7 @@ export class World {
   readonly nodes = new Nodes(this);
   readonly strains = new Strains(this);
   readonly ports = new Ports(this);
+  readonly policies = new NetworkPolicies(this);
   readonly lists = new LaggingLists(this);
   readonly revisions = new Revisions();
   readonly replica = new ReplicaModel(this);
@@ -154,6 +157,7 @@ export class World {
     this.hadBootstrap ||= 'bootstrap' in spec;
     this.cluster = { ...clusterOf(spec), metadata: { ...metadata, generation }, status };
     this.ports.noteManifest();
+    this.policies.note();
     this.replica.judge.noteManifest();
   }
 
@@ -202,6 +206,7 @@ export class World {
     runWorkloads(this);
     this.#runInstances(ms);
     this.ports.tick();
+    this.policies.note();
     this.#offer();
     this.#elect();
     this.#replicate();

@@ -8,7 +8,6 @@ import { replaceAnnotation } from '../../../src/operator/core/operations/remedy.
 import { nextWindowMs } from '../../../src/operator/features/maintenance/windows.ts';
 import { annotationKeys } from '../../../src/operator/resources/labels.ts';
 import { memberPodTemplate } from '../../../src/operator/resources/member-pod.ts';
-import { podSettings } from '../../support/operator/operator-fixtures.ts';
 import type { World } from './cluster-model.ts';
 import { pick } from './draw.ts';
 import type { Operator } from './operator.ts';
@@ -70,7 +69,7 @@ export async function forecastOf(
     write: (name) => assert.fail(`the forecast writes: ${name}`),
   });
   const observed = await withSecrets(platform.objects, cluster, platform.snapshot());
-  const input = { cluster, observed, nowMs: clock.wallMs(), settings: podSettings };
+  const input = { cluster, observed, nowMs: clock.wallMs(), settings: world.policies.settings };
   return await forecast(input, before, async (now, action) => {
     if (action.kind !== 'ensure-member') return undefined;
     const pod = memberPodTemplate(now, action.member);

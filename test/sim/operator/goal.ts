@@ -59,6 +59,7 @@ export function checkGoal(world: World, { state }: ReconcileResult, asked: numbe
   world.replica.judge.checkGoal();
   checkTls(world);
   checkAuthorities(world);
+  world.policies.checkGoal();
   checkUpdates(world, asked + world.replica.judge.reseeds.size);
   checkBackupLogin(world);
   checkAccess(world);

@@ -174,7 +174,7 @@ export class Operator {
         parts,
         isStandby,
         rests: true,
-        settings: podSettings,
+        settings: world.policies.settings,
         clock: world.clock,
         onChange: () => {},
       },

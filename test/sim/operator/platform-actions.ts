@@ -52,11 +52,13 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
   if ('workloadName' in action) return changeWorkload(world, action);
   switch (action.kind) {
     case 'delete-network-policy':
-      return;
+      return world.policies.delete(action.name);
     case 'run-follower':
     case 'stop-follower':
       return world.replica.follower.execute(action);
     case 'apply-object':
+      if (stored.metadata?.name === 'main.default' && world.policies.isRefused)
+        throw new KubernetesError(403, 'Forbidden', 'exceeded quota: networkpolicies');
       return void world.objects.set(`${stored.kind}/${stored.metadata?.name}`, stored);
     case 'write-secret': {
       const present = world.api.get('Secret', action.secret.name);

@@ -250,6 +250,7 @@ function observe(world: World): PlatformObserved {
       }),
     ),
     foreignObjects: [],
+    foreignPolicies: world.policies.observed,
     isCopyHeldBack: world.strains.has('busy', 'fleet'),
     backups: {
       backups: world.backups,

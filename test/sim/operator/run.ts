@@ -23,6 +23,7 @@ import { World } from './cluster-model.ts';
 import { chance, pick } from './draw.ts';
 import { checkForecast, manifestChanges } from './forecasts.ts';
 import { loginKinds } from './members.ts';
+import { isPolicySeed } from './network-policies.ts';
 import { drawNodes, nodeFault } from './node-faults.ts';
 import type { Mishap } from './operator.ts';
 import { type Moment, Operator } from './operator.ts';
@@ -143,6 +144,7 @@ class Run {
     });
     if (options.isReplica || isReplicaSeed(seed))
       this.#replica = new ReplicaDraws(this.world, seededRandom(seed + 2));
+    if (isPolicySeed(seed)) this.world.policies.begin(seededRandom(seed + 3));
     this.world.isLoadUneven = this.#chance(50);
     // These come from the seed itself, so that they shift no other draw.
     this.world.sparesUnreadyPods = hasSparingController(seed);
@@ -185,6 +187,7 @@ class Run {
       if (this.#has.backups && this.#chance(3)) this.#backUp();
       if (this.#chance(12) && this.#fault() && this.#chance(50)) await operator.notice();
       this.#replica?.tick();
+      world.policies.trouble();
       const isUnattended = this.#has.automatic && world.cluster.status?.recovery?.quorumLoss;
       if (this.#chance(20) && !isUnattended) this.person.follow(this.#chance(30));
       // A user deletes the trial's Job at an arbitrary point.
@@ -421,6 +424,7 @@ class Run {
       world.makeAgain();
       // A backup may bring the object back with its status.
       if (this.#chance(50)) world.cluster = { ...world.cluster, status: undefined };
+      world.policies.noteRecreation();
       operator.kill();
     };
     const loseQuorum = (): void => {

@@ -278,6 +278,7 @@ function isSelected(
   if (kind !== resource.kind) return false;
   if (namespace !== '' && metadata?.namespace !== namespace) return false;
   return selector.split(',').every((term) => {
+    if (term.startsWith('!')) return metadata?.labels?.[term.slice(1)] === undefined;
     const [key = '', value] = term.split('=');
     const label = metadata?.labels?.[key];
     return key === '' || (label !== undefined && (value === undefined || value === label));

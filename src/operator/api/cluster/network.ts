@@ -1,7 +1,18 @@
 import * as z from 'zod';
 import { fields, kubernetesObject, labelSelector } from '../kubernetes-types.ts';
 import { metadataFields } from '../pod-fields.ts';
-import { checked, choice, flag, integer, list, object, shortText } from '../schema.ts';
+import {
+  checked,
+  choice,
+  flag,
+  integer,
+  list,
+  object,
+  openEnum,
+  reported,
+  shortText,
+  text,
+} from '../schema.ts';
 
 const service = checked(
   object('The client Service.', {
@@ -79,16 +90,23 @@ const egress = object(
 );
 
 const networkPolicy = object(
-  'NetworkPolicies that admit only members, backup pods, the operator and those listed here.',
+  'NetworkPolicies that admit only members, backup pods, the operator and those listed here. Without this, a cluster that starts empty and open to all clients admits only its namespace: see status.network.',
   {
-    enabled: flag('Whether to create them.').default(true),
+    enabled: flag('Whether to create them. false also turns the default policy off.').default(true),
     clients: peers("Sources for port 2379, as in a policy's from. Default: this namespace's pods."),
     metrics: peers('Sources for port 2381. Default: Prometheus with spec.monitoring, else none.'),
     egress: egress.exactOptional(),
   },
 );
 
+const network = reported('Which clients the NetworkPolicies admit to port 2379.', {
+  admits: openEnum('In one word.', ['Everyone', 'OwnNamespace', 'ByPolicies', 'Unknown']),
+  message: text('The same for people, with the reason and how to change it.'),
+  startedEmpty: flag('Whether the default policy applies. Clusters from before 0.9.0 have false.'),
+  defaultPolicy: text('The name of that policy, while the cluster should have it.').exactOptional(),
+});
+
 export const networkFields = {
   spec: { service: service.exactOptional(), networkPolicy: networkPolicy.exactOptional() },
-  status: {},
+  status: { network: network.exactOptional() },
 };

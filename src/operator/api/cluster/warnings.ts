@@ -36,6 +36,8 @@ export const warningSections = {
   'Clients and security': {
     ClientsAtRisk: 'Connected clients will be cut off. `status.clientsAtRisk` lists them.',
     UnprotectedService: 'The Service is reachable from outside, and every client may write.',
+    DefaultPolicyMissing:
+      'Every namespace may write, because the operator cannot create [the default NetworkPolicy](../guides/network-policies.md#the-default).',
     BucketPortBlocked:
       "The default egress rule lacks the port of a schedule's or a restore's bucket.",
     PlaintextAllowed: 'The client port still accepts connections without TLS.',

@@ -85,3 +85,12 @@ export function passwordId(user: string, secret: SecretSource): string {
 export function changeId(change: AccessChange): string {
   return JSON.stringify(change);
 }
+
+/** Whether etcd requires authentication, by its present answer or else by its last. */
+export function requiresAuth(
+  access: ObservedAccess | undefined,
+  isRefused: boolean,
+  before: { readonly enabled: boolean } | undefined,
+): boolean {
+  return access?.found?.isEnabled ?? (isRefused || before?.enabled === true);
+}

@@ -3,8 +3,9 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { planObjects } from '../../core/apply-objects.ts';
 import { isInMemory, managedMembers, voters } from '../../core/state.ts';
 import { chore, type PlanInput, proceed } from '../../core/step.ts';
-import { childMetadata, memberSelector } from '../../resources/labels.ts';
+import { annotationKeys, childMetadata, memberSelector } from '../../resources/labels.ts';
 import { clientServiceName, peerServiceName, ports } from '../../resources/names.ts';
+import { hasStartedEmpty } from '../network/started-empty.ts';
 import { blocksDrains } from '../placement/cordoned-nodes.ts';
 import { disruptionBudget } from './disruption-budget.ts';
 import { memberPodSelector } from './pod-selector.ts';
@@ -13,7 +14,7 @@ import { memberPodSelector } from './pod-selector.ts';
 export const ensureServices = chore({ needs: [], goesFirst: true }, (input) => {
   const { cluster, state } = input;
   const services: KubernetesObject[] = [
-    peerService(cluster),
+    peerService(cluster, hasStartedEmpty(input)),
     clientService(cluster, state.hasFormed),
   ];
   return planObjects(input, services, 'ServiceApplied');
@@ -75,11 +76,14 @@ export function clientService(cluster: EtcdCluster, hasFormed = true): V1Service
  * Gives each member a DNS name. It publishes addresses that are not ready: members must find each
  * other to become ready at all, and after a lost quorum none of them is.
  */
-export function peerService(cluster: EtcdCluster): V1Service {
+export function peerService(cluster: EtcdCluster, startedEmpty = false): V1Service {
   return {
     apiVersion: 'v1',
     kind: 'Service',
-    metadata: serviceMetadata(cluster, peerServiceName(cluster)),
+    metadata: {
+      ...serviceMetadata(cluster, peerServiceName(cluster)),
+      ...(startedEmpty && { annotations: { [annotationKeys.startedEmpty]: 'true' } }),
+    },
     spec: {
       clusterIP: 'None',
       // On a dual-stack cluster, members are reachable over IPv4 and IPv6.

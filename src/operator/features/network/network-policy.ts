@@ -2,16 +2,12 @@ import type { V1NetworkPolicy } from '@kubernetes/client-node';
 import type { ReplicaSpec } from '../../api/cluster/replica.ts';
 import { type RestoreSource, seedOf } from '../../api/cluster/restore.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { type Action, event } from '../../core/action.ts';
 import {
   activeRestore,
   bootstrapSource,
   isFromBucket,
   requestedRestore,
 } from '../../core/active-restore.ts';
-import { planObjects } from '../../core/apply-objects.ts';
-import { isBackingOff } from '../../core/refusals.ts';
-import { act, chore } from '../../core/step.ts';
 import {
   backupLabel,
   childMetadata,
@@ -20,25 +16,7 @@ import {
 } from '../../resources/labels.ts';
 import { type Endpoint, type Flow, flows, prometheusPods, rulePorts } from './flows.ts';
 
-/** Creates the policies before any member, and deletes them when the manifest no longer asks. */
-export const ensureNetworkPolicy = chore({ needs: [], goesFirst: true }, (input) => {
-  const { cluster, observed } = input;
-  const { operatorNamespace } = input.settings;
-  if (cluster.spec.networkPolicy?.enabled === true && operatorNamespace !== undefined) {
-    const policies = subjects.map((pods) => networkPolicy(cluster, operatorNamespace, pods));
-    return planObjects(input, policies, 'NetworkPolicyApplied');
-  }
-  const removals = observed.objects
-    .filter(({ kind, isBeingDeleted }) => kind === 'NetworkPolicy' && !isBeingDeleted)
-    .flatMap(({ name, uid }): Action[] => {
-      const removal = { kind: 'delete-network-policy', name, uid } as const;
-      const notice = event('Normal', 'NetworkPolicyDeleted', `deleted NetworkPolicy ${name}`);
-      return isBackingOff(input, removal) ? [] : [removal, notice];
-    });
-  return act('ApplyingServices', removals);
-});
-
-const subjects = ['members', 'backups'] as const;
+export const subjects = ['members', 'backups'] as const;
 
 /** Probes need no rule, because a node always reaches its own pods. */
 export function networkPolicy(
@@ -55,14 +33,10 @@ export function networkPolicy(
     members: { podSelector: { matchLabels: clusterSelector(cluster) } },
     backups: { podSelector: { matchLabels: { [backupLabel]: name } } },
   };
-  const operator = {
-    namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': operatorNamespace } },
-    podSelector: { matchLabels: operatorLabels },
-  };
   const peers: Partial<Record<Endpoint, readonly object[]>> = {
     members: [own.members],
     backups: [own.backups],
-    operator: [operator],
+    operator: [operatorPods(operatorNamespace)],
     clients: clients ?? [{ podSelector: {} }],
     metrics: metrics ?? (spec.monitoring?.enabled === true ? [prometheusPods] : []),
   };
@@ -95,6 +69,13 @@ export function networkPolicy(
       ingress: flows.filter(({ to }) => to === pods).flatMap((flow) => rule(flow, 'from')),
       ...(egress && { egress: outgoing.flatMap(egressRules) }),
     },
+  };
+}
+
+export function operatorPods(namespace: string) {
+  return {
+    namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': namespace } },
+    podSelector: { matchLabels: operatorLabels },
   };
 }
 

@@ -3,25 +3,21 @@
  * them differently. A connection counts as allowed only if the policies themselves prove it: the
  * new pods' addresses and the labels of namespaces are not known.
  */
-import type {
-  V1LabelSelector,
-  V1NetworkPolicy,
-  V1NetworkPolicyPeer,
-  V1NetworkPolicyPort,
-  V1StatefulSet,
-} from '@kubernetes/client-node';
+import type { V1LabelSelector, V1StatefulSet } from '@kubernetes/client-node';
 import type { Labels } from '../../api/cluster/takeover.ts';
 import { coversNamespace, matchesLabels } from '../../core/scheduling.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import { belongsTo, clusterLabels, clusterSelectorText, selects } from '../../resources/labels.ts';
 import { ports } from '../../resources/names.ts';
+import {
+  allowedPeers,
+  anybody,
+  type Peer,
+  type Policies,
+  type Port,
+  restricts,
+} from '../network/policy-rules.ts';
 import type { CredentialSearch } from './old-credentials.ts';
-
-type Policies = readonly V1NetworkPolicy[];
-type Direction = 'ingress' | 'egress';
-type Peer = V1NetworkPolicyPeer;
-type Rule = Partial<Record<'from' | 'to', Peer[]>> & { ports?: V1NetworkPolicyPort[] };
-type Port = { readonly number: number; readonly name?: string | undefined; readonly isUdp?: true };
 
 type Pods = {
   readonly namespace: string;
@@ -32,9 +28,6 @@ type Pods = {
   readonly ingress: Policies;
   readonly egress: Policies;
 };
-
-/** Stands for a rule without peers. */
-const anybody: Peer = {};
 
 /** OpenShift's DNS pods listen on 5353. */
 const dnsPorts = [53, 5353].map((number): Port => ({ number, name: 'dns', isUdp: true }));
@@ -175,24 +168,6 @@ function supersetsOf(peer: Peer): readonly Peer[] {
   return [peer, anybody, ...wholeNamespaces];
 }
 
-/** Policies add up. Pods without one are open, and an empty list in a rule means all. */
-function allowedPeers(policies: Policies, direction: Direction, port: Port): readonly Peer[] {
-  if (policies.length === 0) return [anybody];
-  return policies
-    .flatMap(({ spec }): Rule[] => spec?.[direction] ?? [])
-    .filter((rule) => !rule.ports?.length || rule.ports.some((one) => includesPort(one, port)))
-    .flatMap(({ from, to }) => {
-      const peers = from ?? to ?? [];
-      return peers.length === 0 ? [anybody] : peers;
-    });
-}
-
-function includesPort(listed: V1NetworkPolicyPort, { number, name, isUdp }: Port): boolean {
-  const { protocol = 'TCP', port = number, endPort } = listed;
-  if (protocol !== (isUdp ? 'UDP' : 'TCP')) return false;
-  return typeof port === 'string' ? port === name : port <= number && number <= (endPort ?? port);
-}
-
 function includesPods(peers: readonly Peer[], { namespace, labels }: Pods): boolean {
   return peers.some(
     (peer) =>
@@ -202,10 +177,6 @@ function includesPods(peers: readonly Peer[], { namespace, labels }: Pods): bool
 
 function isInOwnNamespace({ podSelector, namespaceSelector }: Peer): boolean {
   return podSelector !== undefined && namespaceSelector === undefined;
-}
-
-function restricts({ spec }: V1NetworkPolicy, type: 'Ingress' | 'Egress'): boolean {
-  return spec?.policyTypes?.includes(type) === true;
 }
 
 function titleOf([first]: Policies): string {

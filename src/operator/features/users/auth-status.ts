@@ -1,6 +1,6 @@
 import { rootSecret, rootUser } from '../../api/cluster/users.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../../api/etcd-cluster.ts';
-import { type ObservedAccess, passwordId } from '../../core/observed/users.ts';
+import { type ObservedAccess, passwordId, requiresAuth } from '../../core/observed/users.ts';
 
 /**
  * Records what etcd last said of authentication. Removing `spec.auth` leaves it on, and only this
@@ -14,7 +14,7 @@ export function authStatus(
   const { auth } = cluster.spec;
   const isOff = access?.found?.isEnabled === false;
   const before = isOff ? undefined : cluster.status?.auth;
-  const enabled = access?.found?.isEnabled ?? (isRefused || before?.enabled === true);
+  const enabled = requiresAuth(access, isRefused, before);
   if (!enabled && auth === undefined && before === undefined) return undefined;
   const { name } = rootSecret(cluster);
   const known = hasRootPassword(cluster, access) ? name : before?.rootSecret;

@@ -1,0 +1,9 @@
+/** A NetworkPolicy that is not the operator's, and restricts ingress to the members' pods. */
+export type ForeignPolicy = {
+  readonly name: string;
+  /**
+   * Whether it has rules, and none of them admits this namespace to the client or peer port. The
+   * members could not run under it alone, so it is meant as an addition and not as a restriction.
+   */
+  readonly onlyAdds: boolean;
+};

@@ -1,0 +1,115 @@
+/**
+ * A cluster that starts empty, and lets any client read and write, admits only its own namespace.
+ *
+ * NetworkPolicies add up, so beside a foreign one this policy would widen it, and is not created.
+ * If the foreign one comes later, this one stays: it may be all that connects the members.
+ */
+import type { V1NetworkPolicy, V1Service } from '@kubernetes/client-node';
+import { willRequireAuth } from '../../api/cluster/users.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { requiresAuth } from '../../core/observed/users.ts';
+import type { ObservedObject } from '../../core/observed.ts';
+import type { PlanInput } from '../../core/step.ts';
+import { childMetadata, clusterSelector } from '../../resources/labels.ts';
+import { clientServiceName, ports } from '../../resources/names.ts';
+import { networkPolicy, operatorPods } from './network-policy.ts';
+import { hasStartedEmpty } from './started-empty.ts';
+
+/**
+ * Whom the policy admits beside the operator. With `ownPods` foreign policies choose the clients.
+ * `unknown` leaves the policy as it is, because those cannot be read.
+ */
+export type DefaultPolicy = 'none' | 'namespace' | 'ownPods' | 'unknown';
+
+export function wantedDefault(input: PlanInput): DefaultPolicy {
+  const { cluster, observed, settings } = input;
+  if (cluster.spec.networkPolicy || !settings.runsInPod || !hasStartedEmpty(input)) return 'none';
+  const isInUse = Boolean(presentDefault(input) ?? cluster.status?.network?.defaultPolicy);
+  const enabled = requiresAuth(observed.access, input.state.isLoginRefused, cluster.status?.auth);
+  const isNeedless = needsNoPolicy({ ...cluster, status: { auth: { enabled } } });
+  if (isNeedless && !isInUse) return 'none';
+  const foreign = observed.foreignPolicies;
+  if (foreign === undefined) return 'unknown';
+  if (foreign.length === 0) return isNeedless && mayOpen(input, enabled) ? 'none' : 'namespace';
+  if (!isInUse) return 'none';
+  return foreign.every(({ onlyAdds }) => onlyAdds) ? 'namespace' : 'ownPods';
+}
+
+/** Whether the manifest has the members check their clients, or asks for clients from outside. */
+export function needsNoPolicy(
+  cluster: Parameters<typeof willRequireAuth>[0] & Pick<EtcdCluster, 'spec'>,
+): boolean {
+  const { spec } = cluster;
+  return willRequireAuth(cluster) || asksForCertificates(spec) || isExposed(spec.service);
+}
+
+/** Whether what the manifest asks for has taken effect. */
+function mayOpen({ cluster, observed }: PlanInput, isAuthEnabled: boolean): boolean {
+  const { spec } = cluster;
+  const members = [...observed.workloads, ...observed.instances];
+  const checksCertificates =
+    members.length > 0 && members.every(({ tls }) => tls?.client === 'tls' && tls.clientCertAuth);
+  const service: V1Service | undefined = observed.objects.find(
+    ({ kind, name }) => kind === 'Service' && name === clientServiceName(cluster),
+  )?.content;
+  return (
+    (isAuthEnabled && spec.auth?.enabled !== false) ||
+    (checksCertificates && asksForCertificates(spec)) ||
+    (isExposed(service?.spec) && isExposed(spec.service))
+  );
+}
+
+function asksForCertificates({ tls }: EtcdCluster['spec']): boolean {
+  return tls?.client?.clientCertAuth === true && !tls.client.allowPlaintext;
+}
+
+function isExposed(service: { readonly type?: string | undefined } | undefined): boolean {
+  return (service?.type ?? 'ClusterIP') !== 'ClusterIP';
+}
+
+/** No cluster has a dot in its name. */
+export function defaultPolicyName({ metadata }: EtcdCluster): string {
+  return `${metadata.name}.default`;
+}
+
+export function presentDefault({ cluster, observed }: PlanInput): ObservedObject | undefined {
+  const wanted = defaultPolicyName(cluster);
+  return observed.objects.find(({ kind, name }) => kind === 'NetworkPolicy' && name === wanted);
+}
+
+/**
+ * The ports of metrics and of sidecars stay open. A plugin that knows no ranges takes the first
+ * port of each, so one begins with that of the metrics.
+ */
+const otherPorts = [
+  { protocol: 'TCP', port: 1, endPort: ports.client - 1 },
+  { protocol: 'TCP', port: ports.metrics, endPort: 65_535 },
+  { protocol: 'UDP' },
+];
+
+export function defaultPolicy(
+  cluster: EtcdCluster,
+  operatorNamespace: string,
+  admits: 'namespace' | 'ownPods',
+): V1NetworkPolicy {
+  const metadata = childMetadata(cluster, defaultPolicyName(cluster));
+  if (admits === 'ownPods') {
+    const spec = { ...cluster.spec, networkPolicy: { enabled: true, clients: [], metrics: [] } };
+    return { ...networkPolicy({ ...cluster, spec }, operatorNamespace), metadata };
+  }
+  // The peer port gives the data away too.
+  const closed = {
+    from: [{ podSelector: {} }, operatorPods(operatorNamespace)],
+    ports: [ports.client, ports.peer].map((port) => ({ protocol: 'TCP', port })),
+  };
+  return {
+    apiVersion: 'networking.k8s.io/v1',
+    kind: 'NetworkPolicy',
+    metadata,
+    spec: {
+      podSelector: { matchLabels: clusterSelector(cluster) },
+      policyTypes: ['Ingress'],
+      ingress: [closed, { ports: otherPorts }],
+    },
+  };
+}

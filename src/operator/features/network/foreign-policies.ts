@@ -1,0 +1,39 @@
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { whyTrimmed } from '../../api/oversize.ts';
+import type { ForeignPolicy } from '../../core/observed/network.ts';
+import { coversNamespace, matchesLabels } from '../../core/scheduling.ts';
+import { memberLabels } from '../../resources/labels.ts';
+import { memberName, podName, ports } from '../../resources/names.ts';
+import { allowedPeers, type Policies, restricts } from './policy-rules.ts';
+
+/** Those of the policies that restrict ingress to a member. Undefined if one was too large to keep. */
+export function foreignPoliciesOf(
+  cluster: EtcdCluster,
+  policies: Policies,
+): readonly ForeignPolicy[] | undefined {
+  if (policies.some(whyTrimmed)) return undefined;
+  const pods = policies.length > 0 ? labelsOfPods(cluster) : [];
+  return policies
+    .filter((policy) => restricts(policy, 'Ingress'))
+    .filter(({ spec }) => pods.some((labels) => matchesLabels(spec?.podSelector, labels)))
+    .map((policy) => {
+      const admitsNamespace = (['client', 'peer'] as const)
+        .flatMap((name) => allowedPeers([policy], 'ingress', { name, number: ports[name] }))
+        .some((peer) => !peer.ipBlock && coversNamespace(peer, cluster.metadata.namespace));
+      const hasRules = (policy.spec?.ingress ?? []).length > 0;
+      return { name: policy.metadata?.name ?? '', onlyAdds: hasRules && !admitsNamespace };
+    });
+}
+
+/** The labels of the present members' pods, and of the first ones before they exist. */
+function labelsOfPods(cluster: EtcdCluster) {
+  const { spec, status } = cluster;
+  const names = status?.members.length
+    ? status.members.map(({ name }) => name)
+    : Array.from({ length: spec.size }, (_, ordinal) => memberName(cluster, ordinal));
+  return names.map((name) => ({
+    ...spec.podTemplate.metadata.labels,
+    ...memberLabels(cluster, name),
+    'statefulset.kubernetes.io/pod-name': podName(name),
+  }));
+}

@@ -1,0 +1,32 @@
+import type { V1NetworkPolicy } from '@kubernetes/client-node';
+import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
+import type { ForeignPolicy } from '../../../core/observed/network.ts';
+import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import { lackingLabel, resources } from '../../../kubernetes-client/resources.ts';
+import { labelKeys } from '../../../resources/labels.ts';
+import { foreignPoliciesOf } from '../foreign-policies.ts';
+
+export const foreignPolicySelector = lackingLabel(labelKeys.clusterUid);
+
+const LIST_MS = 10_000;
+
+/** Asks the API server, and keeps only the verdict on each policy. Undefined if that is forbidden. */
+export async function readForeignPolicies(
+  client: ApiVerbs<'list'>,
+  cluster: EtcdCluster,
+): Promise<readonly ForeignPolicy[] | undefined> {
+  const verdicts: ReturnType<typeof foreignPoliciesOf>[] = [];
+  try {
+    await client.list<V1NetworkPolicy>(
+      resources.networkPolicy,
+      cluster.metadata.namespace,
+      foreignPolicySelector,
+      AbortSignal.timeout(LIST_MS),
+      (policy) => void verdicts.push(foreignPoliciesOf(cluster, [policy])),
+    );
+  } catch (error) {
+    if (hasStatus(error, 403)) return undefined;
+    throw error;
+  }
+  return verdicts.includes(undefined) ? undefined : verdicts.flatMap((one) => one ?? []);
+}

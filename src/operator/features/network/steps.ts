@@ -1,0 +1,67 @@
+import { type Action, event } from '../../core/action.ts';
+import { planObjects } from '../../core/apply-objects.ts';
+import type { ObservedObject } from '../../core/observed.ts';
+import { isBackingOff } from '../../core/refusals.ts';
+import { act, chore, type Decision, type PlanInput, proceed } from '../../core/step.ts';
+import { defaultPolicy, presentDefault, wantedDefault } from './default-policy.ts';
+import { networkPolicy, subjects } from './network-policy.ts';
+
+/** Each refusal is an event and a failed pass, and an admission rule seldom changes. */
+const RETRY_MS = 300_000;
+
+/** Creates the policies before any member, and deletes those that the manifest no longer asks for. */
+export const ensureNetworkPolicy = chore({ needs: [], goesFirst: true }, (input) => {
+  const { cluster, observed } = input;
+  const { operatorNamespace } = input.settings;
+  if (cluster.spec.networkPolicy?.enabled === true && operatorNamespace !== undefined) {
+    const policies = subjects.map((pods) => networkPolicy(cluster, operatorNamespace, pods));
+    return planObjects(input, policies, 'NetworkPolicyApplied');
+  }
+  const applying = input.policyRefusal ? proceed : applyDefault(input);
+  // A policy goes only after its successor has come, so that no port opens in between.
+  if (applying.then === 'act') return isAwaited(input) ? applying : proceed;
+  const own = presentDefault(input);
+  return remove(
+    input,
+    observed.objects.filter((one) => one.kind === 'NetworkPolicy' && one !== own),
+  );
+});
+
+/** Keeps the default policy up to date. No manifest has asked for it, so nothing waits for it. */
+export const followDefaultPolicy = chore({ needs: [], isUnreported: true }, (input) => {
+  const { cluster, observed, policyRefusal, nowMs } = input;
+  if (wantedDefault(input) !== 'none') {
+    const isResting = policyRefusal && nowMs - policyRefusal.atMs < RETRY_MS;
+    return isResting || isAwaited(input) ? proceed : applyDefault(input);
+  }
+  const own = presentDefault(input);
+  const lacksSuccessor =
+    cluster.spec.networkPolicy?.enabled === true &&
+    !observed.objects.some(
+      ({ kind, name }) => kind === 'NetworkPolicy' && name === cluster.metadata.name,
+    );
+  return own === undefined || lacksSuccessor ? proceed : remove(input, [own]);
+});
+
+/** The first members wait for the default policy, unless it was refused. */
+function isAwaited({ state, policyRefusal }: PlanInput): boolean {
+  return !state.hasFormed && policyRefusal === undefined;
+}
+
+function applyDefault(input: PlanInput): Decision {
+  const wanted = wantedDefault(input);
+  if (wanted === 'none' || wanted === 'unknown') return proceed;
+  const policy = defaultPolicy(input.cluster, input.settings.operatorNamespace ?? '', wanted);
+  return planObjects(input, [policy], 'NetworkPolicyApplied');
+}
+
+function remove(input: PlanInput, policies: readonly ObservedObject[]): Decision {
+  const removals = policies
+    .filter(({ isBeingDeleted }) => !isBeingDeleted)
+    .flatMap(({ name, uid }): Action[] => {
+      const removal = { kind: 'delete-network-policy', name, uid } as const;
+      const notice = event('Normal', 'NetworkPolicyDeleted', `deleted NetworkPolicy ${name}`);
+      return isBackingOff(input, removal) ? [] : [removal, notice];
+    });
+  return act('ApplyingServices', removals);
+}
