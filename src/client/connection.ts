@@ -58,6 +58,7 @@ const repeatable: ReadonlySet<string> = new Set(
     methods.Auth.UserGet,
     methods.Auth.UserList,
     methods.Cluster.MemberList,
+    methods.Data.Access,
     methods.Data.Origin,
     methods.KV.Range,
     methods.Lease.LeaseGrant,

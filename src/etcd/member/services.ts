@@ -317,6 +317,7 @@ function createAuthService(parts: ServiceParts, access: Access): AuthService {
     consensus,
     access,
     auth: () => state.current.auth,
+    currentRevision: () => state.current.store.currentRevision,
     tokens,
     passwords,
     sharing: state.current.store.sharing,

@@ -90,6 +90,7 @@ type HandledOrRefused = {
   ReportServingRequest: 'token' | 'memberId';
   TrafficRequest: 'prefix' | 'depth' | 'windowSeconds';
   SpaceRequest: 'prefix' | 'depth' | 'fresh';
+  AccessRequest: 'statusOnly';
 
   ReplicaStateRequest: 'serializable';
   ReplayRequest: 'sourceId' | 'steps';

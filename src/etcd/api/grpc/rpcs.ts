@@ -97,7 +97,7 @@ export function rpcTable(services: RpcServices, options: RpcOptions): RpcTable {
     Election: electionRows(services, table),
     Health: healthRows(services),
     Failover: failoverRows(services, header),
-    Data: { Origin: { rights: 'root', onLearner: () => true, serve: services.origin } },
+    Data: dataRows(services),
     Replica: replicaRows(services),
     Top: {
       Traffic: {
@@ -346,6 +346,18 @@ function healthRows({ serving }: RpcServices): Rows['Health'] {
     Watch: {
       rights: 'anyone',
       serve: (request, call, stream) => watchHealth(request, call, stream, serving),
+    },
+  };
+}
+
+function dataRows({ origin, auth }: RpcServices): Rows['Data'] {
+  return {
+    Origin: { rights: 'root', onLearner: () => true, serve: origin },
+    Access: {
+      // The rights are checked after the barrier, by the same rules that the answer shows.
+      before: (_, call) => auth.beforeAccess(call),
+      rights: 'root',
+      serve: (request) => auth.access(request),
     },
   };
 }

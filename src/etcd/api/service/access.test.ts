@@ -250,6 +250,34 @@ test('every method refuses anonymous clients and ordinary users, with the except
   assert.equal(refusal, '7 etcdserver: permission denied');
 });
 
+test('root gets all users with their hashes and all roles, and the log gets no entry', async () => {
+  const member = await enabled();
+  const root = { token: await tokenOf(member, 'root') };
+  const { appliedIndex } = member.machine.applier;
+  const {
+    enabled: isOn,
+    authRevision,
+    users,
+    roles,
+  } = await member.ask(methods.Data.Access, {}, root);
+  assert.deepEqual([isOn, authRevision], [true, 7]);
+  const { auth } = member.machine.state;
+  assert.deepEqual(
+    users.map((one) => [utf8Text(one.name), one.roles, utf8Text(one.password)]),
+    [
+      ['root', ['root'], utf8Text(auth.user('root')?.password ?? b('none'))],
+      ['ann', ['r'], utf8Text(auth.user('ann')?.password ?? b('none'))],
+    ],
+  );
+  assert.deepEqual(
+    roles.map((one) => [utf8Text(one.name), one.keyPermission.length]),
+    [['r', 1]],
+  );
+  const brief = await member.ask(methods.Data.Access, { statusOnly: true }, root);
+  assert.deepEqual([brief.authRevision, brief.users, brief.roles], [7, [], []]);
+  assert.equal(member.machine.applier.appliedIndex, appliedIndex);
+});
+
 test('a member that is loading a snapshot takes no lease for one without keys', async () => {
   const member = await enabled();
   const header = { username: 'root', authRevision: 99 };

@@ -9,6 +9,7 @@ import {
   type AuthUserChangePasswordRequest,
   encodeAuthenticateResponse,
 } from '../../proto/generated/etcdserverpb.ts';
+import { type AccessRequest, encodeAccessResponse } from '../../proto/generated/etcdtspb.ts';
 import { FairGate } from '../../scheduling/fair-gate.ts';
 import { Job } from '../../scheduling/job.ts';
 import type { Sharing } from '../../scheduling/sharing.ts';
@@ -23,6 +24,7 @@ export type AuthServiceOptions = {
   readonly consensus: Consensus;
   readonly access: Access;
   readonly auth: () => AuthStore;
+  readonly currentRevision: () => number;
   readonly tokens: Tokens;
   readonly passwords: Pick<PasswordHasher, 'hash' | 'matches'>;
   readonly sharing: Sharing;
@@ -92,6 +94,18 @@ export class AuthService {
       password === '' ? request.hashedPassword : await this.#hash(password, call);
     const authUserChangePassword = { ...request, password: '', hashedPassword };
     return await this.#options.access.propose({ authUserChangePassword }, call);
+  }
+
+  async beforeAccess({ signal }: ServiceCall): Promise<void> {
+    await this.#options.consensus.readBarrier(signal);
+  }
+
+  /** Reads in one turn, so users, roles and both revisions are of one moment. */
+  access({ statusOnly }: AccessRequest): Answer {
+    const auth = this.#options.auth();
+    const status = { enabled: auth.isEnabled, authRevision: auth.revision };
+    const body = encodeAccessResponse(statusOnly ? status : { ...status, ...auth.records() });
+    return { body, revision: this.#options.currentRevision() };
   }
 
   async #hash(password: string, call: ServiceCall): Promise<string> {

@@ -1,7 +1,7 @@
 // Made by tools/gen-proto.ts from proto/. Do not edit.
 import type { EnumDescriptor, MessageDescriptor, ServiceDescriptor } from '../descriptor.ts';
 import { decodeAlarmRequest, decodeAlarmResponse, decodeAuthDisableRequest, decodeAuthDisableResponse, decodeAuthEnableRequest, decodeAuthEnableResponse, decodeAuthRoleAddRequest, decodeAuthRoleAddResponse, decodeAuthRoleDeleteRequest, decodeAuthRoleDeleteResponse, decodeAuthRoleGetRequest, decodeAuthRoleGetResponse, decodeAuthRoleGrantPermissionRequest, decodeAuthRoleGrantPermissionResponse, decodeAuthRoleListRequest, decodeAuthRoleListResponse, decodeAuthRoleRevokePermissionRequest, decodeAuthRoleRevokePermissionResponse, decodeAuthStatusRequest, decodeAuthStatusResponse, decodeAuthUserAddRequest, decodeAuthUserAddResponse, decodeAuthUserChangePasswordRequest, decodeAuthUserChangePasswordResponse, decodeAuthUserDeleteRequest, decodeAuthUserDeleteResponse, decodeAuthUserGetRequest, decodeAuthUserGetResponse, decodeAuthUserGrantRoleRequest, decodeAuthUserGrantRoleResponse, decodeAuthUserListRequest, decodeAuthUserListResponse, decodeAuthUserRevokeRoleRequest, decodeAuthUserRevokeRoleResponse, decodeAuthenticateRequest, decodeAuthenticateResponse, decodeCompactionRequest, decodeCompactionResponse, decodeDefragmentRequest, decodeDefragmentResponse, decodeDeleteRangeRequest, decodeDeleteRangeResponse, decodeDowngradeRequest, decodeDowngradeResponse, decodeHashKVRequest, decodeHashKVResponse, decodeHashRequest, decodeHashResponse, decodeLeaseGrantRequest, decodeLeaseGrantResponse, decodeLeaseKeepAliveRequest, decodeLeaseKeepAliveResponse, decodeLeaseLeasesRequest, decodeLeaseLeasesResponse, decodeLeaseRevokeRequest, decodeLeaseRevokeResponse, decodeLeaseTimeToLiveRequest, decodeLeaseTimeToLiveResponse, decodeMemberAddRequest, decodeMemberAddResponse, decodeMemberListRequest, decodeMemberListResponse, decodeMemberPromoteRequest, decodeMemberPromoteResponse, decodeMemberRemoveRequest, decodeMemberRemoveResponse, decodeMemberUpdateRequest, decodeMemberUpdateResponse, decodeMoveLeaderRequest, decodeMoveLeaderResponse, decodePutRequest, decodePutResponse, decodeRangeRequest, decodeRangeResponse, decodeRangeStreamResponse, decodeSnapshotRequest, decodeSnapshotResponse, decodeStatusRequest, decodeStatusResponse, decodeTxnRequest, decodeTxnResponse, decodeWatchRequest, decodeWatchResponse, encodeAlarmRequest, encodeAuthDisableRequest, encodeAuthEnableRequest, encodeAuthRoleAddRequest, encodeAuthRoleDeleteRequest, encodeAuthRoleGetRequest, encodeAuthRoleGrantPermissionRequest, encodeAuthRoleListRequest, encodeAuthRoleRevokePermissionRequest, encodeAuthStatusRequest, encodeAuthUserAddRequest, encodeAuthUserChangePasswordRequest, encodeAuthUserDeleteRequest, encodeAuthUserGetRequest, encodeAuthUserGrantRoleRequest, encodeAuthUserListRequest, encodeAuthUserRevokeRoleRequest, encodeAuthenticateRequest, encodeCompactionRequest, encodeDefragmentRequest, encodeDeleteRangeRequest, encodeDowngradeRequest, encodeHashKVRequest, encodeHashRequest, encodeLeaseGrantRequest, encodeLeaseKeepAliveRequest, encodeLeaseLeasesRequest, encodeLeaseRevokeRequest, encodeLeaseTimeToLiveRequest, encodeMemberAddRequest, encodeMemberListRequest, encodeMemberPromoteRequest, encodeMemberRemoveRequest, encodeMemberUpdateRequest, encodeMoveLeaderRequest, encodePutRequest, encodeRangeRequest, encodeSnapshotRequest, encodeStatusRequest, encodeTxnRequest, encodeWatchRequest } from './etcdserverpb.ts';
-import { decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, decodePromoteRequest, decodeReplayRequest, decodeReplicaStateRequest, decodeReplicaStateResponse, decodeReportServingRequest, decodeReportServingResponse, decodeSpaceRequest, decodeSpaceResponse, decodeTrafficRequest, decodeTrafficResponse, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest, encodePromoteRequest, encodeReplayRequest, encodeReplicaStateRequest, encodeReportServingRequest, encodeSpaceRequest, encodeTrafficRequest } from './etcdtspb.ts';
+import { decodeAccessRequest, decodeAccessResponse, decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, decodePromoteRequest, decodeReplayRequest, decodeReplicaStateRequest, decodeReplicaStateResponse, decodeReportServingRequest, decodeReportServingResponse, decodeSpaceRequest, decodeSpaceResponse, decodeTrafficRequest, decodeTrafficResponse, encodeAccessRequest, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest, encodePromoteRequest, encodeReplayRequest, encodeReplicaStateRequest, encodeReportServingRequest, encodeSpaceRequest, encodeTrafficRequest } from './etcdtspb.ts';
 import { decodeHealthCheckRequest, decodeHealthCheckResponse, decodeHealthListRequest, decodeHealthListResponse, encodeHealthCheckRequest, encodeHealthListRequest } from './healthpb.ts';
 import { decodeCampaignRequest, decodeCampaignResponse, decodeLeaderRequest, decodeLeaderResponse, decodeProclaimRequest, decodeProclaimResponse, decodeResignRequest, decodeResignResponse, encodeCampaignRequest, encodeLeaderRequest, encodeProclaimRequest, encodeResignRequest } from './v3electionpb.ts';
 import { decodeLockRequest, decodeLockResponse, decodeUnlockRequest, decodeUnlockResponse, encodeLockRequest, encodeUnlockRequest } from './v3lockpb.ts';
@@ -567,6 +567,16 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'source', jsonName: 'source', number: 4, type: 'string', repeated: false },
     { name: 'revision', jsonName: 'revision', number: 5, type: 'int64', repeated: false },
     { name: 'bumped_revision', jsonName: 'bumpedRevision', number: 6, type: 'int64', repeated: false },
+  ],
+  'etcdts.v1.AccessRequest': [
+    { name: 'status_only', jsonName: 'statusOnly', number: 1, type: 'bool', repeated: false },
+  ],
+  'etcdts.v1.AccessResponse': [
+    { name: 'header', jsonName: 'header', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.ResponseHeader' },
+    { name: 'enabled', jsonName: 'enabled', number: 2, type: 'bool', repeated: false },
+    { name: 'auth_revision', jsonName: 'authRevision', number: 3, type: 'uint64', repeated: false },
+    { name: 'users', jsonName: 'users', number: 4, type: 'message', repeated: true, typeName: 'authpb.User' },
+    { name: 'roles', jsonName: 'roles', number: 5, type: 'message', repeated: true, typeName: 'authpb.Role' },
   ],
   'etcdts.v1.ReplicaStateRequest': [
     { name: 'serializable', jsonName: 'serializable', number: 1, type: 'bool', repeated: false },
@@ -1478,6 +1488,17 @@ export const methods = {
       encodeRequest: encodeOriginRequest,
       decodeRequest: decodeOriginRequest,
       decodeResponse: decodeOriginResponse,
+    },
+    Access: {
+      name: 'Access',
+      path: '/etcdts.v1.Data/Access',
+      kind: 'unary',
+      request: 'etcdts.v1.AccessRequest',
+      response: 'etcdts.v1.AccessResponse',
+      routes: [],
+      encodeRequest: encodeAccessRequest,
+      decodeRequest: decodeAccessRequest,
+      decodeResponse: decodeAccessResponse,
     },
   },
   Replica: {

@@ -1,6 +1,7 @@
 // Made by tools/gen-proto.ts from proto/. Do not edit.
 import { emptyBytes } from '../../../base/bytes.ts';
 import { type Draft, encodeWith, Reader, type Writer } from '../wire.ts';
+import { readRole, readUser, type Role, type RoleInit, type User, type UserInit, writeRole, writeUser } from './authpb.ts';
 import { readResponseHeader, type ResponseHeader, type ResponseHeaderInit, writeResponseHeader } from './etcdserverpb.ts';
 import { readPromotion, readReplicaRecord, readStep, type Promotion, type PromotionInit, type ReplicaRecord, type ReplicaRecordInit, type Step, type StepInit, writePromotion, writeReplicaRecord, writeStep } from './replicapb.ts';
 
@@ -1109,6 +1110,153 @@ export function writeOriginResponse(w: Writer, m: OriginResponseInit): void {
   }
   if (m.id !== undefined && m.id !== '') {
     w.string(m.id); w.byte(18);
+  }
+  if (m.header !== undefined) {
+    const end = w.size();
+    writeResponseHeader(w, m.header);
+    w.uint(w.size() - end);
+    w.byte(10);
+  }
+}
+
+export interface AccessRequest {
+  /** Leaves out the users and roles. */
+  readonly statusOnly: boolean;
+}
+export type AccessRequestInit = {
+  readonly statusOnly?: boolean | undefined;
+};
+
+export function encodeAccessRequest(m: AccessRequestInit): Uint8Array {
+  return encodeWith(writeAccessRequest, m);
+}
+export function decodeAccessRequest(bytes: Uint8Array): AccessRequest {
+  return readAccessRequest(new Reader(bytes), undefined);
+}
+
+function newAccessRequest(): Draft<AccessRequest> {
+  return {
+    statusOnly: false,
+  };
+}
+
+export function readAccessRequest(r: Reader, into: AccessRequest | undefined): AccessRequest {
+  const m = (into as Draft<AccessRequest> | undefined) ?? newAccessRequest();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.statusOnly = r.bool();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeAccessRequest(w: Writer, m: AccessRequestInit): void {
+  if (m.statusOnly !== undefined && m.statusOnly !== false) {
+    w.bool(m.statusOnly); w.byte(8);
+  }
+}
+
+export interface AccessResponse {
+  readonly header: ResponseHeader | undefined;
+  readonly enabled: boolean;
+  /** Every change raises it, except that which enables authentication. */
+  readonly authRevision: number;
+  readonly users: readonly User[];
+  readonly roles: readonly Role[];
+}
+export type AccessResponseInit = {
+  readonly header?: ResponseHeaderInit | undefined;
+  readonly enabled?: boolean | undefined;
+  readonly authRevision?: number | undefined;
+  readonly users?: readonly UserInit[] | undefined;
+  readonly roles?: readonly RoleInit[] | undefined;
+};
+
+export function encodeAccessResponse(m: AccessResponseInit): Uint8Array {
+  return encodeWith(writeAccessResponse, m);
+}
+export function decodeAccessResponse(bytes: Uint8Array): AccessResponse {
+  return readAccessResponse(new Reader(bytes), undefined);
+}
+
+function newAccessResponse(): Draft<AccessResponse> {
+  return {
+    header: undefined,
+    enabled: false,
+    authRevision: 0,
+    users: [],
+    roles: [],
+  };
+}
+
+export function readAccessResponse(r: Reader, into: AccessResponse | undefined): AccessResponse {
+  const m = (into as Draft<AccessResponse> | undefined) ?? newAccessResponse();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.header = readResponseHeader(r, m.header);
+        r.leave(outer);
+        break;
+      }
+      case 16: {
+        m.enabled = r.bool();
+        break;
+      }
+      case 24: {
+        m.authRevision = r.uint64Clamped();
+        break;
+      }
+      case 34: {
+        const outer = r.enter();
+        m.users.push(readUser(r, undefined));
+        r.leave(outer);
+        break;
+      }
+      case 42: {
+        const outer = r.enter();
+        m.roles.push(readRole(r, undefined));
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeAccessResponse(w: Writer, m: AccessResponseInit): void {
+  if (m.roles !== undefined) {
+    for (let i = m.roles.length - 1; i >= 0; i--) {
+      const item = m.roles[i] as RoleInit;
+      const end = w.size();
+      writeRole(w, item);
+      w.uint(w.size() - end);
+      w.byte(42);
+    }
+  }
+  if (m.users !== undefined) {
+    for (let i = m.users.length - 1; i >= 0; i--) {
+      const item = m.users[i] as UserInit;
+      const end = w.size();
+      writeUser(w, item);
+      w.uint(w.size() - end);
+      w.byte(34);
+    }
+  }
+  if (m.authRevision !== undefined && m.authRevision !== 0) {
+    w.uint(m.authRevision); w.byte(24);
+  }
+  if (m.enabled !== undefined && m.enabled !== false) {
+    w.bool(m.enabled); w.byte(16);
   }
   if (m.header !== undefined) {
     const end = w.size();

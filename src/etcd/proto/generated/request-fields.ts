@@ -1,5 +1,6 @@
 // Made by tools/gen-proto.ts from proto/. Do not edit.
 export type RequestField =
+  | 'AccessRequest.statusOnly'
   | 'AlarmRequest.action'
   | 'AlarmRequest.alarm'
   | 'AlarmRequest.memberID'

@@ -96,6 +96,11 @@ export class AuthStore {
     this.#tokens.clear();
   }
 
+  /** All users and roles as they are stored, in no particular order. */
+  records(): { readonly users: readonly User[]; readonly roles: readonly Role[] } {
+    return { users: [...this.#users.values()], roles: [...this.#roles.values()] };
+  }
+
   user(name: string): User | undefined {
     return this.#users.get(name);
   }

@@ -7,6 +7,7 @@ import {
   type AlarmRequest,
   decodeLeaseGrantResponse,
 } from '../../proto/generated/etcdserverpb.ts';
+import type { AccessRequest } from '../../proto/generated/etcdtspb.ts';
 import { formatId, formatPaddedId } from '../../proto/ids.ts';
 import { isWrite, type KeyOperation, numberIn } from '../calls/key-operations.ts';
 import { escapedKey, escapedName, nameBytesMax } from '../calls/names.ts';
@@ -19,6 +20,7 @@ type Audited = Methods['Auth'] &
   Methods['Maintenance'] &
   Methods['Failover'] &
   Methods['Replica'] &
+  Pick<Methods['Data'], 'Access'> &
   Pick<Methods['KV'], 'Compact'>;
 type Describe<Request> = (request: Request, response: Uint8Array) => object;
 
@@ -101,6 +103,8 @@ const targets: {
   MoveLeader: ({ targetID }) => member({ ID: targetID }),
   // It changes nothing, but takes away a copy of everything.
   Snapshot: nothing,
+  // It takes away the password hashes.
+  Access: nothing,
   Hash: 'read',
   HashKV: 'read',
   Status: 'read',
@@ -120,7 +124,8 @@ export function auditEntry(call: EndedCall): AuditEntry | undefined {
   const { method, client, error, request, response } = call;
   const row = (targets as Record<string, 'read' | Describe<never>>)[method] ?? 'read';
   const isAlarmList = method === 'Alarm' && (request as AlarmRequest).action === AlarmAction.GET;
-  const isChange = (row !== 'read' && !isAlarmList) || call.operations.some(isWrite);
+  const isStatus = method === 'Access' && (request as AccessRequest).statusOnly;
+  const isChange = (row !== 'read' && !isAlarmList && !isStatus) || call.operations.some(isWrite);
   const outcome = outcomeOf(call);
   if (!isChange && outcome !== 'denied') return undefined;
   const operations = outcome === 'denied' ? call.operations : call.operations.filter(isWrite);

@@ -131,6 +131,8 @@ test('refused reads, watches, snapshots and logins are logged; allowed reads are
     await turns();
   }
   const { token } = await member.ask(Auth.Authenticate, { name: 'root', password: 'p' });
+  for (const statusOnly of [true, false])
+    await member.ask(methods.Data.Access, { statusOnly }, { token });
   await member.ask(Auth.AuthDisable, {}, { token });
   assert.deepEqual(await audited.told(), [
     'Authenticate denied',
@@ -141,6 +143,7 @@ test('refused reads, watches, snapshots and logins are logged; allowed reads are
     'ann Range denied y',
     'ann Snapshot denied',
     'Authenticate ok',
+    'root Access ok',
     'root AuthDisable ok',
   ]);
 });
