@@ -3,7 +3,8 @@ import { createHash } from 'node:crypto';
 import type { HistoryChange, LaterHistory } from '../etcd/db/restore/later-history.ts';
 import { type Backup, DamagedBackup, snapshotFile } from './destination/backups.ts';
 import type { PlanFile, RestorePlan } from './history/reach.ts';
-import { decodeChanges, fetchChanges } from './stream/changes-file.ts';
+import { decodeChanges } from './stream/changes-file.ts';
+import { fetchLines } from './stream/lines-file.ts';
 import type { Work } from './work.ts';
 
 /** Throws unless the given keys open every file of the restore plan. */
@@ -67,7 +68,7 @@ export async function fetchHistory(
   for (const file of files) {
     stop.throwIfAborted();
     const own = file.recipients.length === 0 ? store.pathOf(file.name) : undefined;
-    paths.set(file, own ?? (await scratch.keep(fetchChanges(work, file))));
+    paths.set(file, own ?? (await scratch.keep(fetchLines(work, file))));
     progress.advance(file.bytes);
   }
   const leaseTtls = new Map<bigint, number>();

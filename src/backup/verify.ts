@@ -5,6 +5,7 @@ import { hashAndCount } from '../etcd/db/inspect/bucket-stats.ts';
 import { withLaterHistory } from '../etcd/db/restore/later-history.ts';
 import { DbRefusal, ExitCode } from '../etcd/storage/data-dir/refusal.ts';
 import type { BboltSource } from '../etcd/storage/snap/bbolt-writer.ts';
+import { readAccessFile } from './access/access-file.ts';
 import { cloudFlags } from './cloud/clouds.ts';
 import {
   type Backup,
@@ -101,6 +102,9 @@ async function verifyHistory(work: Work, history: History): Promise<readonly str
   for (const file of [...unread].filter(isReachable)) {
     work.stop.throwIfAborted();
     await attempt(() => readChanges(work, file));
+  }
+  for (const series of history.series) {
+    for (const file of series.access) await attempt(() => readAccessFile(work, series, file));
   }
   for (const span of problems.length > 0 ? [] : joined(files.filter(isReachable))) {
     const toMs = Math.max(

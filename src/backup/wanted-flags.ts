@@ -19,11 +19,23 @@ export const wantedFlags: readonly Flag[] = [
     about: 'Cluster id in hexadecimal, if the destination holds several clusters',
   },
   { name: 'history', type: 'text', about: 'Id of a history, as "list" shows it' },
+  {
+    name: 'users-from',
+    type: 'text',
+    about: "Take users and roles from 'snapshot', or from the stream's record with this file name",
+  },
 ];
 
 export function wantedOf(flags: FlagValues, name: string | undefined): Wanted {
   const history = givenHistory(flags, 'history');
-  return { point: pointOf(flags, name), name, clusterId: givenClusterId(flags), history };
+  const usersFrom = flags.text('users-from') || undefined;
+  return {
+    point: pointOf(flags, name),
+    name,
+    clusterId: givenClusterId(flags),
+    history,
+    usersFrom,
+  };
 }
 
 function pointOf(flags: FlagValues, backup: string | undefined): Point {

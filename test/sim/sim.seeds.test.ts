@@ -65,12 +65,20 @@ describe('backups under one seed', { concurrency: 2 }, () => {
       `${kind} restored`,
       `${kind} refused`,
     ]);
-    for (const what of [...outcomes, 'verify passes', 'merge', 'a history with a parent']) {
+    for (const what of [
+      ...outcomes,
+      'verify passes',
+      'merge',
+      'a history with a parent',
+      'users of a streamed revision',
+    ]) {
       assert.ok(said.includes(`\t${what}\n`), what);
     }
   });
 
   for (const [repair, symptom] of [
+    ['users-first', /was written under/],
+    ['added-again', /password of a deleted user/],
     ['origins', /revision \d+ was|was taken before|verify passes, but|restores, but verify/],
     ['ended-leases', /has lost its lease/],
     ['ambiguity', /was taken before/],

@@ -1,5 +1,7 @@
 /** Lists a destination's histories. It reads only names and metadata, so it needs no key. */
 
+import { accessFilesIn } from '../access/access-names.ts';
+import { lostAccessIn } from '../access/access-points.ts';
 import { type Backup, snapshotFile } from '../destination/backups.ts';
 import { claimSuffix, removalSuffix } from '../destination/claim.ts';
 import { maybeParseMetadata, metadataSuffix } from '../destination/metadata.ts';
@@ -23,6 +25,8 @@ export type Catalog = {
   readonly nextNumber: number;
   /** Snapshots and series whose metadata is lost or unreadable. They are in no history. */
   readonly orphans: readonly string[];
+  /** Records of users that outlived their series, as they do when 0.8.0 prunes it. */
+  readonly leftovers: readonly string[];
 };
 
 export type CatalogSource = Pick<Store, 'list' | 'readText'>;
@@ -35,6 +39,7 @@ export async function readCatalog(store: CatalogSource): Promise<Catalog> {
   const first = await readOnce(store, texts);
   const looksDamaged = ({ backups, series }: History): boolean =>
     backups.some(({ isWhole }) => !isWhole) ||
+    series.some((one) => lostAccessIn(one).length > 0) ||
     series.some((one) => one.files.every(({ last }) => last < endOf(one).revision));
   const looksInconsistent = first.orphans.length > 0 || first.histories.some(looksDamaged);
   return looksInconsistent ? await readOnce(store, texts) : first;
@@ -67,9 +72,11 @@ async function readOnce(
     ];
   });
   const files = Map.groupBy(changesFilesIn(stored), ({ series }) => series);
+  const access = Map.groupBy(accessFilesIn(stored), ({ series }) => series);
   const series = named(seriesSuffix).flatMap((name): Series[] => {
     const metadata = maybeParseSeriesMetadata(texts.get(name + seriesSuffix));
-    return metadata === undefined ? [] : [{ name, metadata, files: files.get(name) ?? [] }];
+    if (metadata === undefined) return [];
+    return [{ name, metadata, files: files.get(name) ?? [], access: access.get(name) ?? [] }];
   });
   const records = named(recordSuffix).flatMap(
     (name) => maybeParseRecord(texts.get(name + recordSuffix)) ?? [],
@@ -86,7 +93,10 @@ async function readOnce(
   const withMetadata = new Set([...backups, ...series].map(({ name }) => name));
   const orphans = orphansIn(stored, files).filter(({ owner }) => !withMetadata.has(owner));
   const nextNumber = Math.max(0, ...numbers) + 1;
-  return { histories, nextNumber, orphans: orphans.map(({ shown }) => shown) };
+  const leftovers = [...access]
+    .filter(([owner]) => !sizes.has(owner + seriesSuffix) && !files.has(owner))
+    .flatMap(([, ones]) => ones.map(({ name }) => name));
+  return { histories, nextNumber, orphans: orphans.map(({ shown }) => shown), leftovers };
 }
 
 /** Every file that needs metadata, but those of a save or removal that has not ended. */

@@ -10,6 +10,7 @@ import {
   type HistoryRange,
   reportedRangesMax,
 } from '../../base/reports/stream-report.ts';
+import { lostAccessIn } from '../access/access-points.ts';
 import { isIntact } from '../destination/backups.ts';
 import { endOf, hasTimes, joined, type Series, type Span } from '../stream/series.ts';
 import type { History } from './histories.ts';
@@ -70,7 +71,10 @@ export function lossesOf(
   history: History,
   { needsEnd = true } = {},
 ): readonly string[] {
-  const missing = missingIn(history).map((span) => `the changes of ${spanText(span)} are missing`);
+  const missing = [
+    ...missingIn(history).map((span) => `the changes of ${spanText(span)} are missing`),
+    ...history.series.flatMap(lostAccessIn).map((name) => `the users of ${name} are missing`),
+  ];
   const hasDamaged = history.backups.some((one) => !isIntact(one));
   const isAsked = needsEnd && currentOf(all).some(({ id }) => id === history.id);
   if (!isAsked || hasDamaged || missing.length > 0 || plansToEnd(history).length > 0)

@@ -111,7 +111,12 @@ test('a prune needs no room', async () => {
     remove: (name) => Promise.resolve(void files.delete(name)),
   };
   const found = { backups: backups('saved', 'saved'), series: [], records: [] };
-  const catalog = { histories: groupIntoHistories(found, []), nextNumber: 2, orphans: [] };
+  const catalog = {
+    histories: groupIntoHistories(found, []),
+    nextNumber: 2,
+    orphans: [],
+    leftovers: [],
+  };
   const removal = prunable(catalog.histories, {
     clusterId: '1',
     keep: 1,

@@ -2,6 +2,7 @@
 
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../../ctl/failure.ts';
+import { prunableAccess } from '../access/access-points.ts';
 import { type Backup, DamagedBackup, isIntact, snapshotFile } from '../destination/backups.ts';
 import { finishRemovals, removalSuffix, removeBackup } from '../destination/claim.ts';
 import { storedChunks } from '../fetch.ts';
@@ -46,7 +47,7 @@ export type KeepRules = Keep & {
   readonly made?: string;
 };
 
-/** `changes` are in the order of removal: a series' metadata comes after its files. */
+/** `changes` are in the order of removal: a series' metadata comes after its change files. */
 export type Removal = { readonly backups: readonly Backup[]; readonly changes: readonly string[] };
 
 /**
@@ -134,7 +135,9 @@ function prunableChanges(
     const end = endOf(one).revision;
     const first = isInUse && one === series.at(-1) ? Math.min(oldest, end) : oldest;
     const old = one.files.filter(({ last }) => last < first).map(({ name }) => name);
-    return end < first ? [...old, one.name + seriesSuffix] : old;
+    if (end >= first) return [...old, ...prunableAccess(one.access, first)];
+    // The metadata names a record, so it goes first. The next removal takes what a kill leaves.
+    return [...old, one.name + seriesSuffix, ...one.access.map(({ name }) => name)];
   });
 }
 
@@ -161,7 +164,7 @@ export async function* remove(
   }
   await finishRemovals(store, stop);
   for (const backup of backups) yield store.location + snapshotFile(backup);
-  for (const name of changes) {
+  for (const name of [...changes, ...catalog.leftovers]) {
     stop.throwIfAborted();
     await store.remove(name);
   }

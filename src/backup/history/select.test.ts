@@ -34,7 +34,7 @@ function choose(ends: readonly number[], wanted: Wanted) {
     backup(ends[at] ?? 0, at, { history, clusterId }),
   );
   const histories = groupIntoHistories({ records, backups, series: [] }, []);
-  return select(work, { histories, nextNumber: 4, orphans: [] }, wanted);
+  return select(work, { histories, nextNumber: 4, orphans: [], leftovers: [] }, wanted);
 }
 
 const latest = { kind: 'latest' } as const;

@@ -28,6 +28,8 @@ export type Wanted = {
   readonly name?: string | undefined;
   readonly clusterId?: string | undefined;
   readonly history?: string | undefined;
+  /** `snapshot`, or the name of a record of users. By default the restore point decides. */
+  readonly usersFrom?: string | undefined;
   /** Refuses to choose among clusters even for a snapshot: the newest may be that of a drill. */
   readonly isUnattended?: boolean;
 };
@@ -283,7 +285,9 @@ async function atTime(scope: Scope, atMs: number): Promise<Choice> {
     const shares = allowed.map((one) => sharedWith(all, one, source.id));
     if (shares.every((shared) => shared === 0)) continue;
     for (const revision of await momentsAt(work, source, atMs, Math.max(...shares))) {
-      const history = allowed[shares.findIndex((shared) => shared >= revision)] ?? source;
+      // Histories that share a revision may have had different users at it.
+      const own = allowed.find(({ id }) => id === source.id);
+      const history = own ?? allowed[shares.findIndex((shared) => shared >= revision)] ?? source;
       found.set(`${historyOfRevision(all, source, revision)} ${revision}`, { history, revision });
     }
   }

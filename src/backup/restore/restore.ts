@@ -13,6 +13,7 @@ import {
 } from '../../etcd/db/restore/restore.ts';
 import { formatId } from '../../etcd/proto/ids.ts';
 import { servedEtcdVersion } from '../../version.ts';
+import { fetchAccess, type RestoredAccess } from '../access/fetch-access.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { type Backup, DamagedBackup, damageIn, snapshotFile } from '../destination/backups.ts';
 import { identityFlags } from '../destination/encryption.ts';
@@ -125,15 +126,17 @@ async function restoreMember(
     const nowMs = isTimed ? clock.wallMs() : undefined;
     const bump = bumpFor(catalog.histories, revision, { ...request, nowMs });
     const given = flags.text('initial-cluster-token');
-    const token = isAlone ? given : tokenFor(given, chosen.plan, bump.amount);
+    const token = isAlone ? given : tokenFor(given, chosen, bump.amount);
     const db = dbCall(call, work, path, { bump: bump.amount, token });
-    await restoreSnapshot(db, { historyId: chosen.choice.history.id, revision, history });
+    const historyId = chosen.choice.history.id;
+    await restoreSnapshot(db, { historyId, revision, history, access: chosen.access.state });
     return { bump, identity: await restoredIdentity(db.flags) };
   };
-  const { choice, plan, made } = await restoreWanted(work, catalog, wanted, makeData);
+  const { choice, plan, access, made } = await restoreWanted(work, catalog, wanted, makeData);
   const { bump, identity } = made;
   for (const warning of bump.warnings) say(`Warning: ${warning}`);
-  if (!isAlone) say(`for the same data, restore the others with: ${pinnedCommand(work, plan)}`);
+  const pinned = pinnedCommand(work, plan, access.from);
+  if (!isAlone) say(`for the same data, restore the others with: ${pinned}`);
   const { savedAt, keys, hasNoFigures } = plan.backup.metadata;
   const { later, revision } = choice;
   return {
@@ -141,12 +144,16 @@ async function restoreMember(
     ...{ clusterId: formatId(identity.clusterId), history: choice.history.id, revision },
     ...(bump.amount > 0 && { bumpedRevision: revision + bump.amount }),
     ...(plan.toRevision === undefined && !hasNoFigures && { keys }),
-    warning: [...choice.warnings, ...bump.warnings].join('; ') || undefined,
+    warning: [...choice.warnings, ...access.warnings, ...bump.warnings].join('; ') || undefined,
     later: later && { history: later.id, clusterID: later.clusterId, revision: later.end },
   };
 }
 
-export type Chosen = { readonly choice: Choice; readonly plan: RestorePlan };
+export type Chosen = {
+  readonly choice: Choice;
+  readonly plan: RestorePlan;
+  readonly access: RestoredAccess;
+};
 
 /** `makeData` makes a data directory from a local snapshot file. It leaves nothing if it throws. */
 export async function restoreWanted<Made>(
@@ -168,14 +175,18 @@ export async function restoreWanted<Made>(
     try {
       assertVersion(named, plan.backup);
       const path = await fetchSnapshot(work, plan.backup);
+      const access = await fetchAccess(work, catalog, wanted, { ...plan, path, revision });
       const later = await fetchHistory(work, plan);
-      const made = await makeData(path, later, { choice, plan }).catch(async (error: unknown) => {
-        throw await explainNoSpace(error, work, plan, path);
-      });
+      const made = await makeData(path, later, { choice, plan, access }).catch(
+        async (error: unknown) => {
+          throw await explainNoSpace(error, work, plan, path);
+        },
+      );
       const changes =
         plan.toRevision === undefined ? '' : `, with the changes to revision ${revision}`;
       say(`restored ${named}, saved at ${plan.backup.metadata.savedAt}${changes}`);
-      return { choice, plan, made };
+      for (const warning of access.warnings) say(`Warning: ${warning}`);
+      return { choice, plan, access, made };
     } catch (error) {
       const damage = error instanceof HistoryMismatchError ? error : damageIn(error);
       if (damage === undefined) throw error;

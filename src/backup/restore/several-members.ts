@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import { inShell } from '../../base/text/in-shell.ts';
 import { exitCodes, Failure } from '../../ctl/failure.ts';
+import type { RestoredAccess } from '../access/fetch-access.ts';
 import { snapshotSuffix } from '../destination/metadata.ts';
 import { type Catalog, readCatalog } from '../history/catalog.ts';
 import { lastStoredMs } from '../history/lines.ts';
@@ -19,15 +20,26 @@ const quietMs = 15_000;
  * The members' IDs derive from the token. With the restored data in it, members that got different
  * data refuse each other, even at the same revision.
  */
-export function tokenFor(token: string, { backup, toRevision }: RestorePlan, bump: number): string {
-  const data = JSON.stringify([backup.metadata.sha256, toRevision, bump]);
+export function tokenFor(
+  token: string,
+  { plan, access }: { readonly plan: RestorePlan; readonly access: RestoredAccess },
+  bump: number,
+): string {
+  const { backup, toRevision } = plan;
+  const data = JSON.stringify([backup.metadata.sha256, toRevision, bump, access.digest]);
   return `${token}-${createHash('sha256').update(data).digest('hex')}`;
 }
 
 /** The command that restores the same data, whatever the destination gains. */
-export function pinnedCommand({ store }: Work, { backup, toRevision }: RestorePlan): string {
+export function pinnedCommand(
+  { store }: Work,
+  { backup, toRevision }: RestorePlan,
+  usersFrom?: string,
+): string {
+  const users = usersFrom === undefined ? '' : ` --users-from=${usersFrom}`;
   const point = toRevision === undefined ? '' : ` --to-revision=${toRevision}`;
-  return `etcd-ts backup restore ${inShell(store.location + backup.name + snapshotSuffix)}${point}`;
+  const snapshot = inShell(store.location + backup.name + snapshotSuffix);
+  return `etcd-ts backup restore ${snapshot}${point}${users}`;
 }
 
 /**
@@ -47,9 +59,11 @@ export async function settledCatalog(work: Work, wanted: Wanted): Promise<Catalo
   const choice = await select(work, after, wanted);
   const [plan] = choice.plans;
   if (choice.revision === revision || plan === undefined) return after;
+  // A snapshot without a restore point would ignore the stream's records of users.
+  const pinned = pinnedCommand(work, { ...plan, toRevision: choice.revision });
   throw new Failure(
     exitCodes.error,
     'a stream still adds changes, so each member would get another revision. Stop the former ' +
-      `cluster first, or restore every member with this and your other flags:\n  ${pinnedCommand(work, plan)}`,
+      `cluster first, or restore every member with this and your other flags:\n  ${pinned}`,
   );
 }

@@ -10,6 +10,7 @@ import { ReportFile } from '../save/report-file.ts';
 import { saveBackup } from '../save/save-snapshot.ts';
 import type { Source } from '../source.ts';
 import type { Work } from '../work.ts';
+import { AccessRecorder } from './access-recorder.ts';
 import { ChangeFeed, SeriesEnded } from './change-feed.ts';
 import { ChangesWriter } from './changes-writer.ts';
 import { ClusterReplaced, type MemberChoice } from './member-choice.ts';
@@ -41,6 +42,7 @@ type Complete = { readonly atMs: number; readonly revision: number };
 /** What a stream knows of the series that it writes. */
 type Running = Started & {
   readonly writer: ChangesWriter;
+  readonly access: AccessRecorder;
   mark: Mark | undefined;
   /** The latest such moment whose changes are all stored, and one that waits for that. */
   stored?: Complete;
@@ -127,25 +129,16 @@ export class ChangeStream {
   }
 
   async #follow(started: Started): Promise<void> {
-    const { work, members, claim, lagMs, frozenMs, mergeEveryFiles } = this.#options;
+    const { work, members, lagMs, frozenMs } = this.#options;
     const { clock, stop } = work;
     const ended = new AbortController();
     const over = AbortSignal.any([stop, ended.signal]);
     const troubled = (error: Error): void => this.#troubled(error);
-    const writer = new ChangesWriter({
-      ...{ work, clusterId: members.clusterId, series: started.name, holdMs: lagMs / 2, troubled },
-      mergeEveryFiles,
-      ttlsOf: (leases) => members.ttlsOf(leases),
-      assertHeld: () => claim.assertHeld(),
-    });
     this.#changedMs = clock.monotonicMs();
-    const running: Running = {
-      ...started,
-      writer,
-      mark: started.metadata.mark,
-      progressSavedMs: -Infinity,
-    };
-    if (started.position.isStored) writer.revision = started.position.revision;
+    const running = this.#open(started, over);
+    const { writer, access } = running;
+    // The snapshot then has the passwords of the first record, which Go etcd does not tell.
+    if (started.needsSnapshot) await access.check();
     const feed = new ChangeFeed(started.position, started.fromMs, {
       ...{ clock, stop: over, askMs: lagMs / 4, frozenMs, troubled },
       connect: () => members.connect(),
@@ -172,6 +165,10 @@ export class ChangeStream {
       }
     } finally {
       writer.close();
+      // A change of users makes no revision, so the writer may have no reason to ask.
+      const checking = stop.aborted ? access.check() : undefined;
+      await Promise.allSettled([writing, checking]);
+      await access.close();
       await writing.finally(() => stop.removeEventListener('abort', limit));
       await this.#saveProgress(running, true);
       await snapshot;
@@ -179,10 +176,35 @@ export class ChangeStream {
     work.print(`stopped at revision ${feed.revision}`);
   }
 
+  #open(started: Started, over: AbortSignal): Running {
+    const { work, source, members, claim, lagMs, mergeEveryFiles } = this.#options;
+    const troubled = (error: Error): void => this.#troubled(error);
+    const assertHeld = (): Promise<void> => claim.assertHeld();
+    const access = new AccessRecorder(started, {
+      ...{ work, source, members, lagMs, over, troubled, assertHeld },
+      marks: () => marksOf(running),
+      say: (words) => this.#say(words),
+      onChange: () => {
+        this.showLife();
+        running.progressSavedMs = -Infinity;
+      },
+    });
+    const writer = new ChangesWriter({
+      ...{ work, clusterId: members.clusterId, series: started.name, holdMs: lagMs / 2, troubled },
+      ...{ mergeEveryFiles, assertHeld },
+      ttlsOf: (leases) => members.ttlsOf(leases),
+      recordAccess: (revision) => access.check(revision),
+    });
+    if (started.position.isStored) writer.revision = started.position.revision;
+    const { mark } = started.metadata;
+    const running: Running = { ...started, writer, access, mark, progressSavedMs: -Infinity };
+    return running;
+  }
+
   async #recognise(running: Running, connection: Connection, revision: number): Promise<number> {
     const { members } = this.#options;
     const seen = await members.probeMember(connection);
-    if (judge([...running.marks, running.mark ?? []].flat(), revision, seen) !== 'same') {
+    if (judge(marksOf(running), revision, seen) !== 'same') {
       const wentBack = `the cluster is at revision ${seen.revision} and was at ${revision} before`;
       const renewed = 'the cluster was restored, forced or started empty';
       throw new SeriesEnded(seen.revision < revision ? wentBack : renewed);
@@ -194,13 +216,15 @@ export class ChangeStream {
 
   async #completed(running: Running, revision: number, atMs: number): Promise<void> {
     const { work, lagMs } = this.#options;
-    const { writer } = running;
+    const { writer, access } = running;
+    void access.check();
     promote(running);
     if (running.waiting === undefined || running.waiting.revision === revision) {
       running.waiting = { atMs, revision };
     }
     if (writer.isFailing || writer.waitingMs > lagMs || !(await this.#saveProgress(running, false)))
       return;
+    if (!access.isCurrent) return;
     this.#health = { atMs: work.clock.monotonicMs(), error: '' };
     if (!this.#hasSnapshot || running.stored === undefined) return;
     if (this.#trouble !== '') this.#say('all is well again');
@@ -224,7 +248,8 @@ export class ChangeStream {
     );
     if (stored === undefined || (!isLast && nowMs - progressSavedMs < dueMs)) return true;
     const completeAt = new Date(stored.atMs).toISOString();
-    const text = formatJson({ ...metadata, completeAt, completeRevision: stored.revision, mark });
+    const progress = { completeAt, completeRevision: stored.revision, mark };
+    const text = formatJson({ ...metadata, ...progress, access: running.access.lastCheck });
     try {
       await work.store.replace(name + seriesSuffix, text);
       running.progressSavedMs = nowMs;
@@ -277,6 +302,10 @@ export class ChangeStream {
     const { clock, say } = this.#options.work;
     say(`${timeText(clock.wallMs())} ${words}`);
   }
+}
+
+function marksOf({ marks, mark }: Running): readonly Mark[] {
+  return mark === undefined ? marks : [...marks, mark];
 }
 
 function promote(running: Running): void {

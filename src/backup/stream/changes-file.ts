@@ -11,13 +11,10 @@
  * are never in two files. `at` is when the change was received; with `"late":true` it was made at
  * an unknown time before that, and after `since` if given. An encrypted file has the same lines.
  */
-import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
-import { gunzipSync, gzipSync } from 'node:zlib';
 import type { HistoryChange } from '../../etcd/db/restore/later-history.ts';
 import { formatId } from '../../etcd/proto/ids.ts';
 import { DamagedBackup } from '../destination/backups.ts';
-import { FileExists } from '../destination/store.ts';
 import {
   bytesField,
   bytesOfField,
@@ -29,11 +26,10 @@ import {
   recordOf,
 } from '../keys/key-line.ts';
 import type { Work } from '../work.ts';
+import { decodeLines, fetchLines, writeLines } from './lines-file.ts';
 import { type ChangesFile, changesFileName } from './series.ts';
 
 const format = 'etcd-ts changes 1';
-/** Changes are mostly text, so higher levels gain little. */
-const gzipOptions = { level: 3 };
 
 export type ReceivedChange = HistoryChange & {
   readonly atMs: number;
@@ -72,51 +68,24 @@ type Stored = Listed & { readonly recipients: readonly string[] };
 
 /** Repeating this is harmless: the same changes get the same name. */
 export async function writeChanges(
-  { store, encryption }: Pick<Work, 'store' | 'encryption'>,
+  work: Pick<Work, 'store' | 'encryption'>,
   contents: ChangesContents & { readonly toMs: number },
   stop: AbortSignal,
 ): Promise<void> {
   const { clusterId, first, last } = contents;
-  const isEncrypted = encryption.recipients.length > 0;
-  const text = changesText(contents);
-  const bytes = isEncrypted
-    ? await buffer(encryption.encrypt(only(text)))
-    : gzipSync(text, gzipOptions);
+  const name = changesFileName(contents, work.encryption.recipients.length > 0);
   const about = { clusterId, first: String(first), last: String(last) };
-  await store
-    .write(changesFileName(contents, isEncrypted), only(bytes), {
-      bytes: bytes.length,
-      about,
-      stop,
-    })
-    .catch((error: Error) => {
-      if (!(error instanceof FileExists)) throw error;
-    });
-}
-
-/** Yields the file in the default format, whichever way it is stored. */
-export async function* fetchChanges(
-  { store, encryption }: Pick<Work, 'store' | 'encryption'>,
-  { name, recipients }: Stored,
-): AsyncGenerator<Uint8Array> {
-  if (recipients.length === 0) return yield* store.read(name);
-  encryption.assertCanOpen(recipients, store.location + name);
-  const text = await buffer(encryption.decrypt(store.read(name), store.location + name));
-  yield gzipSync(text, { level: 1 });
+  await writeLines(work, name, changesLines(contents), { about, stop });
 }
 
 export async function readChanges(
   work: Pick<Work, 'store' | 'encryption'>,
   file: Stored,
 ): Promise<ChangesContents> {
-  return decodeChanges(await buffer(fetchChanges(work, file)), file, work.store.location);
+  return decodeChanges(await buffer(fetchLines(work, file)), file, work.store.location);
 }
 
-async function* only(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield bytes;
-}
-
-function changesText(contents: ChangesContents): Uint8Array {
+function changesLines(contents: ChangesContents): readonly string[] {
   const { clusterId, series, first, last, leaseTtls, changes } = contents;
   const lines = [JSON.stringify({ format, clusterId, series, first, last })];
   for (const [id, ttl] of leaseTtls) lines.push(JSON.stringify({ lease: formatId(id), ttl }));
@@ -126,15 +95,13 @@ function changesText(contents: ChangesContents): Uint8Array {
     const late = change.isLate && { late: true, ...since };
     lines.push(JSON.stringify({ at, ...late, ...changeFields(change) }));
   }
-  const text = Buffer.from(`${lines.join('\n')}\n`);
-  const sha256 = createHash('sha256').update(text).digest('hex');
-  return Buffer.concat([text, Buffer.from(`${JSON.stringify({ sha256 })}\n`)]);
+  return lines;
 }
 
 /** Throws DamagedBackup if the file is truncated or altered, or is not what its name says. */
 export function decodeChanges(bytes: Uint8Array, file: Listed, location: string): ChangesContents {
   try {
-    const contents = parseChanges(gunzipSync(bytes));
+    const contents = parseChanges(decodeLines(bytes));
     const { series, first, last } = contents;
     if (series === file.series && first === file.first && last === file.last) return contents;
     throw new Error('it holds other changes than its name says');
@@ -144,13 +111,7 @@ export function decodeChanges(bytes: Uint8Array, file: Listed, location: string)
   }
 }
 
-function parseChanges(text: Buffer): ChangesContents {
-  const end = text.lastIndexOf('\n', -2) + 1;
-  const { sha256 } = fieldsOf(text.toString('utf8', end));
-  if (sha256 !== createHash('sha256').update(text.subarray(0, end)).digest('hex')) {
-    throw new Error('its checksum is not the one that it was written with');
-  }
-  const [head = '', ...lines] = text.toString('utf8', 0, Math.max(0, end - 1)).split('\n');
+function parseChanges([head = '', ...lines]: readonly string[]): ChangesContents {
   const header = headerOf(fieldsOf(head));
   const leaseTtls = new Map<bigint, number>();
   const changes: ReceivedChange[] = [];

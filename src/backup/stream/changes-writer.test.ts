@@ -11,6 +11,7 @@ test('a writer that has lost its claim releases the feed that waits for room', a
     work: { clock: new ManualClock() } as Partial<Work> as Work,
     ...{ clusterId: '1', series: 's', holdMs: 0, mergeEveryFiles: 10, troubled: () => {} },
     ttlsOf: async () => new Map(),
+    recordAccess: async () => {},
     assertHeld: () => Promise.reject(new ClaimLost()),
   });
   const change = { key: Buffer.of(1), value: Buffer.alloc(20 * 2 ** 20), lease: 0n };

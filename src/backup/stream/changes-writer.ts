@@ -20,6 +20,8 @@ export type WriterOptions = {
   readonly holdMs: number;
   readonly mergeEveryFiles: number;
   readonly ttlsOf: (leases: ReadonlySet<bigint>) => Promise<ReadonlyMap<bigint, number>>;
+  /** Stores the users as they were once this revision was written. It never throws. */
+  readonly recordAccess: (revision: number) => Promise<void>;
   /** Called before every write; throws ClaimLost if another stream has taken over. */
   readonly assertHeld: () => Promise<void>;
   readonly troubled: (error: Error) => void;
@@ -102,11 +104,12 @@ export class ChangesWriter {
 
   async #write(giveUp: AbortSignal): Promise<void> {
     const taken = this.#nextFile();
-    const { clusterId, series, work, ttlsOf, assertHeld, troubled } = this.#options;
+    const { clusterId, series, work, ttlsOf, recordAccess, assertHeld, troubled } = this.#options;
     const changes = taken.flatMap((one) => one.changes);
     const [first, last] = [taken[0]?.revision ?? 0, taken.at(-1)?.revision ?? 0];
     const leases = new Set(changes.map(({ lease }) => lease).filter((lease) => lease !== 0n));
-    const leaseTtls = await ttlsOf(leases);
+    // Users come first, so that a kill leaves no key with older rules than it was written under.
+    const [leaseTtls] = await Promise.all([ttlsOf(leases), recordAccess(last)]);
     const toMs = taken.at(-1)?.atMs ?? 0;
     const contents = { clusterId, series, first, last, leaseTtls, changes, toMs };
     for (let pauseMs = retryMsFirst; ; pauseMs = Math.min(2 * pauseMs, retryMsMax)) {

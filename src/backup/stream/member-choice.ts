@@ -1,5 +1,5 @@
 import type { Connection } from '../../client/connection.ts';
-import { type ClusterView, nameOf } from '../../ctl/status/cluster-view.ts';
+import { type ClusterView, type MemberView, nameOf } from '../../ctl/status/cluster-view.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import { formatId } from '../../etcd/proto/ids.ts';
 import { membersToAsk } from '../save/choose-member.ts';
@@ -23,6 +23,7 @@ export class MemberChoice {
   #endpoints: readonly string[];
   #view: ClusterView;
   #connection: Connection | undefined;
+  #member: MemberView | undefined;
   /** The endpoint used last. */
   #left = '';
   readonly #known = new Map<bigint, number>();
@@ -43,6 +44,13 @@ export class MemberChoice {
 
   get clusterId(): string {
     return formatId(this.#clusterId);
+  }
+
+  /** Throws between two members. */
+  get followed(): { readonly connection: Connection; readonly member: MemberView } {
+    const [connection, member] = [this.#connection, this.#member];
+    if (connection === undefined || member === undefined) throw new Error('no member is connected');
+    return { connection, member };
   }
 
   /** Connects to a member and probes it. The next connection may choose the same member. */
@@ -91,6 +99,7 @@ export class MemberChoice {
     if (member === undefined) throw new Error('no healthy voting member answers');
     this.#left = member.endpoint;
     this.#connection = await this.#source.session.connect([member.endpoint]);
+    this.#member = member;
     this.name = nameOf(member);
     return this.#connection;
   }

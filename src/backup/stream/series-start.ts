@@ -1,4 +1,5 @@
 /** Decides where a stream resumes: in the last series of the cluster's history, or in a new one. */
+import type { AccessFile } from '../access/access-names.ts';
 import { type Backup, DamagedBackup, isIntact } from '../destination/backups.ts';
 import { timeText } from '../destination/metadata.ts';
 import { readCatalog } from '../history/catalog.ts';
@@ -22,6 +23,8 @@ export type Started = {
   readonly marks: readonly Mark[];
   /** No stored backup leads to the position, so the changes are useless until one is saved. */
   readonly needsSnapshot: boolean;
+  /** The history's records of users, those of other series too. */
+  readonly accessFiles: readonly AccessFile[];
 };
 
 /** How the last series of this process ended. */
@@ -58,6 +61,7 @@ export async function startSeries(
   const start = {
     marks: [...marksOf(history), seen.mark],
     needsSnapshot: !intact.some(leadsThere),
+    accessFiles: history.series.flatMap(({ access }) => access),
   };
   if (last !== undefined && resumed !== undefined && canResume(work, last, revision)) {
     const metadata = { ...last.metadata, history: history.id, mark: seen.mark, site: work.site };

@@ -5,6 +5,7 @@
  *   2026-12-23T130000Z.88121-88190.2026-12-23T130012.345Z.jsonl.gz     revisions, last time
  */
 import { maybeParseId } from '../../etcd/proto/ids.ts';
+import type { AccessFile } from '../access/access-names.ts';
 import { encryptedSuffix } from '../destination/metadata.ts';
 import type { StoredFile } from '../destination/store.ts';
 import { fieldsIn, isOfHistory, type OfHistory } from '../history/record.ts';
@@ -23,6 +24,15 @@ export type SeriesMetadata = OfHistory & {
   /** At this time the cluster had no changes beyond `completeRevision`, which is stored. */
   readonly completeAt: string;
   readonly completeRevision: number;
+  /** Absent until the stream has read the users once. */
+  readonly access?: AccessCheck | undefined;
+};
+
+/** At this time and revision the cluster had the users of `file`, or had never had any. */
+export type AccessCheck = {
+  readonly checkedAt: string;
+  readonly checkedRevision: number;
+  readonly file?: string | undefined;
 };
 
 export type ChangesFile = {
@@ -40,6 +50,8 @@ export type Series = {
   readonly metadata: SeriesMetadata;
   /** Sorted by revision. Merges and killed streams leave files that overlap. */
   readonly files: readonly ChangesFile[];
+  /** Its records of users and roles, in the order in which they were written. */
+  readonly access: readonly AccessFile[];
 };
 
 export type Span = { readonly first: number; readonly last: number };
@@ -109,8 +121,9 @@ export function hasTimes(series: Series): boolean {
 export function maybeParseSeriesMetadata(text: string | undefined): SeriesMetadata | undefined {
   const metadata = fieldsIn<SeriesMetadata>(text);
   if ((metadata.format !== 1 && metadata.format !== 2) || !isOfHistory(metadata)) return undefined;
-  const times = [metadata.startedAt, metadata.completeAt];
-  const revisions = [metadata.firstRevision, metadata.completeRevision];
+  const { checkedAt = metadata.startedAt, checkedRevision = 0 } = metadata.access ?? {};
+  const times = [metadata.startedAt, metadata.completeAt, checkedAt];
+  const revisions = [metadata.firstRevision, metadata.completeRevision, checkedRevision];
   const isWhole =
     times.every((time) => typeof time === 'string' && !Number.isNaN(Date.parse(time))) &&
     revisions.every((revision) => Number.isSafeInteger(revision) && Number(revision) >= 0) &&

@@ -16,7 +16,8 @@ export const stream: Command = {
   name: 'stream',
   usage: '<destination>',
   about: 'Keeps every change beside the backups, until it is stopped',
-  details: `Keeps every change of a cluster beside its backups, until it is stopped:
+  details: `Keeps every change of a cluster's keys, users and roles beside its backups, until it is
+stopped:
 
   etcd-ts backup stream --endpoints=127.0.0.1:2379 /backups/main/
 

@@ -90,3 +90,27 @@ test('members with other data at the same revision refuse each other', { skip },
   await Promise.all([a.ready(), b.ready()]);
   assert.match(await world.etcdctl(b, 'lease', 'list'), /found 0 leases/);
 });
+
+test('members with other users at the same revision get other IDs, and the printed command pins them', {
+  skip,
+}, async (t) => {
+  const { world, place, source, a, b, restore, start } = await prepare(t);
+  await using stream = startStream(source.endpoint, place);
+  await stream.waitFor('saved ');
+  const addUser = async (name: string, authRevision: number): Promise<void> => {
+    await world.etcdctl(source, 'user', 'add', `${name}:1`);
+    await stream.waitFor(`.auth-${authRevision}-off.`);
+  };
+  const clusterOf = ({ stdout }: { stdout: string }) =>
+    /cluster (\w+)/.exec(stdout)?.[1] ?? assert.fail(stdout);
+  await addUser('ann', 2);
+  const first = await restore(a, place, '--to-revision=1');
+  await addUser('bob', 3);
+  assert.notEqual(clusterOf(await restore(b, place, '--to-revision=1')), clusterOf(first));
+
+  rmSync(b.config.dataDir, { recursive: true });
+  assert.equal(clusterOf(await restore(b, ...suggested(first.stderr))), clusterOf(first));
+  start(a, b);
+  await Promise.all([a.ready(), b.ready()]);
+  for (const member of [a, b]) assert.equal(await world.etcdctl(member, 'user', 'list'), 'ann\n');
+});

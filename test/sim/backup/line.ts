@@ -15,6 +15,7 @@ import {
   planBbolt,
   streamBbolt,
 } from '../../../src/etcd/storage/snap/bbolt-writer.ts';
+import { authBucketsOf, noUsers, type Users } from './users.ts';
 
 /** An entry of etcd's bucket `key`. */
 export type Entry = readonly [Uint8Array, Uint8Array];
@@ -26,6 +27,7 @@ export type Data = {
   readonly revision: number;
   readonly compactRevision: number;
   readonly index: number;
+  readonly users: Users;
 };
 
 export const noData: Data = {
@@ -34,6 +36,7 @@ export const noData: Data = {
   revision: 1,
   compactRevision: -1,
   index: 0,
+  users: noUsers,
 };
 
 /** The data after `--force-new-cluster-once`. */
@@ -69,13 +72,13 @@ export function stateText(entries: Iterable<Entry>): string {
   return lines.sort().join(' ');
 }
 
-export function bucketsOf({ entries, leases, compactRevision }: Data): BboltSource {
+export function bucketsOf({ entries, leases, compactRevision, users }: Data): BboltSource {
   const compacted = etcdRevisionKey(Math.max(compactRevision, 0), 0, false);
   const meta: Entry[] = compactRevision < 0 ? [] : [[scheduledCompactKey, compacted]];
   const granted = [...leases].map(
     ([ID, TTL]): Entry => [leaseIdBytes(ID), encodeLease({ ID, TTL })],
   );
-  const named = { key: entries, lease: granted, meta };
+  const named = { ...authBucketsOf(users), key: entries, lease: granted, meta };
   return { buckets: Object.entries(named).map(([name, all]) => ({ name, entries: () => all })) };
 }
 
@@ -97,6 +100,9 @@ export class Line {
   /** When each revision that it has served was reached, and when it ended. */
   readonly reachedMs: [revision: number, atMs: number][] = [];
   endedMs = Infinity;
+  /** Its users since it began, and those under which each revision was written. */
+  readonly users: { readonly state: Users; readonly atMs: number }[];
+  readonly usersAt = new Map<number, Users>();
 
   constructor(
     about: Pick<Line, 'number' | 'clusterId' | 'began' | 'data' | 'states'>,
@@ -107,6 +113,7 @@ export class Line {
     this.began = about.began;
     this.data = about.data;
     this.states = about.states;
+    this.users = [{ state: about.data.users, atMs }];
     this.#reached(atMs);
   }
 
@@ -149,6 +156,11 @@ export class Line {
     this.change({ entries, compactRevision });
   }
 
+  changeUsers(users: Users, atMs: number): void {
+    this.change({ users });
+    this.users.push({ state: users, atMs });
+  }
+
   /** Each change is one raft entry. */
   change(fields: Partial<Data>): void {
     this.data = { ...this.data, ...fields, index: this.data.index + 1 };
@@ -165,6 +177,7 @@ export class Line {
 
   #reached(atMs: number): void {
     this.states.set(this.data.revision, stateText(this.data.entries));
+    this.usersAt.set(this.data.revision, this.data.users);
     this.reachedMs.push([this.data.revision, atMs]);
   }
 }

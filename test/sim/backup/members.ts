@@ -10,6 +10,7 @@ import { parseEtcdRevisionKey } from '../../../src/etcd/state/mvcc/revision.ts';
 import type { Origin } from '../../../src/etcd/storage/data-dir/origin.ts';
 import type { Process, World } from '../event-queue.ts';
 import { bucketsOf, type Data, type Line, liveAt, snapshotOf } from './line.ts';
+import { authAnswer } from './users.ts';
 
 export type Member = {
   readonly id: bigint;
@@ -22,15 +23,26 @@ export type Member = {
   life: number;
 };
 
-export type Members = { line: Line; all: readonly Member[]; term: number };
+export type Members = {
+  line: Line;
+  all: readonly Member[];
+  term: number;
+  /** The snapshots that were downloaded. */
+  snapshots: number;
+};
 
 /** A program, and the line that last answered it. */
-export type Caller = { readonly process: Process; line: Line | undefined };
+export type Caller = { readonly process: Process; line: Line | undefined; isRoot: boolean };
 
-type Request = { revision?: number; serializable?: boolean; ID?: bigint };
+type Request = Parameters<typeof authAnswer>[2] & {
+  revision?: number;
+  serializable?: boolean;
+  ID?: bigint;
+};
 
 const endpoints = ['m0', 'm1', 'm2'];
 const unanswered = (): CallError => new CallError(Code.unavailable, 'no answer');
+const unknown = (): CallError => new CallError(Code.unimplemented, 'unknown service');
 const compacted = (): CallError => new CallError(Code.outOfRange, etcdMessage('Compacted'));
 
 export function hasQuorum({ all }: Members): boolean {
@@ -68,7 +80,16 @@ class Link {
     const header = { clusterId: line.clusterId, memberId: member.id, revision: data.revision };
     const { revision = 0 } = request;
     const leader = hasQuorum(this.#members) ? all.find(({ isUp }) => isUp)?.id : 0n;
-    switch (path.split('/').at(-1)) {
+    const method = path.split('/').at(-1) ?? '';
+    if (method === 'Access' || path.includes('.Auth/')) {
+      if (method === 'Access' && member.origin === undefined) throw unknown();
+      if (leader === 0n) throw unanswered();
+      if (method !== 'Access') line.change({}); // etcd answers these through its log.
+      if (!this.#caller.isRoot)
+        throw new CallError(Code.permissionDenied, etcdMessage('PermissionDenied'));
+      return { header, ...authAnswer(data.users, method, request) };
+    }
+    switch (method) {
       case 'Status': {
         const position = { raftIndex: data.index, raftAppliedIndex: data.index, raftTerm: term };
         return { header, leader, version: member.origin ? '3.7.0' : '3.5.15', ...position };
@@ -80,7 +101,7 @@ class Link {
       case 'Alarm':
         return { alarms: [] };
       case 'Origin':
-        if (member.origin === undefined) throw new CallError(Code.unimplemented, 'unknown service');
+        if (member.origin === undefined) throw unknown();
         return { header, ...member.origin };
       case 'LeaseTimeToLive':
         return { grantedTTL: data.leases.get(request.ID ?? 0n) ?? 0 };
@@ -98,6 +119,7 @@ class Link {
 
   async serverStream(): Promise<object> {
     const member = await this.#reach();
+    this.#members.snapshots += 1;
     const bytes = snapshotOf(member.stale ?? this.#members.line.data);
     const parts = [bytes.subarray(0, 4_096), bytes.subarray(4_096, -32), bytes.subarray(-32)];
     const step = this.#stepper(member, () => false);

@@ -20,6 +20,10 @@ export class Place {
   versions = 0;
   /** Files whose bytes were changed behind the programs' backs. */
   readonly altered = new Set<string>();
+  /** Until then, a fault may keep a stream from reading or storing the users. */
+  disturbedMs = 0;
+  /** The revisions that were stored with their users first, as `LINE REVISION`. */
+  readonly calmlyStored = new Set<string>();
   readonly #doubtful = new Set<string>();
   readonly #world: World;
 
@@ -50,10 +54,14 @@ export class Place {
     const put = (name: string, bytes: Buffer, isNew: boolean): boolean => {
       if (isNew && files.has(name)) return false;
       if (/\.(history|json|stream)$/.test(name) && isNew) this.#attribute(bytes, caller);
-      const [, series, first] = /^(.*Z)\.(\d+)-.*jsonl/.exec(name) ?? [];
+      const [, series, first, last] = /^([^.]*Z)\.(\d+)-(\d+)\..*jsonl/.exec(name) ?? [];
       if (series !== undefined) world.tell('place', name);
-      if ([...files.keys()].some((one) => one.startsWith(`${series}.${first}-`)))
-        world.count('merge');
+      const isMerge = [...files.keys()].some((one) => one.startsWith(`${series}.${first}-`));
+      if (isMerge) world.count('merge');
+      const isCalm = !isMerge && caller.isRoot && world.nowMs > this.disturbedMs;
+      for (let revision = Number(first); isCalm && revision <= Number(last); revision += 1) {
+        this.calmlyStored.add(`${caller.line?.number} ${revision}`);
+      }
       this.versions += 1;
       files.set(name, { bytes, modifiedMs: world.nowMs });
       return true;

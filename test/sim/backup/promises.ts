@@ -11,6 +11,7 @@ import { verifyDestination } from '../../../src/backup/verify.ts';
 import { revisionBump } from '../../../src/base/revision-bump.ts';
 import { type Line, liveAt, stateText } from './line.ts';
 import type { Restored, Site } from './site.ts';
+import { checkUsers } from './user-promises.ts';
 
 /** A stream's clock showed the simulation's time plus `skewMs` between these two moments. */
 export type ClockSpan = { readonly fromMs: number; toMs: number; readonly skewMs: number };
@@ -43,6 +44,7 @@ export async function restore(site: Site, wanted: Wanted, bump = 0): Promise<Res
   for (const [key, { lease }] of liveAt(data.entries)) {
     if (lease !== 0n && !data.leases.has(lease)) world.violate(`${key} has lost its lease`);
   }
+  checkUsers(site, result, bump);
   if (wanted.history !== undefined && wanted.history !== choice.history.id) {
     world.violate(`history ${wanted.history} was asked for, and ${choice.history.id} restored`);
   }

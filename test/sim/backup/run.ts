@@ -4,6 +4,8 @@
  * A run checks that:
  * - each restore gives the model's keys and leases or refuses, and never chooses among different
  *   data,
+ * - its users are ones that the cluster had, never older than its keys unless a fault or a missing
+ *   right kept the stream from them, and no user has the password of a deleted one of that name,
  * - `verify` passes exactly when all that `list` shows restores,
  * - retention leaves each history's last good backup, and writers need no private key,
  * - afterwards a stream recovers, and is nearly silent while the cluster is idle.
@@ -30,6 +32,8 @@ import {
   timedBump,
 } from './promises.ts';
 import { type Program, Site } from './site.ts';
+import { checkCalmUsers } from './user-promises.ts';
+import { changedUsers } from './users.ts';
 
 type Stream = Pick<StatusServer, 'stream'> & {
   readonly program: Program;
@@ -79,6 +83,7 @@ class Story {
       ...(world.chance(0.8) ? [() => this.#replace(), () => this.#replace()] : []),
     ];
     void this.#work(world.pick([1_500, 6_000, 30_000]));
+    if (world.chance(0.7)) void this.#administer(world.pick([5_000, 40_000]));
     for (let step = world.between(8, 24); step > 0; step -= 1) {
       await world.pick(steps)();
       await world.sleep(world.pick([100, 5_000, 40_000]) * world.between(0.2, 1));
@@ -109,6 +114,17 @@ class Story {
           world.chance(0.25) ? { key } : { key, value: `v${this.#writes}`, lease };
         line.write(keys.map(changeOf), world.nowMs);
       }
+    }
+  }
+
+  /** The pauses are longer than a listing takes, so that its second try is of one moment. */
+  async #administer(pauseMs: number): Promise<void> {
+    const [{ members }, world] = [this.#site, this.#world];
+    for (; !this.#isQuiet; await world.sleep(1_500 + pauseMs * world.between(0, 2))) {
+      const { line } = members;
+      this.#writes += 1;
+      if (!hasQuorum(members)) continue;
+      line.changeUsers(changedUsers(world, line.data.users, this.#writes), world.nowMs);
     }
   }
 
@@ -143,11 +159,12 @@ class Story {
     return result;
   }
 
-  #startStream(): Stream {
+  #startStream(mayLackRoot = true): Stream {
     const [site, world] = [this.#site, this.#world];
     if (this.#stream?.isOver === false) return this.#stream;
     const program = site.start('stream');
     const { work, source } = program;
+    program.isRoot = !mayLackRoot || world.chance(0.9);
     this.#clocks.push({
       fromMs: world.nowMs,
       toMs: Infinity,
@@ -199,6 +216,8 @@ class Story {
     if (!isUp) member.stale ??= members.line.data;
     member.isUp = isUp;
     member.life += 1;
+    this.#site.disturb();
+    if (!isUp) this.#site.place.disturbedMs = Infinity;
     for (const one of hasQuorum(members) ? members.all : []) if (one.isUp) one.stale = undefined;
   }
 
@@ -236,8 +255,10 @@ class Story {
   async #failStore(): Promise<void> {
     const [{ place }, world] = [this.#site, this.#world];
     place.failing = world.pick([0.05, 0.3, 2]);
+    place.disturbedMs = Infinity;
     await (world.chance(0.5) ? this.#save() : world.sleep(world.between(0, 40_000)));
     place.failing = 0;
+    this.#site.disturb();
   }
 
   #loseFile(): void {
@@ -288,8 +309,9 @@ class Story {
   /** After the faults a stream and a save make the present restorable, and an idle stream rests. */
   async #recover(): Promise<void> {
     const [site, world] = [this.#site, this.#world];
-    const stream = this.#startStream();
+    const stream = this.#startStream(false);
     await world.sleep(60_000);
+    const calmMs = world.nowMs;
     if (!(await this.#save(true))) world.violate('a save fails without a fault');
     await world.sleep(10_000);
     this.#isQuiet = true;
@@ -311,6 +333,7 @@ class Story {
     const result = await restore(site, { point: { kind: 'latest' }, history });
     const isLost = result instanceof Error || result.data.revision !== line.data.revision;
     if (isLost && !site.plan.losesFiles) world.violate('the last revision cannot be restored');
+    if (!site.plan.losesFiles) await checkCalmUsers(site, history, calmMs);
     const maySplit = site.plan.losesFiles || this.#straggled.has(line);
     if (own.length > 1 && !maySplit) world.violate('one cluster is in several histories');
     if (currentOf(histories).length > 1) world.count('a choice of histories');

@@ -1,4 +1,6 @@
 /** A cluster with its place for backups, and the programs that run there. */
+
+import type { Backup } from '../../../src/backup/destination/backups.ts';
 import { readCatalog } from '../../../src/backup/history/catalog.ts';
 import type { Choice, Wanted } from '../../../src/backup/history/select.ts';
 import { restoreWanted } from '../../../src/backup/restore/restore.ts';
@@ -16,6 +18,7 @@ import { Process, type World } from '../event-queue.ts';
 import { type Data, Line, noData } from './line.ts';
 import { type Caller, type Members, sessionFor } from './members.ts';
 import { keys, memoryScratch, Place } from './place.ts';
+import { restoredUsers } from './users.ts';
 
 export type Plan = {
   /** Go etcd does not tell how its data began. */
@@ -27,7 +30,13 @@ export type Plan = {
 
 export type Program = Caller & { readonly work: Work; readonly source: Source; stop(): void };
 
-export type Restored = { readonly choice: Choice; readonly data: Data };
+export type Restored = {
+  readonly choice: Choice;
+  readonly backup: Backup;
+  readonly data: Data;
+  /** About users. */
+  readonly warnings: readonly string[];
+};
 
 export class Site {
   readonly world: World;
@@ -41,7 +50,7 @@ export class Site {
     this.world = world;
     this.plan = plan;
     this.place = new Place(world);
-    this.members = {} as Members;
+    this.members = { snapshots: 0 } as Members;
     this.begin({ clusterId: 1n, began: 'founded', data: noData, states: new Map() }, noOrigin);
   }
 
@@ -55,6 +64,7 @@ export class Site {
     const number = lines.length + 1;
     const before = lines.at(-1);
     if (before !== undefined) before.endedMs = world.nowMs;
+    if (before !== undefined) this.disturb();
     // A Go etcd is told from its predecessor only while its term or its index is still behind. The
     // model keeps one of them so, and lets everything of ours overtake.
     const [isTermBehind, step] = [about.clusterId % 2n === 0n, 1_000 * number];
@@ -73,6 +83,16 @@ export class Site {
     world.count(`cluster ${about.began}`);
   }
 
+  /** What a right clock shows at this time of the simulation. */
+  wallMs(atMs = this.world.nowMs): number {
+    return new Process(this.world, 0).clock.wallMs() + Math.round(atMs - this.world.nowMs);
+  }
+
+  /** A stream needs at most this long to get over a fault. */
+  disturb(): void {
+    this.place.disturbedMs = this.world.nowMs + 20_000;
+  }
+
   /** A reader has the private keys, and a right clock. */
   start(name: string, isReader = false): Program {
     const { world, plan } = this;
@@ -80,7 +100,7 @@ export class Site {
     const who = `${name}-${this.#count}`;
     const isWrong = plan.hasWrongClocks && !isReader && world.chance(0.5);
     const process = new Process(world, isWrong ? Math.round(world.between(-600, 600)) * 1_000 : 0);
-    const caller: Caller = { process, line: undefined };
+    const caller: Caller = { process, line: undefined, isRoot: true };
     const stop = new AbortController();
     const recipients = plan.encrypts ? world.pick([[], ['a'], ['a'], ['a', 'b']]) : [];
     const say = (line: string): void => world.tell(who, line);
@@ -99,11 +119,15 @@ export class Site {
     this.world.tell('site', 'restore', wanted);
     let data = noData;
     try {
-      const { choice } = await restoreWanted(
+      const {
+        choice,
+        plan,
+        access: { warnings },
+      } = await restoreWanted(
         work,
         await readCatalog(work.store),
         wanted,
-        async (path, history, { choice: chosen }) => {
+        async (path, history, { choice: chosen, access }) => {
           const file = await work.scratch.withSnapshot(path, (opened) => opened);
           const from = { historyId: chosen.history.id, revision: chosen.revision, history };
           const source = new RestoredBuckets(file, { bump, from });
@@ -114,9 +138,13 @@ export class Site {
           );
           const backend = new MemoryBackend();
           const of = (name: string) => (name === 'key' ? entries : file.entries(name));
-          const buckets = { buckets: () => ['key', 'lease'], entries: of };
+          const buckets = {
+            buckets: () => ['auth', 'authRoles', 'authUsers', 'key', 'lease'],
+            entries: of,
+          };
           await importBuckets(backend, buckets, () => Promise.resolve());
           if (history !== undefined) backend.write((txn) => grantLeases(txn, history.leaseTtls));
+          const users = restoredUsers(backend, access.state, bump);
           const granted = backend.read((txn) =>
             Array.from(txn.range('lease', Uint8Array.of(0), undefined), ([, value]) =>
               decodeLease(value),
@@ -125,13 +153,13 @@ export class Site {
           const [, compacted] = file.last('meta') ?? [];
           const compactRevision = compacted ? parseEtcdRevisionKey(compacted).main : -1;
           data = {
-            ...{ entries, revision: source.latest, index: 0 },
+            ...{ entries, revision: source.latest, index: 0, users },
             leases: new Map(granted.map(({ ID, TTL }) => [ID, TTL])),
             compactRevision: bump > 0 ? source.latest : compactRevision,
           };
         },
       );
-      return { choice, data };
+      return { choice, backup: plan.backup, data, warnings };
     } catch (error) {
       this.expected('restore', error);
       return error as Error;

@@ -35,5 +35,5 @@ export function series(
       bytes: 1,
     };
   });
-  return { name, metadata: { format: 1, ...about, ...complete, ...more }, files };
+  return { name, metadata: { format: 1, ...about, ...complete, ...more }, files, access: [] };
 }

@@ -28,6 +28,7 @@ import { type DbCall, type DbCommand, operand, skipHashCheckFlag, textFlag } fro
 import { assertFile } from '../database.ts';
 import { memberResult } from '../output.ts';
 import { givenRootPassword, rootPasswordFlag, setRootPassword } from '../root-password.ts';
+import { type AccessState, restoreAccess } from './access-state.ts';
 import { withHashCheck } from './hash-check.ts';
 import { grantLeases, type LaterHistory, withLaterHistory } from './later-history.ts';
 import { NewDataDir } from './new-data-dir.ts';
@@ -77,6 +78,8 @@ export type FromBackup = {
   readonly revision: number;
   /** Restores the keys at a revision other than the snapshot's last. */
   readonly history: LaterHistory | undefined;
+  /** Replaces the snapshot's users and roles. */
+  readonly access?: AccessState | undefined;
 };
 
 /** Makes the new cluster a replica. */
@@ -219,7 +222,9 @@ async function fill(
   return await withBbolt(operand(call, 0), async (file) => {
     const source = new RestoredBuckets(file, changes);
     const change = async (backend: LmdbBackend): Promise<number> => {
-      const { rootPassword: password, bump } = changes;
+      const { rootPassword: password, from } = changes;
+      if (from !== undefined) backend.write((txn) => restoreAccess(txn, from.access, changes.bump));
+      const bump = from === undefined ? changes.bump : 0;
       if (
         password !== undefined &&
         !(await setRootPassword(backend, { password, clusterId, bump }))

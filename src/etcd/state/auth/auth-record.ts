@@ -28,7 +28,7 @@ const plainNameBytesMax = 1_900;
 /** bbolt's maximum key length; etcd fails on a longer name. */
 export const nameBytesMax = 32_768;
 
-export function readAuth(txn: ReadTxn): { enabled: boolean; revision: number } {
+export function readAuth(txn: Pick<ReadTxn, 'get'>): { enabled: boolean; revision: number } {
   const enabled = txn.get('auth', enabledKey);
   const revision = txn.get('auth', revisionKey);
   return {

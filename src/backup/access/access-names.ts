@@ -1,0 +1,57 @@
+/**
+ * The names of a stream's records of users and roles:
+ *
+ *   2026-12-23T130000Z.users-3.auth-17-on.88121-88190.2026-12-23T130012.345Z.jsonl.gz
+ *
+ * The name has the series, the kind, the record's number in the series and its version. The change
+ * was made while the cluster had one of the revisions that follow, and counts from the time.
+ */
+import { type AccessVersion, compareVersions } from '../../etcd/db/restore/access-state.ts';
+import { encryptedSuffix } from '../destination/metadata.ts';
+
+export type AccessFile = AccessVersion & {
+  readonly name: string;
+  readonly series: string;
+  readonly number: number;
+  /** True for the kind `users`, false for `rights`. */
+  readonly hasPasswords: boolean;
+  /** The cluster still had the users before these after this revision was written. */
+  readonly first: number;
+  /** The cluster's revision when these were read. */
+  readonly last: number;
+  readonly fromMs: number;
+};
+
+const pattern =
+  /^([^.]+Z)\.(users|rights)-(\d+)\.auth-(\d+)-(on|off)\.(\d+)-(\d+)\.(\d+-\d+-\d+T)(\d\d)(\d\d)(\d\d\.\d{3}Z)\.jsonl\.(?:gz|zst\.age)$/;
+
+export function accessFileName(file: Omit<AccessFile, 'name'>, isEncrypted: boolean): string {
+  return [
+    file.series,
+    `${file.hasPasswords ? 'users' : 'rights'}-${file.number}`,
+    `auth-${file.authRevision}-${file.isEnabled ? 'on' : 'off'}`,
+    `${file.first}-${file.last}`,
+    new Date(file.fromMs).toISOString().replaceAll(':', ''),
+    `jsonl${isEncrypted ? encryptedSuffix : '.gz'}`,
+  ].join('.');
+}
+
+/** The records of a listing, by number. */
+export function accessFilesIn(stored: readonly { readonly name: string }[]): readonly AccessFile[] {
+  const files = stored.flatMap(({ name }): AccessFile[] => {
+    const [, series, kind, number, auth, state, first, last, day, ...time] =
+      pattern.exec(name) ?? [];
+    const fromMs = Date.parse(`${day}${time.join(':')}`);
+    if (series === undefined || Number.isNaN(fromMs)) return [];
+    const version = { authRevision: Number(auth), isEnabled: state === 'on' };
+    const when = { first: Number(first), last: Number(last), fromMs };
+    const hasPasswords = kind === 'users';
+    return [{ name, series, number: Number(number), hasPasswords, ...version, ...when }];
+  });
+  return files.toSorted((a, b) => a.number - b.number);
+}
+
+/** Of two with one version, the one with passwords is the later. */
+export function byVersion(a: AccessFile, b: AccessFile): number {
+  return compareVersions(a, b) || Number(a.hasPasswords) - Number(b.hasPasswords);
+}

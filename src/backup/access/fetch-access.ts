@@ -1,0 +1,134 @@
+/** Finds the users and roles that go with the keys of a restore. */
+import { createHash } from 'node:crypto';
+import { utf8Text } from '../../base/bytes.ts';
+import { badArguments } from '../../ctl/failure.ts';
+import {
+  type AccessState,
+  accessInSnapshot,
+  compareVersions,
+  isUntouched,
+  withLoginsOf,
+} from '../../etcd/db/restore/access-state.ts';
+import { type Backup, DamagedBackup } from '../destination/backups.ts';
+import type { Catalog } from '../history/catalog.ts';
+import type { Wanted } from '../history/select.ts';
+import type { Series } from '../stream/series.ts';
+import type { Work } from '../work.ts';
+import { type AccessRecord, accessLines, readAccessFile } from './access-file.ts';
+import { byVersion } from './access-names.ts';
+import { accessAt, type ChosenAccess } from './access-points.ts';
+
+export type RestoredAccess = {
+  /** Undefined if those of the snapshot stay. */
+  readonly state: AccessState | undefined;
+  /** The value of `--users-from` that takes the same record; undefined if no stream has run. */
+  readonly from: string | undefined;
+  /** Equal for restores of one snapshot that get the same users, roles and passwords. */
+  readonly digest: string;
+  readonly warnings: readonly string[];
+};
+
+/** The backup that a restore begins with, its local snapshot, and the revision that it ends at. */
+type Restoring = { readonly backup: Backup; readonly path: string; readonly revision: number };
+
+const fromSnapshot = 'snapshot';
+/** The result of a restore has to fit into a termination message. Its log names the rest. */
+const namesShownMax = 10;
+
+/**
+ * Takes the record of the restore point from the backup's history, unless the snapshot is newer:
+ * the stream may not have run. Throws DamagedBackup if a record that is needed cannot be read.
+ */
+export async function fetchAccess(
+  work: Work,
+  { histories }: Catalog,
+  wanted: Wanted,
+  { backup, path, revision }: Restoring,
+): Promise<RestoredAccess> {
+  const isOwn = ({ name }: Backup): boolean => name === backup.name;
+  const series = histories.find(({ backups }) => backups.some(isOwn))?.series ?? [];
+  const chosen = choose(series, wanted, revision);
+  const inSnapshot = await work.scratch.withSnapshot(path, accessInSnapshot);
+  const saved = { ...inSnapshot, at: backup.metadata.savedAt };
+  const order = chosen === undefined ? 0 : compareVersions(chosen.file, saved);
+  if (chosen === undefined || order === 0 || (order < 0 && !chosen.isExact)) {
+    if (!isUntouched(saved)) work.say(`users and roles are the snapshot's, of ${saved.at}`);
+    const from = series.length > 0 ? fromSnapshot : undefined;
+    return { state: undefined, from, digest: '', warnings: [] };
+  }
+  const [base = saved, ...later] = await recordsUpTo(work, series, chosen, saved).catch(withAdvice);
+  const state = later.reduce<AccessState>(withLoginsOf, base);
+  work.say(`users and roles are those that the stream recorded at ${(later.at(-1) ?? base).at}`);
+  const lacking = state.users.filter(({ login }) => !login).map(({ name }) => utf8Text(name));
+  for (const name of lacking.slice(namesShownMax)) {
+    work.say(`the backup has no password of ${JSON.stringify(name)}`);
+  }
+  const warnings = [
+    ...(later.length > 0 ? [`passwords are those of ${base.at}, and may have changed since`] : []),
+    ...(lacking.length > 0 ? [lackingText(lacking)] : []),
+  ];
+  const lines = accessLines({ ...state, at: '' }).join('\n');
+  const digest = createHash('sha256').update(lines).digest('hex');
+  return { state, from: chosen.file.name, digest, warnings };
+}
+
+function choose(
+  all: readonly Series[],
+  { point, usersFrom }: Wanted,
+  revision: number,
+): ChosenAccess | undefined {
+  if (usersFrom === fromSnapshot) return undefined;
+  if (usersFrom !== undefined) {
+    for (const series of all) {
+      const file = series.access.find(({ name }) => name === usersFrom);
+      if (file !== undefined) return { series, file, isExact: true };
+    }
+    throw badArguments(`--users-from: the backup's history has no record ${usersFrom}`);
+  }
+  switch (point.kind) {
+    case 'snapshot':
+      return undefined;
+    case 'latest':
+      return accessAt(all, undefined);
+    case 'revision':
+      return accessAt(all, { revision });
+    case 'time':
+      return accessAt(all, { revision, atMs: point.atMs });
+  }
+}
+
+/** The chosen record and those before it, back to the last that has passwords. Oldest first. */
+async function recordsUpTo(
+  work: Work,
+  all: readonly Series[],
+  chosen: ChosenAccess,
+  saved: AccessRecord,
+): Promise<readonly AccessRecord[]> {
+  const isSnapshotOlder = compareVersions(saved, chosen.file) < 0;
+  const earlier = all
+    .flatMap((series) => series.access.map((file) => ({ series, file })))
+    .filter(({ file }) => compareVersions(file, chosen.file) <= 0 && file !== chosen.file)
+    .filter(({ file }) => !isSnapshotOlder || compareVersions(file, saved) > 0)
+    .toSorted((a, b) => byVersion(b.file, a.file));
+  const records: AccessRecord[] = [];
+  for (const { series, file } of [chosen, ...earlier]) {
+    records.push(await readAccessFile(work, series, file));
+    if (file.hasPasswords) return records.toReversed();
+  }
+  // A later snapshot has no password that was replaced before the point.
+  return [saved, ...(isSnapshotOlder ? records.toReversed() : records.slice(0, 1))];
+}
+
+function withAdvice(error: unknown): never {
+  if (!(error instanceof DamagedBackup)) throw error;
+  const advice = `--users-from=${fromSnapshot} restores without it, and may bring deleted users back`;
+  throw new DamagedBackup(`${error.message}; ${advice}`);
+}
+
+function lackingText(names: readonly string[]): string {
+  const shown = names.slice(0, namesShownMax).map((name) => JSON.stringify(name.slice(0, 64)));
+  const more = names.length > namesShownMax ? ` and ${names.length - namesShownMax} more` : '';
+  const root = names.includes('root') ? ", and root's with --root-password-file" : '';
+  const advice = `set one with "user passwd"${root}`;
+  return `the backup has no password of ${shown.join(', ')}${more}: ${advice}`;
+}
