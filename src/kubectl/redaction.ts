@@ -18,7 +18,7 @@ const SEARCHED_LENGTH_MIN = 4;
 const ownAnnotation =
   /^(etcd-ts\.dev|(pv|volume|volume\.beta|batch|deployment)\.kubernetes\.io)\/|\/default-container$/;
 const ownVariable =
-  /^(ETCDCTL_(ENDPOINTS|CACERT|CERT|KEY|USER)|ETCDTS_\w+_(FAILOVER|DELAY|TIMEOUT)|ETCDTS_USER_AGENT|ETCD_TS_BACKUP_SITE|TMPDIR)$/;
+  /^(ETCDCTL_(ENDPOINTS|CACERT|CERT|KEY|USER)|ETCDTS_\w+_(FAILOVER|DELAY|TIME|TIMEOUT)|ETCDTS_USER_AGENT|ETCD_TS_BACKUP_SITE|TMPDIR)$/;
 /** Flags of the server with a number, a duration or a word of a fixed list. */
 const plainOption =
   /^--?([\w-]+(=(true|false|[\d.]+[a-z]{0,2}))?|(log-level|log-format|metrics|auto-compaction-mode)=\w+)$/;

@@ -27,6 +27,7 @@ const milestones = new Map([
   ['checked the store for versions of deleted keys: none', 'sweep of a store'],
   ['failed to receive database snapshot', 'snapshot refused or broken off'],
   ['not accepting entries until the snapshot is loaded', 'full backlog during a load'],
+  ['the stores of all members are equal', 'members compared'],
   ['finished defragment', 'defragmentation'],
   ['failed to defragment', 'failed defragmentation'],
   ['ended a snapshot that was read too slowly for the room on the volume', 'reader cut off'],
@@ -263,6 +264,10 @@ export class Node {
       world.tell(this.name, message, fields);
       const milestone = milestones.get(message);
       if (milestone !== undefined) world.count(milestone);
+      // No store is damaged here, so even the first of two comparisons must find nothing.
+      if (message.startsWith('the stores of the members differ')) {
+        world.violate(`${this.name} finds a difference: ${JSON.stringify(fields)}`);
+      }
       if (message === 'applied snapshot') this.snapshotsLoaded += 1;
     };
     const log: Log = { debug: () => {}, info: tell, warn: tell, error: tell, child: () => log };

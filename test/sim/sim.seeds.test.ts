@@ -16,6 +16,7 @@ const rare = [
   'end by a failed disk',
   'compacted watch',
   'defragmentation',
+  'members compared',
   'member added',
   'member removed',
   'users switched on',

@@ -29,3 +29,20 @@ test('a wrong value is refused by the name that it was given under', () => {
   );
   assert.equal(read(['--readyz-timeout=-1s'], {}), '--readyz-timeout must be >=0 (set to -1s)');
 });
+
+test("each of etcd's checks, on or off, replaces its half of the comparison of members", () => {
+  const halves = (...argv: string[]) => {
+    const command = parseServerCommand(argv, { ETCDTS_COMPARE_MEMBERS_TIME: '24h' }, () => '');
+    assert.ok(command.kind === 'config');
+    const { comparison } = command.config;
+    return comparison && [comparison.isPeriodic, comparison.followsCompactions];
+  };
+  assert.deepEqual(halves('--feature-gates=LeaseCheckpoint=true'), [true, true]);
+  assert.equal(halves('--compare-members-time=0'), undefined);
+  for (const time of ['0', '12h']) {
+    assert.deepEqual(halves(`--corrupt-check-time=${time}`), [false, true]);
+  }
+  for (const gate of ['CompactHashCheck=true', 'CompactHashCheck=false', 'AllAlpha=true']) {
+    assert.deepEqual(halves(`--feature-gates=${gate}`), [true, false]);
+  }
+});

@@ -32,6 +32,12 @@ export const availabilityFlags: readonly Flag[] = [
     'Send clients away after two election timeouts without a leader or disk, if another member serves.',
   ),
   features(
+    'compare-members-time',
+    'duration',
+    '0s',
+    "Interval between comparisons of the members' stores, which also follow compactions. 0: never.",
+  ),
+  features(
     'read-threads',
     'bool',
     'true',

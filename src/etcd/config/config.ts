@@ -8,7 +8,7 @@ import {
   initialClusterOf,
   readDiscovery,
 } from './discovery-settings.ts';
-import { type FeatureGates, readGates } from './feature-gates.ts';
+import { type FeatureGates, isGateSet, readGates } from './feature-gates.ts';
 import { defaultInitialCluster } from './flag-table.ts';
 import { formatGoDuration, type Parsed, parsed, parseGoDurationMs, refused } from './go-values.ts';
 import { limits } from './limits.ts';
@@ -29,6 +29,15 @@ import {
   type NamedPeerUrls,
   parseInitialCluster,
 } from './urls.ts';
+
+export type ComparisonSettings = {
+  /** Between two comparisons of whole stores. */
+  readonly intervalMs: number;
+  /** Between two looks at what is due. */
+  readonly checkMs: number;
+  readonly isPeriodic: boolean;
+  readonly followsCompactions: boolean;
+};
 
 /** Everything a member needs to know before it starts. Checked once, then frozen. */
 export type Config = {
@@ -98,6 +107,8 @@ export type Config = {
   /** The interval between full corruption checks; 0 disables them. */
   readonly corruptCheckMs: number;
   readonly compactHashCheckMs: number;
+  /** Undefined without `--compare-members-time`. */
+  readonly comparison: ComparisonSettings | undefined;
   readonly gates: FeatureGates;
   readonly warningUnaryRequestDurationMs: number;
   readonly metrics: 'basic' | 'extensive';
@@ -245,7 +256,7 @@ function timingProblem(settings: Settings): string | undefined {
   if (election > limits.electionTimeoutMsMax) {
     return `--election-timeout[${election}ms] is too long, and should be set less than ${limits.electionTimeoutMsMax}ms`;
   }
-  for (const name of ['shutdown-delay', 'readyz-timeout']) {
+  for (const name of ['shutdown-delay', 'readyz-timeout', 'compare-members-time']) {
     const ms = settings.number(name);
     if (ms < 0) return `--${name} must be >=0 (set to ${formatGoDuration(ms)})`;
   }
@@ -380,8 +391,7 @@ function freeze(
     warningApplyDurationMs: settings.number('warning-apply-duration'),
     ...readVersionSettings(settings),
     ...readAvailability(settings),
-    corruptCheckMs: settings.number('corrupt-check-time'),
-    compactHashCheckMs: settings.number('compact-hash-check-time'),
+    ...readCorruptionChecks(settings),
     gates: readGates(settings.text('feature-gates')),
     warningUnaryRequestDurationMs: settings.number('warning-unary-request-duration'),
     // As in etcd, any other value means basic.
@@ -414,6 +424,21 @@ function readAvailability(settings: Settings) {
     shutdownDelayMs: settings.number('shutdown-delay'),
     readyzTimeoutMs: settings.number('readyz-timeout'),
     drainsWhenUnhealthy: settings.flag('drain-when-unhealthy'),
+  };
+}
+
+/** Each of etcd's two checks, once it is turned on or off, replaces that half of the comparison. */
+function readCorruptionChecks(settings: Settings) {
+  const comparison: ComparisonSettings = {
+    intervalMs: settings.number('compare-members-time'),
+    checkMs: settings.number('compact-hash-check-time'),
+    isPeriodic: !settings.isExplicit('corrupt-check-time'),
+    followsCompactions: !isGateSet(settings.text('feature-gates'), 'CompactHashCheck'),
+  };
+  return {
+    corruptCheckMs: settings.number('corrupt-check-time'),
+    compactHashCheckMs: comparison.checkMs,
+    comparison: comparison.intervalMs > 0 ? comparison : undefined,
   };
 }
 

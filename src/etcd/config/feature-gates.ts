@@ -69,6 +69,11 @@ export function readGates(text: string): FeatureGates {
   return Object.freeze(Object.fromEntries(gates) as Record<GateName, boolean>);
 }
 
+/** Whether the gate is set, by its name or by its stage's. */
+export function isGateSet(text: string, name: GateName): boolean {
+  return gatesOf(text).has(name);
+}
+
 export function gateStage(name: GateName): string {
   return table[name].stage;
 }

@@ -327,7 +327,7 @@ export const flagTable: readonly Flag[] = [
     'compact-hash-check-time',
     'duration',
     '1m',
-    "Interval between the leader's compaction hash checks, with CompactHashCheck.",
+    "Interval between the leader's compaction hash checks, with CompactHashCheck or --compare-members-time.",
   ),
   member('feature-gates', 'gates', '', gateUsage()),
 ];

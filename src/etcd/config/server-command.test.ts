@@ -94,6 +94,7 @@ test("the defaults match etcd's", () => {
     drainsWhenUnhealthy: false,
     corruptCheckMs: 0,
     compactHashCheckMs: 60_000,
+    comparison: undefined,
     gates: readGates(''),
     warningUnaryRequestDurationMs: 300,
     metrics: 'basic',

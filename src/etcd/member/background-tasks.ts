@@ -1,22 +1,30 @@
+import type { Log } from '../../base/log.ts';
 import { asRoot } from '../api/service/access.ts';
 import { requestTimeoutMs } from '../config/config.ts';
+import { ComparisonMonitor } from '../consensus/leader/comparison-monitor.ts';
 import { CorruptionChecker } from '../consensus/leader/corruption-checker.ts';
 import { CorruptionMonitor } from '../consensus/leader/corruption-monitor.ts';
 import { type Leadership, LeaderTasks } from '../consensus/leader/leader-tasks.ts';
 import { VersionMonitor } from '../consensus/leader/version-monitor.ts';
 import { serverVersions } from '../consensus/peer/peer-client.ts';
-import { peerHashes } from '../consensus/peer/peer-hashes.ts';
+import { peerHashes, reachPeers } from '../consensus/peer/peer-hashes.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
 import { AlarmRequest_AlarmAction, AlarmType } from '../proto/generated/etcdserverpb.ts';
 import { formatId } from '../proto/ids.ts';
 import { versionForPeers, versionText } from '../state/membership/etcd-version.ts';
 import type { Member } from '../state/membership/member.ts';
 import { isStorageBehind, updateStorageVersion } from '../state/membership/storage-version.ts';
+import {
+  readComparisonRecord,
+  writeComparisonRecord,
+} from '../storage/data-dir/comparison-record.ts';
+import { sampleComparison } from './metrics.ts';
 import type { OpenedMember } from './open-member.ts';
 
 /** A member's background work. Most of it runs only while the member leads; see `leader/`. */
 export class BackgroundTasks {
   readonly #all: readonly { start(): void; stop(): void }[];
+  readonly #comparison: ComparisonMonitor | undefined;
   readonly #stopping = new AbortController();
 
   constructor(member: OpenedMember, replicatedLog: ReplicatedLog) {
@@ -24,6 +32,7 @@ export class BackgroundTasks {
     const versions = createVersionMonitor(member, replicatedLog);
     const corruption = createCorruptionMonitor(member, replicatedLog, this.#stopping.signal);
     this.#all = [duties, versions, corruption];
+    this.#comparison = createComparisonMonitor(member, replicatedLog, this.#stopping.signal);
     replicatedLog.on('leadershipStarted', () => {
       duties.leadershipStarted();
       versions.leadershipStarted();
@@ -33,6 +42,7 @@ export class BackgroundTasks {
 
   start(): void {
     for (const duty of this.#all) duty.start();
+    void this.#comparison?.run();
   }
 
   stop(): void {
@@ -114,16 +124,6 @@ function createCorruptionMonitor(
   const { config, boot } = opened;
   const { loop } = replicatedLog;
   const log = opened.log.child('corruption');
-  const raiseAlarm = (member: bigint): void => {
-    const alarm = {
-      action: AlarmRequest_AlarmAction.ACTIVATE,
-      memberID: member,
-      alarm: AlarmType.CORRUPT,
-    };
-    loop.propose({ alarm }).catch((error: unknown) => {
-      log.warn('failed to raise an alarm', { 'member-id': formatId(member), error });
-    });
-  };
   return new CorruptionMonitor({
     memberId: boot.memberId,
     clock: opened.environment.clock,
@@ -134,9 +134,47 @@ function createCorruptionMonitor(
     checks: checkerOf(opened, {
       members: () => replicatedLog.members(),
       stopping,
-      raiseAlarm,
+      raiseAlarm: (member) => raiseAlarm(replicatedLog, log, member),
       readBarrier: () => loop.readBarrier(stopping),
     }),
+  });
+}
+
+function createComparisonMonitor(
+  { config, boot, state, dir, security, environment, metrics, log: parent }: OpenedMember,
+  replicatedLog: ReplicatedLog,
+  stopping: AbortSignal,
+): ComparisonMonitor | undefined {
+  if (config.comparison === undefined) return undefined;
+  const { clock, disk } = environment;
+  const log = parent.child('corruption');
+  const common = {
+    ...{ memberId: boot.memberId, clock, log, stopping },
+    requestTimeoutMs: requestTimeoutMs(config),
+    members: () => replicatedLog.members(),
+  };
+  const monitor = new ComparisonMonitor({
+    ...common,
+    settings: config.comparison,
+    isLeader: () => replicatedLog.isLeader(),
+    reachPeers: () => reachPeers({ ...common, clusterId: boot.clusterId, dialer: security.dialer }),
+    store: () => state.current.store,
+    storeBytes: () => state.current.backend.sizeBytes(),
+    hash: (revision, signal) => state.hashKv(revision, signal),
+    lastCompaction: () => state.current.store.compactionHashes().at(-1),
+    hasAlarm: () => state.current.alarms.has(AlarmType.CORRUPT),
+    raiseAlarm: (member) => raiseAlarm(replicatedLog, log, member),
+    readRecord: () => readComparisonRecord(dir, disk),
+    writeRecord: (record) => writeComparisonRecord(dir, disk, record),
+  });
+  metrics.beforeScrape(() => sampleComparison(metrics, monitor.record));
+  return monitor;
+}
+
+function raiseAlarm({ loop }: ReplicatedLog, log: Log, memberID: bigint): void {
+  const alarm = { action: AlarmRequest_AlarmAction.ACTIVATE, memberID, alarm: AlarmType.CORRUPT };
+  loop.propose({ alarm }).catch((error: unknown) => {
+    log.warn('failed to raise an alarm', { 'member-id': formatId(memberID), error });
   });
 }
 

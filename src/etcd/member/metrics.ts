@@ -12,6 +12,7 @@ import type { Sharing } from '../scheduling/sharing.ts';
 import type { LiveState } from '../state/live-state.ts';
 import { fileDescriptors } from '../state/state-meter.ts';
 import type { WatchHub } from '../state/watch/watch-hub.ts';
+import type { ComparisonRecord } from '../storage/data-dir/comparison-record.ts';
 import type { StorageMonitor } from '../storage/volume/storage-monitor.ts';
 import type { Endings } from '../telemetry/calls/endings.ts';
 import type { EtcdMetrics } from '../telemetry/metrics/etcd-metrics.ts';
@@ -75,6 +76,12 @@ export function sampleSharing(
 export function sampleEndings({ server }: EtcdMetrics, { totals }: Endings): void {
   server.endings.reset();
   for (const [reason, total] of Object.entries(totals)) server.endings.inc({ reason }, total);
+}
+
+export function sampleComparison({ server }: EtcdMetrics, record: ComparisonRecord): void {
+  server.membersEqualSeconds.set(record.equalAtMs === 0 ? undefined : record.equalAtMs / 1_000);
+  server.memberDiffers.reset();
+  for (const id of record.differing) server.memberDiffers.set({ server_id: formatId(id) }, 1);
 }
 
 function sampleFailureDetector({ server }: EtcdMetrics, watch: LeaderFailureDetector): void {

@@ -130,7 +130,7 @@ class MemberPeerHandlers implements PeerHandlers {
   }
 
   hashKv(revision: number, signal: AbortSignal): Promise<PeerHashKv> {
-    return this.#state.current.store.hashKv(revision, signal);
+    return this.#state.hashKv(revision, signal);
   }
 
   promoteMember(id: bigint, token: string | undefined): Promise<readonly Member[]> {

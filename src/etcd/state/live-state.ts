@@ -16,6 +16,7 @@ import type { BucketImport } from './apply/state-import.ts';
 import { copyFirstRevision } from './first-revision.ts';
 import { readLogIdentity, recordLogIdentity } from './log-identity.ts';
 import { bumpRevision } from './mvcc/bump-revision.ts';
+import type { HashKvAnswer } from './mvcc/store.ts';
 import {
   type AppliedPosition,
   type OpenState,
@@ -287,6 +288,11 @@ export class LiveState {
   ): Promise<{ readonly hash: number; readonly revision: number }> {
     while (this.#current.backend.longWrite !== undefined) await this.#current.backend.longWrite;
     return await this.#readers.hash(this.#whole(), signal, client);
+  }
+
+  /** The store's `hashKv`, which also rejects if the volume has no room for it to go on. */
+  hashKv(revision: number, signal: AbortSignal): Promise<HashKvAnswer> {
+    return this.#readers.hashKv(this.#current, revision, signal);
   }
 
   /**

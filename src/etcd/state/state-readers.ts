@@ -7,6 +7,7 @@ import { hashBucketsInTurns } from '../storage/snap/bucket-hash.ts';
 import { encodeStoreV2 } from '../storage/snap/store-v2.ts';
 import type { Client } from '../telemetry/calls/client.ts';
 import { exportWithCursors } from './apply/state-transfer.ts';
+import type { HashKvAnswer } from './mvcc/store.ts';
 import {
   type AppliedPosition,
   type OpenState,
@@ -109,6 +110,17 @@ export class StateReaders {
       const hash = await hashBucketsInTurns(source, nextTurn, isLate);
       meter?.hashedWhole((clock.monotonicMs() - startMs) / 1_000);
       return { hash, revision };
+    } finally {
+      close();
+    }
+  }
+
+  /** HashKV for a comparison of members. All hash at once, so it must not fill their volumes. */
+  async hashKv(state: OpenState, revision: number, signal: AbortSignal): Promise<HashKvAnswer> {
+    const cutOff = new AbortController();
+    const { close } = this.#begin(state, () => cutOff.abort());
+    try {
+      return await state.store.hashKv(revision, AbortSignal.any([signal, cutOff.signal]));
     } finally {
       close();
     }

@@ -424,6 +424,7 @@ export class LocalCluster implements Platform {
         }),
         ...(first && { [timedBumpVariable]: 'true' }),
         ETCDTS_DRAIN_WHEN_UNHEALTHY: 'true',
+        ETCDTS_COMPARE_MEMBERS_TIME: '24h',
         ETCDTS_FAST_FAILOVER: String(
           cluster.spec.fastFailover.enabled && this.#options.fastFailover !== false,
         ),

@@ -272,5 +272,6 @@ function serverEnvironment({ fastFailover }: MemberPlan): readonly V1EnvVar[] {
     { name: 'ETCDTS_SHUTDOWN_DELAY', value: '3s' },
     { name: 'ETCDTS_READYZ_TIMEOUT', value: '900ms' },
     { name: 'ETCDTS_DRAIN_WHEN_UNHEALTHY', value: 'true' },
+    { name: 'ETCDTS_COMPARE_MEMBERS_TIME', value: '24h' },
   ];
 }

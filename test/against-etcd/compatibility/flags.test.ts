@@ -83,6 +83,7 @@ const oursAlone = [
   'shutdown-delay',
   'readyz-timeout',
   'drain-when-unhealthy',
+  'compare-members-time',
   'read-threads',
   'memory-controller',
   'force-new-cluster-once',

@@ -311,6 +311,12 @@ const rows: readonly Row[] = [
     { EtcdQuotaExceeded: 'has reached its quota and takes no writes' },
   ],
   ['a corrupt member was replaced', 5, alarm('CORRUPT', '1 stale'), differ],
+  [
+    'members differ without an alarm',
+    5,
+    { members: { 0: { 'etcd_ts_member_differs{server_id="1"}': always(1) } } },
+    differ,
+  ],
   ['the same entries gave another revision', 5, { members: { 1: behind } }, differ],
   [
     'a member only lags',

@@ -5,6 +5,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
+import { encodeCompactionRequest } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { type UpCluster, withClient, withUp } from '../../support/processes/up-cluster.ts';
 import { changeStoredBytes } from '../../support/storage/damage.ts';
@@ -95,39 +96,59 @@ test('a lost quorum is recovered from the survivors if the manifest allows it', 
   });
 });
 
-test('a member whose store differs from the others is found, replaced, and writes go on', {
-  skip,
-}, async () => {
-  const spec = ['etcdOptions: ["--corrupt-check-time=500ms"]'];
-  await withUp(
-    3,
-    async (up) => {
-      await withClient(up, (client) => client.put('a', 'what-was-stored'));
-      const victim = up.status().members.find(({ role }) => role === 'leader');
-      assert.ok(victim !== undefined);
-      const before = await withClient(up, (client) => client.memberList());
-      await up.stop();
-      const config = { kind: 'etcd-ts', dataDir: victim.dataDir } as const;
-      const damaged = { name: victim.name, isRunning: false, config };
-      changeStoredBytes(damaged, 'what-was-stored', 'what-was-sTored');
-      await up.run([]);
-      await until('another member in its place', async () => {
-        const { members } = await withClient(up, (client) => client.memberList());
-        const old = before.members.find(({ name }) => name === victim.name);
-        return members.length === 3 && members.every(({ ID }) => ID !== old?.ID);
+for (const [check, option] of [
+  ["etcd's periodic check", '--corrupt-check-time=500ms'],
+  ['the default comparison', '--compact-hash-check-time=500ms'],
+] as const) {
+  test(`${check} finds a member whose store differs; it is replaced, and writes go on`, {
+    skip,
+  }, async () => {
+    const spec = [`etcdOptions: ["${option}"]`];
+    await withUp(
+      3,
+      async (up) => {
+        await withClient(up, (client) => client.put('a', 'what-was-stored'));
+        const victim = up.status().members.find(({ role }) => role === 'leader');
+        assert.ok(victim !== undefined);
+        const before = await withClient(up, (client) => client.memberList());
+        await up.stop();
+        const config = { kind: 'etcd-ts', dataDir: victim.dataDir } as const;
+        const damaged = { name: victim.name, isRunning: false, config };
+        changeStoredBytes(damaged, 'what-was-stored', 'what-was-sTored');
+        await up.run([]);
+        if (option.includes('compact')) await compactOnce(up);
+        await until('another member in its place', async () => {
+          const { members } = await withClient(up, (client) => client.memberList());
+          const old = before.members.find(({ name }) => name === victim.name);
+          return members.length === 3 && members.every(({ ID }) => ID !== old?.ID);
+        });
+        await up.settled(3);
+        await until('writes are taken again', () =>
+          withClient(up, async (client) => {
+            await client.put('b', '1');
+            return true;
+          }),
+        );
+        assert.equal(await withClient(up, (client) => client.get('a')), 'what-was-stored');
+      },
+      spec,
+    );
+  });
+}
+
+/** A comparison that was due anyway may have raised the alarm, which refuses the compaction. */
+async function compactOnce(up: UpCluster): Promise<void> {
+  await withClient(up, async (client) => {
+    const request = encodeCompactionRequest({
+      revision: (await client.status()).header?.revision ?? 0,
+    });
+    await client
+      .call('/etcdserverpb.KV/Compact', request, () => true)
+      .catch((error: unknown) => {
+        if (!/corrupt cluster|has been compacted/.test(String(error))) throw error;
       });
-      await up.settled(3);
-      await until('writes are taken again', () =>
-        withClient(up, async (client) => {
-          await client.put('b', '1');
-          return true;
-        }),
-      );
-      assert.equal(await withClient(up, (client) => client.get('a')), 'what-was-stored');
-    },
-    spec,
-  );
-});
+  });
+}
 
 /** Runs a shell command and stops it once it has printed the given text. */
 async function runUntil(command: string, words: string): Promise<void> {

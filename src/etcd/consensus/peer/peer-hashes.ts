@@ -1,9 +1,11 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
+import { storeHashOf } from '../../../base/store-hashes.ts';
 import { formatId } from '../../proto/ids.ts';
 import type { Member } from '../../state/membership/member.ts';
+import type { ReachedPeer } from '../leader/compare-members.ts';
 import type { PeerHash } from '../leader/corruption-checker.ts';
-import { fetchHashKv } from './peer-client.ts';
+import { fetchHashKv, fetchMembers } from './peer-client.ts';
 import type { PeerDialer } from './peer-dialer.ts';
 
 type PeerHashesOptions = {
@@ -29,6 +31,26 @@ export async function peerHashes(
     found.push({ id, urls: peerUrls, ...(await ask(options, peerUrls, revision)) });
   }
   return found;
+}
+
+/** Finds the other members that answer. Only etcd-ts names itself in its member list. */
+export async function reachPeers(options: PeerHashesOptions): Promise<readonly ReachedPeer[]> {
+  const { memberId, clusterId, dialer, clock, requestTimeoutMs, stopping } = options;
+  const reach = async ({ id, peerUrls }: Member): Promise<readonly ReachedPeer[]> => {
+    for (const url of id === memberId ? [] : peerUrls) {
+      const signal = AbortSignal.any([stopping, clock.timeout(requestTimeoutMs)]);
+      const listed = await fetchMembers(url, signal, dialer).catch(() => undefined);
+      // The address may belong to another member or cluster by now.
+      if (listed?.clusterId !== clusterId || (listed.from ?? id) !== id) continue;
+      const hash: ReachedPeer['hash'] = async (revision, until) => {
+        const answer = await fetchHashKv(url, revision, clusterId, until, dialer);
+        return storeHashOf({ ...answer, header: answer }, revision);
+      };
+      return [{ id, isGoEtcd: listed.from === undefined, hash }];
+    }
+    return [];
+  };
+  return (await Promise.all(options.members().map(reach))).flat();
 }
 
 async function ask(

@@ -22,6 +22,8 @@ export type HashKvAnswer = HashKvResult & {
    * not `hash`. As in etcd, the two differ only when no key is live.
    */
   readonly compactionHash?: number;
+  /** No key is live at `hashRevision`. The hash that is kept of a compaction does not say. */
+  readonly isEmpty?: true;
 };
 
 /**
@@ -44,11 +46,11 @@ export async function hashKvOf(
   compactRevision: number,
   yieldToLoop: () => Promise<void>,
   ahead: Pick<ReadAhead, 'records'>,
-): Promise<Pick<HashKvAnswer, 'hash' | 'compactionHash'>> {
+): Promise<Pick<HashKvAnswer, 'hash' | 'compactionHash' | 'isEmpty'>> {
   const strict = await hashPass(pin, index, revision, compactRevision, true, yieldToLoop, ahead);
   if (strict.anyAlive) return { hash: strict.hash };
   const { hash } = await hashPass(pin, index, revision, compactRevision, false, yieldToLoop, ahead);
-  return hash === strict.hash ? { hash } : { hash, compactionHash: strict.hash };
+  return { hash, isEmpty: true, ...(hash !== strict.hash && { compactionHash: strict.hash }) };
 }
 
 async function hashPass(

@@ -9,6 +9,21 @@ export function serverMetrics(make: Instruments) {
     ...requestMetrics(make),
     ...identityMetrics(make),
     ...sharingMetrics(make),
+    ...comparisonMetrics(make),
+  };
+}
+
+function comparisonMetrics(make: Instruments) {
+  return {
+    memberDiffers: make.gauge(
+      'etcd_ts_member_differs',
+      "1 for each member whose store this one has found to differ from the others'.",
+      ['server_id'],
+    ),
+    membersEqualSeconds: make.optionalGauge(
+      'etcd_ts_members_equal_timestamp_seconds',
+      'When this member last found the stores of all voters equal.',
+    ),
   };
 }
 

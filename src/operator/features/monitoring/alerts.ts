@@ -197,7 +197,9 @@ function storeAlerts({ member, quota, used, p99 }: Series) {
     },
     EtcdMembersDiffer: {
       // The operator soon disarms the alarm, but a person should hear of it.
-      expr: `max(max_over_time(${alarm('CORRUPT')}[15m])) > 0 or (${diverged})`,
+      expr:
+        `max(max_over_time(${alarm('CORRUPT')}[15m])) > 0 ` +
+        `or max(${member('etcd_ts_member_differs')}) > 0 or (${diverged})`,
       for: '2m',
       severity: 'critical',
       says: 'has members whose data differ',

@@ -41,7 +41,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: e6e5ab5a0a0aaa83
+    etcd-ts.dev/template-hash: ace8ab013466c5bd
     etcd-ts.dev/template: '{"image":"registry.example/other:v0.2.0","etcdOptions":["--heartbeat-interval=50","--election-timeout=500"],"podTemplate":{"metadata":{"labels":{"team":"infra"},"annotations":{"note":"x"}},"spec":{"affinity":{"podAntiAffinity":{}},"nodeSelector":{"disk":"nvme"},"tolerations":[{"key":"dedicated","operator":"Exists"}],"topologySpreadConstraints":[],"resources":{"limits":{"memory":"1Gi"}},"priorityClassName":"system-cluster-critical","schedulerName":"other","imagePullSecrets":[{"name":"pull"}],"imagePullPolicy":"Never","securityContext":{"runAsUser":1000,"fsGroup":1000}}}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -82,7 +82,7 @@ spec:
         etcd-ts.dev/member: main-0
       annotations:
         note: x
-        etcd-ts.dev/template-hash: e6e5ab5a0a0aaa83
+        etcd-ts.dev/template-hash: ace8ab013466c5bd
         etcd-ts.dev/initial-cluster-state: new
     spec:
       affinity:
@@ -143,6 +143,8 @@ spec:
               value: 900ms
             - name: ETCDTS_DRAIN_WHEN_UNHEALTHY
               value: "true"
+            - name: ETCDTS_COMPARE_MEMBERS_TIME
+              value: 24h
           ports:
             - name: client
               containerPort: 2379

@@ -11,7 +11,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 07aeded67724ab78
+    etcd-ts.dev/template-hash: 48483e63988d10b8
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"memorySize":"8Gi"}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -50,7 +50,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 07aeded67724ab78
+        etcd-ts.dev/template-hash: 48483e63988d10b8
         etcd-ts.dev/initial-cluster-state: new
     spec:
       affinity:
@@ -138,6 +138,8 @@ spec:
               value: 900ms
             - name: ETCDTS_DRAIN_WHEN_UNHEALTHY
               value: "true"
+            - name: ETCDTS_COMPARE_MEMBERS_TIME
+              value: 24h
           ports:
             - name: client
               containerPort: 2379

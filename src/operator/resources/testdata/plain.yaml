@@ -126,7 +126,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-1
   annotations:
-    etcd-ts.dev/template-hash: 26c1f7b231ce4b31
+    etcd-ts.dev/template-hash: 9583b03984ef3aed
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}}}'
     etcd-ts.dev/peer-url: http://main-1-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-1-0.main-peer.db.svc:2379
@@ -165,7 +165,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-1
       annotations:
-        etcd-ts.dev/template-hash: 26c1f7b231ce4b31
+        etcd-ts.dev/template-hash: 9583b03984ef3aed
         etcd-ts.dev/initial-cluster-state: new
     spec:
       affinity:
@@ -251,6 +251,8 @@ spec:
               value: 900ms
             - name: ETCDTS_DRAIN_WHEN_UNHEALTHY
               value: "true"
+            - name: ETCDTS_COMPARE_MEMBERS_TIME
+              value: 24h
           ports:
             - name: client
               containerPort: 2379

@@ -11,7 +11,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 26c1f7b231ce4b31
+    etcd-ts.dev/template-hash: 9583b03984ef3aed
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"both","client":"both","clientCertAuth":true}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -51,7 +51,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 26c1f7b231ce4b31
+        etcd-ts.dev/template-hash: 9583b03984ef3aed
         etcd-ts.dev/initial-cluster-state: new
         etcd-ts.dev/tls: peer=both,client=both,certificates
     spec:
@@ -148,6 +148,8 @@ spec:
               value: 900ms
             - name: ETCDTS_DRAIN_WHEN_UNHEALTHY
               value: "true"
+            - name: ETCDTS_COMPARE_MEMBERS_TIME
+              value: 24h
           ports:
             - name: client
               containerPort: 2379
@@ -222,7 +224,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 26c1f7b231ce4b31
+    etcd-ts.dev/template-hash: 9583b03984ef3aed
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"tls","client":"tls","clientCertAuth":true}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -262,7 +264,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 26c1f7b231ce4b31
+        etcd-ts.dev/template-hash: 9583b03984ef3aed
         etcd-ts.dev/initial-cluster-state: new
         etcd-ts.dev/tls: peer=tls,client=tls,certificates
     spec:
@@ -367,6 +369,8 @@ spec:
               value: 900ms
             - name: ETCDTS_DRAIN_WHEN_UNHEALTHY
               value: "true"
+            - name: ETCDTS_COMPARE_MEMBERS_TIME
+              value: 24h
           ports:
             - name: client
               containerPort: 2379

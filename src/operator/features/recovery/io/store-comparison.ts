@@ -1,14 +1,11 @@
+import { hashTimeoutMs, storeHashOf, tally } from '../../../../base/store-hashes.ts';
 import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
-import type { HashKVResponse } from '../../../../etcd/proto/generated/etcdserverpb.ts';
 import { alarmsIn } from '../../../core/alarms.ts';
 import type { MemberReport, MemberView } from '../../../core/observed.ts';
 import type { MemberCalls, MemberClient } from '../../../member-client/member-client.ts';
 
-/** Hashing reads a whole store. */
-const HASH_TIMEOUT_MS = 300_000;
-
-export function readHash(client: MemberCalls | undefined, revision: number) {
-  return client?.read(methods.Maintenance.HashKV, { revision }, HASH_TIMEOUT_MS);
+export function readHash(client: MemberCalls | undefined, revision: number, storeBytes = 0) {
+  return client?.read(methods.Maintenance.HashKV, { revision }, hashTimeoutMs(storeBytes));
 }
 
 type Store = NonNullable<MemberReport['store']>;
@@ -43,9 +40,10 @@ export class StoreComparison {
       this.#isUnderWay = true;
       void compare(members, voters)
         .then((found) => {
-          // Without a new verdict the last one stands, and the next pass tries again.
+          // Without a new verdict the last one stands. While one is missing, each pass tries again.
           if (found.size > 0) this.#found = found;
-          this.#compared = found.size === 0 ? '' : key;
+          const isDecided = found.size === voters.length || [...found.values()].includes('alone');
+          this.#compared = isDecided ? key : '';
         })
         .finally(() => {
           this.#isUnderWay = false;
@@ -66,28 +64,22 @@ async function compare(
   members: readonly Asked[],
   voters: readonly Reported[],
 ): Promise<ReadonlyMap<bigint, Store>> {
-  const revision = Math.min(...voters.map(({ report }) => report.revision));
+  const revisions = new Set(voters.map(({ report }) => report.revision));
+  // The alarm stops all members at one revision. If that was compacted, its number would get the
+  // hash that they have kept of the compaction, and 0 makes them read their stores.
+  const revision = revisions.size === 1 ? 0 : Math.min(...revisions);
   const lists = voters.map(({ report }) => report.memberList?.members ?? []);
   const size = Math.max(...lists.map((list) => list.filter((one) => !one.isLearner).length));
   const answers = await Promise.all(
     voters.map(async ({ memberName, report }) => {
       const client = members.find((one) => one.memberName === memberName)?.client;
-      const answer = await readHash(client, revision)?.catch(() => undefined);
-      return { id: report.memberId, answer };
+      const answer = await readHash(client, revision, report.dbSize)?.catch(() => undefined);
+      return answer === undefined ? [] : { ...storeHashOf(answer, revision), id: report.memberId };
     }),
   );
-  const textOf = (answer: HashKVResponse | undefined): string =>
-    answer === undefined ? '' : `${answer.compactRevision} ${answer.hash}`;
-  const equal = answers.find(({ answer }) => {
-    const same = answers.filter((one) => textOf(one.answer) === textOf(answer));
-    return answer !== undefined && same.length > size / 2;
-  })?.answer;
+  const { majority, differing } = tally(answers.flat(), size);
   const found = new Map<bigint, Store>();
-  if (equal === undefined) return found;
-  for (const { id, answer } of answers) {
-    // Hashes are comparable only at the same compaction revision.
-    if (answer?.compactRevision !== equal.compactRevision) continue;
-    found.set(id, answer.hash === equal.hash ? 'as-the-others' : 'alone');
-  }
+  for (const { id } of majority) found.set(id, 'as-the-others');
+  for (const { id } of majority.length > 0 ? differing : []) found.set(id, 'alone');
   return found;
 }

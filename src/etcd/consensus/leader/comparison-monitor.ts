@@ -1,0 +1,161 @@
+import type { StoreHash } from '../../../base/store-hashes.ts';
+import type { ComparisonSettings } from '../../config/config.ts';
+import { formatId } from '../../proto/ids.ts';
+import type { ComparisonRecord } from '../../storage/data-dir/comparison-record.ts';
+import {
+  type Comparison,
+  type ComparisonParts,
+  compareCompaction,
+  compareStores,
+  voterIdsOf,
+} from './compare-members.ts';
+
+export type ComparisonMonitorParts = ComparisonParts & {
+  readonly settings: ComparisonSettings;
+  readonly isLeader: () => boolean;
+  readonly lastCompaction: () => StoreHash | undefined;
+  readonly hasAlarm: () => boolean;
+  readonly raiseAlarm: (member: bigint) => void;
+  readonly readRecord: () => Promise<ComparisonRecord>;
+  readonly writeRecord: (record: ComparisonRecord) => Promise<void>;
+};
+
+/** A follower may finish its compaction later than the leader, or may never have its hash. */
+const compactionTriesMax = 3;
+
+/**
+ * `--compare-members-time`: finds a member whose store differs. CORRUPT stops all writes, so unlike
+ * etcd's checks this raises it only if two comparisons of whole stores blame the same member
+ * beyond doubt. Any other lasting difference goes to the log and the metrics.
+ *
+ * The leader compares. Each member goes by its own record, so a new leader may compare early, but
+ * neither an election nor a restart postpones a comparison.
+ */
+export class ComparisonMonitor {
+  record: ComparisonRecord = { equalAtMs: 0, differing: [] };
+  readonly #parts: ComparisonMonitorParts;
+  #compaction = { revision: 0, triesLeft: 0, differing: '' };
+  /** A compaction has shown a difference, and no comparison of all stores has followed yet. */
+  #isSuspicious = false;
+  /** Hashing is costly, so a comparison that settles nothing is repeated ever more rarely. */
+  #retry = { atMs: 0, waitMs: 0 };
+
+  constructor(parts: ComparisonMonitorParts) {
+    this.#parts = parts;
+  }
+
+  /** Resolves once the member stops. */
+  async run(): Promise<void> {
+    const { clock, log, settings, stopping, readRecord } = this.#parts;
+    this.record = await readRecord();
+    while (!stopping.aborted) {
+      try {
+        await clock.after(settings.checkMs, stopping);
+        await this.#check();
+      } catch (error) {
+        if (!stopping.aborted) log.warn('failed to compare the members', { error });
+      }
+    }
+  }
+
+  async #check(): Promise<void> {
+    const { clock, settings, isLeader, hasAlarm } = this.#parts;
+    const voters = voterIdsOf(this.#parts);
+    if (this.record.differing.some((id) => !voters.includes(id))) {
+      this.#retry = { atMs: 0, waitMs: 0 };
+      await this.#keep({ equalAtMs: 0, differing: [] });
+    }
+    // A former leader follows up what it has found, because no other member knows of it.
+    const hasFinding = this.record.differing.length > 0;
+    if (!(isLeader() || hasFinding) || voters.length < 2 || hasAlarm()) return;
+    if (settings.followsCompactions && isLeader()) await this.#checkCompaction();
+    // A record from the future is that of a clock that was wrong.
+    const ageMs = clock.wallMs() - this.record.equalAtMs;
+    const isOld = this.record.equalAtMs === 0 || ageMs >= settings.intervalMs || ageMs < 0;
+    const isDue = hasFinding || this.#isSuspicious || (settings.isPeriodic && isOld);
+    if (!isDue || clock.monotonicMs() < this.#retry.atMs) return;
+    const areEqual = await this.#checkStores();
+    const longerMs = Math.min(2 * this.#retry.waitMs || settings.checkMs, settings.intervalMs);
+    const waitMs = areEqual && !this.#isSuspicious ? 0 : longerMs;
+    this.#retry = { atMs: clock.monotonicMs() + waitMs, waitMs };
+    if (areEqual) this.#isSuspicious = false;
+  }
+
+  /**
+   * A difference here proves nothing about the stores: the compaction may have deleted the damaged
+   * version, and it remembers the hashes of old keys instead of reading them again.
+   */
+  async #checkCompaction(): Promise<void> {
+    const own = this.#parts.lastCompaction();
+    if (own === undefined) return;
+    const last = this.#compaction;
+    const revision = own.hashRevision;
+    const triesLeft = revision === last.revision ? last.triesLeft : compactionTriesMax;
+    if (triesLeft === 0) return;
+    const found = await compareCompaction(this.#parts, own);
+    const differing = idsText(found.differing);
+    if (differing === '' && !found.isComplete) {
+      this.#compaction = { ...last, revision, triesLeft: triesLeft - 1 };
+      return;
+    }
+    this.#compaction = { revision, triesLeft: 0, differing };
+    if (differing === '') return;
+    this.#parts.log.warn('the hashes of a compaction differ', fieldsOf(found));
+    this.#isSuspicious = true;
+    if (differing !== last.differing) this.#retry = { atMs: 0, waitMs: 0 };
+  }
+
+  /** Returns true if all voters have equal stores. */
+  async #checkStores(): Promise<boolean> {
+    const { clock, log, requestTimeoutMs, stopping } = this.#parts;
+    const beganMs = clock.wallMs();
+    const first = await compareStores(this.#parts);
+    let last = first;
+    if (first.differing.length > 0) {
+      log.warn('the stores of the members differ; comparing them again', fieldsOf(first));
+      await clock.after(requestTimeoutMs, stopping);
+      last = await compareStores(this.#parts);
+    }
+    stopping.throwIfAborted();
+    const areEqual = last.isComplete && last.differing.length === 0;
+    const twice = last.differing.filter((id) => first.differing.includes(id));
+    const unrefuted = this.record.differing.filter(
+      (id) => last.differing.includes(id) || !last.compared.includes(id),
+    );
+    if (twice.length > 0) this.#report(last, first.doubt ?? last.doubt);
+    else if (areEqual) log.info('the stores of all members are equal', { hashes: last.hashes });
+    else log.info('could not compare all members; trying again later', { hashes: last.hashes });
+    await this.#keep({
+      equalAtMs: areEqual ? beganMs : this.record.equalAtMs,
+      differing: [...new Set([...unrefuted, ...twice])],
+    });
+    return areEqual;
+  }
+
+  #report(found: Comparison, doubt: string | undefined): void {
+    const { log, raiseAlarm } = this.#parts;
+    const fields = { ...fieldsOf(found), next: 'replace the member: see docs/damaged-data.md' };
+    if (doubt !== undefined) {
+      log.error(`the stores of the members differ; CORRUPT is not raised: ${doubt}`, fields);
+      return;
+    }
+    log.error("a member's store differs from the majority's; raising CORRUPT", fields);
+    for (const id of found.differing) raiseAlarm(id);
+  }
+
+  /** A record that is not written only costs an earlier comparison after a restart. */
+  async #keep(record: ComparisonRecord): Promise<void> {
+    this.record = record;
+    await this.#parts.writeRecord(record).catch((error: unknown) => {
+      this.#parts.log.warn('the comparison of the members is not recorded', { error });
+    });
+  }
+}
+
+function idsText(ids: readonly bigint[]): string {
+  return ids.map(formatId).sort().join(', ');
+}
+
+function fieldsOf({ differing, hashes }: Comparison) {
+  return { 'differing-member-ids': idsText(differing), hashes };
+}
