@@ -890,6 +890,13 @@ spec:
                   type: string
                   description: When it passed.
                   format: date-time
+                comparison:
+                  type: string
+                  description: How its hash compared with another member's. After Different, it may be damaged. One of
+                    Equal, Different, NotCompared.
+                comparedWith:
+                  type: string
+                  description: The members that it was compared with.
                 encrypted:
                   type: boolean
                   description: Whether it is encrypted.

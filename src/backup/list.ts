@@ -23,7 +23,10 @@ revisions and times that can be restored. Use "-w json" for scripts.`,
   run: runList,
 };
 
-const headings = ['name', 'age', 'revision', 'keys', 'size', 'state', 'cluster', 'history'];
+const headings = [
+  ...['name', 'age', 'revision', 'keys', 'size', 'state', 'cluster', 'history'],
+  'compared',
+];
 
 async function runList(call: Call): Promise<void> {
   const { store } = await destinationOf(call);
@@ -45,7 +48,7 @@ async function runList(call: Call): Promise<void> {
       return;
     }
     const rows = histories.flatMap(({ id, backups }) => {
-      return backups.map((backup) => [...cellsOf(backup, nowMs), id]);
+      return backups.map((backup) => [...cellsOf(backup, nowMs), id, comparedText(backup)]);
     });
     const table = rows.length === 0 ? [] : alignColumns([headings.map(upper), ...rows]);
     call.session.show({
@@ -103,6 +106,10 @@ function stateOf({ verifiedAt, damage, recipients }: BackupMetadata, isWhole: bo
   if (!isWhole || damage !== undefined) return 'DAMAGED';
   const state = verifiedAt === undefined ? 'saved' : 'verified';
   return recipients === undefined ? state : `${state},encrypted`;
+}
+
+function comparedText({ metadata: { comparison } }: Backup): string {
+  return comparison === 'different' ? 'DIFFERENT' : (comparison ?? 'no');
 }
 
 function upper(text: string): string {

@@ -1,5 +1,6 @@
 /** The cluster that is backed up: its members, and what tells which history they have. */
 
+import { hashTimeoutMs } from '../base/store-hashes.ts';
 import { CallError, isReplicaRefusal } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
 import { exitCodes, Failure } from '../ctl/failure.ts';
@@ -38,9 +39,7 @@ export type MemberProbe = {
 };
 
 /** Other members are useful, but not worth a wait. */
-const otherMemberMs = 2_000;
-/** For each started GiB of a store. With small keys on a network disk, each key can cost a read. */
-const hashMsPerGib = 10 * 60_000;
+export const otherMemberMs = 2_000;
 
 export function sourceOf({ session, flags }: Call): Source {
   const timeouts = ['dial-timeout', 'command-timeout'].map((name) => flags.number(name));
@@ -52,7 +51,7 @@ export function deadlineOf({ answerMs }: Source): number {
 }
 
 export function hashDeadlineOf({ answerMs }: Source, storeBytes = 0): number {
-  return Date.now() + Math.max(answerMs, hashMsPerGib * Math.ceil((storeBytes + 1) / 2 ** 30));
+  return Date.now() + Math.max(answerMs, hashTimeoutMs(storeBytes));
 }
 
 /**

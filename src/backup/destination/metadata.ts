@@ -19,6 +19,10 @@ export type BackupMetadata = OfHistory & {
   readonly keys: number;
   /** The member gave no hash and count that fit the snapshot; both are 0. */
   readonly hasNoFigures?: true;
+  /** How that hash compared with another member's; absent if none gave a comparable one. */
+  readonly comparison?: 'equal' | 'different';
+  /** The names of those members. */
+  readonly comparedWith?: string;
   /** The history already had a later backup, so changes after this one may have been pruned. */
   readonly isBehind?: true;
   readonly bytes: number;

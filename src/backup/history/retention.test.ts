@@ -38,6 +38,11 @@ test('backups outside both the count and the age limit are removed', () => {
   assert.equal(gone(four, { keep: 9 }), '');
 });
 
+test('backups of members that differ do not displace the last one before them', () => {
+  const differing = [2, 3, 4].map((at) => backup(at, 8 + at, { comparison: 'different' }));
+  assert.equal(gone([backup(1, 9), ...differing], { keep: 2 }), 'b2');
+});
+
 test('a damaged backup does not count as one of those to keep', () => {
   assert.equal(gone(backups('saved', 'saved', 'damaged', 'gone'), { keep: 2 }), 'b3 b4');
   assert.equal(gone(backups('saved', 'saved', 'damaged', 'saved'), { keep: 2 }), 'b1 b3');

@@ -100,7 +100,10 @@ export function prunable(all: readonly History[], rules: KeepRules): Removal {
     const isNeeded = isCurrent || !isContained(own, history);
     const count = Math.max(isNeeded ? 1 : 0, rules.keep - (isCurrent ? 0 : counted));
     const proved = isNeeded ? intact.findLast(({ metadata }) => metadata.verifiedAt) : undefined;
+    // Backups of members that differ may be damaged, and must not displace the last one before.
+    const undisputed = intact.findLast(({ metadata }) => metadata.comparison !== 'different');
     const kept = history.backups.filter((backup) => {
+      if (isNeeded && backup === undisputed) return true;
       const isCounted = intact.includes(backup) && intact.indexOf(backup) >= intact.length - count;
       // Without an intact backup, a damaged one is all that can still be salvaged.
       const isLast = isNeeded && intact.length === 0 && backup === history.backups.at(-1);

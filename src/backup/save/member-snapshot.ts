@@ -1,5 +1,7 @@
 /** Streams a member's snapshot, with the figures needed to verify it later. */
 
+import type { Clock } from '../../base/clock.ts';
+import { storeHashOf } from '../../base/store-hashes.ts';
 import { hasEtcdError, received } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import { Checksum } from '../../ctl/cluster/snapshot.ts';
@@ -14,10 +16,19 @@ type Figures = Pick<
   'revision' | 'hash' | 'compactRevision' | 'keys' | 'hasNoFigures'
 >;
 
+export type Hashed = {
+  readonly figures: Figures;
+  /** The member that answered. */
+  readonly memberId: bigint | undefined;
+  readonly tookMs: number;
+};
+
 export type MemberSnapshot = {
   readonly member: MemberView;
   readonly version: string;
   readonly figures: Figures;
+  /** Undefined if there are no figures. */
+  readonly hashed?: Hashed;
   /** The file size, including the trailing checksum. */
   readonly bytes: number;
   /** Throws at the end if the checksum does not match. */
@@ -40,17 +51,18 @@ const allKeys = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
  * Reads the figures, then opens the snapshot. A compaction in between changes the hash, so in that
  * case it starts over. A member that always compacts, or has no HashKV, is saved without figures.
  */
-export async function openSnapshot(asked: Asked): Promise<MemberSnapshot> {
+export async function openSnapshot(asked: Asked, clock: Clock): Promise<MemberSnapshot> {
   const { source, connection } = asked;
   for (let attempt = 1; attempt <= attemptsMax; attempt += 1) {
-    const figures = await figuresOf(asked);
-    if (figures === undefined) continue;
+    const hashed = await hashMember(asked, clock);
+    if (hashed === undefined) continue;
+    const { figures } = hashed;
     const snapshot = await openBare(asked);
     const isStale = await isCompacted(asked, figures.compactRevision).catch((error: Error) => {
       snapshot.close();
       throw error;
     });
-    if (!isStale) return { ...snapshot, figures };
+    if (!isStale) return { ...snapshot, figures, hashed };
     snapshot.close();
   }
   const revisionNow = async (): Promise<number> =>
@@ -106,18 +118,30 @@ export async function openBare(asked: Asked): Promise<Omit<MemberSnapshot, 'figu
 }
 
 /** Undefined if the member refuses, as it does when it compacts between the two calls. */
-async function figuresOf({ source, connection, member }: Asked): Promise<Figures | undefined> {
+export async function hashMember(asked: Asked, clock: Clock): Promise<Hashed | undefined> {
+  const { source, connection, member } = asked;
+  const beganMs = clock.monotonicMs();
   const deadline = hashDeadlineOf(source, member.status?.dbSize);
   // 0 means the newest revision, which etcd refuses to hash by its number if it is compacted.
   const hashed = await connection
     .call(methods.Maintenance.HashKV, { revision: 0 }, deadline)
     .catch(refusedOnly);
   if (hashed === undefined) return undefined;
-  const { hash, compactRevision, hashRevision, header } = hashed;
-  const revision = hashRevision || (header?.revision ?? 0);
+  const { hash, compactRevision, hashRevision: revision } = storeHashOf(hashed, 0);
+  const keys = await countKeys(connection, revision, deadline).catch(refusedOnly);
+  if (keys === undefined) return undefined;
+  const tookMs = clock.monotonicMs() - beganMs;
+  const figures = { revision, hash, compactRevision, keys };
+  return { figures, memberId: hashed.header?.memberId, tookMs };
+}
+
+export async function countKeys(
+  connection: Connection,
+  revision: number,
+  deadline: number,
+): Promise<number> {
   const counting = { ...allKeys, revision, countOnly: true, serializable: true };
-  const counted = await connection.call(methods.KV.Range, counting, deadline).catch(refusedOnly);
-  return counted && { revision, hash, compactRevision, keys: counted.count };
+  return (await connection.call(methods.KV.Range, counting, deadline)).count;
 }
 
 /** Detects a newer compaction: it makes a read at the previous compact revision fail. */

@@ -28,8 +28,9 @@ export class ReportFile {
     const verifiedAt = metadata.verifiedAt && { verifiedAt: metadata.verifiedAt };
     const encrypted = metadata.recipients && { isEncrypted: true as const };
     const history = metadata.history !== undefined && { history: metadata.history };
-    const backup = { name, ...figures, ...verifiedAt, ...encrypted, ...history, histories };
-    this.#write({ backup });
+    const { comparison, comparedWith = '' } = metadata;
+    const checks = { ...verifiedAt, ...(comparison && { comparison, comparedWith }) };
+    this.#write({ backup: { name, ...figures, ...checks, ...encrypted, ...history, histories } });
   }
 
   failed(message: string): void {

@@ -2,7 +2,6 @@
 import { createHash } from 'node:crypto';
 import type { Connection } from '../../client/connection.ts';
 import { exitCodes, Failure } from '../../ctl/failure.ts';
-import type { ClusterView, MemberView } from '../../ctl/status/cluster-view.ts';
 import { type Backup, snapshotFile } from '../destination/backups.ts';
 import { Claim, removeLeftovers } from '../destination/claim.ts';
 import {
@@ -18,8 +17,9 @@ import { formatJson } from '../history/record.ts';
 import { findMembers, type MemberProbe, probeMember, type Source } from '../source.ts';
 import type { Work } from '../work.ts';
 import { membersToAsk } from './choose-member.ts';
-import { type MemberSnapshot, openSnapshot } from './member-snapshot.ts';
+import { hashMember, type MemberSnapshot, openSnapshot } from './member-snapshot.ts';
 import type { ReportFile } from './report-file.ts';
+import { type Comparing, type Opinion, OutvotedError, secondOpinion } from './second-opinion.ts';
 
 export type Saving = {
   /** The value of `--once`; empty if not given. */
@@ -40,30 +40,43 @@ type Opened = {
   readonly history: History;
   readonly others: readonly History[];
   readonly seen: MemberProbe;
+  /** The other member hashes while the snapshot is stored. */
+  readonly opinion: Promise<Opinion> | undefined;
 };
 
 /** Other programs may take a name or a history's number first. */
 const triesMax = 10;
 
-/** Saves the cluster from the best member that supplies a snapshot. */
+/** Saves the cluster from the best member that supplies a snapshot, and is not outvoted. */
 export async function saveBackup(work: Work, source: Source, saving: Saving): Promise<Saved> {
   const { report } = saving;
   report.stage = 'cluster';
   const view = await findMembers(source);
   const reasons: string[] = [];
+  let candidates = membersToAsk(view);
   for (const member of membersToAsk(view)) {
+    if (!candidates.includes(member)) continue;
+    const ended = new AbortController();
+    const stop = AbortSignal.any([work.stop, ended.signal]);
+    const comparing = { source, view, member, candidates, stop, say: work.say };
     let connection: Connection | undefined;
     let opened: Opened | undefined;
     try {
       connection = await source.session.connect([member.endpoint]);
-      opened = await openOn(work, source, { view, member, connection, report });
+      opened = await openOn(work, comparing, connection, report);
       report.stage = 'destination';
       return await storeSnapshot(work, opened, saving);
     } catch (error) {
       work.stop.throwIfAborted();
-      if (opened !== undefined || report.stage !== 'cluster') throw error;
-      reasons.push(`${member.name}: ${(error as Error).message}`);
+      const reason = `${member.name}: ${(error as Error).message}`;
+      if (error instanceof OutvotedError) {
+        work.say(`Warning: no backup from ${reason}. Replace ${member.name}`);
+        candidates = error.majority;
+        report.stage = 'cluster';
+      } else if (opened !== undefined || report.stage !== 'cluster') throw error;
+      reasons.push(reason);
     } finally {
+      ended.abort();
       work.progress.hide();
       opened?.snapshot.close();
       connection?.close();
@@ -73,16 +86,15 @@ export async function saveBackup(work: Work, source: Source, saving: Saving): Pr
   throw new Failure(exitCodes.interrupted, `no member gives a snapshot: ${why}`);
 }
 
-type Chosen = {
-  readonly view: ClusterView;
-  readonly member: MemberView;
-  readonly connection: Connection;
-  readonly report: ReportFile;
-};
-
-async function openOn(work: Work, source: Source, chosen: Chosen): Promise<Opened> {
-  const { store, stop } = work;
-  const { view, member, connection, report } = chosen;
+async function openOn(
+  work: Work,
+  comparing: Comparing,
+  connection: Connection,
+  report: ReportFile,
+): Promise<Opened> {
+  const { store, clock, stop } = work;
+  const { source, view, member } = comparing;
+  const asked = { source, connection, member, stop };
   const atDestination = async <T>(run: () => Promise<T>): Promise<T> => {
     report.stage = 'destination';
     const result = await run();
@@ -97,9 +109,13 @@ async function openOn(work: Work, source: Source, chosen: Chosen): Promise<Opene
   };
   for (let tried = 1; tried <= triesMax; tried += 1) {
     const { catalog, seen, found } = await identify(work, look);
+    // A damaged member lacks the last backup's hash too, and must not begin a history for that.
+    const isKnown = catalog.histories.some(({ clusterId }) => clusterId === seen.clusterId);
+    const hashed = isKnown && !('backups' in found) && (await hashMember(asked, clock));
+    if (hashed) await secondOpinion({ ...comparing, say: () => {} }, hashed);
     const history = await atDestination(() => begin(work, catalog, found));
     if (history === undefined) continue;
-    const snapshot = await openSnapshot({ source, connection, member, stop });
+    const snapshot = await openSnapshot(asked, clock);
     // The snapshot must come from the process that was identified.
     const again = await probeMember(source, connection).catch(() => undefined);
     const isSame =
@@ -108,7 +124,12 @@ async function openOn(work: Work, source: Source, chosen: Chosen): Promise<Opene
       again.revision >= snapshot.figures.revision &&
       judge([seen.mark], seen.revision, again) !== 'other';
     const others = catalog.histories.filter(({ id }) => id !== history.id);
-    if (isSame) return { snapshot, history, others, seen };
+    if (isSame) {
+      const opinion = snapshot.hashed && secondOpinion(comparing, snapshot.hashed);
+      // It is awaited only once the snapshot is stored.
+      void opinion?.catch(() => {});
+      return { snapshot, history, others, seen, opinion };
+    }
     snapshot.close();
     throw new Error('it ended or changed its data while the snapshot was opened');
   }
@@ -143,7 +164,8 @@ async function storeSnapshot(work: Work, opened: Opened, saving: Saving): Promis
     };
     const file = snapshotFile({ name, metadata: unwritten });
     const { plainPath, ...written } = await writeSnapshot(work, file, about, snapshot, saving);
-    const metadata = { ...unwritten, ...written };
+    const metadata = { ...unwritten, ...written, ...(await opened.opinion) };
+    work.stop.throwIfAborted();
     await claim.assertHeld();
     if (!(await store.create(name + metadataSuffix, formatJson(metadata)))) {
       throw new Error(`${store.location}${name}${metadataSuffix} exists`);

@@ -26,6 +26,9 @@ export type ReportedBackup = {
   readonly bytes: number;
   readonly sha256: string;
   readonly verifiedAt?: string;
+  /** How its hash compared with that of the members `comparedWith`; absent if it was not. */
+  readonly comparison?: 'equal' | 'different';
+  readonly comparedWith?: string;
   /** The file is `NAME.snapshot.zst.age`. */
   readonly isEncrypted?: true;
   /** Its history, and all at the destination. Releases before 0.6 report neither. */
@@ -73,10 +76,12 @@ function isReportedBackup(backup: Partial<ReportedBackup>): boolean {
     sha256,
     verifiedAt = '',
     history = '',
+    comparedWith = '',
   } = backup;
   const counts = [backup.revision, backup.keys, backup.bytes];
   return (
     isTextual(name, savedAt, clusterId, member, version, sha256, verifiedAt, history) &&
+    isTextual(comparedWith) &&
     counts.every((count) => Number.isSafeInteger(count))
   );
 }

@@ -103,7 +103,10 @@ export class Site {
     const caller: Caller = { process, line: undefined, isRoot: true };
     const stop = new AbortController();
     const recipients = plan.encrypts ? world.pick([[], ['a'], ['a'], ['a', 'b']]) : [];
-    const say = (line: string): void => world.tell(who, line);
+    const say = (line: string): void => {
+      world.tell(who, line);
+      if (line.includes(' differs from that of ')) world.violate(`${who} doubts a sound member`);
+    };
     const work: Work = {
       ...{ store: this.place.storeFor(caller), encryption: keys(world, recipients, isReader) },
       ...{ scratch: memoryScratch(), clock: { ...process.clock }, machine: who },

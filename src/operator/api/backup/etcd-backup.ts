@@ -63,6 +63,11 @@ const figures = {
   savedTime: time('When it was saved.').exactOptional(),
   verified: flag('Whether it passed a trial restore.').exactOptional(),
   verifiedTime: time('When it passed.').exactOptional(),
+  comparison: openEnum(
+    "How its hash compared with another member's. After Different, it may be damaged.",
+    ['Equal', 'Different', 'NotCompared'],
+  ).exactOptional(),
+  comparedWith: text('The members that it was compared with.').exactOptional(),
   encrypted: flag('Whether it is encrypted.').exactOptional(),
   histories: storedHistories.exactOptional(),
 };

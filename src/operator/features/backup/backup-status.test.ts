@@ -101,7 +101,24 @@ test('a good backup reports its location and content', () => {
     savedTime: saved.savedAt,
     verified: true,
     verifiedTime: verified.verifiedAt,
+    comparison: 'NotCompared',
   });
+});
+
+test('a backup reports its comparison, which leaves it completed and verified', () => {
+  for (const [comparison, shown, doubt] of [
+    ['equal', 'Equal', /kB$/],
+    ['different', 'Different', /kB\. It may be damaged: .* differs from that of main-2$/],
+  ] as const) {
+    const backup = { ...verified, comparison, comparedWith: 'main-2' };
+    const { status, text } = told(backupOf({}), jobThat('Complete'), [ended(0, { backup })]);
+    assert.deepEqual(
+      [status.comparison, status.comparedWith, status.verified],
+      [shown, 'main-2', true],
+    );
+    assert.match(text, /^Completed Verified/);
+    assert.match(text, doubt);
+  }
 });
 
 test('pending and failed backups report their reason', () => {

@@ -154,7 +154,11 @@ function resourcesAdvice({ run, schedule }: EtcdBackup): string {
 
 function completed(saved: ReportedBackup): BackupVerdict {
   const { revision, keys, bytes, verifiedAt } = saved;
-  const message = `revision ${revision}, ${plural(keys, 'key')}, ${humanBytes(bytes)}`;
+  const doubt =
+    saved.comparison === 'different'
+      ? `. It may be damaged: the data of ${saved.member} differs from that of ${saved.comparedWith}`
+      : '';
+  const message = `revision ${revision}, ${plural(keys, 'key')}, ${humanBytes(bytes)}${doubt}`;
   return { phase: 'Completed', reason: verifiedAt ? 'Verified' : 'Saved', message };
 }
 
@@ -310,6 +314,8 @@ export function lastLines(log: string): string {
   return text.length > 500 ? shortened(last.at(-1) ?? '', 500) : text;
 }
 
+const comparisons = { equal: 'Equal', different: 'Different' } as const;
+
 function figuresOf(destination: BackupDestination, saved: ReportedBackup): BackupDetails {
   return {
     name: saved.name,
@@ -327,6 +333,8 @@ function figuresOf(destination: BackupDestination, saved: ReportedBackup): Backu
     savedTime: saved.savedAt,
     verified: saved.verifiedAt !== undefined,
     ...(saved.verifiedAt && { verifiedTime: saved.verifiedAt }),
+    comparison: saved.comparison ? comparisons[saved.comparison] : 'NotCompared',
+    ...(saved.comparedWith && { comparedWith: saved.comparedWith }),
   };
 }
 

@@ -1,0 +1,119 @@
+/**
+ * Compares a member's hash with another's. A trial restore shows only that a backup holds what its
+ * member had, which may be damaged.
+ */
+import {
+  areComparable,
+  revisionToHash,
+  type StoreHash,
+  storeHashOf,
+  tally,
+} from '../../base/store-hashes.ts';
+import type { Connection } from '../../client/connection.ts';
+import type { ClusterView, MemberView } from '../../ctl/status/cluster-view.ts';
+import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import type { BackupMetadata } from '../destination/metadata.ts';
+import { deadlineOf, otherMemberMs, type Source } from '../source.ts';
+import { countKeys, type Hashed } from './member-snapshot.ts';
+
+export type Opinion = Pick<BackupMetadata, 'comparison' | 'comparedWith'>;
+
+/** A majority of the voters has other data than the member that was asked first. */
+export class OutvotedError extends Error {
+  readonly majority: readonly MemberView[];
+
+  constructor(revision: number, majority: readonly MemberView[]) {
+    super(`its data at revision ${revision} differs from that of ${namesOf(majority)}`);
+    this.majority = majority;
+  }
+}
+
+export type Comparing = {
+  readonly source: Source;
+  readonly view: ClusterView;
+  readonly member: MemberView;
+  /** The members that may be asked, the best first. */
+  readonly candidates: readonly MemberView[];
+  readonly stop: AbortSignal;
+  readonly say: (line: string) => void;
+};
+
+type MemberHash = StoreHash & { readonly member: MemberView };
+
+/** Another member may be this much slower than the first, beyond the time for any answer. */
+const slownessMax = 3;
+
+/**
+ * Asks one member after the other until one gives a comparable hash, and the rest only if that
+ * differs. Throws OutvotedError, and nothing else. A difference that no majority decides is only
+ * recorded: a backup that may be damaged is worth more than none.
+ */
+export async function secondOpinion(comparing: Comparing, hashed: Hashed): Promise<Opinion> {
+  const { view, member, candidates, say } = comparing;
+  const { revision, hash, compactRevision } = hashed.figures;
+  const own = { hash, compactRevision, hashRevision: revision, member };
+  const others: MemberHash[] = [];
+  for (const other of candidates) {
+    // Behind a load balancer, the hash may be another member's than the one that was chosen.
+    if (other.id === member.id || other.id === hashed.memberId) continue;
+    const answer = await hashAt(comparing, other, hashed).catch(() => undefined);
+    if (answer === undefined || !areComparable(own, answer)) continue;
+    others.push({ ...answer, member: other });
+    if (others.length === 1 && answer.hash === hash) break;
+  }
+  if (others.length === 0) return {};
+  const voterCount = view.members.filter(({ isLearner }) => !isLearner).length;
+  const { majority } = tally([own, ...others], voterCount);
+  const membersOf = (some: readonly MemberHash[]) => some.map((one) => one.member);
+  if (majority.length > 0 && !majority.includes(own)) {
+    throw new OutvotedError(revision, membersOf(majority));
+  }
+  const different = membersOf(others.filter((one) => one.hash !== hash));
+  const equal = membersOf(others.filter((one) => one.hash === hash));
+  if (different.length === 0) return { comparison: 'equal', comparedWith: namesOf(equal) };
+  const difference = `the data of ${namesOf(different)} differs from that of ${member.name} at revision ${revision}`;
+  if (majority.length > 0) {
+    say(`Warning: ${difference}, which a majority has. Replace ${namesOf(different)}`);
+    return { comparison: 'equal', comparedWith: namesOf(equal) };
+  }
+  say(`Warning: ${difference}, and no majority tells which is right. This backup may be damaged`);
+  return { comparison: 'different', comparedWith: namesOf(different) };
+}
+
+/** Rejects if the member is down or slow, lacks the revision, or has compacted it. */
+async function hashAt(
+  { source, view, stop }: Comparing,
+  other: MemberView,
+  { figures, tookMs }: Hashed,
+): Promise<StoreHash | undefined> {
+  const ask = async (connection: Connection): Promise<StoreHash | undefined> => {
+    const deadline = deadlineOf(source) + slownessMax * tookMs;
+    const revision = revisionToHash(figures.revision, figures.compactRevision);
+    const answer = await connection.call(methods.Maintenance.HashKV, { revision }, deadline);
+    const { memberId, clusterId } = answer.header ?? {};
+    if (memberId !== other.id || clusterId !== view.clusterId) return undefined;
+    // Without a live key, Go etcd hashes whatever its compaction has not deleted yet.
+    const isUnproven =
+      answer.hash !== figures.hash &&
+      figures.keys === 0 &&
+      (await countKeys(connection, figures.revision, deadline)) === 0;
+    return isUnproven ? undefined : storeHashOf(answer, revision);
+  };
+  stop.throwIfAborted();
+  const connection = await source.session.connect([other.endpoint], otherMemberMs);
+  // Closing the connection ends no call that is under way.
+  const stopped = Promise.withResolvers<undefined>();
+  const onStop = (): void => stopped.resolve(undefined);
+  stop.addEventListener('abort', onStop, { once: true });
+  try {
+    stop.throwIfAborted();
+    return await Promise.race([ask(connection), stopped.promise]);
+  } finally {
+    stop.removeEventListener('abort', onStop);
+    connection.close();
+  }
+}
+
+function namesOf(members: readonly MemberView[]): string {
+  return members.map(({ name }) => name).join(', ');
+}
