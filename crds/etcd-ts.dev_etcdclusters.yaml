@@ -1429,7 +1429,8 @@ spec:
                       maxLength: 253
                     peer:
                       type: object
-                      description: TLS between members. Plain if only client is set.
+                      description: "TLS between members. Default: a new cluster has it, with the operator’s own CA. A
+                        plain one with auth or tls.client gets it with its next update."
                       properties:
                         provider:
                           type: string
@@ -1529,6 +1530,9 @@ spec:
                                 - name
                           required:
                             - issuerRef
+                        enabled:
+                          type: boolean
+                          description: "False keeps the peer port plain, or makes it so. Default: true."
                       x-kubernetes-validations:
                         - rule: self.provider != 'secret' || has(self.secret)
                           message: provider secret needs secret.name

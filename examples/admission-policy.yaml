@@ -35,7 +35,7 @@ spec:
           'autoGrow': ['enabled', 'whenUsedAbove', 'step', 'max'],
           'retentionPolicy': ['whenDeleted', 'whenScaled'],
           'tls': ['clusterDomain', 'peer', 'client'],
-          'peer': ['provider', 'clientCertAuth', 'auto'],
+          'peer': ['enabled', 'provider', 'clientCertAuth', 'auto'],
           'client': ['provider', 'clientCertAuth', 'commonName', 'extraNames', 'auto',
             'allowPlaintext', 'awaitClients'],
           'auto': ['duration', 'renewBefore'],

@@ -9,7 +9,11 @@ import { replaceAnnotation } from '../operator/core/operations/remedy.ts';
 import { isRollingOut } from '../operator/core/template/last-good.ts';
 import { hasSettingsOf } from '../operator/features/backup/backup-status.ts';
 import { readCertificates } from '../operator/features/tls/certificate-text.ts';
-import { mountedSecrets, securedSurfaces } from '../operator/features/tls/secret-names.ts';
+import {
+  mountedSecrets,
+  securedSurfaces,
+  withRecordedPeerTls,
+} from '../operator/features/tls/secret-names.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
 import { tlsFiles } from '../operator/resources/tls-names.ts';
 import {
@@ -82,7 +86,7 @@ export async function overviewOf(call: CommandContext, cluster: Cluster, isRepea
     authentication: auth?.status === 'Unknown' ? undefined : auth?.reason,
     ...{ members, certificates, schedules, backup: status.backup, underWay },
     ...{ operation: status.operation, queuedOperations: status.queuedOperations },
-    hasTls: (spec.tls ?? status.tlsStages) !== undefined,
+    hasTls: securedSurfaces(cluster).length > 0 || status.tlsStages !== undefined,
     findings: [...stale, ...findings.filter((one) => !isPlanned(one)), ...access],
     productionGaps: productionGaps(cluster, schedules),
     unread: [...unread],
@@ -193,7 +197,9 @@ async function membersOf(
 }
 
 async function certificatesOf(call: CommandContext, cluster: Cluster) {
-  const secrets = securedSurfaces(cluster).flatMap(([surface]) => mountedSecrets(cluster, surface));
+  const secrets = securedSurfaces(withRecordedPeerTls(cluster)).flatMap(([surface]) =>
+    mountedSecrets(cluster, surface),
+  );
   const reads = secrets.map(async ({ name: secret }) => {
     const files = await readSecret(call, secret);
     const endsOf = (file: string) =>

@@ -5,6 +5,7 @@ import { willRequireAuth } from '../operator/api/cluster/users.ts';
 import type { EtcdCluster } from '../operator/api/etcd-cluster.ts';
 import { hasAutoCompaction } from '../operator/features/maintenance/compaction.ts';
 import { withInheritedSpec } from '../operator/features/takeover/inherited-spec.ts';
+import { withRecordedPeerTls } from '../operator/features/tls/secret-names.ts';
 
 type Schedule = {
   readonly isSuspended: boolean;
@@ -14,7 +15,7 @@ type Schedule = {
 
 /** `schedules` is undefined if they cannot be read; nothing is said of backups then. */
 export function productionGaps(given: EtcdCluster, schedules: readonly Schedule[] | undefined) {
-  const cluster = withInheritedSpec(given);
+  const cluster = withRecordedPeerTls(withInheritedSpec(given));
   const { spec, status } = cluster;
   const { requests, limits } = spec.podTemplate.spec.resources ?? {};
   const requested = { ...status?.defaultRequests, ...limits, ...requests };

@@ -81,6 +81,7 @@ import {
   takeover,
 } from './features/takeover/feature.ts';
 import { failedJoin } from './features/takeover/warnings.ts';
+import { defaultPeers, markVolumes } from './features/tls/default-peers.ts';
 import { tls } from './features/tls/feature.ts';
 import {
   awaitCertificates,
@@ -106,6 +107,7 @@ export const operatorParts: Parts = {
       memoryLimits,
     ],
     ...[skippedRestore, laterHistory, sharedDestination, clients, replica],
+    defaultPeers,
     // This one sums up what the others have said.
     readiness,
   ],
@@ -119,7 +121,7 @@ export const operatorParts: Parts = {
     ...[resetReplicas, trackVolumes, holdRestarts, deleteLingeringPods, transferLeaderOnCordon],
     ...[backUpFirst, changeUsers, reclaimSpace, disarmAlarms],
     ...[acceptRestoredClaims, labelVolumes, expandVolumes, withdrawExpansions, modifyVolumes],
-    ...[deleteExpiredVolume, reportRefusals, ensureFollower],
+    ...[markVolumes, deleteExpiredVolume, reportRefusals, ensureFollower],
   ],
   requesters: [
     ...[hibernate, fence, restoreInPlace, recoverQuorum, promote],

@@ -163,6 +163,7 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
       'own-volume': { kind: 'own-volume', ...of, isOwned: true },
       'modify-volume': { kind: 'modify-volume', ...of, attributesClassName: 'gold' },
       'label-volume': { kind: 'label-volume', ...of },
+      'mark-volume': { kind: 'mark-volume', ...of, hasPeerTls: true },
       'adopt-volume': { kind: 'adopt-volume', ...of },
       'settle-member': { kind: 'settle-member', memberName, workloadName: memberName, uid },
       'run-member': { kind: 'run-member', memberName, workloadName: memberName, uid },

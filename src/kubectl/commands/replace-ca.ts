@@ -2,7 +2,7 @@ import { replaceCaAnnotation, type TlsSurface } from '../../operator/api/cluster
 import { conditionIn } from '../../operator/api/conditions.ts';
 import { readEtcdUser } from '../../operator/api/users/etcd-user.ts';
 import { readCertificates } from '../../operator/features/tls/certificate-text.ts';
-import { sourceSecrets } from '../../operator/features/tls/secret-names.ts';
+import { sourceSecrets, withRecordedPeerTls } from '../../operator/features/tls/secret-names.ts';
 import { caIds, caIdsToReplace } from '../../operator/features/tls/trust-record.ts';
 import { userCertificatesOf } from '../../operator/features/users/user-certificates.ts';
 import { resources } from '../../operator/kubernetes-client/resources.ts';
@@ -38,7 +38,7 @@ export const replaceCa: Command = {
     ...waitFlags,
   ],
   async run(call) {
-    const cluster = await findCluster(call);
+    const cluster = withRecordedPeerTls(await findCluster(call));
     const chosen = chosenSurfaces(call, cluster);
     const ids = (await Promise.all(chosen.map((surface) => oldCas(call, cluster, surface)))).flat();
     const secrets = chosen.includes('client') ? await applicationSecrets(call, cluster) : [];
@@ -141,7 +141,7 @@ function progressOf(cluster: Cluster, ids: readonly string[], what: string): Pro
   if (reason === 'ReplacingAuthority') return inProgress(message);
   if (status !== 'True' && !harmless.includes(reason))
     return !stalledCondition(cluster) && inProgress(message);
-  if (trustedBy(cluster).some((id) => ids.includes(id)))
+  if (trustedBy(withRecordedPeerTls(cluster)).some((id) => ids.includes(id)))
     return inProgress('waiting for the operator');
   const silent = cluster.status.members
     .filter(({ isHealthy }) => !isHealthy)

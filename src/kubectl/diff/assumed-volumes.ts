@@ -41,6 +41,8 @@ export function withVolumeChange(
       return changed({ isOwned: action.isOwned });
     case 'label-volume':
       return changed({ added: addedRecord(cluster.spec.storageSpec) });
+    case 'mark-volume':
+      return changed({ hasPeerTls: action.hasPeerTls });
     case 'retain-volume': {
       const { keptUntilMs: _, ...volume } = volumes.find((one) => !isOther(one)) ?? found;
       const end = action.until ? { keptUntilMs: Date.parse(action.until) } : { isOwned: false };
@@ -49,9 +51,10 @@ export function withVolumeChange(
     case 'delete-volume':
       return { volumes: volumes.filter(isOther) };
     case 'adopt-volume': {
-      const origin = keptVolumes.find((one) => !isOther(one))?.clusterUid ?? '';
+      const { clusterUid: origin = '', hasPeerTls } =
+        keptVolumes.find((one) => !isOther(one)) ?? {};
       return {
-        volumes: [...volumes, { ...found, origin }],
+        volumes: [...volumes, { ...found, origin, hasPeerTls }],
         keptVolumes: keptVolumes.filter(isOther),
         takenNames: takenNames.filter((taken) => taken !== memberName),
       };

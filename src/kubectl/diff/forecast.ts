@@ -98,7 +98,7 @@ async function runToEnd(
     const isNewPhase = status.update?.phase !== world.cluster.status?.update?.phase;
     world.cluster = { ...world.cluster, status };
     idle = (await execute(world, result, effects, dryRun)) || isNewPhase ? 0 : idle + 1;
-    if (rotatesAuthority(status)) effects.notes.add(newAuthorityNote);
+    if (world.cluster.spec.tls && rotatesAuthority(status)) effects.notes.add(newAuthorityNote);
     const windowMs = nextWindowMs(world);
     const progress = conditionIn(status, 'Progressing');
     if (progress?.reason === 'WaitingForWindow' && windowMs > world.nowMs && windowMs < Infinity) {

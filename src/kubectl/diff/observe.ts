@@ -19,6 +19,7 @@ import { currentImage, splitReference } from '../../operator/core/template/image
 import { readForeignPolicies } from '../../operator/features/network/io/read-foreign-policies.ts';
 import { VolumeAffinities } from '../../operator/features/placement/io/volume-affinities.ts';
 import { readTlsObjects, type SecretReader } from '../../operator/features/tls/io/read-secrets.ts';
+import { isPeerUnspecified } from '../../operator/features/tls/secret-names.ts';
 import { desiredAccess } from '../../operator/features/users/desired-access.ts';
 import { observeObjects } from '../../operator/kubernetes/observe-kubernetes.ts';
 import { hasStatus } from '../../operator/kubernetes-client/kubernetes-client.ts';
@@ -93,7 +94,16 @@ export async function withSecrets(
   cluster: EtcdCluster,
   found: Omit<Observed, 'views' | 'streams' | 'failovers'>,
 ): Promise<Observed> {
-  const tls = await readTlsObjects(reader, cluster, cluster.status?.tlsStages !== undefined);
+  const read = await readTlsObjects(reader, cluster, cluster.status?.tlsStages !== undefined);
+  // The default peer TLS asks no right of the user: the forecast issues certificates of its own.
+  const isDefault =
+    isPeerUnspecified(cluster) &&
+    cluster.spec.tls?.client === undefined &&
+    (cluster.status?.tlsStages?.client ?? 'plain') === 'plain';
+  const tls = read && {
+    ...read,
+    secrets: read.secrets.filter(({ refusal }) => !isDefault || refusal?.reason !== 'NotPermitted'),
+  };
   const { name, refusal } = tls?.secrets.find((secret) => secret.refusal) ?? {};
   if (refusal !== undefined) {
     const why = refusal.reason === 'NotPermitted' ? 'you may not read it' : refusal.message;

@@ -392,6 +392,10 @@ const monitoringReady = {
 const tlsReady = {
   True: {
     Secured: 'The certificates are issued, and no change is under way.',
+    PeerPortOpen: [
+      'The certificates are issued, but the peer port [has yet to get TLS](../guides/tls.md#peer-tls-by-default).',
+      'Wait for the next update or window, or set `tls.peer.enabled`.',
+    ],
     AuthorityChanging: 'A CA is being rotated.',
     RestartClients: [
       'The Secrets have [the new CA and certificates](../guides/tls.md#rotating-a-ca).',

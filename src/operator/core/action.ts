@@ -62,6 +62,8 @@ export type PlatformAction =
   | ({ readonly kind: 'own-volume'; readonly isOwned: boolean } & VolumeNamed)
   /** Gives a claim the manifest's labels and annotations. */
   | ({ readonly kind: 'label-volume' } & VolumeNamed)
+  /** Records on a claim whether its member has the default peer TLS. */
+  | ({ readonly kind: 'mark-volume'; readonly hasPeerTls: boolean } & VolumeNamed)
   /** Makes an earlier cluster's volume one of this cluster's, data and all. */
   | ({ readonly kind: 'adopt-volume' } & VolumeNamed)
   /** Marks the volume as retained, so that no member uses it. `until` is its expiry time. */
@@ -195,6 +197,7 @@ export const actionDescriptions: Readonly<Record<Described, string>> = {
   'apply-object': 'applying',
   'delete-network-policy': 'deleting the NetworkPolicy',
   'label-volume': 'labelling the volume of',
+  'mark-volume': 'recording peer TLS on the volume of',
   'write-secret': 'writing certificates',
   'ensure-volume': 'creating the volume of',
   'grow-volume': 'expanding the volume of',

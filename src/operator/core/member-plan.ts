@@ -27,6 +27,8 @@ export type VolumePlan = {
   readonly sizeRequest: string;
   /** The volume dies with the EtcdCluster (owner reference). */
   readonly isOwned: boolean;
+  /** Set if its member has the default peer TLS. */
+  readonly hasPeerTls?: true;
 };
 
 export type MemberTls = {
@@ -121,11 +123,6 @@ export function plainUrl(url: string): string {
 export type TlsState = {
   /** What every member's workload should have next; undefined: everything is plain. */
   readonly stages: MemberTls | undefined;
-  /**
-   * Whether ports accept both plain and TLS connections. The first release cannot do that between
-   * members, so they get the default image during the restarts that happen anyway.
-   */
-  readonly isChanging: boolean;
   /** Whether a new member gets an https peer URL. */
   readonly joinsSecured: boolean;
   /** Without a quorum, the members whose peer port does not fit the peer URLs in the data. */

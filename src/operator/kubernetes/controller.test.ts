@@ -108,7 +108,9 @@ class Bench {
 const founded = [
   'apply Service main-peer',
   'apply Service main',
+  'apply Secret main-peer-ca',
   'apply PodDisruptionBudget main',
+  'apply Secret main-peer-tls',
   ...['main-0', 'main-1', 'main-2'].map((name) => `apply PersistentVolumeClaim data-${name}-0`),
   ...['main-0', 'main-1', 'main-2'].map((name) => `apply StatefulSet ${name}`),
 ];
@@ -192,7 +194,7 @@ test('a failed action ends the pass, is reported once and is retried', async () 
   await bench.pass(10_000);
   await bench.stop();
   const expected = [...founded];
-  expected.splice(7, 0, 'apply StatefulSet main-1', 'apply StatefulSet main-1');
+  expected.splice(-2, 0, 'apply StatefulSet main-1', 'apply StatefulSet main-1');
   assert.deepEqual(bench.changes(), expected);
   const failed = bench.server.notes.filter(({ reason }) => reason === 'ActionFailed');
   assert.equal(failed.length, 1);

@@ -182,10 +182,8 @@ export class KubernetesActions {
       case 'grow-volume': {
         const key = annotationKeys.refusedSize;
         const spec = { resources: { requests: { storage: action.sizeRequest } } };
-        return await patch(
-          { annotations: { [key]: null, [annotationKeys.grown]: 'true' } },
-          spec,
-        ).catch((error: Error) => {
+        const annotations = { [key]: null, [annotationKeys.grown]: 'true' };
+        return await patch({ annotations }, spec).catch((error: Error) => {
           if (!hasStatus(error, 403) && !hasStatus(error, 422)) throw error;
           // The status reports the refusal from here.
           const refusal = `${action.sizeRequest} ${error.message}`;
@@ -200,6 +198,8 @@ export class KubernetesActions {
         return await patch(
           addedPatch(cluster.spec.storageSpec, known?.annotations?.[annotationKeys.added]),
         );
+      case 'mark-volume':
+        return await patch({ annotations: { [annotationKeys.peerTls]: `${action.hasPeerTls}` } });
       case 'adopt-volume': {
         const origin = known?.labels?.[labelKeys.clusterUid];
         if (known?.uid !== uid || origin === undefined || origin === cluster.metadata.uid) return;

@@ -119,9 +119,14 @@ export function readVolume(claim: V1PersistentVolumeClaim): ObservedVolume {
     ...omitUndefined({ modification: modificationOf(claim) }),
     ...awaitedOf(claim),
     added: claim.metadata?.annotations?.[annotationKeys.added] ?? '',
+    hasPeerTls: hasPeerTls(claim),
     hasGrown: claim.metadata?.annotations?.[annotationKeys.grown] === 'true',
     refusedSize: readRefusedSize(claim.metadata?.annotations?.[annotationKeys.refusedSize]),
   };
+}
+
+function hasPeerTls({ metadata }: V1PersistentVolumeClaim): boolean {
+  return metadata?.annotations?.[annotationKeys.peerTls] === 'true';
 }
 
 /** A claim with a data source, or an adopted one, may be about to get data and never counts. */
@@ -201,7 +206,7 @@ export function readKeptVolumes(
       (one) => !belongsTo(cluster, one) && one.metadata?.labels?.[labelKeys.member] === memberName,
     );
     const { name = '', uid: id = '' } = claim.metadata ?? {};
-    return [{ memberName, name, id, clusterUid, isInUse }];
+    return [{ memberName, name, id, clusterUid, isInUse, hasPeerTls: hasPeerTls(claim) }];
   });
 }
 

@@ -14,6 +14,7 @@ import { bootstrapSource, formedClusterId } from '../core/active-restore.ts';
 import { type MemberPlan, templateIn, type VolumePlan } from '../core/member-plan.ts';
 import type { MemberView, ObservedWorkload } from '../core/observed.ts';
 import { secretOf } from '../features/tls/io/secret-of.ts';
+import { securedSurfaces, withPeerTls } from '../features/tls/secret-names.ts';
 import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
 import { founderVariables } from '../resources/founder-password.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
@@ -151,7 +152,7 @@ export class LocalCluster implements Platform {
    */
   async conflict(size: number): Promise<string | undefined> {
     const { dir, basePort, clusterName } = this.#options;
-    const { tls } = this.#options.cluster().spec;
+    const [tls] = securedSurfaces(withPeerTls(this.#options.cluster()));
     const first = Array.from({ length: size }, (_, ordinal) => ({
       name: `${clusterName}-${ordinal}`,
       ...loopbackUrls(basePort, ordinal),
@@ -272,6 +273,7 @@ export class LocalCluster implements Platform {
         return this.#ensureVolume(action.volume);
       case 'delete-network-policy':
       case 'label-volume':
+      case 'mark-volume':
       case 'modify-volume':
       case 'own-volume':
       case 'grow-volume':

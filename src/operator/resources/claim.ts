@@ -25,6 +25,7 @@ export function memberVolumePlan(
     storageClassName,
     sizeRequest: volumeSizeRequest,
     isOwned,
+    ...(cluster.spec.tls?.peer?.isDefault && { hasPeerTls: true }),
   };
 }
 
@@ -47,6 +48,7 @@ export function memberVolumeClaim(cluster: EtcdCluster, plan: VolumePlan): V1Per
         ...pruneProtection(annotations),
         ...(added !== '' && { [annotationKeys.added]: added }),
         ...(plan.replaces !== undefined && { [annotationKeys.replaces]: plan.replaces }),
+        ...(plan.hasPeerTls && { [annotationKeys.peerTls]: 'true' }),
         ...(plan.storageClassName === undefined && { [annotationKeys.defaultClass]: 'true' }),
         ...omitUndefined({ [annotationKeys.attributesClass]: volumeAttributesClassName }),
       },

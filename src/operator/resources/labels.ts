@@ -63,6 +63,8 @@ export const annotationKeys = Object.freeze({
   attributesClass: 'etcd-ts.dev/initial-attributes-class',
   /** On a claim or a connection Secret: which labels and annotations it has from the manifest. */
   added: 'etcd-ts.dev/added',
+  /** `true` on a claim whose member has peer TLS without `tls.peer` in the manifest. */
+  peerTls: 'etcd-ts.dev/peer-tls',
   /** `true` on a claim that the operator has made larger. */
   grown: 'etcd-ts.dev/grown',
   /** On the retained claim of a damaged member: when the operator deletes it. */

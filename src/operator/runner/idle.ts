@@ -30,7 +30,7 @@ export function mayIdle(
   // An outdated certificate may stay for months, which must not cost a whole fleet its rest.
   const followsClients =
     status.clientsAtRisk?.some(({ reason }) => !reason.startsWith('Certificate')) === true ||
-    (conditionIn(status, 'TLSReady')?.reason ?? 'Secured') !== 'Secured';
+    !['Secured', 'PeerPortOpen'].includes(conditionIn(status, 'TLSReady')?.reason ?? 'Secured');
   // No stream tells of a follower that fails, or of puts at its former source.
   if (observed.follower !== undefined) return false;
   if (hasOwnTokens || isWaiting || followsClients || !isIdle(result)) return false;

@@ -70,8 +70,8 @@ step('only probes and metrics are answered in cleartext, whichever port is asked
 const switches: readonly (readonly [string, object, RegExp])[] = [
   ['authentication goes off', { auth: { enabled: false } }, /^https:/],
   ['authentication goes on', { auth: { enabled: true } }, /^https:/],
-  ['TLS goes off', { tls: null }, /^http:/],
-  ['TLS goes on', { tls }, /^https:/],
+  ['TLS goes off', { tls: { peer: { enabled: false }, client: null } }, /^http:/],
+  ['TLS goes on', { tls: { ...tls, peer: { enabled: true } } }, /^https:/],
 ];
 for (const [name, change, endpoint] of switches) {
   step(`${name} while the other stays on`, async () => {
@@ -94,10 +94,19 @@ step('a cluster recreated on its volumes continues unchanged', async (t) => {
 
 step('a cluster recreated without TLS and users says what to add, and then serves', async (t) => {
   await cluster.delete();
-  await cluster.apply(kept);
-  await cluster.says(/write `tls: \{ peer: \{\} \}` into the spec/);
-  await cluster.patch({ tls: { peer: {} } });
+  await cluster.apply({ ...kept, tls: { peer: { enabled: false } } });
+  await cluster.says(/set spec.tls.peer.enabled to true/);
+  await cluster.patch({ tls: null });
   await cluster.settled(3);
+  await cluster.assertKept(t, writer, application);
+});
+
+step('a cluster with the default peer TLS is recreated on its volumes with it', async (t) => {
+  await cluster.delete();
+  await cluster.apply(kept);
+  assert.equal((await cluster.settled(3)).tlsStages?.peer, 'tls');
+  const first = '-o=jsonpath={.items[*].metadata.annotations.etcd-ts\\.dev/initial-cluster}';
+  assert.doesNotMatch(await kubectl('get', 'sts', '-n', namespace, first), /http:|^$/);
   await cluster.assertKept(t, writer, application);
   await kubectl('delete', 'namespace', namespace, '--wait=false');
 });

@@ -18,6 +18,7 @@ const fresh = new TestedCluster('e2e-tls', 'fresh');
 const folder = mkdtempSync(join(tmpdir(), 'e2e-tls-'));
 const writer = new ContinuousWriter(cluster, (pod, timeoutMs) => cluster.client(pod, timeoutMs));
 const step = story(writer);
+const plainPeers = { peer: { enabled: false } };
 
 after(async () => {
   await writer.stop();
@@ -27,14 +28,14 @@ after(async () => {
 step('a plain cluster runs, under load', async () => {
   await installOperator();
   await makeNamespace(cluster.namespace);
-  await cluster.apply({ size: 3 });
+  await cluster.apply({ size: 3, tls: plainPeers });
   await cluster.settled(3);
   await writer.start();
 });
 
 const short = { duration: '10m', renewBefore: '9m' };
 const secured = {
-  peer: { auto: short },
+  peer: { enabled: true, auto: short },
   client: { clientCertAuth: true, auto: short },
 };
 
@@ -84,7 +85,7 @@ step('a member that is made after the exchange joins the older ones', async () =
 step('TLS is switched off', async () => {
   await kubectl(
     ...['patch', 'etcdcluster', '-n', cluster.namespace, cluster.name, '--type=json'],
-    ...['-p', JSON.stringify([{ op: 'remove', path: '/spec/tls' }])],
+    ...['-p', JSON.stringify([{ op: 'replace', path: '/spec/tls', value: plainPeers }])],
   );
   const { endpoints } = await cluster.settled(3);
   assert.equal(endpoints.client, 'http://main.e2e-tls.svc:2379');

@@ -1,7 +1,7 @@
 /** `etcd-ts up` with spec.tls and spec.auth: for a new cluster, and for one that runs. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
@@ -124,10 +124,27 @@ test('in the folder of a secured cluster ctl and status need no flags', limit, a
   });
 });
 
+test('a new cluster closes its peer ports, also after its state is lost', limit, async () => {
+  await withUp({ size: 3 }, async (up) => {
+    for (const isFirst of [true, false]) {
+      for (const { clientUrl, peerUrl } of (await up.settled(3)).members) {
+        assert.match(await (await fetch(`${clientUrl}/version`)).text(), /etcdserver/);
+        assert.match(peerUrl, /^https:/);
+        await assert.rejects(fetch(`${peerUrl.replace('https', 'http')}/members`));
+      }
+      if (!isFirst) break;
+      await up.stop();
+      rmSync(join(up.folder, 'data', 'up-state.json'));
+      await up.run([]);
+    }
+  });
+});
+
 test('TLS and users go on and off under load, and no write is lost', limit, async (t) => {
   const seed = testSeed();
   t.diagnostic(`SEED=${seed}`);
-  await withUp({ size: 3 }, async (up) => {
+  const plainPeers = 'tls: { peer: { enabled: false } }';
+  await withUp({ size: 3, spec: [plainPeers] }, async (up) => {
     const ledger = new Ledger('w/');
     const clientsNow = () => up.status().endpoints.map((url) => clientOf(t, up, url));
     let clients = clientsNow();
@@ -148,7 +165,7 @@ test('TLS and users go on and off under load, and no write is lost', limit, asyn
     await copiedLine(up);
     await more();
 
-    up.writeManifest(3, ['auth: { enabled: false }']);
+    up.writeManifest(3, [plainPeers, 'auth: { enabled: false }']);
     await until('clients are told to come in plain', () => up.status().client === undefined);
     clients = clientsNow();
     await until('all members are plain', () => stagesOf(up) === 'http');

@@ -4,6 +4,7 @@ import type { V1Secret } from '@kubernetes/client-node';
 import type { Random } from '../../../src/base/random.ts';
 import { replaceCaAnnotation } from '../../../src/operator/api/cluster/tls.ts';
 import { readCertificates } from '../../../src/operator/features/tls/certificate-text.ts';
+import { withRecordedPeerTls } from '../../../src/operator/features/tls/secret-names.ts';
 import { caIds, caIdsToReplace } from '../../../src/operator/features/tls/trust-record.ts';
 import type { World } from './cluster-model.ts';
 import { chance, pick } from './draw.ts';
@@ -73,7 +74,7 @@ export function changeAuthorities(world: World, random: Random): void {
 export function checkAuthorities(world: World): void {
   const gone = [...historyOf(world).removed, ...caIdsToReplace(world.cluster)];
   for (const surface of ['peer', 'client'] as const) {
-    if (world.cluster.spec.tls?.[surface] === undefined) continue;
+    if (withRecordedPeerTls(world.cluster).spec.tls?.[surface] === undefined) continue;
     const trusted = trustedBy(world.api.get('Secret', membersSecrets[surface]));
     assert.ok(!trusted.some((id) => gone.includes(id)), `an old ${surface} CA is trusted`);
   }

@@ -13,6 +13,7 @@
  * - a restore that was not requested, or that runs beside the old cluster,
  * - a port that is more open than the manifest asks, or closed to the member's peers (ports.ts),
  * - a new cluster that every namespace may write to (network-policies.ts),
+ * - peer TLS that a plain cluster gets without an update (peers.ts),
  * - a recovery that is needless, repeated, beside old members or not from the best log,
  * - the deletion of a retained volume before its time, or of a replaced member's data at once,
  * - a replacement that is needless, early, or made while many nodes are silent (placement.ts),
@@ -33,7 +34,12 @@ import { bytesOf } from '../../../src/operator/api/quantity.ts';
 import { type MemberBootstrap, plainUrl } from '../../../src/operator/core/member-plan.ts';
 import { selects } from '../../../src/operator/resources/labels.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
-import { addressOf, clusterOf, startMs } from '../../support/operator/operator-fixtures.ts';
+import {
+  addressOf,
+  clusterOf,
+  startMs,
+  writtenCluster,
+} from '../../support/operator/operator-fixtures.ts';
 import { Admission } from './admission.ts';
 import { ApiObjects } from './api-objects.ts';
 import { AuthModel } from './auth-model.ts';
@@ -52,6 +58,7 @@ import {
   type Volume,
   type Workload,
 } from './objects.ts';
+import { Peers } from './peers.ts';
 import { Ports } from './ports.ts';
 import { ReplicaModel } from './replica-model.ts';
 import { fetchFailure } from './restore-fetch.ts';
@@ -80,6 +87,7 @@ export class World {
   readonly strains = new Strains(this);
   readonly ports = new Ports(this);
   readonly policies = new NetworkPolicies(this);
+  readonly peers = new Peers(this);
   readonly lists = new LaggingLists(this);
   readonly revisions = new Revisions();
   readonly replica = new ReplicaModel(this);
@@ -155,7 +163,8 @@ export class World {
     const generation = metadata.generation + 1;
     this.manifest = spec;
     this.hadBootstrap ||= 'bootstrap' in spec;
-    this.cluster = { ...clusterOf(spec), metadata: { ...metadata, generation }, status };
+    const parse = this.peers.hasDefault ? writtenCluster : clusterOf;
+    this.cluster = { ...parse(spec), metadata: { ...metadata, generation }, status };
     this.ports.noteManifest();
     this.policies.note();
     this.replica.judge.noteManifest();

@@ -67,15 +67,14 @@ export function checkGoal(world: World, { state }: ReconcileResult, asked: numbe
   assert.equal(conditionIn(status, 'Ready')?.status, 'True', 'Ready');
 }
 
-function checkTls({ cluster: { spec, status }, members, workloads }: World): void {
-  for (const { peerUrl } of members)
-    assert.equal(peerUrl.startsWith('https:'), spec.tls?.peer !== undefined, peerUrl);
-  const wanted: string[] = [spec.tls?.peer, spec.tls?.client].map((one) => (one ? 'tls' : 'plain'));
+function checkTls({ cluster: { spec, status }, peers, workloads }: World): void {
+  const wanted: string[] = [peers.checkGoal(), spec.tls?.client ? 'tls' : 'plain'];
   if (spec.tls?.client?.allowPlaintext) wanted[1] = 'both';
   for (const { tls } of workloads.values()) {
     assert.deepEqual([tls?.peer ?? 'plain', tls?.client ?? 'plain'], wanted);
   }
-  if (spec.tls) assert.equal(conditionIn(status, 'TLSReady')?.status, 'True', 'TLSReady');
+  if (wanted.some((stage) => stage !== 'plain'))
+    assert.equal(conditionIn(status, 'TLSReady')?.status, 'True', 'TLSReady');
 }
 
 function checkBackups(

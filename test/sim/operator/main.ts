@@ -13,9 +13,9 @@
  * - a pod is ready after a leap of the clock (kubelet probes every few seconds),
  * - a bad update needs a proven template, and the status is not lost during one (only the status
  *   has the template to go back to),
- * - a cluster is recreated only with TLS settings that fit its data (it has no record of its TLS
- *   stage),
- * - the peer port is closed to the operator only in seeds without TLS (without a login, only that
+ * - a cluster is recreated without peer TLS only if its data has http peer URLs (it has no
+ *   certificates),
+ * - the peer port is closed to the operator only if TLS never changes (without a login, only that
  *   port shows that TLS settings keep members apart),
  * - `spec.replica` of a cluster in memory is not edited once its members stop for a restore or a
  *   seed (their data goes with them),

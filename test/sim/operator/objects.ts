@@ -66,6 +66,7 @@ export type Volume = {
   /** The id of the cluster that this volume's restore replaces. */
   replaces: string | undefined;
   isOwned?: boolean;
+  hasPeerTls?: boolean;
   className?: string | undefined;
   /** Set once the claim is bound. */
   selectedNode?: string;

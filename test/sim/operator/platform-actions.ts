@@ -81,12 +81,14 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
       if (world.volumes.has(memberName)) return;
       world.admission.admitClaim(world);
       const volume = emptyVolume(`disk-${world.nextId()}`, sizeRequest);
+      volume.hasPeerTls = action.volume.hasPeerTls === true;
       // A creation has no precondition. One that lands after a twin was used and lost is an emptied
       // disk, which the server refuses.
       const wiped = world.facts.hasChanged(`node ${memberName}`, world.seen.at);
       return void world.volumes.set(memberName, { ...volume, replaces, isOwned, className, wiped });
     }
     case 'ensure-member':
+      world.peers.judgePlan(action.member);
       return ensureMember(world, action.member, stored, action.permit);
     case 'start-instance': {
       const instance = world.instances.get(action.memberName);
@@ -146,6 +148,9 @@ function changeVolume(world: World, action: Extract<PlatformAction, { volumeName
       return;
     case 'label-volume':
     case 'modify-volume':
+      return;
+    case 'mark-volume':
+      volume.hasPeerTls = action.hasPeerTls;
       return;
     case 'own-volume':
       volume.isOwned = action.isOwned;

@@ -123,6 +123,7 @@ export class WorldPlatform implements Platform {
       world.ports.judgeConditions(status);
     }
     judgeUpdate(world, status);
+    world.peers.judgeStatus(status);
     world.cluster = version;
     return this.#wire.write('status', () => {
       if (world.cluster !== version) return false;
@@ -234,9 +235,11 @@ function observe(world: World): PlatformObserved {
     volumes: ours.map(([name, one]) => observedVolume(world, name, one)),
     instances: [...world.instances].map(([name, one]) => observedInstance(world, name, one)),
     takenNames: earlier.map(([name]) => name),
-    keptVolumes: earlier.flatMap(([memberName, { id, retained }]) => {
+    keptVolumes: earlier.flatMap(([memberName, { id, retained, hasPeerTls }]) => {
       const name = `data-${memberName}`;
-      return retained ? [] : [{ memberName, name, id, clusterUid: 'earlier', isInUse: false }];
+      return retained
+        ? []
+        : [{ memberName, name, id, clusterUid: 'earlier', isInUse: false, hasPeerTls }];
     }),
     replacedVolumes: [...world.aside].map(([name, { memberName, clusterId, volume }]) => {
       return { memberName, name, id: volume.id, clusterId, removal: `rm ${clusterId}` };
@@ -309,6 +312,7 @@ function observedVolume(world: World, memberName: string, volume: Volume): Obser
     refusal: isPending ? volumeRefusal(volume) : undefined,
     isRetained: retained,
     isOwned: volume.isOwned,
+    hasPeerTls: volume.hasPeerTls === true,
     bytes: world.isMemory() ? undefined : bytes,
     refusedSize: undefined,
     ...(keptUntilMs !== undefined && { keptUntilMs }),

@@ -8,7 +8,7 @@ import type { Instance } from './objects.ts';
 
 type Opening = {
   readonly name: string;
-  readonly isForbidden: (spec: EtcdCluster['spec']) => boolean;
+  readonly isForbidden: (spec: EtcdCluster['spec'], world: World) => boolean;
   /** Judges the command line that the operator has rendered. */
   readonly isOpen: (args: readonly string[]) => boolean;
   /** Whether the data itself shows that the cluster was last served with this opening. */
@@ -23,7 +23,8 @@ const listensPlain = (args: readonly string[], flag: string) =>
 const openings: readonly Opening[] = [
   {
     name: 'its peer port to anyone',
-    isForbidden: ({ tls }) => tls?.peer !== undefined,
+    isForbidden: ({ tls }, { peers }) =>
+      tls?.peer !== undefined || (peers.isOwed && !tls?.isPeerDisabled),
     isOpen: (args) =>
       listensPlain(args, '--listen-peer-urls') || !args.includes('--peer-client-cert-auth=true'),
     isInData: ({ members }) => members.some(({ peerUrl }) => peerUrl.startsWith('http:')),
@@ -42,7 +43,7 @@ const openings: readonly Opening[] = [
 ];
 
 /** A write that was planned for the previous manifest may take this long to arrive. */
-const lateWriteMs = 120_000;
+export const lateWriteMs = 120_000;
 
 export class Ports {
   /** The members whose peer port does not fit the URLs in the data. */
@@ -65,10 +66,12 @@ export class Ports {
 
   /** Whatever the manifest allows now may be open, until all members have closed it. */
   noteManifest(): void {
-    const { cluster, clock } = this.#world;
+    const { cluster, clock, peers } = this.#world;
+    peers.noteManifest();
     if (cluster.spec.auth?.enabled !== true) this.#anonymousAllowedMs = clock.wallMs();
     for (const opening of openings)
-      if (!opening.isForbidden(cluster.spec)) this.#allowedMs.set(opening, clock.wallMs());
+      if (!opening.isForbidden(cluster.spec, this.#world))
+        this.#allowedMs.set(opening, clock.wallMs());
   }
 
   /** A person has put a workload with this template back, so the operator can only replace it. */
@@ -82,6 +85,7 @@ export class Ports {
 
   tick(): void {
     this.noteManifest();
+    this.#world.peers.tick();
     for (const opening of openings) this.#judge(opening);
     this.#judgeLogin();
     this.#connect();
@@ -95,7 +99,7 @@ export class Ports {
     for (const [name, { pod, memberId, stopping }] of world.instances) {
       if (memberId === 0n || stopping > 0) continue;
       const open = openings.find(
-        ({ isForbidden, isOpen }) => isForbidden(spec) && isOpen(argsOf(pod)),
+        ({ isForbidden, isOpen }) => isForbidden(spec, world) && isOpen(argsOf(pod)),
       );
       if (open && isTrue('TLSReady'))
         world.blame(`says TLSReady while ${name} opens ${open.name}`, `process ${name}`);

@@ -8,6 +8,7 @@
  * (forecasts.ts).
  * At last, fields are removed from the manifest (reverts.ts), and the goal must be reached again.
  */
+import assert from 'node:assert/strict';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import { readEtcdBackup } from '../../../src/operator/api/backup/etcd-backup.ts';
 import { isoSeconds } from '../../../src/operator/api/conditions.ts';
@@ -27,6 +28,7 @@ import { isPolicySeed } from './network-policies.ts';
 import { drawNodes, nodeFault } from './node-faults.ts';
 import type { Mishap } from './operator.ts';
 import { type Moment, Operator } from './operator.ts';
+import { type PeerMode, peerModeOf } from './peers.ts';
 import { Person } from './person.ts';
 import { isReplicaSeed, ReplicaDraws } from './replica-events.ts';
 import { checkSafety, comeToRest, traceOf } from './rest.ts';
@@ -64,6 +66,8 @@ export type RunOptions = {
   readonly isShuffled?: boolean;
   /** Makes the cluster a replica, which a fifth of the fresh seeds are anyway. */
   readonly isReplica?: boolean;
+  /** By default, the fresh seeds draw this, and the others have plain peers. */
+  readonly peers?: PeerMode;
   /** Puts a fault into the operator's steps, to show that the checks find it. */
   readonly canary?: (parts: Parts) => Parts;
 };
@@ -93,6 +97,7 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<r
     if (!options.isShuffled) await run.rest();
     if (!options.isShuffled && options.only === undefined) await run.changeAsForecast();
     if (!options.isShuffled && options.only === undefined) await run.revertFields();
+    if (!options.isShuffled) await run.closePeerPort();
   } catch (cause) {
     const flags = `${options.isDense ? ' --dense' : ''}${options.isShuffled ? ' --shuffled' : ''}`;
     const again = `npm run sim:operator -- --seed ${seed}${flags}${options.isReplica ? ' --replica' : ''}`;
@@ -119,6 +124,9 @@ class Run {
   /** Draws the fields that wait for clients, and shifts no other draw. */
   readonly #holds: Random;
   readonly #replica: ReplicaDraws | undefined;
+  /** The tick at which the operator gets the default peer TLS, if the cluster is older. */
+  readonly #upgradeTick: number | undefined;
+  readonly #optsOut: boolean;
   #isTroubled = true;
 
   constructor(seed: number, options: RunOptions) {
@@ -131,6 +139,9 @@ class Run {
       only?.includes(name as Trait) ?? this.#chance(isDense && name !== 'memory' ? 85 : percent),
     ]);
     this.#has = Object.fromEntries(drawn) as Record<Trait, boolean>;
+    const { peers = peerModeOf(seed) } = options;
+    this.#optsOut = peers !== 'plain';
+    this.#upgradeTick = peers === 'upgraded' ? 10 + (seed % 60) : undefined;
     const bootstrap = { restore: { destination, name: 'first' } };
     this.world = new World(clusterOf({}), this.#random);
     this.world.change({
@@ -145,6 +156,7 @@ class Run {
     if (options.isReplica || isReplicaSeed(seed))
       this.#replica = new ReplicaDraws(this.world, seededRandom(seed + 2));
     if (isPolicySeed(seed)) this.world.policies.begin(seededRandom(seed + 3));
+    if (peers === 'new') this.world.peers.useDefault();
     this.world.isLoadUneven = this.#chance(50);
     // These come from the seed itself, so that they shift no other draw.
     this.world.sparesUnreadyPods = hasSparingController(seed);
@@ -152,10 +164,11 @@ class Run {
     this.world.admission.rewrites = this.#has.rewrites;
     if (this.#has.rules && this.#chance(40)) this.#changeAdmission();
     this.person = new Person(this.world);
+    const mayChangeTls = this.#has.tls || peers === 'upgraded';
     this.operator = new Operator(this.world, {
       parts: canary(isShuffled ? shuffled(this.#random) : operatorParts),
       // Without a login, only the peer port shows that TLS settings keep the members apart.
-      loginKind: this.#pick(loginKinds.filter((one) => !this.#has.tls || !one.endsWith('port'))),
+      loginKind: this.#pick(loginKinds.filter((one) => !mayChangeTls || !one.endsWith('port'))),
       isUnanswered: () => this.#isTroubled && this.#chance(5),
       mishap: (moment, call) => this.#mishap(moment, call),
       isStale: () => this.#isTroubled && this.#has.races && this.#chance(10),
@@ -166,6 +179,7 @@ class Run {
   async trouble(): Promise<void> {
     const { world, operator } = this;
     for (let tick = 0; tick < troubledTicks; tick += 1) {
+      if (tick === this.#upgradeTick) world.peers.useDefault(operator);
       const isLeap = this.#has.nodeFaults && this.#chance(12);
       operator.flush(isLeap ? 60_000 : 5_000);
       world.tick(isLeap ? 60_000 : undefined);
@@ -236,6 +250,17 @@ class Run {
     await comeToRest(world, this.operator, this.person, { restores: this.#asked.size });
   }
 
+  /** An update of a cluster at rest must bring the peer TLS that is due. */
+  async closePeerPort(): Promise<void> {
+    const { world } = this;
+    if (!world.peers.isDue || world.peers.checkGoal() === 'tls') return;
+    // The leaps of this clock would pass a window over.
+    world.set('maintenance.windows', undefined);
+    world.set('etcdOptions', [...(this.#spec.etcdOptions ?? []), '--max-txn-ops=200']);
+    await comeToRest(world, this.operator, this.person, { restores: this.#asked.size });
+    assert.equal(world.peers.checkGoal(), 'tls', 'the update has left the peer port open');
+  }
+
   #chance(percent: number): boolean {
     return chance(this.#random, percent);
   }
@@ -266,10 +291,12 @@ class Run {
       allowPlaintext: chance(this.#holds, 30),
       awaitClients: chance(this.#holds, 50),
     };
+    const peer = { enabled: false };
+    const choices = [undefined, undefined, { peer: {} }, { client }, { peer: {}, client }];
     return {
       size: 1 + this.#random.below(5),
       tls: tls
-        ? this.#pick([undefined, undefined, { peer: {} }, { client }, { peer: {}, client }])
+        ? this.#pick([...choices, ...(this.#optsOut ? [{ peer }, { peer, client }] : [])])
         : undefined,
       auth: users ? { enabled: this.#chance(75) } : undefined,
       maintenance: {
@@ -412,9 +439,9 @@ class Run {
     const hasDisks = !this.#has.memory;
     // Until the founders are settled, only the server guards against an emptied one.
     const isSettled = hasDisks && world.hasSettled;
-    // A recreated cluster has no record of its TLS stage, so the manifest must fit its data.
+    // A recreated cluster that opts out of peer TLS must not have https peer URLs in its data.
     const isAsTold =
-      world.cluster.spec.tls?.peer !== undefined ||
+      !world.cluster.spec.tls?.isPeerDisabled ||
       world.members.every(({ peerUrl }) => peerUrl.startsWith('http:'));
     const isRecorded = world.clusterId.toString(16) === world.cluster.status?.clusterID;
     const isDraining = [...world.nodes.all.values()].some(({ cordon }) => cordon?.isDrain);

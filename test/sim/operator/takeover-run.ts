@@ -45,7 +45,7 @@ const stops = ['patch StatefulSet', 'delete Pod', 'ensure-member', 'delete-membe
 /** Resolves to what has happened. */
 export async function runTakeover(
   seed: number,
-  { parts }: Pick<OperatorOptions, 'parts'> = {},
+  { parts, optsOut }: Pick<OperatorOptions, 'parts'> & { readonly optsOut?: true } = {},
 ): Promise<readonly string[]> {
   const random = seededRandom(seed);
   const options = {
@@ -63,6 +63,7 @@ export async function runTakeover(
     turn: random.below(50 + 20 * options.replicas),
     faults,
   });
+  if (optsOut) world.set('tls.peer.enabled', false);
   if (random.below(10) === 0) world.set('podTemplate.spec.nodeSelector', { pool: 'none' });
   const mishap = (moment: Moment, call: string): Mishap | undefined => {
     if (!story.isRough) return undefined;

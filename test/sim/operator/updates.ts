@@ -136,6 +136,10 @@ export function saveBackup(world: World, name: string): void {
   world.backups.push(readEtcdBackup(stored));
 }
 
+export function isWindowClosed({ cluster, clock }: World): boolean {
+  return cluster.spec.maintenance?.windows !== undefined && clock.wallMs() % 240_000 >= 60_000;
+}
+
 /** Called with each status before it is stored. */
 export function judgeUpdate(
   world: World,
@@ -146,8 +150,7 @@ export function judgeUpdate(
   if (!world.isQuorumSeen) return;
   const enters = (...phases: string[]) =>
     phases.includes(update?.phase ?? '') && !phases.includes(before?.update?.phase ?? '');
-  const isClosed =
-    spec.maintenance?.windows !== undefined && world.clock.wallMs() % 240_000 >= 60_000;
+  const isClosed = isWindowClosed(world);
   const isCure =
     world.store.isFull &&
     spec.etcdOptions.includes(largerQuotaOption) &&

@@ -34,7 +34,9 @@ export class FormedCluster implements AsyncDisposable {
   private constructor(etcd: ObservedMembers, spec: object) {
     this.etcd = etcd;
     const metadata = { ...cluster, uid: 'uid-main', generation: 1 };
-    const manifest = { apiVersion, kind: clusterKind, metadata, spec };
+    // The members of this fixture have http peer URLs.
+    const plain = { tls: { peer: { enabled: false } }, ...spec };
+    const manifest = { apiVersion, kind: clusterKind, metadata, spec: plain };
     this.server.store(resources.etcdCluster, manifest as KubernetesObject);
     const metrics: OperatorMetrics = new OperatorMetrics({
       queueDepth: () => 0,

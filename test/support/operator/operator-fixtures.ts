@@ -35,8 +35,21 @@ export const podSettings: ReconcileSettings = {
   advice: kubectlAdvice,
 };
 
+/**
+ * The cluster `main` with this spec. Its peers are plain unless the spec asks for TLS, because the
+ * fixtures' members are.
+ */
+export function clusterOf(...given: Parameters<typeof writtenCluster>): EtcdCluster {
+  const cluster = writtenCluster(...given);
+  const { clusterDomain, client, peer } = cluster.spec.tls ?? {};
+  if (peer !== undefined || cluster.spec.bootstrap?.adopt || cluster.status?.takeover)
+    return cluster;
+  const tls = { clusterDomain, client, peer, isPeerDisabled: true } as const;
+  return { ...cluster, spec: { ...cluster.spec, tls } };
+}
+
 /** The cluster `main`, as its manifest with this spec would be parsed. */
-export function clusterOf(
+export function writtenCluster(
   spec: object,
   more: { status?: Partial<EtcdClusterStatus> } = {},
 ): EtcdCluster {

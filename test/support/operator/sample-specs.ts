@@ -147,7 +147,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
         follower: pod,
       },
     },
-    { tls: { client: { allowPlaintext: true, awaitClients: true } } },
+    { tls: { peer: { enabled: false }, client: { allowPlaintext: true, awaitClients: true } } },
     ...surfaces.map((surface) => ({ tls: { peer: surface, client: surface } })),
     { tls: { clusterDomain: 'cluster.local', providerCfg: { autoCfg: shortForm } } },
     {

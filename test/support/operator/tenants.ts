@@ -71,7 +71,8 @@ export class Tenants implements AsyncDisposable {
   async servesNeighbour(): Promise<boolean> {
     const metadata = { namespace: 'other', name: 'next', generation: 1 };
     this.store(declared('EtcdCluster', { size: 1 }, { metadata }));
-    await this.pass();
+    // The CA, the certificate, the claim and the StatefulSet take a pass each.
+    await this.pass(4);
     return this.server.writes.includes('apply StatefulSet next-0');
   }
 

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { isAddress } from '../../../base/x509/ip-bytes.ts';
 import {
   blankable,
+  type Checks,
   checked,
   choice,
   duration,
@@ -33,9 +34,11 @@ export type SurfaceSpec = {
   readonly durationMs: number;
   /** A certificate is renewed this long before it expires. */
   readonly renewBeforeMs: number;
-  /** These two are only for the client port. */
+  /** A manifest can set these two only for the client port. */
   readonly allowPlaintext?: true;
   readonly awaitClients?: true;
+  /** Set if the operator has chosen this, and not the manifest. */
+  readonly isDefault?: true;
 };
 
 export type CertificateSource =
@@ -119,35 +122,38 @@ const clientFields = surfaceFields.extend({
 
 type Surface = Parsed<typeof clientFields>;
 
-function surface(description: string, fields: typeof surfaceFields) {
-  return checked(fields.describe(description), {
-    rules: [
-      {
-        rule: "self.provider != 'secret' || has(self.secret)",
-        message: 'provider secret needs secret.name',
-        holds: ({ provider, secret }) => provider !== 'secret' || secret !== undefined,
-      },
-      {
-        rule: "!self.provider.startsWith('cert-manager') || has(self.certManager)",
-        message: 'provider cert-manager.io needs certManager.issuerRef.name',
-        holds: ({ provider, certManager }) => !isManaged(provider) || certManager !== undefined,
-      },
-    ],
-    review(written, { doubt }) {
-      const at = isManaged(written.provider) ? '.certManager' : '.auto';
-      const { wantedMs, durationMs, renewBeforeMs } = lifetimeOf(written);
-      if (wantedMs < durationMs) doubt(`${at}.duration must be 10m or more`);
-      if (renewBeforeMs >= durationMs) doubt(`${at}.renewBefore must be less than duration`);
-      for (const one of written.extraNames?.filter((one) => !isHost(one)) ?? []) {
-        doubt(`.extraNames: ${JSON.stringify(one)} is neither a name nor an address`);
-      }
+const surfaceChecks: Checks<Parsed<typeof surfaceFields>> = {
+  rules: [
+    {
+      rule: "self.provider != 'secret' || has(self.secret)",
+      message: 'provider secret needs secret.name',
+      holds: ({ provider, secret }) => provider !== 'secret' || secret !== undefined,
     },
-  }).optional();
-}
+    {
+      rule: "!self.provider.startsWith('cert-manager') || has(self.certManager)",
+      message: 'provider cert-manager.io needs certManager.issuerRef.name',
+      holds: ({ provider, certManager }) => !isManaged(provider) || certManager !== undefined,
+    },
+  ],
+  review(written, { doubt }) {
+    const at = isManaged(written.provider) ? '.certManager' : '.auto';
+    const { wantedMs, durationMs, renewBeforeMs } = lifetimeOf(written);
+    if (wantedMs < durationMs) doubt(`${at}.duration must be 10m or more`);
+    if (renewBeforeMs >= durationMs) doubt(`${at}.renewBefore must be less than duration`);
+    for (const one of written.extraNames?.filter((one) => !isHost(one)) ?? []) {
+      doubt(`.extraNames: ${JSON.stringify(one)} is neither a name nor an address`);
+    }
+  },
+};
 
 const peerCertAuth = flag('Members always ask each other for a certificate.')
   .refine((isOn) => isOn, 'must be true: members always ask each other for a certificate')
   .meta({ enum: [true] });
+
+const peerFields = surfaceFields.extend({
+  enabled: flag('False keeps the peer port plain, or makes it so. Default: true.').optional(),
+  clientCertAuth: peerCertAuth.default(true),
+});
 
 const surfaceChoices = object(
   'TLS between members (peer) and with clients (client). May be switched on and off while the ' +
@@ -158,11 +164,17 @@ const surfaceChoices = object(
         maxLength: 253,
       }),
     ),
-    peer: surface(
-      'TLS between members. Plain if only client is set.',
-      surfaceFields.extend({ clientCertAuth: peerCertAuth.default(true) }),
-    ),
-    client: surface('TLS with clients. Plain if only peer is set.', clientFields),
+    peer: checked(
+      peerFields.describe(
+        'TLS between members. Default: a new cluster has it, with the operator’s own CA. A plain ' +
+          'one with auth or tls.client gets it with its next update.',
+      ),
+      surfaceChecks,
+    ).optional(),
+    client: checked(
+      clientFields.describe('TLS with clients. Plain if only peer is set.'),
+      surfaceChecks,
+    ).optional(),
     provider: blankable(
       choice('For peer and client at once, as the community’s operator writes it.', [
         'auto',
@@ -207,12 +219,19 @@ const tls = checked(surfaceChoices, {
 }).transform((written) => {
   const both = (written.peer ?? written.client) ? undefined : longForm(written);
   const { clusterDomain, peer = both, client = both } = written;
+  const isPeerDisabled = written.peer?.enabled === false;
   return {
     clusterDomain,
-    peer: peer && surfaceOf({ ...peer, clientCertAuth: true }),
+    peer: peer && !isPeerDisabled ? surfaceOf({ ...peer, clientCertAuth: true }) : undefined,
     client: client && surfaceOf(client),
+    ...(isPeerDisabled && { isPeerDisabled }),
   };
 });
+
+export const defaultPeerSurface: SurfaceSpec = {
+  ...surfaceOf({ provider: 'auto', clientCertAuth: true }),
+  isDefault: true,
+};
 
 const stages: readonly TlsStage[] = ['plain', 'both', 'tls'];
 

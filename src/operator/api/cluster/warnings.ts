@@ -40,6 +40,8 @@ export const warningSections = {
       'Every namespace may write, because the operator cannot create [the default NetworkPolicy](../guides/network-policies.md#the-default).',
     BucketPortBlocked:
       "The default egress rule lacks the port of a schedule's or a restore's bucket.",
+    PeerPortOpen:
+      'The peer port admits anyone, until it [gets TLS](../guides/tls.md#peer-tls-by-default).',
     PlaintextAllowed: 'The client port still accepts connections without TLS.',
     UnknownAuthority: 'The annotation that replaces a CA names none that the cluster knows.',
     NoUserCertificate: 'A user gets no client certificate, because of a limit on names or users.',

@@ -27,6 +27,8 @@ export type ObservedVolume = {
   readonly capacityBytes?: number | undefined;
   /** What a claim records of the manifest's labels and annotations; absent for other volumes. */
   readonly added?: string;
+  /** Whether a claim is marked as that of a member with the default peer TLS; absent for others. */
+  readonly hasPeerTls?: boolean | undefined;
   /** Whether the operator has expanded the volume. */
   readonly hasGrown?: boolean | undefined;
   /** Why the driver fails to expand the volume; '' if nothing is wrong. */
@@ -75,4 +77,5 @@ export type KeptVolume = {
   readonly clusterUid: string;
   /** A workload or process of that cluster is still there. */
   readonly isInUse: boolean;
+  readonly hasPeerTls?: boolean | undefined;
 };

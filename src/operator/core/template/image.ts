@@ -63,11 +63,6 @@ export function currentImage(
   return images.toSorted((a, b) => count(b) - count(a))[0];
 }
 
-/** Whether the tag shows 0.2 or later. Earlier releases cannot accept TLS and plaintext on one port. */
-export function hasMixedPorts(image = ''): boolean {
-  return /^v?(?!0\.[01]\.)\d+\.\d+\./.test(splitReference(image)[1]);
-}
-
 /** Splits repository and tag. A colon before a slash belongs to the registry's port. */
 export function splitReference(image: string): readonly [string, string] {
   const [undigested = image] = image.split('@');

@@ -15,7 +15,7 @@ export function lastGoodOf({ status }: EtcdCluster): MemberTemplate | undefined 
 
 const parsed = memoized((text: string) => text, parseTemplate);
 
-/** Compares what an update changes. TLS stages and restarts are never held back or undone. */
+/** Compares what an update changes. TLS stages and restarts are not part of it. */
 export function hasSameSettings(a: MemberTemplate, b: MemberTemplate): boolean {
   return settingsHash(a) === settingsHash(b);
 }

@@ -11,7 +11,7 @@ import type { ObservedWorkload } from '../observed.ts';
 import { type ClusterState, isInMemory } from '../state.ts';
 import type { StepInput } from '../step.ts';
 import { defaultRequestsOf } from './default-requests.ts';
-import { currentImage, hasMixedPorts, memberImage } from './image.ts';
+import { currentImage, memberImage } from './image.ts';
 import { legacyTemplateHash } from './legacy-hash.ts';
 import { hasOutgrownQuota } from './volume-quota.ts';
 
@@ -27,8 +27,7 @@ export function desiredTemplate(input: StepInput, tls: TlsState): MemberTemplate
   // A cluster whose workloads are all gone comes back with the image that it had.
   const last =
     formedClusterId(cluster) === '' ? undefined : cluster.status?.lastGoodTemplate?.image;
-  const running = currentImage(observed.workloads) ?? last;
-  const present = tls.isChanging && !hasMixedPorts(running) ? undefined : running;
+  const present = currentImage(observed.workloads) ?? last;
   return {
     ...{ image: memberImage(cluster, settings.defaultImage, present), etcdOptions, podTemplate },
     ...(isInMemory(cluster) && { memorySize: storageSpec.volumeSizeRequest }),

@@ -10,6 +10,7 @@ import {
   type ObservedWorkload,
 } from '../observed.ts';
 import type { StepInput } from '../step.ts';
+import { lastGoodOf } from './last-good.ts';
 
 /**
  * Computes the next TLS stage. A surface changes in three steps that keep all members connected:
@@ -33,7 +34,7 @@ export function tlsStateOf(
   const urls = isLoginRefused(input.observed)
     ? undefined
     : list?.flatMap(({ peerUrls }) => peerUrls);
-  const known = urls && ((wanted: Goal) => urls.every(hasScheme(wanted)));
+  const known = urls ? (wanted: Goal) => urls.every(hasScheme(wanted)) : undoneWithoutQuorum(input);
   const lacksQuorum = hasFormed && list === undefined;
   const lacksCertificates = lacksQuorum && runsPlainOnSecuredData(input);
   const getsCertificates =
@@ -46,7 +47,8 @@ export function tlsStateOf(
     next === 'plain' && hasOwnUrl(input, urls ?? [], 'tls') && hasCertificates(input, 'peer');
   const peer = opensPeerPort || keepsCertificates ? 'both' : next;
   // The client surface waits at `both` for the peer URLs, so one rollout finishes both surfaces.
-  const canFinishClient = (): boolean => peer !== 'both' && runsItsTemplate(input);
+  const isPeerDone = peer !== 'both' || wantedStage(input.cluster, 'peer') === 'both';
+  const canFinishClient = (): boolean => isPeerDone && runsItsTemplate(input);
   const client = stageOf(input, 'client', urls && canFinishClient, hasFormed);
   const clientCertAuth = spec.tls?.client?.clientCertAuth === true;
   const isKnownSecured = urls !== undefined && urls.length > 0 && urls.every(hasScheme('tls'));
@@ -58,10 +60,20 @@ export function tlsStateOf(
     stages: peer === 'plain' && client === 'plain' ? undefined : { peer, client, clientCertAuth },
     cutOff: lacksCertificates ? namesAt(input, 'plain') : behindClosedPort,
     advice: lacksCertificates && spec.tls?.peer === undefined ? cutOffAdvice : '',
-    isChanging: peer === 'both' || (client === 'both' && !staysAtBoth(input)),
     joinsSecured: peer === 'tls' || (hasFormed && isKnownSecured),
     servesSecured: namesHttps(input, client),
   };
+}
+
+/**
+ * An only member that fails with its first certificates has no quorum to confirm its peer URL. It
+ * has no peers either, so the rollback of its update can take them away again.
+ */
+function undoneWithoutQuorum({ cluster, observed }: StepInput): (() => boolean) | undefined {
+  const isRolledBack = cluster.status?.update?.phase === 'RolledBack';
+  const stages = [lastGoodOf(cluster)?.tls?.peer ?? 'plain', wantedStage(cluster, 'peer')];
+  const isUndone = isRolledBack && stages.every((stage) => stage === 'plain');
+  return isUndone && observed.workloads.length === 1 ? () => true : undefined;
 }
 
 /** The stage at which the spec wants a port to end. */
@@ -69,11 +81,6 @@ export function wantedStage({ spec }: EtcdCluster, surface: TlsSurface): TlsStag
   const wanted = spec.tls?.[surface];
   if (wanted === undefined) return 'plain';
   return wanted.allowPlaintext ? 'both' : 'tls';
-}
-
-function staysAtBoth(input: StepInput): boolean {
-  const hasArrived = [...stagesOf(input, 'client')].every((stage) => stage === 'both');
-  return hasArrived && wantedStage(input.cluster, 'client') === 'both';
 }
 
 /**
@@ -99,8 +106,8 @@ function namesHttps(input: StepInput, next: TlsStage): boolean {
 }
 
 const cutOffAdvice =
-  'its data lists https peer URLs, but the members have no certificates: write ' +
-  '`tls: { peer: {} }` into the spec; it can be removed once the cluster runs';
+  'its data lists https peer URLs, but the members have no certificates: set ' +
+  'spec.tls.peer.enabled to true; it can be false again once the cluster runs';
 
 type Goal = 'plain' | 'tls';
 
@@ -172,6 +179,12 @@ function namesAt({ observed }: StepInput, stage: TlsStage): readonly string[] {
 function isListedPlain(input: StepInput, name: string): boolean {
   const own = identityOf(input, name)?.peerUrl;
   return input.observed.views.flatMap(storedPeerUrls).some((url) => url === own);
+}
+
+/** Whether the members that answer all have https URLs of this cluster in their data. */
+export function hasSecuredData(input: StepInput): boolean {
+  const lists = input.observed.views.map(storedPeerUrls).filter(({ length }) => length > 0);
+  return lists.length > 0 && lists.every((urls) => hasOwnUrl(input, urls, 'tls'));
 }
 
 function runsPlainOnSecuredData(input: StepInput): boolean {

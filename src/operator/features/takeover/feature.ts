@@ -16,6 +16,7 @@ import {
   haltReasonOf,
   hasQuorum,
   isServing,
+  type MemberState,
   ownMembers,
   voters,
 } from '../../core/state.ts';
@@ -112,7 +113,10 @@ export const awaitTakeover = requester(
   unfinished,
 );
 
-/** Unpinning the version changes a flag, and fewer than three members cannot tolerate a restart. */
+/**
+ * Unpinning the version and closing the peer port change flags, and fewer than three members cannot
+ * tolerate a restart.
+ */
 export const releaseClusterVersion: Requester = (input) => {
   const { cluster, state } = input;
   const { size, fencedMembers } = cluster.spec;
@@ -122,10 +126,12 @@ export const releaseClusterVersion: Requester = (input) => {
     state.template.etcdOptions.includes(holdVersionOption)
   )
     return [];
+  const isClosing = cluster.spec.tls?.peer?.isDefault && state.tls.stages?.peer === 'tls';
+  const isDue = ({ workload }: MemberState) =>
+    workload?.template?.etcdOptions.includes(holdVersionOption) ||
+    (isClosing && workload?.tls?.peer === 'both');
   return ownMembers(state)
-    .filter(
-      (one) => isServing(one) && one.workload?.template?.etcdOptions.includes(holdVersionOption),
-    )
+    .filter((one) => isServing(one) && isDue(one))
     .map((member) => replaceMember(input, member, { kind: 'Replace', cause: 'TakeoverFinished' }));
 };
 

@@ -44,6 +44,7 @@ export function withInheritedSpec(cluster: EtcdCluster): EtcdCluster {
   const [peer, client] = (['peer', 'client'] as const).map((one) =>
     surfaceOf(cluster, source, phase, one),
   );
+  const { clusterDomain, isPeerDisabled } = cluster.spec.tls ?? {};
   const postponed = {
     // The old members could not return to a restored cluster, nor their scripts log in.
     ...(phase !== 'Finished' && { auth, restore }),
@@ -52,7 +53,7 @@ export function withInheritedSpec(cluster: EtcdCluster): EtcdCluster {
       fencedMembers: fencedMembers?.length,
       networkPolicy,
     }),
-    'tls.peer': !peer && cluster.spec.tls?.peer,
+    'tls.peer': peer ? isPeerDisabled : cluster.spec.tls?.peer,
     'tls.client': !client && cluster.spec.tls?.client,
   };
   const spec: Spec = {
@@ -62,8 +63,8 @@ export function withInheritedSpec(cluster: EtcdCluster): EtcdCluster {
       : phase === 'Finished'
         ? given
         : held),
-    ...((peer ?? client) && {
-      tls: { clusterDomain: cluster.spec.tls?.clusterDomain, peer, client },
+    ...((peer ?? client ?? isPeerDisabled) && {
+      tls: { clusterDomain, peer, client, ...(isPeerDisabled && { isPeerDisabled }) },
     }),
     etcdOptions: [
       ...source.options,
@@ -116,6 +117,8 @@ function surfaceOf(
   surface: TlsSurface,
 ): SurfaceSpec | undefined {
   const [given, old] = [cluster.spec.tls?.[surface], source.tls[surface]];
+  if (surface === 'peer' && phase === 'Finished' && cluster.spec.tls?.isPeerDisabled)
+    return undefined;
   if (old === undefined) return phase === 'Finished' ? given : undefined;
   const auto = { authoritySecret: ownNames(cluster)[surface] };
   const own = given ?? tlsFields.spec.tls.parse({ [surface]: { auto } })[surface];

@@ -31,7 +31,8 @@ test('a takeover ends on one side, and never endangers the cluster', async () =>
 });
 
 test('a stop that is on its way when a disk is lost counts with that loss', async () => {
-  assert.ok((await runTakeover(644647780)).includes('a new member has an emptied disk'));
+  const happened = await runTakeover(644647780, { optsOut: true });
+  assert.ok(happened.includes('a new member has an emptied disk'));
 });
 
 test('the simulation finds a member that is retired without a comparison', async () => {

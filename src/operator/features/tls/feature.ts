@@ -11,6 +11,7 @@ import { commonStage, hasCertificates, wantedStage } from '../../core/template/t
 import { persistentWarning } from '../../core/warnings.ts';
 import { tlsText } from '../../resources/tls-flags.ts';
 import { clientAuthorities } from './awaited-clients.ts';
+import { openPortWarning } from './default-peers.ts';
 import type { RotationStep } from './rotation.ts';
 import { securedSurfaces } from './secret-names.ts';
 import { certificatesOf } from './steps.ts';
@@ -51,7 +52,6 @@ function tlsReady(input: PlanInput): BareCondition | undefined {
   const { cluster, observed, state } = input;
   const certificates = certificatesOf(input);
   const { stages } = state.tls;
-  const { tls } = cluster.spec;
   const problem = certificates?.problem;
   const isPaused = haltReasonOf(cluster) === 'Paused';
   if (certificates?.replacement) {
@@ -63,7 +63,7 @@ function tlsReady(input: PlanInput): BareCondition | undefined {
     return { type, status: 'False', reason: replacing, message: parts.filter(Boolean).join('; ') };
   }
   if (problem !== undefined) return { type, status: 'False', ...problem };
-  if (tls === undefined && stages === undefined) return undefined;
+  if (securedSurfaces(cluster).length === 0 && stages === undefined) return undefined;
   const isIssued = securedSurfaces(cluster).every(([surface]) => hasCertificates(input, surface));
   const due = certificates?.writes.map(({ name }) => name).join(', ');
   if (due && (isPaused || (observed.workloads.length === 0 && !isIssued))) {
@@ -90,7 +90,7 @@ function portsVerdict(input: PlanInput): BareCondition {
       now !== wanted && wanted === 'plain' && !hasCertificates(input, surface),
   );
   if (lost !== undefined) {
-    const message = `the members still need their ${lost.surface} certificates, which are missing or unreadable: set spec.tls.${lost.surface} again until they are reissued`;
+    const message = `the members still need their ${lost.surface} certificates, which are missing or unreadable: enable spec.tls.${lost.surface} again until they are reissued`;
     return { type, status: 'False', reason: 'SecretMissing', message };
   }
   if (surfaces.some(({ now, wanted }) => now !== wanted)) {
@@ -116,9 +116,13 @@ function portsVerdict(input: PlanInput): BareCondition {
   return rotationVerdict(input) ?? settledVerdict(input, message);
 }
 
-function settledVerdict({ cluster }: PlanInput, ports: string): BareCondition {
+function settledVerdict(input: PlanInput, ports: string): BareCondition {
+  const { cluster } = input;
   if (wantedStage(cluster, 'client') !== 'both') {
-    return { type, status: 'True', reason: 'Secured', message: ports };
+    const open = openPortWarning(input);
+    return open
+      ? { type, status: 'True', reason: 'PeerPortOpen', message: `${ports}; ${open.message}` }
+      : { type, status: 'True', reason: 'Secured', message: ports };
   }
   // Connection Secrets copy the endpoint of the last status.
   if (cluster.status?.endpoints.client.startsWith('http:')) {
@@ -257,6 +261,6 @@ function certificateNotices(input: PlanInput): readonly Action[] {
 function reconnection({ cluster, state, settings }: PlanInput): readonly Remedy[] {
   const { advice: problem } = state.tls;
   if (problem === '') return [];
-  const command = settings.advice.patch(cluster, { tls: { peer: {} } });
+  const command = settings.advice.patch(cluster, { tls: { peer: { enabled: true } } });
   return [{ cause: 'PeerTLSMissing', problem, action: 'To reconnect the members', command }];
 }

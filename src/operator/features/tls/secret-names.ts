@@ -1,4 +1,4 @@
-import type { SurfaceSpec, TlsSurface } from '../../api/cluster/tls.ts';
+import { defaultPeerSurface, type SurfaceSpec, type TlsSurface } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import {
   caSecretName,
@@ -22,6 +22,26 @@ export function mountedSecrets(
   ];
 }
 
+/** Whether the manifest leaves peer TLS to the operator (default-peers.ts). */
+export function isPeerUnspecified({ spec: { tls } }: EtcdCluster): boolean {
+  return tls?.peer === undefined && !tls?.isPeerDisabled;
+}
+
+/** The cluster as it is once the default applies. */
+export function withPeerTls<Cluster extends EtcdCluster>(
+  cluster: Cluster,
+  peer = defaultPeerSurface,
+): Cluster {
+  if (!isPeerUnspecified(cluster)) return cluster;
+  const { clusterDomain, client } = cluster.spec.tls ?? {};
+  return { ...cluster, spec: { ...cluster.spec, tls: { clusterDomain, client, peer } } };
+}
+
+/** The same if the status shows that it applies, for programs that do not observe the members. */
+export function withRecordedPeerTls<Cluster extends EtcdCluster>(cluster: Cluster): Cluster {
+  return (cluster.status?.tlsStages?.peer ?? 'plain') === 'plain' ? cluster : withPeerTls(cluster);
+}
+
 export function securedSurfaces({
   spec,
 }: EtcdCluster): readonly (readonly [TlsSurface, SurfaceSpec])[] {
@@ -41,10 +61,12 @@ export function sourceSecrets(cluster: EtcdCluster, surface: TlsSurface): readon
 }
 
 /**
- * The Secrets to observe, which is empty for a cluster without TLS. While any member still uses
- * TLS, the operator needs the mounted Secrets to reach or recreate it, whatever the spec says now.
+ * The Secrets to observe, which is empty for a cluster that wants no TLS. Only the pass knows
+ * whether the default applies, so its Secrets are among them. While any member still uses TLS, the
+ * operator needs the mounted Secrets to reach or recreate it, whatever the spec says now.
  */
-export function secretNames(cluster: EtcdCluster, hasSecuredMembers: boolean): readonly string[] {
+export function secretNames(given: EtcdCluster, hasSecuredMembers: boolean): readonly string[] {
+  const cluster = withPeerTls(given);
   const names = securedSurfaces(cluster).flatMap(([surface]) => [
     ...mountedSecrets(cluster, surface).map(({ name }) => name),
     ...sourceSecrets(cluster, surface),

@@ -115,7 +115,7 @@ export const awaitCertificates = requester(
 /** Undefined if the cluster wants no TLS. */
 export const certificatesOf = oncePer((input: PlanInput) => {
   const { cluster, observed, nowMs, settings } = input;
-  if (cluster.spec.tls === undefined || observed.tls === undefined) return undefined;
+  if (securedSurfaces(cluster).length === 0 || observed.tls === undefined) return undefined;
   const { clusterDomain = 'cluster.local' } = settings;
   const hosts = externalHosts(cluster, observed);
   return planCertificates({
@@ -125,6 +125,6 @@ export const certificatesOf = oncePer((input: PlanInput) => {
     nowMs,
     externalHosts: hosts,
     instances: observed.instances,
-    clientAuthorities: cluster.spec.tls.client?.awaitClients && clientAuthorities(input).known,
+    clientAuthorities: cluster.spec.tls?.client?.awaitClients && clientAuthorities(input).known,
   });
 });

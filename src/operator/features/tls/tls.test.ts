@@ -62,8 +62,8 @@ const starting: MemberOptions = {
 
 const noQuorum = { isConfirmed: false, leader: 0n } as const;
 const advice =
-  'its data lists https peer URLs, but the members have no certificates: write ' +
-  '`tls: { peer: {} }` into the spec; it can be removed once the cluster runs';
+  'its data lists https peer URLs, but the members have no certificates: set ' +
+  'spec.tls.peer.enabled to true; it can be false again once the cluster runs';
 
 const ca = { name: 'ca' };
 
@@ -202,24 +202,15 @@ const rows: readonly Row[] = [
 
 testRows(rows);
 
-test('only members that may be older than 0.2 get another image for TLS, unless the manifest says which', () => {
-  const older = 'registry.example/etcd-ts:v0.0.9';
-  const imageGiven = (spec: object, running = older): string | undefined => {
-    const cluster = clusterOf({ size: 3, tls: {}, ...spec }, formed);
-    const seen: Record<string, MemberOptions> = {};
-    for (const [name, options] of Object.entries(members('plain', false))) {
-      seen[name] = { ...options, workload: { ...options.workload, image: running } };
-    }
-    const { actions } = run(cluster, seen, { tls });
-    const [action] = actions;
-    return action?.kind === 'ensure-member' ? action.member.image : undefined;
-  };
-  assert.equal(imageGiven({}), image);
-  assert.equal(imageGiven({ image: older }), older);
-  for (const running of ['x:v0.1.3', 'x:51ef781', 'x:stable'])
-    assert.equal(imageGiven({}, running), image);
-  for (const running of ['x:v0.2.0', 'x:v0.10.0', 'x:0.7.0-1', 'x:v1.0.0'])
-    assert.equal(imageGiven({}, running), running);
+test('a change of TLS keeps the image, whatever its tag', () => {
+  const running = 'registry.example/etcd-ts:stable';
+  const seen = Object.entries(members('plain', false)).map(([name, options]) => [
+    name,
+    { ...options, workload: { ...options.workload, image: running } },
+  ]);
+  const [action] = run(secured, Object.fromEntries(seen), { tls }).actions;
+  assert.ok(action?.kind === 'ensure-member');
+  assert.deepEqual([action.member.image, action.member.tls?.peer], [running, 'both']);
 });
 
 const returns = [

@@ -188,7 +188,7 @@ export async function runMistake(production: Production, mistake: Mistake): Prom
     await installation.step();
     installation.startOperator();
     await settle(installation, production.today.filter(isAlwaysThere));
-    if (world.cluster.spec.tls) checkCas();
+    if (world.cluster.spec.tls?.client) checkCas();
     return world.trace.some((line) => line.startsWith('person:'));
   } catch (cause) {
     const [what] = (cause as Error).message.split('\n');

@@ -27,7 +27,8 @@ export async function adoptRestored(
   if (cached === undefined) return undefined;
   // Secrets are not cached, so they are read only where one may be waiting.
   const tlsReady = conditionIn(cluster.status, 'TLSReady');
-  const isDue = cached.length > 0 || tlsReady === undefined || tlsReady.reason === 'NameTaken';
+  const isPlain = securedSurfaces(cluster).length === 0 && Boolean(cluster.status?.clusterID);
+  const isDue = cached.length > 0 || (tlsReady ? tlsReady.reason === 'NameTaken' : !isPlain);
   const all = [...(isDue ? await tlsAdoptions(client, cluster, users) : []), ...cached];
   for (const { kind, name, patch } of all) {
     const resource = resourceOf(kind);
@@ -57,7 +58,7 @@ async function tlsAdoptions(
   users: readonly EtcdUser[],
 ): Promise<readonly Adoption[]> {
   const { namespace } = cluster.metadata;
-  if (cluster.spec.tls === undefined) return [];
+  if (secretNames(cluster, false).length === 0) return [];
   const read = async (resource: Resource, name: string) => {
     const limit = AbortSignal.timeout(SECRET_READ_MS);
     const object = await client.get(resource, { namespace, name }, limit).catch(() => undefined);

@@ -1,0 +1,153 @@
+/** Peer TLS for a manifest that says nothing about it. */
+import { defaultPeerSurface, type TlsStage } from '../../api/cluster/tls.ts';
+import { willRequireAuth } from '../../api/cluster/users.ts';
+import type { Warning } from '../../api/cluster/warnings.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { volumeNamed } from '../../core/action.ts';
+import { requestedRestore } from '../../core/active-restore.ts';
+import { writeBlockingAlarm } from '../../core/alarms.ts';
+import { stateOf } from '../../core/derive-state.ts';
+import { isBackingOff } from '../../core/refusals.ts';
+import { haltReasonOf, hasQuorum, voters } from '../../core/state.ts';
+import {
+  act,
+  chore,
+  type Feature,
+  type PlanInput,
+  proceed,
+  type StepInput,
+} from '../../core/step.ts';
+import { hasSameSettings, lastGoodOf } from '../../core/template/last-good.ts';
+import { hasSecuredData, wantedStage } from '../../core/template/tls-stages.ts';
+import { persistentWarning } from '../../core/warnings.ts';
+import { peerSecretName } from '../../resources/tls-names.ts';
+import { waitingReport, windowWait } from '../maintenance/windows.ts';
+import { isPeerUnspecified, withPeerTls } from './secret-names.ts';
+
+/**
+ * Completes the spec, so that every other feature sees an ordinary `tls.peer`. It follows the other
+ * features, because it needs the held update and the members' public reports.
+ */
+export const defaultPeers: Feature = {
+  prepare: (input) => {
+    const stage = isPeerUnspecified(input.cluster) ? defaultStage(input) : 'plain';
+    if (stage === 'plain') return input;
+    const peer = {
+      ...defaultPeerSurface,
+      ...(stage === 'both' && { allowPlaintext: true as const }),
+    };
+    return { ...input, cluster: withPeerTls(input.cluster, peer) };
+  },
+  report: (input, outcome, { update }) => {
+    const open = persistentWarning(input, 'PeerPortOpen', openPortWarning(input));
+    if (wantedStage(input.cluster, 'peer') !== 'both' || update !== undefined) return open;
+    const { conditions = [] } = waitingReport(outcome, `peer TLS waits for ${windowWait(input)}`);
+    return { ...open, conditions };
+  },
+};
+
+/**
+ * The members themselves record the decision, so it outlives the status: a cluster that has peer
+ * TLS keeps it. The ports begin to accept TLS with the restarts of an update, and go back with them
+ * if that is rolled back or reverted. The restarts that close the ports need an open window again.
+ */
+function defaultStage(input: StepInput): TlsStage {
+  const { cluster, observed } = input;
+  if (isBeingTakenOver(cluster)) return 'plain';
+  const [workloads = [], pods = []] = [observed.workloads, observed.instances].map((all) =>
+    all.flatMap(({ tls, isBeingDeleted }) => (isBeingDeleted ? [] : (tls?.peer ?? 'plain'))),
+  );
+  if ([...workloads, ...pods].includes('tls')) return 'tls';
+  if (workloads.length === 0) return startsSecured(input) ? 'tls' : 'plain';
+  const isInData = hasSecuredData(input);
+  if (!workloads.includes('both')) return isInData || beginsWithUpdate(input) ? 'tls' : 'plain';
+  const good = lastGoodOf(cluster);
+  const proven = good && (good.tls?.peer ?? 'plain');
+  if (proven === 'plain' && !isInData && !isUpdating(input)) return 'plain';
+  const isUnderWay = proven === 'plain' || proven === 'both';
+  return isUnderWay && windowWait(input) !== undefined ? 'both' : 'tls';
+}
+
+/**
+ * Without members, a cluster is new unless a status or volumes show earlier data. That starts as it
+ * last ran, because its peer URLs change only with a quorum. A wrong guess is corrected once the
+ * members have told their URLs.
+ */
+function startsSecured({ cluster, observed }: StepInput): boolean {
+  const { clusterID, tlsStages } = cluster.status ?? {};
+  const volumes = [...observed.volumes.filter((one) => !one.isRetained), ...observed.keptVolumes];
+  if ((tlsStages?.peer ?? 'plain') !== 'plain' || volumes.some((one) => one.hasPeerTls))
+    return true;
+  if (clusterID) return false;
+  // The folders of `up` have no mark, but its certificates outlast its state.
+  const isIssued = observed.tls?.secrets.some(
+    ({ name, isOurs }) => isOurs && name === peerSecretName(cluster),
+  );
+  return volumes.length === 0 || isIssued === true;
+}
+
+/** Until the finish, old members may have to join, and they have no certificate of ours. */
+function isBeingTakenOver({ spec, status }: EtcdCluster): boolean {
+  if (status?.takeover !== undefined) return status.takeover.phase !== 'Finished';
+  return spec.bootstrap?.adopt !== undefined && !status?.clusterID;
+}
+
+function isUpdating({ requestedUpdate }: StepInput): boolean {
+  return requestedUpdate?.isHeld === false && requestedUpdate.undone.length > 0;
+}
+
+/** Whether the peer port undoes what protects the client port. A takeover counts as a new cluster. */
+function isDueForPeerTls(cluster: EtcdCluster): boolean {
+  const isTakeover = cluster.status?.takeover?.source !== undefined;
+  return willRequireAuth(cluster) || cluster.spec.tls?.client !== undefined || isTakeover;
+}
+
+/**
+ * Whether an update is about to restart its first member, as planned work on a sound cluster. One
+ * that repairs the cluster must not need more, and a foreign member would have no certificate.
+ */
+function beginsWithUpdate(input: StepInput): boolean {
+  const { cluster, observed } = input;
+  const good = lastGoodOf(cluster);
+  if (!good || !isDueForPeerTls(cluster) || !isUpdating(input) || windowWait(input)) return false;
+  if (haltReasonOf(cluster) || cluster.spec.hibernate || requestedRestore(cluster)) return false;
+  if (!observed.workloads.every(({ template }) => template && hasSameSettings(template, good)))
+    return false;
+  const state = stateOf(input);
+  if (!hasQuorum(state) || state.isLoginRefused || writeBlockingAlarm(state)) return false;
+  const hasForeign = state.members.some(({ listed, identity }) => listed && !identity);
+  return !hasForeign && voters(state).every(({ health }) => health.isHealthy);
+}
+
+/** Undefined unless the default has yet to close the peer port of a cluster that is due for it. */
+export function openPortWarning(input: PlanInput): Omit<Warning, 'reason'> | undefined {
+  const { cluster, settings } = input;
+  const isHeld = wantedStage(cluster, 'peer') === 'both';
+  const isWaiting = isPeerUnspecified(cluster) && isDueForPeerTls(cluster);
+  if ((!isHeld && !isWaiting) || cluster.status?.takeover?.phase === 'GivenBack') return undefined;
+  const problem = 'the peer port is open: anyone who reaches it can read and write everything';
+  if (isBeingTakenOver(cluster))
+    return { message: `${problem}. It gets TLS after the takeover's finish` };
+  const when = isHeld ? 'in the next maintenance window' : 'with the next update';
+  const set = (enabled: boolean) => settings.advice.patch(cluster, { tls: { peer: { enabled } } });
+  return {
+    message: `${problem}. It is closed ${when}`,
+    remedies: [
+      { action: 'To close it now, with rolling restarts', command: set(true) },
+      { action: 'To keep it open', command: set(false) },
+    ],
+  };
+}
+
+/** Claims outlive the EtcdCluster, and tell its successor how to start. New ones have the mark. */
+export const markVolumes = chore({ needs: ['disks'] }, (input) => {
+  const { cluster, observed, state } = input;
+  const isWanted = (state.tls.stages?.peer ?? 'plain') !== 'plain';
+  // A manifest with `tls.peer` says so itself.
+  if (isWanted && !cluster.spec.tls?.peer?.isDefault) return proceed;
+  const actions = observed.volumes
+    .filter((one) => one.hasPeerTls === !isWanted && !one.isRetained && one.state !== 'deleting')
+    .map((one) => ({ kind: 'mark-volume', ...volumeNamed(one), hasPeerTls: isWanted }) as const)
+    .filter((action) => !isBackingOff(input, action));
+  return act('TrackingVolumes', actions);
+});
