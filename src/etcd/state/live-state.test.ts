@@ -355,6 +355,25 @@ test('a compaction ends beside a stalled snapshot, which ends before the volume 
   await state.close();
 });
 
+test('a hash for a comparison of members ends before the volume fills', async (t) => {
+  const clock = new ManualClock();
+  let freeBytes = 1_000_000;
+  const stores = { ...systemMachine.stores, freeBytes: async () => freeBytes };
+  const state = await newPlace(t, { clock, stores }).open();
+  for (let i = 0; i < 300; i += 1) put(state, `key${i}`, '1');
+  const hashWhileGrowing = () => {
+    const hashing = state.hashKv(0, new AbortController().signal);
+    put(state, 'large', 'v'.repeat(100_000));
+    clock.advance(1_000);
+    return hashing;
+  };
+  await hashWhileGrowing();
+  freeBytes = 50_000;
+  await assert.rejects(hashWhileGrowing(), { name: 'Canceled' });
+  assert.equal(state.current.backend.pinCount, 0);
+  await state.close();
+});
+
 test('the cluster’s first revision outlives a received state', async (t) => {
   const leader = await newPlace(t).open();
   put(leader, 'a', 'of the leader');
