@@ -1,5 +1,6 @@
 /** Access to the cluster under test: kubectl and helm for actions, the API for polling. */
 import { execFile } from 'node:child_process';
+import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { KubeConfig, type V1Pod } from '@kubernetes/client-node';
@@ -59,6 +60,11 @@ export function makeClaim(namespace: string, name: string): Promise<void> {
   const metadata = { namespace, name };
   return applyManifest({ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec });
 }
+
+/** This process as sources of a NetworkPolicy, when it dials a pod's address. */
+export const testProcess = Object.values(networkInterfaces())
+  .flatMap((addresses = []) => addresses.filter(({ family }) => family === 'IPv4'))
+  .map(({ address }) => ({ ipBlock: { cidr: `${address}/32` } }));
 
 export const operatorNamespace = 'etcd-operator';
 

@@ -19,6 +19,7 @@ import {
   command,
   kubectl,
   podsOf,
+  testProcess,
   until,
 } from './kubernetes.ts';
 
@@ -267,6 +268,7 @@ export class TestedCluster {
     if (this.#openedUid === uid) return;
     const { namespace, name } = this;
     const owner = { apiVersion: 'etcd-ts.dev/v1alpha1', kind: 'EtcdCluster', name, uid };
+    // Through a Service it has a node's address.
     const from = ['0.0.0.0/0', '::/0'].map((cidr) => ({ ipBlock: { cidr } }));
     await api.apply(resources.networkPolicy, {
       apiVersion: 'networking.k8s.io/v1',
@@ -274,7 +276,10 @@ export class TestedCluster {
       metadata: { namespace, name: `tests-${uid}`, ownerReferences: [owner] },
       spec: {
         podSelector: { matchLabels: { 'etcd-ts.dev/cluster': name } },
-        ingress: [{ from, ports: [{ port: 2379 }] }],
+        ingress: [
+          { from, ports: [{ port: 2379 }] },
+          { from: testProcess, ports: [{ port: 2380 }] },
+        ],
       },
     });
     this.#openedUid = uid;

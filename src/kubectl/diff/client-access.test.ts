@@ -1,8 +1,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
+import { inPod } from '../../../test/support/operator/network-policies.ts';
+import {
+  clusterOf,
+  inputOf,
+  observedOf,
+} from '../../../test/support/operator/operator-fixtures.ts';
 import { connectedClients } from '../../operator/features/clients/at-risk.ts';
 import { accessChanges } from './client-access.ts';
+import { forecast } from './forecast.ts';
 import { renderDifference } from './text.ts';
 
 const policy = (fields = {}) => ({ networkPolicy: fields });
@@ -44,6 +50,17 @@ test('the default policy is in doubt when the last reason to be without it goes'
   assert.equal(changeOf(false, on, off), '');
   assert.equal(changeOf(true, off, on), '');
   assert.equal(changeOf(true, {}, { size: 5 }), '');
+});
+
+test('the forecast says whom a new cluster admits', async () => {
+  const notesOf = async (spec: object) => {
+    const cluster = clusterOf({ size: 1, ...spec });
+    const observed = { ...observedOf(cluster, {}), foreignPolicies: [] };
+    const input = { ...inputOf(cluster, observed), settings: inPod };
+    return (await forecast(input, undefined, async () => undefined)).notes.join();
+  };
+  assert.match(await notesOf({}), /only pods of namespace db may connect/);
+  assert.doesNotMatch(await notesOf(policy({ enabled: false })), /may connect/);
 });
 
 test('each connected client is named once', () => {

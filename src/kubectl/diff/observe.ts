@@ -157,7 +157,7 @@ async function readAccess(reader: SecretReader, cluster: EtcdCluster): Promise<O
  */
 export function settingsOf(
   before: EtcdCluster | undefined,
-  { workloads }: Observed,
+  { workloads, foreignPolicies }: Observed,
 ): ReconcileSettings {
   const image = currentImage(workloads) ?? before?.status?.lastGoodTemplate?.image ?? 'etcd-ts';
   const [repository, tag] = splitReference(image);
@@ -172,6 +172,7 @@ export function settingsOf(
     advice: kubectlAdvice,
     // Only the content of objects depends on it, and no forecast shows that.
     operatorNamespace: 'etcd-operator',
-    runsInPod: before === undefined || before.status?.network !== undefined,
+    // The default policy is forecast only if the user may read the others.
+    runsInPod: foreignPolicies !== undefined && (!before || before.status?.network !== undefined),
   };
 }

@@ -5,7 +5,6 @@
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
 import type { V1Pod } from '@kubernetes/client-node';
@@ -25,6 +24,7 @@ import {
   makeClaim,
   makeNamespace,
   operatorNamespace,
+  testProcess,
   until,
 } from '../kubernetes.ts';
 import { isLabOrKind, missingCpu } from '../nodes.ts';
@@ -49,9 +49,6 @@ const application = new Application(cluster);
 const s3Pod = { matchLabels: { app: 's3' } };
 const applicationPods = { matchLabels: { app: 'application' } };
 const objectStorage = [{ to: [{ podSelector: s3Pod }], ports: [{ port: 7070 }] }];
-const testProcess = Object.values(networkInterfaces())
-  .flatMap((addresses = []) => addresses.filter(({ family }) => family === 'IPv4'))
-  .map(({ address }) => ({ ipBlock: { cidr: `${address}/32` } }));
 const clients = [{ podSelector: applicationPods }, ...testProcess];
 
 // The next story may use the same operator.
