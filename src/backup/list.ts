@@ -2,6 +2,7 @@ import { systemClock } from '../base/clock.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
 import { alignColumns, formatTable } from '../base/text/table.ts';
 import type { Call, Command } from '../ctl/session/command.ts';
+import { accessAt } from './access/access-points.ts';
 import { cloudFlags } from './cloud/clouds.ts';
 import { type Backup, snapshotFile } from './destination/backups.ts';
 import { destinationOf } from './destination/location.ts';
@@ -65,8 +66,14 @@ function historyLines(all: readonly History[], history: History): readonly strin
     historyText(all, history),
     `restorable: ${reachOf(history).map(spanText).join(', ') || 'no revision'}`,
     ...rangesOf(history).map(({ range }) => rangeText(range)),
+    ...usersLines(history),
     ...lossesOf(all, history).map((words) => `DAMAGED: ${words}`),
   ];
+}
+
+function usersLines({ series }: History): readonly string[] {
+  const newest = accessAt(series, undefined)?.file.name;
+  return newest === undefined ? [] : [`latest users and roles: ${newest}`];
 }
 
 function historyJson(all: readonly History[], history: History): object {

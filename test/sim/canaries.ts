@@ -49,10 +49,10 @@ export const canaries: Readonly<Record<string, readonly Edit[]>> = {
   'ended-leases': [
     ['db/restore/later-history.ts', 'of attachedLeases(txn)', 'of leaseTtls.keys()'],
   ],
-  // Keys are stored before the users that they were written under.
-  'users-first': [['stream/changes-writer.ts', 'recordAccess(last)', 'undefined']],
-  // A user that was deleted and added again gets the first one's password.
-  'added-again': [['access/fetch-access.ts', 'isSnapshotOlder ? records.toReversed() : ', '']],
+  // A change of users counts only from the revision at which the stream found it.
+  'early-users': [
+    ['access/access-points.ts', 'return first < revision', 'return last <= revision'],
+  ],
   // The newest history is taken, whatever the others hold.
   ambiguity: [
     ['history/select.ts', 'currentOf(isOpen ? all : fitting, work.site)', '$&.slice(-1)'],

@@ -78,9 +78,11 @@ describe('backups under one seed', { concurrency: 2 }, () => {
   });
 
   for (const [repair, symptom] of [
-    ['users-first', /was written under/],
-    ['added-again', /password of a deleted user/],
-    ['origins', /revision \d+ was|was taken before|verify passes, but|restores, but verify/],
+    ['early-users', /was written under|has the users/],
+    [
+      'origins',
+      /revision \d+ was|users were never|was taken before|verify passes, but|restores, but verify/,
+    ],
     ['ended-leases', /has lost its lease/],
     ['ambiguity', /was taken before/],
   ] as const) {

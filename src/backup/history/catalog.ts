@@ -1,6 +1,6 @@
 /** Lists a destination's histories. It reads only names and metadata, so it needs no key. */
 
-import { accessFilesIn } from '../access/access-names.ts';
+import { type AccessFile, accessFilesIn } from '../access/access-names.ts';
 import { lostAccessIn } from '../access/access-points.ts';
 import { type Backup, snapshotFile } from '../destination/backups.ts';
 import { claimSuffix, removalSuffix } from '../destination/claim.ts';
@@ -26,7 +26,7 @@ export type Catalog = {
   /** Snapshots and series whose metadata is lost or unreadable. They are in no history. */
   readonly orphans: readonly string[];
   /** Records of users that outlived their series, as they do when 0.8.0 prunes it. */
-  readonly leftovers: readonly string[];
+  readonly leftovers: readonly AccessFile[];
 };
 
 export type CatalogSource = Pick<Store, 'list' | 'readText'>;
@@ -95,7 +95,7 @@ async function readOnce(
   const nextNumber = Math.max(0, ...numbers) + 1;
   const leftovers = [...access]
     .filter(([owner]) => !sizes.has(owner + seriesSuffix) && !files.has(owner))
-    .flatMap(([, ones]) => ones.map(({ name }) => name));
+    .flatMap(([, ones]) => ones);
   return { histories, nextNumber, orphans: orphans.map(({ shown }) => shown), leftovers };
 }
 

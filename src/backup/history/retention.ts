@@ -167,9 +167,14 @@ export async function* remove(
   }
   await finishRemovals(store, stop);
   for (const backup of backups) yield store.location + snapshotFile(backup);
-  for (const name of [...changes, ...catalog.leftovers]) {
+  for (const name of changes) {
     stop.throwIfAborted();
     await store.remove(name);
+  }
+  for (const { name, series } of catalog.leftovers) {
+    stop.throwIfAborted();
+    // A listing is not of one moment, and may have missed the metadata of a new series.
+    if ((await store.readText(series + seriesSuffix)) === undefined) await store.remove(name);
   }
 }
 

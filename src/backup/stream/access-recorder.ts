@@ -246,7 +246,7 @@ export class AccessRecorder {
     this.#lacksPasswordsMs = this.#newest.hasPasswords
       ? Infinity
       : Math.min(this.#lacksPasswordsMs, work.clock.monotonicMs());
-    onChange();
+    if (isPresent) onChange();
   }
 
   /** It waits one lag after a change, so that the next commands of a script share its snapshot. */

@@ -23,3 +23,25 @@ test('a writer that has lost its claim releases the feed that waits for room', a
   await turns();
   assert.equal(added.mock.callCount(), 1);
 });
+
+test('the users are recorded before the keys that were written under them', async (t) => {
+  const recorded = Promise.withResolvers<void>();
+  const [write, recordAccess] = [
+    t.mock.fn(async () => {}),
+    t.mock.fn((_: number) => recorded.promise),
+  ];
+  const work = { clock: new ManualClock(), store: { write }, encryption: { recipients: [] } };
+  const writer = new ChangesWriter({
+    work: work as unknown as Work,
+    ...{ clusterId: '1', series: 's', holdMs: 0, mergeEveryFiles: 10, troubled: () => {} },
+    ...{ ttlsOf: async () => new Map(), recordAccess, assertHeld: async () => {} },
+  });
+  for (const revision of [2, 3]) await writer.add({ revision, changes: [], atMs: 0, isOld: false });
+  writer.close();
+  const running = writer.run(t.signal);
+  await turns();
+  assert.deepEqual([recordAccess.mock.calls[0]?.arguments, write.mock.callCount()], [[3], 0]);
+  recorded.resolve();
+  await running;
+  assert.equal(write.mock.callCount(), 1);
+});

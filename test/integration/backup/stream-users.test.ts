@@ -80,12 +80,13 @@ test('deleted users, revoked roles, new passwords and the switch come back, encr
   const early = await restore('early', '--to-revision=2', '--identity-file=key');
   assert.deepEqual(await readers(early.member, ...logins), ['ann:1', 'bob:1', 'eve:1']);
   await world.run('etcd-ts', 'backup', 'verify', place, '--identity-file=key');
+  assert.match(await world.run('etcd-ts', 'backup', 'list', place), /latest users and roles: /);
 });
 
 test('Go etcd gives rights by its API and passwords by a snapshot, and lacking ones are named', {
   skip,
 }, async (t) => {
-  const { place, source, ctl, addReader, restore, readers } = await prepare(t, 'etcd');
+  const { world, place, source, ctl, addReader, restore, readers } = await prepare(t, 'etcd');
   await ctl('auth enable');
   await using stream = startStream(source.endpoint, place, asRoot);
   await stream.waitFor('saved ');
@@ -103,8 +104,10 @@ test('Go etcd gives rights by its API and passwords by a snapshot, and lacking o
   await addReader('eve', '2');
   assert.equal(await stream.stop(), 0, stream.output);
 
-  const { member, stderr } = await restore('latest', '--latest');
+  // As the operator does, with the password in root's Secret.
+  writeFileSync(world.path('password'), 'new');
+  const { member, stderr } = await restore('latest', '--root-password-file=password');
   assert.match(stderr, /no password of "eve": /);
-  const logins = ['', 'ann:1', 'bob:1', 'cat:1', 'eve:1', 'eve:2'];
-  assert.deepEqual(await readers(member, ...logins), ['cat:1']);
+  const logins = ['', 'ann:1', 'bob:1', 'cat:1', 'eve:1', 'eve:2', 'root:secret', 'root:new'];
+  assert.deepEqual(await readers(member, ...logins), ['cat:1', 'root:new']);
 });

@@ -2,7 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { accessFilesIn } from '../../../src/backup/access/access-names.ts';
+import { readCatalog } from '../../../src/backup/history/catalog.ts';
+import { remove } from '../../../src/backup/history/retention.ts';
 import type { Wanted } from '../../../src/backup/history/select.ts';
+import { ReportFile } from '../../../src/backup/save/report-file.ts';
+import { runSave } from '../../../src/backup/save/save.ts';
 import { keepStreaming } from '../../../src/backup/stream/stream.ts';
 import { verifyDestination } from '../../../src/backup/verify.ts';
 import { utf8Bytes, utf8Text } from '../../../src/base/bytes.ts';
@@ -106,6 +110,33 @@ test('passwords of Go etcd come from one snapshot an hour, also across restarts'
     await stream.stop();
   }));
 
+test("a user of Go etcd that is added again never gets the backup's password", () =>
+  inSite({ isGo: true }, async (site) => {
+    setUsers(site, 'ann:1', 'bob:2');
+    const stream = await startStream(site);
+    setUsers(site, 'bob:2');
+    await site.world.sleep(5_000);
+    setUsers(site, 'ann:3', 'bob:2');
+    await stream.stop();
+    assert.deepEqual([await restored(site), site.members.snapshots], ['ann: bob:2', 1]);
+  }));
+
+test('the passwords of an idle cluster cost one file, and do not wake its stream', () =>
+  inSite({ isGo: true }, async (site) => {
+    const stream = await startStream(site);
+    for (const password of [1, 2]) {
+      setUsers(site, `ann:${password}`);
+      await site.world.sleep(minute);
+    }
+    await site.world.sleep(55 * minute);
+    const { versions } = site.place;
+    await site.world.sleep(10 * minute);
+    assert.equal(await restored(site), 'ann:2');
+    // The metadata may be due as well.
+    assert.ok(site.place.versions - versions <= 2);
+    await stream.stop();
+  }));
+
 test('a change during an interruption counts from its beginning', () =>
   inSite({}, async (site) => {
     setUsers(site, 'ann:1', 'bob:2');
@@ -150,6 +181,33 @@ test('a stream that is not root warns once, stays healthy, and keeps the changes
     await stop();
     const result = await site.restore({ point: { kind: 'latest' } });
     assert.equal(result instanceof Error ? result : result.data.revision, 2);
+  }));
+
+test('pruning removes the records before the oldest backup, and none of a series that it missed', () =>
+  inSite({}, async (site) => {
+    const { world, place } = site;
+    const stream = await startStream(site);
+    for (const name of ['ann', 'bob', 'cat']) {
+      setUsers(site, `${name}:1`);
+      await world.sleep(minute);
+      write(site);
+    }
+    await world.sleep(minute);
+    const { work, source } = site.start('save');
+    const keep = { keep: 1, keepWithinMs: 0 };
+    const before = recordsIn(site);
+    await runSave(work, source, { verifies: false, keep, request: '', report: new ReportFile('') });
+    await stream.stop();
+    assert.deepEqual([before.length, recordsIn(site)], [3, before.slice(2)]);
+    await verifyDestination(site.start('verify', true).work, undefined);
+
+    const missing = [...place.files.keys()].filter((name) => /\.stream$|Z\.\d+-/.test(name));
+    const list = async () =>
+      (await work.store.list()).filter(({ name }) => !missing.includes(name));
+    const catalog = await readCatalog({ ...work.store, list });
+    assert.equal(catalog.leftovers.length, 1);
+    for await (const _ of remove(work, catalog, { backups: [], changes: [] }));
+    assert.deepEqual(recordsIn(site), before.slice(2));
   }));
 
 for (const how of ['missing', 'damaged']) {
