@@ -28,7 +28,7 @@ test('the users are recorded before the keys that were written under them', asyn
   const recorded = Promise.withResolvers<void>();
   const [write, recordAccess] = [
     t.mock.fn(async () => {}),
-    t.mock.fn((_: number) => recorded.promise),
+    t.mock.fn<(revision: number) => Promise<void>>(() => recorded.promise),
   ];
   const work = { clock: new ManualClock(), store: { write }, encryption: { recipients: [] } };
   const writer = new ChangesWriter({
