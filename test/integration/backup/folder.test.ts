@@ -131,7 +131,7 @@ test('a damaged backup or another major version is refused, and no file is creat
 
   appendFileSync(backup.location, 'more');
   await refused(/has \d+ bytes, and had/, backup.location);
-  await refused(/there is no intact backup in/);
+  await refused(/it has no intact backup/);
 
   writeFileSync(`${place}other.snapshot`, bytes);
   await refused(/other\.snapshot is not a backup/, `${place}other.snapshot`);
@@ -185,7 +185,7 @@ test('verify says by its exit code and in the list whether a backup is sound', a
   }
   // A backup marked as damaged is skipped until it verifies again.
   const { stderr } = await world.try('etcd-ts', 'backup', 'restore', place);
-  assert.match(stderr, /there is no intact backup/);
+  assert.match(stderr, /it has no intact backup/);
   writeFileSync(note, text);
   await world.run('etcd-ts', 'backup', 'verify', place);
   assert.equal(await state(), 'verified');

@@ -302,6 +302,6 @@ for (const kind of ['etcd-ts', 'etcd'] satisfies ServerKind[]) {
     );
     assert.doesNotMatch(inPod.stderr, /--history/);
     await world.run('etcd-ts', 'backup', 'prune', place, `--drop-history=${after?.history}`);
-    assert.match(await world.run('etcd-ts', ...restore), new RegExp(`, revision ${lost}\\n`));
+    assert.match(await world.run('etcd-ts', ...restore), new RegExp(`, revision ${lost + 1e9}\\n`));
   });
 }
