@@ -29,6 +29,8 @@
  *   up),
  * - a founder whose creation lands after its restore was taken back may be stopped (no
  *   precondition guards a creation),
+ * - the only founder of an unrecorded restore may get a new workload on its own data (the restore
+ *   and etcd both ignore the initial flags once there is a log),
  * - an open restore keeps the pod settings of its trial (they may come from an EtcdBackup that has
  *   been deleted).
  */
@@ -289,7 +291,13 @@ function ensureMember(
   const hasServed =
     world.isFormed && world.members.some((one) => one.name === name && one.hasServed);
   const isNew = bootstrap.initialClusterState === 'new' && present === undefined;
-  if (isNew && hasServed && !world.isUnused && bootstrap.initialClusterToken === world.token) {
+  const isResumed =
+    plan.restore !== undefined &&
+    world.members.length === 1 &&
+    world.volumes.get(name)?.memberId === world.members[0]?.id &&
+    world.cluster.status?.clusterID !== world.clusterId.toString(16);
+  const isOfThis = bootstrap.initialClusterToken === world.token;
+  if (isNew && hasServed && !world.isUnused && !isResumed && isOfThis) {
     world.blame(`bootstraps ${name} again`, 'formed', `process ${name}`);
   }
   world.replica.judge.judgeMember(plan);
