@@ -15,7 +15,6 @@ spec:
         s3: { bucket: fill-in, region: fill-in }
         prefix: main
         secretRef: { name: backup-store }
-      latest: true
       identitySecretRef: { name: backup-keys }
   service: { type: NodePort, nodePort: 32379 }
   tls:

@@ -16,6 +16,7 @@ import { prune } from './prune.ts';
 import { restore } from './restore/restore.ts';
 import { save } from './save/save.ts';
 import { stream } from './stream/stream.ts';
+import { successor } from './successor.ts';
 import { verify } from './verify.ts';
 
 const root: Command = {
@@ -30,6 +31,7 @@ const root: Command = {
     verify,
     prune,
     giveUp,
+    successor,
     exportKeys,
     importKeys,
     { name: 'options', about: 'Prints the flags that every command takes', ...options },

@@ -71,8 +71,8 @@ export const storySuites: readonly Suite[] = [
   },
   e2e(
     'e2e-lost-site',
-    `On a real Kubernetes, the same manifests bring a site back four times, past a site
-      that returns and a drill. A client outside keeps its certificate and its address.`,
+    `On a real Kubernetes, the same manifests bring a site back six times, past a site that
+      returns, a drill and old volumes. A client outside keeps its certificate and its address.`,
     'peers',
     's3',
   ),

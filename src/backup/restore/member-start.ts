@@ -3,6 +3,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RestoreRefusal } from '../../base/reports/restore-refusal.ts';
+import type { SuccessorReport } from '../../base/reports/successor-report.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
 import { badArguments, Failure } from '../../ctl/failure.ts';
 import type { Call } from '../../ctl/session/command.ts';
@@ -78,7 +79,10 @@ export type RestoreResult = {
 };
 
 /** Writes in place, because kubelet mounts the termination message as a single file. */
-export function writeResult({ flags }: Call, result: RestoreResult | RestoreRefusal): void {
+export function writeResult(
+  { flags }: Call,
+  result: RestoreResult | RestoreRefusal | SuccessorReport,
+): void {
   const path = flags.text('result-file');
   if (path === '') return;
   writeFileSync(path, `${JSON.stringify(result)}\n`);

@@ -71,7 +71,11 @@ export class AssumedCluster {
         : pod,
     );
     const replica = this.replica.observed(members, nowMs);
-    const observed = { ...this.#observed, ...replica, instances, views: members.views() };
+    // The Jobs that read unused volumes are assumed to find no obstacle.
+    const { volumes } = this.#observed;
+    const volumeReadings = new Map(volumes.map(({ id }) => [id, { kind: 'empty' } as const]));
+    const assumed = { ...replica, instances, volumeReadings, views: members.views() };
+    const observed = { ...this.#observed, ...assumed, keptData: undefined };
     return { cluster, observed, nowMs, settings: this.#settings };
   }
 

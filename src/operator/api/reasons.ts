@@ -166,6 +166,10 @@ const blocked = {
       "The cluster has no volume yet. Claims or retained PersistentVolumes have its members' names, or hold several histories.",
       '[Adopt, choose or ignore them](../guides/recovery.md#a-deleted-namespace).',
     ],
+    VolumesOutdated: [
+      'An earlier cluster of this name left volumes, and the destination of `spec.bootstrap.restore` has a later history that continued their data.',
+      '[Restore that history, or start on the volumes](../guides/restore.md#volumes-of-an-earlier-cluster).',
+    ],
     AdoptingVolumes: [
       'Several earlier clusters of this name left volumes.',
       'Delete all but those of one cluster, or set them aside as the message says.',

@@ -11,7 +11,7 @@ import type { ObservedMonitoring } from './observed/monitoring.ts';
 import type { ForeignPolicy } from './observed/network.ts';
 import type { ObservedPlacement } from './observed/placement.ts';
 import type { ObservedFollower, ObservedRole } from './observed/replica.ts';
-import type { ObservedTrial, ReplacedVolume } from './observed/restore.ts';
+import type { KeptData, ObservedTrial, ReplacedVolume, VolumeReading } from './observed/restore.ts';
 import type { KeptVolume, ObservedVolume } from './observed/storage.ts';
 import type { ObservedTakeover } from './observed/takeover.ts';
 import type { ObservedTls } from './observed/tls.ts';
@@ -44,6 +44,10 @@ export type Observed = ObservedPlacement & {
   readonly takenNames: readonly string[];
   /** Volumes that an earlier cluster of this name kept, and that this one could adopt. */
   readonly keptVolumes: readonly KeptVolume[];
+  /** Absent if they need no comparison, or no later history has continued them. */
+  readonly keptData?: KeptData | undefined;
+  /** By volume ID, for the volumes of a restore that is taken back; absent until they are read. */
+  readonly volumeReadings?: ReadonlyMap<string, VolumeReading> | undefined;
   /** Volumes that restores have replaced; they are kept but unused. */
   readonly replacedVolumes?: readonly ReplacedVolume[];
   /** Foreign objects that have names we need, found when a write was refused. */

@@ -24,6 +24,7 @@ import { claimStrayVolumes } from '../features/ownership/io/claim-stray-volumes.
 import { VolumeAffinities } from '../features/placement/io/volume-affinities.ts';
 import { DeletedClaims } from '../features/recovery/io/deleted-claims.ts';
 import { changeFollower, readFollower } from '../features/replica/io/follower-objects.ts';
+import { readVolumes } from '../features/restore/io/read-volumes.ts';
 import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
 import { type NamespacedClient } from '../kubernetes-client/namespaced-client.ts';
 import { resources } from '../kubernetes-client/resources.ts';
@@ -103,7 +104,9 @@ export class KubernetesPlatform implements Platform {
   async observe(cluster: EtcdCluster): Promise<PlatformObserved | Obstacle> {
     const { client, caches, backups, settings, clock } = this.#parts;
     const volumeAffinities = await this.#affinities.read(caches.objectsOf(cluster).volumeClaims);
-    if (haltReasonOf(cluster) === undefined && this.mayAct(cluster)) {
+    const reader = { client, cluster, image: settings.defaultImage, nowMs: clock.wallMs() };
+    const isActive = haltReasonOf(cluster) === undefined && this.mayAct(cluster);
+    if (isActive) {
       const mayAct = (): boolean => this.mayAct(cluster);
       const onRelabelled = (message: string) =>
         this.record(cluster, { type: 'Warning', reason: 'LabelsRestored', message });
@@ -123,7 +126,6 @@ export class KubernetesPlatform implements Platform {
         onRelabelled,
       });
       const found = caches.objectsOf(cluster);
-      const reader = { client, cluster, image: settings.defaultImage, nowMs: clock.wallMs() };
       const obstacle =
         blockedByLeftovers(cluster, found) ??
         (await claimStrayVolumes(reader, [...found.statefulSets, ...found.volumeClaims]));
@@ -158,6 +160,8 @@ export class KubernetesPlatform implements Platform {
       isCopyHeldBack: this.#parts.copies?.holdsBack(this.#key),
       monitoring: this.#monitoring?.observed,
       ...ofBackups,
+      ...(isActive &&
+        (await readVolumes(reader, { ...snapshot, restorable: ofBackups.restorable }))),
       follower: await readFollower(client, cluster, clock.wallMs()),
       trial: await withClaimRefusal(client, cluster, snapshot, ofBackups.trial),
     };

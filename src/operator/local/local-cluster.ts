@@ -258,6 +258,7 @@ export class LocalCluster implements Platform {
       objects: this.#state.objects,
       workloads: this.#state.workloads.map(observedWorkload),
       volumes: this.#volumes.observed(),
+      volumeReadings: this.#volumes.readings(),
       replacedVolumes: this.#volumes.replaced,
       trial: this.#trial.observed,
       updateBackup: this.#backup.observed,

@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { inShell } from '../../base/text/in-shell.ts';
-import type { ReplacedVolume } from '../core/observed/restore.ts';
+import type { ReplacedVolume, VolumeReading } from '../core/observed/restore.ts';
 import type { ObservedVolume } from '../core/observed/storage.ts';
 import { replaceFile, safeJoin, syncFolder } from './folder-files.ts';
 
@@ -75,6 +75,14 @@ export class LocalVolumes {
     const more = replaces === undefined ? '' : ` ${REPLACED}${replaces}`;
     this.#writeId(memberName, `${randomUUID()}${more}`);
     return aside;
+  }
+
+  /** A restore renames `member` into place when it is complete, before any server starts. */
+  readings(): ReadonlyMap<string, VolumeReading> {
+    const readingOf = (memberName: string): VolumeReading => ({
+      kind: existsSync(join(this.dataDirOf(memberName), 'member')) ? 'data' : 'empty',
+    });
+    return new Map(this.observed().map(({ id, memberName }) => [id, readingOf(memberName)]));
   }
 
   get replaced(): readonly ReplacedVolume[] {

@@ -31,6 +31,9 @@ export const annotationKeys = Object.freeze({
   startedEmpty: 'etcd-ts.dev/started-empty',
   /** On a claim that no member uses: what its volume holds. */
   contents: 'etcd-ts.dev/contents',
+  /** The same for one decision of a restore, and whether a later history has continued that data. */
+  reading: 'etcd-ts.dev/reading',
+  successor: 'etcd-ts.dev/successor',
   ordinal: 'etcd-ts.dev/ordinal',
   initialCluster: 'etcd-ts.dev/initial-cluster',
   initialClusterState: 'etcd-ts.dev/initial-cluster-state',

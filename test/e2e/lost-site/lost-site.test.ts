@@ -167,6 +167,33 @@ step(
   skip,
 );
 
+step(
+  'volumes that another site has continued wait for a choice, and one command restores its data',
+  async () => {
+    await kubectl(
+      'delete',
+      '-n',
+      second.namespace,
+      'etcdbackupschedule',
+      'main',
+      '--cascade=foreground',
+    );
+    await kubectl('delete', '-n', second.namespace, 'etcdcluster', 'main', '--cascade=foreground');
+    await rebuild(first, '4');
+    await write(first, '5');
+    await destroy(first);
+    await build(second);
+    const { remedies = [] } = await stalled(second, 'VolumesOutdated');
+    assert.equal(remedies.length, 2);
+    await type(remedies[0]?.command);
+    // A copy at another site never replaces this site's own history by itself.
+    const { remedies: choices = [] } = await stalled(second, 'Bootstrapping');
+    await type(choices.find(({ action }) => action.includes('in e2e-site-a/main'))?.command);
+    assert.equal(await read(), '5');
+  },
+  skip,
+);
+
 /** Creates the namespace with what the guide says to keep. */
 async function build(
   { namespace }: TestedCluster,

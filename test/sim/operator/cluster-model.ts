@@ -68,6 +68,7 @@ import { runWorkloads } from './stateful-sets.ts';
 import { StoreModel } from './store-model.ts';
 import { Strains } from './strains.ts';
 import { TrialModel } from './trial-model.ts';
+import type { Aftermath } from './unused-volumes.ts';
 import { failsToStart, formatOf } from './updates.ts';
 
 /** Whatever waits on this clock moves it, so that a pass never hangs. */
@@ -111,6 +112,7 @@ export class World {
   readonly aside = new Map<string, { memberName: string; clusterId: string; volume: Volume }>();
   /** Names of the backups that clusters began with, in order. */
   readonly restores: string[] = [];
+  aftermath: Aftermath = 'nothing';
   /** Whether the manifest has ever had `bootstrap`. */
   hadBootstrap = false;
   token = '';

@@ -4,6 +4,7 @@ import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.t
 import type { World } from './cluster-model.ts';
 import { type Command, commands, corrections } from './commands.ts';
 import { isChosenForReplica, replicaCommands } from './replica-remedies.ts';
+import { volumeCommands } from './unused-volumes.ts';
 
 /** What the manifest stops is no fault, and is ended without being asked for. */
 const meant = ['Hibernated', 'Fenced'];
@@ -35,7 +36,7 @@ export class Person {
   ) {
     this.#when = when;
     this.#world = world;
-    this.#commands = [...more, ...replicaCommands, ...commands];
+    this.#commands = [...more, ...replicaCommands, ...volumeCommands, ...commands];
   }
 
   /** Returns false if there is nothing to do. */

@@ -46,6 +46,7 @@ import { downAmong, type Fact } from './facts.ts';
 import { emptyVolume, quorum, type Volume, type Workload, workloadOf } from './objects.ts';
 import { judgeReplacement } from './placement.ts';
 import { hasNodeFor } from './scheduler.ts';
+import { judgeAdoption, judgeSettingAside } from './unused-volumes.ts';
 import { noteImage, saveBackup } from './updates.ts';
 
 /** `stored` is what admission has made of the object that the action applies. */
@@ -158,6 +159,7 @@ function changeVolume(world: World, action: Extract<PlatformAction, { volumeName
       volume.isOwned = action.isOwned;
       return;
     case 'adopt-volume':
+      judgeAdoption(world);
       return void Object.assign(volume, { isEarlier: false, origin: 'earlier' });
     case 'retain-volume':
       if (action.until !== undefined) {
@@ -170,6 +172,7 @@ function changeVolume(world: World, action: Extract<PlatformAction, { volumeName
       const { clusterId } = action;
       const pod = world.instances.get(memberName);
       if (pod && pod.endsByMs === undefined) world.accuse(`takes the disk of ${memberName} away`);
+      judgeSettingAside(world, clusterId, volume);
       world.aside.set(`${clusterId}/${memberName}`, { memberName, clusterId, volume });
       return void world.volumes.delete(memberName);
     }

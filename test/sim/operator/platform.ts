@@ -34,6 +34,7 @@ import { conflict, execute } from './platform-actions.ts';
 import { fetchOf } from './restore-fetch.ts';
 import { updateRevisionOf } from './stateful-sets.ts';
 import { judgeStatus, judgeWait } from './truth.ts';
+import { readUnusedVolumes } from './unused-volumes.ts';
 import { judgeUpdate, schedules } from './updates.ts';
 
 /** Carries every call of the operator. A call may fail, and the operator may die in it. */
@@ -229,7 +230,7 @@ function renew(world: World, object: Workload | Volume | undefined): void {
 function observe(world: World): PlatformObserved {
   const earlier = [...world.volumes].filter(([, { isEarlier }]) => isEarlier);
   const ours = [...world.volumes].filter(([, { isEarlier }]) => !isEarlier);
-  return {
+  const seen: PlatformObserved = {
     objects: [...world.objects.values()].map(readObject),
     workloads: [...world.workloads].map(([name, one]) => observedWorkload(world, name, one)),
     volumes: ours.map(([name, one]) => observedVolume(world, name, one)),
@@ -262,6 +263,7 @@ function observe(world: World): PlatformObserved {
     trial: world.trials.observed,
     follower: world.replica.follower.observed,
   };
+  return { ...seen, ...readUnusedVolumes(world, seen) };
 }
 
 /** Spelled out, because spreading objects of many shapes took much of a seed's time. */

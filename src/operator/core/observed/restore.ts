@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import type { HistorySummary } from '../../../base/reports/history-summary.ts';
 import type { RestoredStatus } from '../../api/etcd-cluster.ts';
 import { omitUndefined } from '../../api/schema.ts';
 /** A Job or process that restores a backup elsewhere to check that it is usable. */
@@ -18,6 +19,22 @@ export type ObservedTrial = {
   readonly claimRefusal?: string;
   readonly isBeingDeleted: boolean;
 };
+
+/** Whether the volume of a restore that was taken back has a member's data. */
+export type VolumeReading =
+  | { readonly kind: 'data' | 'empty' }
+  | { readonly kind: 'unreadable'; readonly why: string };
+
+/** How the data on kept volumes compares with the destination of `spec.bootstrap.restore`. */
+export type KeptData =
+  | { readonly kind: 'reading' }
+  | { readonly kind: 'unknown'; readonly why: string }
+  | {
+      readonly kind: 'continued';
+      readonly clusterID: string;
+      readonly revision: number;
+      readonly successor: HistorySummary;
+    };
 
 export type ReplacedVolume = {
   readonly memberName: string;

@@ -1,8 +1,9 @@
-import type { V1Affinity, V1Job, V1ObjectMeta } from '@kubernetes/client-node';
+import type { V1Affinity, V1Job, V1ObjectMeta, V1PodTemplateSpec } from '@kubernetes/client-node';
 import { type RestoreSource, restoreTimeoutSeconds } from '../../api/cluster/restore.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { TrialAction } from '../../core/action.ts';
 import { isRemote } from '../../core/active-restore.ts';
+import type { DestinationAccess } from '../../resources/destination-access.ts';
 import {
   fetchOf,
   restoreEnvironment,
@@ -16,7 +17,13 @@ import {
   ownerReference,
 } from '../../resources/labels.ts';
 import { literal } from '../../resources/literal-text.ts';
-import { backupLabels, backupPod, backupRetryPolicy, scratchPath } from './backup-pod.ts';
+import {
+  type BackupWork,
+  backupLabels,
+  backupPod,
+  backupRetryPolicy,
+  scratchPath,
+} from './backup-pod.ts';
 
 export function trialName({ metadata }: EtcdCluster): string {
   return `${metadata.name}-restore-trial`;
@@ -35,42 +42,26 @@ const readinessGates = [{ conditionType: 'etcd-ts.dev/never-ready' }];
  * access. Returns undefined if the source is not a destination that a pod can reach.
  */
 export function trialJob(
-  given: EtcdCluster,
+  cluster: EtcdCluster,
   source: RestoreSource,
   image: string,
-  { isFullSize = false, podTemplate = given.spec.podTemplate, nodeName }: TrialOptions = {},
+  options: TrialOptions = {},
 ): V1Job | undefined {
   const fetch = fetchOf(source);
   if (fetch === undefined) return undefined;
-  const cluster = { ...given, spec: { ...given.spec, podTemplate } };
-  const serviceAccountName = source.pod?.serviceAccountName || podTemplate.spec.serviceAccountName;
-  const { nodeAffinity }: V1Affinity = podTemplate.spec.affinity ?? {};
-  const own = source.pod?.resources;
-  const resources = own ?? trialResources(cluster, isFullSize);
-  const isSmall = own === undefined && resources !== undefined && !isFullSize;
-  const { metadata, spec } = backupPod(cluster, fetch.place, {
+  const { isFullSize = false, podTemplate = cluster.spec.podTemplate } = options;
+  const isSmall =
+    source.pod?.resources === undefined &&
+    !isFullSize &&
+    trialResources(podTemplate, isFullSize) !== undefined;
+  const work = {
     image,
     command: fetch.command,
     args: [...fetch.args, `--data-dir=${scratchPath}/trial`].map(literal),
     // A variable, because an older image would refuse a flag.
     env: [...restoreEnvironment(cluster, source), { name: 'ETCD_TS_RESTORE_TRIAL', value: 'true' }],
-    settings: {
-      ...source.pod,
-      ...(resources && { resources }),
-      ...(serviceAccountName && { serviceAccountName }),
-      // The founder reads the backup as the members' user.
-      securityContext: {},
-    },
-  });
-  const template = {
-    metadata: isRemote(source) ? founderMetadata(cluster, source, metadata) : metadata,
-    spec: {
-      ...spec,
-      readinessGates,
-      ...(nodeAffinity && { affinity: { nodeAffinity } }),
-      ...(nodeName && { nodeName }),
-    },
   };
+  const template = sourcePod(cluster, source, fetch.place, work, options);
   return {
     apiVersion: 'batch/v1',
     kind: 'Job',
@@ -85,6 +76,39 @@ export function trialJob(
       ownerReferences: [ownerReference(cluster)],
     },
     spec: { ...backupRetryPolicy(restoreTimeoutSeconds(source)), template },
+  };
+}
+
+/** A pod that reaches a restore's source as the founder would. */
+export function sourcePod(
+  given: EtcdCluster,
+  source: RestoreSource,
+  place: DestinationAccess,
+  work: Omit<BackupWork, 'settings'>,
+  { isFullSize = false, podTemplate = given.spec.podTemplate, nodeName }: TrialOptions,
+): V1PodTemplateSpec {
+  const cluster = { ...given, spec: { ...given.spec, podTemplate } };
+  const serviceAccountName = source.pod?.serviceAccountName || podTemplate.spec.serviceAccountName;
+  const { nodeAffinity }: V1Affinity = podTemplate.spec.affinity ?? {};
+  const resources = source.pod?.resources ?? trialResources(podTemplate, isFullSize);
+  const { metadata, spec } = backupPod(cluster, place, {
+    ...work,
+    settings: {
+      ...source.pod,
+      ...(resources && { resources }),
+      ...(serviceAccountName && { serviceAccountName }),
+      // The founder reads the backup as the members' user.
+      securityContext: {},
+    },
+  });
+  return {
+    metadata: isRemote(source) ? founderMetadata(cluster, source, metadata) : metadata,
+    spec: {
+      ...spec,
+      readinessGates,
+      ...(nodeAffinity && { affinity: { nodeAffinity } }),
+      ...(nodeName && { nodeName }),
+    },
   };
 }
 
@@ -112,8 +136,11 @@ const sharedResources: readonly string[] = ['cpu', 'memory', 'ephemeral-storage'
  * Names the resources that a member names, which a quota may require. Requests are zero at first,
  * because the running members may fill the nodes; a LimitRange may refuse that (try-restore.ts).
  */
-function trialResources({ spec }: EtcdCluster, isFullSize: boolean): object | undefined {
-  const given = (spec.podTemplate.spec.resources ?? {}) as Record<string, object | undefined>;
+function trialResources(
+  { spec }: EtcdCluster['spec']['podTemplate'],
+  isFullSize: boolean,
+): object | undefined {
+  const given = (spec.resources ?? {}) as Record<string, object | undefined>;
   // Other resources require requests that equal their limits.
   const shared = (amounts = {}) =>
     Object.fromEntries(Object.entries(amounts).filter(([name]) => sharedResources.includes(name)));

@@ -7,6 +7,7 @@ import type { Obstacle } from '../../core/status.ts';
 import { annotationKeys, labelKeys } from '../../resources/labels.ts';
 import { dataVolumeName, maybeOrdinal } from '../../resources/names.ts';
 import { kubectlAdvice } from '../../resources/pod-settings.ts';
+import { choosing } from '../../resources/volume-commands.ts';
 import { describeReleased, freeingCommand, releasedVolumes } from './released-volumes.ts';
 import {
   type Candidate,
@@ -171,12 +172,6 @@ function startingUnread(cluster: EtcdCluster, names: readonly string[]): Suggest
       [...byMember.values()].flatMap((same) => same.slice(-1)),
     ),
   };
-}
-
-/** Each answer has this object's UID, so a copy of the manifest cannot answer for a later cluster. */
-function choosing(cluster: EtcdCluster, names: readonly string[]): string {
-  const value = `${cluster.metadata.uid}:${names.join()}`;
-  return kubectlAdvice.annotate(cluster, annotationKeys.adoptVolumes, value);
 }
 
 function ignoring(cluster: EtcdCluster): Suggestion {

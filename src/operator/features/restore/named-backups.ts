@@ -11,13 +11,9 @@ import { destinationKey } from '../../resources/destination-access.ts';
 export function withNamedBackups(input: StepInput): StepInput {
   const { spec, status } = input.cluster;
   const { restorable } = input.observed;
-  const found = <Source extends RestoreSource>(source: Source): Source => {
-    // An EtcdBackup may be deleted during the restore; the status remembers what the trial had.
-    const saver = saverOf(source, restorable ?? []);
-    const pod = { ...(saver?.run ?? status?.restoring?.source)?.pod, ...source.pod };
-    const hasPod = Object.keys(pod).length > 0;
-    return { ...source, ...sourceFrom(source, restorable), ...(hasPod && { pod }) };
-  };
+  // An EtcdBackup may be deleted during the restore; the status remembers what the trial had.
+  const found = <Source extends RestoreSource>(source: Source): Source =>
+    resolvedSource(source, restorable, status?.restoring?.source);
   const { bootstrap, restore } = spec;
   const cluster: EtcdCluster = {
     ...input.cluster,
@@ -28,6 +24,17 @@ export function withNamedBackups(input: StepInput): StepInput {
     },
   };
   return { ...input, cluster };
+}
+
+export function resolvedSource<Source extends RestoreSource>(
+  source: Source,
+  backups: readonly EtcdBackup[] | undefined,
+  remembered?: RestoreSource,
+): Source {
+  const saver = saverOf(source, backups ?? []);
+  const pod = { ...(saver?.run ?? remembered)?.pod, ...source.pod };
+  const hasPod = Object.keys(pod).length > 0;
+  return { ...source, ...sourceFrom(source, backups), ...(hasPod && { pod }) };
 }
 
 /** Returns why a `backupRef` is unresolved; undefined if the location is known. */

@@ -144,3 +144,27 @@ test('a download that runs does not close the way back, but a server that runs d
   assert.match(doing(downloading), /resumes only if that fails/);
   assert.equal(withdrawnBeside(running).status.restoring?.mayHaveServed, true);
 });
+
+for (const [sentence, reading, expected] of [
+  ['waits until its volume is read', undefined, /^wait: .* so it is being read/],
+  [
+    'ends once its volume is known to be empty',
+    { kind: 'empty' },
+    /^set-volume-aside .*take-volume-back/,
+  ],
+  ['keeps a volume with data', { kind: 'data' }, /can no longer be reverted/],
+  [
+    'keeps a volume that cannot be read',
+    { kind: 'unreadable', why: 'no node' },
+    /cannot be read: no node/,
+  ],
+] as const) {
+  test(`a withdrawn restore without a pod ${sentence}`, () => {
+    const cluster = clusterOf({}, { status: { clusterID: 'c1' } });
+    const volume = { ...volumeOf(cluster, 'main-0'), replaces: 'c1' };
+    const old = { memberName: 'main-0', name: 'old', id: 'd', clusterId: 'c1', removal: '' };
+    const volumeReadings = new Map(reading && [[volume.id, reading]]);
+    const observed = { volumes: [volume], replacedVolumes: [old], volumeReadings };
+    assert.match(doing(run(cluster, {}, observed)), expected);
+  });
+}

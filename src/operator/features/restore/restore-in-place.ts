@@ -1,16 +1,18 @@
 import { describeSource, restoreRequest, seedOf } from '../../api/cluster/restore.ts';
 import { withRemedies } from '../../api/conditions.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { activeRestore, isOfRestoredCluster } from '../../core/active-restore.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { isRunning, isStuck, isUnschedulable, mayHaveServed } from '../../core/member-health.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
-import type { ObservedWorkload } from '../../core/observed.ts';
+import type { Observed, ObservedWorkload } from '../../core/observed.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { type Requester, requested } from '../../core/operations/request.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
 import { isInMemory, type MemberState } from '../../core/state.ts';
 import { act, fail, type PlanInput, proceed, type StepOutcome, waitFor } from '../../core/step.ts';
+import { settingAside } from '../../resources/volume-commands.ts';
 import { restoringOf } from './restore-trial.ts';
 
 /** A pod that is created this soon after its StatefulSet had no predecessor that could serve. */
@@ -104,15 +106,7 @@ function takeBack(input: PlanInput): StepOutcome {
   const hasRun =
     cluster.status?.restoring?.mayHaveServed ??
     running.some(({ instance }) => instance && mayHaveServed(instance));
-  if (own.length === 0 || hasRun) {
-    const source = cluster.status?.restoring?.source;
-    const message =
-      `cluster ${recorded} is being replaced by ${seedOf(source) ? 'a new seed' : 'a backup'}, which can no longer be reverted: put ` +
-      `${restoreRequest(source).field} back until status.clusterID has changed`;
-    const failure = fail('Restoring', message);
-    // The value that was removed no longer fits if a promotion has been asked for since.
-    return seedOf(source) ? withRemedies(failure, reseedRemedy(input, 'it')) : failure;
-  }
+  if (own.length === 0 || hasRun) return noWayBack(input);
   const unsure = state.members.find(
     (one) => one.workload && successors.includes(one.workload) && isUndecided(one, nowMs),
   );
@@ -123,11 +117,61 @@ function takeBack(input: PlanInput): StepOutcome {
   const stopping = stop(input, successors, []);
   if (stopping !== undefined) return stopping;
   const made = observed.volumes.filter(({ replaces }) => replaces === recorded);
+  const doubt = doubtAbout(input, made);
+  if (doubt !== undefined) return doubt;
   return act('Restoring', [
     ...setAside(made, `${recorded}-unused`),
     ...own.map((one): Action => ({ kind: 'take-volume-back', ...volumeNamed(one) })),
     event('Normal', 'RestoreTakenBack', `cluster ${recorded} resumes with its own data`),
   ]);
+}
+
+function noWayBack(input: PlanInput): StepOutcome {
+  const { clusterID, restoring } = input.cluster.status ?? {};
+  const source = restoring?.source;
+  const message =
+    `cluster ${clusterID} is being replaced by ${seedOf(source) ? 'a new seed' : 'a backup'}, which can no longer be reverted: put ` +
+    `${restoreRequest(source).field} back until status.clusterID has changed`;
+  const failure = fail('Restoring', message);
+  // The value that was removed no longer fits if a promotion has been asked for since.
+  return seedOf(source) ? withRemedies(failure, reseedRemedy(input, 'it')) : failure;
+}
+
+/** The bound volumes of a restore that was taken back, once no process can write to them. */
+export function volumesToRead(
+  cluster: EtcdCluster,
+  { volumes, workloads, instances }: Pick<Observed, 'volumes' | 'workloads' | 'instances'>,
+): readonly ObservedVolume[] {
+  if (activeRestore(cluster) !== undefined) return [];
+  const used = [...workloads, ...instances].map(({ memberName }) => memberName);
+  const recorded = cluster.status?.clusterID;
+  return volumes.filter(
+    ({ replaces, state, memberName }) =>
+      recorded && replaces === recorded && state === 'bound' && !used.includes(memberName),
+  );
+}
+
+/**
+ * A founder may have served while no operator watched, and its pod shows that only while it exists.
+ * So only the volume itself proves that it has taken no write. Undefined once all have.
+ */
+function doubtAbout(input: PlanInput, made: readonly ObservedVolume[]): StepOutcome | undefined {
+  const { cluster, observed } = input;
+  const readings = made
+    .filter(({ state }) => state === 'bound')
+    .map((volume) => ({ volume, reading: observed.volumeReadings?.get(volume.id) }));
+  if (readings.some(({ reading }) => reading?.kind === 'data')) return noWayBack(input);
+  const open = readings.find(({ reading }) => reading?.kind !== 'empty');
+  if (open === undefined) return undefined;
+  const { volume, reading } = open;
+  const what = `the old cluster resumes only if ${volume.name} has taken no writes`;
+  const pod = observed.instances.find(({ memberName }) => memberName === volume.memberName);
+  const why = reading?.kind === 'unreadable' ? reading.why : pod && `pod ${pod.name} does not end`;
+  if (why === undefined) return waitFor('Restoring', `${what}, so it is being read`);
+  return withRemedies(fail('Restoring', `${what}, but it cannot be read: ${why}`), {
+    action: 'If the restored cluster has never served, or to give its writes up',
+    command: settingAside(cluster, [volume.name], `${volume.replaces}-unused`),
+  });
 }
 
 /**

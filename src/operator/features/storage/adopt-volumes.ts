@@ -4,6 +4,7 @@ import type { KeptVolume } from '../../core/observed/storage.ts';
 import { requester } from '../../core/operations/request.ts';
 import { quorumOf, voters } from '../../core/state.ts';
 import { act, chore, fail, proceed, type StepOutcome, waitFor } from '../../core/step.ts';
+import { awaitChoice } from './outdated-volumes.ts';
 
 /**
  * Adopts the kept volumes when a cluster is recreated under its old name. Names, claims and peer
@@ -32,8 +33,15 @@ export const adoptVolumes = requester(
       const message = `${used.name} is still used by ${used.memberName} of the cluster that left it`;
       return waitFor('AdoptingVolumes', message);
     }
+    const choice = awaitChoice(input);
+    if (choice !== undefined) return choice;
     const names = kept.map(({ name }) => name).join(', ');
-    const message = `adopted ${names}, which an earlier cluster left`;
+    const { keptData } = observed;
+    const doubt =
+      keptData?.kind === 'unknown'
+        ? `, without a comparison with the backups: ${keptData.why}`
+        : '';
+    const message = `adopted ${names}, which an earlier cluster left${doubt}`;
     const actions = kept.map((one): Action => ({ kind: 'adopt-volume', ...volumeNamed(one) }));
     return act('AdoptingVolumes', [...actions, event('Normal', 'VolumesAdopted', message)]);
   },

@@ -10,7 +10,7 @@ import { hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { belongsTo, labelKeys } from '../../../resources/labels.ts';
 import { memberOfClaim, planStrayVolumes, type StrayVolumes } from '../stray-volumes.ts';
-import { deleteReaderJob, type Reader, readVolume } from './read-volume.ts';
+import { ask, deleteReaderJob, type Reader, volumeQuestion } from './read-volume.ts';
 
 /** Several times the claims of the largest cluster; more of these names are not read. */
 const CLAIMS_MAX = 64;
@@ -38,7 +38,7 @@ export async function claimStrayVolumes(
   if (plan?.kind === 'read') {
     const delays = new Map<string, string>();
     for (const claim of plan.claims) {
-      const why = await readVolume(reader, claim);
+      const why = await ask(reader, claim, volumeQuestion(reader, claim));
       if (why !== undefined) delays.set(nameOf(claim).name, why);
     }
     plan = planStrayVolumes(cluster, { ...found, delays });

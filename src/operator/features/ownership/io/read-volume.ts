@@ -1,6 +1,11 @@
-/** Reads one claim's volume with a Job, and records the result on the claim. */
+/** Reads one claim's volume, or something about it, with a Job, and records the result on the claim. */
 
-import type { V1Job, V1PersistentVolumeClaim, V1Pod } from '@kubernetes/client-node';
+import type {
+  V1Job,
+  V1PersistentVolumeClaim,
+  V1Pod,
+  V1PodTemplateSpec,
+} from '@kubernetes/client-node';
 import { messageOf } from '../../../../base/text/error-text.ts';
 import { shortened } from '../../../../base/text/shortened.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
@@ -32,13 +37,38 @@ export type Reader = {
 /** Enough to attach a volume and pull an image. After that, a person may choose without waiting. */
 const PATIENCE_MS = 120_000;
 
-/** Takes the next step. Resolves to the cause if the reading is overdue or refused; it still goes on. */
-export async function readVolume(
+/** A Job that no pass waits for any more ends after this time, and is deleted after as much again. */
+const LEFTOVER_SECONDS = 600;
+
+type Claim = V1PersistentVolumeClaim;
+
+/** A Job whose termination message becomes an annotation of a claim. */
+export type Question = {
+  readonly annotation: string;
+  /** If set, the answer holds only while this stays the same. */
+  readonly round?: string;
+  readonly template: V1PodTemplateSpec;
+  readonly isAnswer: (text: string) => boolean;
+};
+
+/** The Job's result, or `{"why": …}` if it has failed. Undefined until that is recorded. */
+export function answerOn({ metadata }: Claim, question: Question): string | undefined {
+  const [text, prefix] = [metadata?.annotations?.[question.annotation], prefixOf(question)];
+  return text?.startsWith(prefix) ? text.slice(prefix.length) : undefined;
+}
+
+function prefixOf({ round }: Question): string {
+  return round === undefined ? '' : `${round} `;
+}
+
+/** Takes the next step. Resolves to the cause if the Job is overdue or refused; it still goes on. */
+export async function ask(
   reader: Reader,
-  claim: V1PersistentVolumeClaim,
+  claim: Claim,
+  question: Question,
 ): Promise<string | undefined> {
   try {
-    return await takeStep(reader, claim);
+    return await takeStep(reader, claim, question);
   } catch (error) {
     // An earlier Job of this name is still being deleted.
     if (hasStatus(error, 409)) return undefined;
@@ -47,27 +77,21 @@ export async function readVolume(
   }
 }
 
-async function takeStep(reader: Reader, claim: V1PersistentVolumeClaim) {
+async function takeStep(reader: Reader, claim: Claim, question: Question) {
   const { client, nowMs } = reader;
-  const at = jobNameOf(reader, claim);
+  const at = jobNameOf(reader, claim, question.round);
   const job = await client.get<V1Job>(resources.job, at);
   if (job === undefined) {
-    await client.create(resources.job, readingJob(reader, claim));
+    await client.create(resources.job, readingJob(reader, claim, question));
     return undefined;
   }
   if (!isOwnedBy(job, reader.cluster.metadata.uid)) return `an unrelated Job is named ${at.name}`;
   if (job.metadata?.deletionTimestamp) return undefined;
   const selector = matching({ 'batch.kubernetes.io/job-name': at.name });
   const [pod] = (await client.list<V1Pod>(resources.pod, at.namespace, selector)).items;
-  const result = resultOf(job, pod);
+  const result = resultOf(job, pod, question);
   if (result !== undefined) {
-    // A crash between these writes leaves a finished Job, which goes when the claim is labelled.
-    const metadata = {
-      uid: claim.metadata?.uid,
-      annotations: { [annotationKeys.contents]: result },
-    };
-    await client.mergePatch(resources.volumeClaim, nameOf(claim), { metadata });
-    await deleteReaderJob(reader, claim);
+    await recordAnswer(reader, claim, question, result);
     return undefined;
   }
   if (nowMs - new Date(job.metadata?.creationTimestamp ?? nowMs).getTime() < PATIENCE_MS) return;
@@ -75,12 +99,22 @@ async function takeStep(reader: Reader, claim: V1PersistentVolumeClaim) {
   return `Job ${at.name} has not finished${why ? `: ${shortened(why, 300)}` : ''}`;
 }
 
-export async function deleteReaderJob(
+/** A crash between the two writes leaves a Job, which expires or goes when the claim is labelled. */
+export async function recordAnswer(
   reader: Reader,
-  claim: V1PersistentVolumeClaim,
+  claim: Claim,
+  question: Question,
+  answer: string,
 ): Promise<void> {
+  const annotations = { [question.annotation]: prefixOf(question) + answer };
+  const metadata = { uid: claim.metadata?.uid, annotations };
+  await reader.client.mergePatch(resources.volumeClaim, nameOf(claim), { metadata });
+  await deleteReaderJob(reader, claim, question.round);
+}
+
+export async function deleteReaderJob(reader: Reader, claim: Claim, round?: string): Promise<void> {
   const { client, cluster } = reader;
-  const at = jobNameOf(reader, claim);
+  const at = jobNameOf(reader, claim, round);
   // The roles of 0.1.0 allow no Jobs, so there is none to end.
   const job = await client.get(resources.job, at).catch((error: unknown) => {
     if (!hasStatus(error, 403)) throw error;
@@ -91,9 +125,9 @@ export async function deleteReaderJob(
 }
 
 /** A sidecar may keep the pod running, so our own container decides. */
-function resultOf(job: V1Job, pod: V1Pod | undefined): string | undefined {
+function resultOf(job: V1Job, pod: V1Pod | undefined, { isAnswer }: Question): string | undefined {
   const { exitCode, message = '', reason = 'Error' } = containerOf(pod)?.state?.terminated ?? {};
-  if (exitCode === 0 && parseContents(message) !== undefined) return message.trim();
+  if (exitCode === 0 && isAnswer(message)) return message.trim();
   const hasEnded = job.status?.conditions?.some(
     ({ type, status }) => (type === 'Failed' || type === 'Complete') && status === 'True',
   );
@@ -104,19 +138,27 @@ function resultOf(job: V1Job, pod: V1Pod | undefined): string | undefined {
 }
 
 /** The UID tells this Job from one that an earlier EtcdCluster has left. */
-function jobNameOf({ cluster: { metadata } }: Reader, claim: V1PersistentVolumeClaim) {
-  const hash = contentHash([metadata.uid, claim.metadata?.name]).slice(0, 8);
-  return { namespace: metadata.namespace, name: `${metadata.name}-read-${hash}` };
+function jobNameOf({ cluster: { metadata } }: Reader, claim: Claim, round: string | undefined) {
+  const parts = [metadata.uid, claim.metadata?.name, ...(round === undefined ? [] : [round])];
+  return {
+    namespace: metadata.namespace,
+    name: `${metadata.name}-read-${contentHash(parts).slice(0, 8)}`,
+  };
+}
+
+export function imageOf({ cluster, image }: Reader): string {
+  const { imageRegistry } = cluster.spec;
+  return imageRegistry === undefined ? image : `${imageRegistry}:${splitReference(image)[1]}`;
 }
 
 /** The pod has a member's account, labels and resources, so it is admitted wherever a member is. */
-function readingJob(reader: Reader, claim: V1PersistentVolumeClaim): V1Job {
-  const { cluster, image } = reader;
-  const { imageRegistry, podTemplate } = cluster.spec;
+export function volumeQuestion(reader: Reader, claim: Claim): Question {
+  const { cluster } = reader;
+  const { podTemplate } = cluster.spec;
   const { resources: amounts, serviceAccountName } = podTemplate.spec;
   const claimName = claim.metadata?.name ?? '';
   const template = backupPod(cluster, noDestination, {
-    image: imageRegistry === undefined ? image : `${imageRegistry}:${splitReference(image)[1]}`,
+    image: imageOf(reader),
     command: ['db', 'identify'],
     args: [dataDirectory, `--result-file=${terminationMessagePath}`],
     volumes: [{ name: dataVolumeName, persistentVolumeClaim: { claimName } }],
@@ -127,14 +169,24 @@ function readingJob(reader: Reader, claim: V1PersistentVolumeClaim): V1Job {
       ...(serviceAccountName && { serviceAccountName }),
     },
   });
+  const isAnswer = (text: string): boolean => parseContents(text) !== undefined;
+  return { annotation: annotationKeys.contents, template, isAnswer };
+}
+
+function readingJob(reader: Reader, claim: Claim, { round, template }: Question): V1Job {
+  const { cluster } = reader;
+  const expiry = round !== undefined && {
+    activeDeadlineSeconds: LEFTOVER_SECONDS,
+    ttlSecondsAfterFinished: LEFTOVER_SECONDS,
+  };
   return {
     apiVersion: 'batch/v1',
     kind: 'Job',
     metadata: {
-      ...jobNameOf(reader, claim),
+      ...jobNameOf(reader, claim, round),
       labels: backupLabels(cluster),
       ownerReferences: [ownerReference(cluster)],
     },
-    spec: { backoffLimit: 0, template },
+    spec: { backoffLimit: 0, ...expiry, template },
   };
 }
