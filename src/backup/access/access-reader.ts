@@ -2,6 +2,7 @@
 import { utf8Bytes } from '../../base/bytes.ts';
 import { CallError, hasEtcdError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
+import type { MemberView } from '../../ctl/status/cluster-view.ts';
 import {
   type AccessState,
   type AccessVersion,
@@ -11,7 +12,7 @@ import {
 } from '../../etcd/db/restore/access-state.ts';
 import { Code } from '../../etcd/errors.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import { type Asked, openBare } from '../save/member-snapshot.ts';
+import { type MemberSnapshot, openBare } from '../save/member-snapshot.ts';
 import { currentRevision, deadlineOf, type Source } from '../source.ts';
 import type { Work } from '../work.ts';
 
@@ -81,16 +82,23 @@ export class AccessReader {
     }
   }
 
-  /** Downloads a whole snapshot to a scratch file, and keeps only its users and roles. */
+  /**
+   * Downloads a whole snapshot to a scratch file, and keeps only its users and roles. It has a
+   * connection of its own, so that it delays no watch and outlives the stream's reconnections.
+   */
   async readSnapshot(
     { scratch, stop }: Pick<Work, 'scratch' | 'stop'>,
-    { connection, member }: Pick<Asked, 'connection' | 'member'>,
+    member: MemberView,
   ): Promise<AccessState> {
-    const snapshot = await openBare({ source: this.#source, connection, member, stop });
+    const source = this.#source;
+    const connection = await source.session.connect([member.endpoint]);
+    let snapshot: Pick<MemberSnapshot, 'chunks' | 'close'> | undefined;
     try {
+      snapshot = await openBare({ source, connection, member, stop });
       return await scratch.withSnapshot(await scratch.keep(snapshot.chunks), accessInSnapshot);
     } finally {
-      snapshot.close();
+      snapshot?.close();
+      connection.close();
       scratch.clear();
     }
   }

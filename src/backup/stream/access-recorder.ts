@@ -260,7 +260,7 @@ export class AccessRecorder {
     const stop = AbortSignal.any([over, this.#closed.signal]);
     const download = async (): Promise<void> => {
       const atMs = work.clock.wallMs();
-      const state = await this.#reader.readSnapshot({ ...work, stop }, members.followed);
+      const state = await this.#reader.readSnapshot({ ...work, stop }, members.followed.member);
       await this.#assertSameCluster();
       this.#downloaded = { state, atMs };
     };
