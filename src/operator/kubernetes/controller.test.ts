@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { KubernetesObject, V1StatefulSet } from '@kubernetes/client-node';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { FakeApiServer } from '../../../test/support/operator/fake-api-server.ts';
-import { podSettings } from '../../../test/support/operator/operator-fixtures.ts';
+import { clusterOf, podSettings } from '../../../test/support/operator/operator-fixtures.ts';
 import { silentLog } from '../../base/log.ts';
 import { apiVersion, clusterKind, type EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { accessFinalizer } from '../api/users/declared-access.ts';
@@ -14,6 +14,7 @@ import { labelKeys } from '../resources/labels.ts';
 import { Runner } from '../runner/runner.ts';
 import { Controller } from './controller.ts';
 import { EventRecorder } from './event-recorder.ts';
+import { readKeptVolumes } from './read-objects.ts';
 
 const manifest = {
   apiVersion,
@@ -121,6 +122,18 @@ test('the controller sees its own writes without a watch event and repeats nothi
   await bench.pass(10_000);
   await bench.stop();
   assert.deepEqual(bench.changes(), founded);
+});
+
+test('the claims of a new cluster record its peer TLS for a successor', async () => {
+  const bench = new Bench([manifest]);
+  await bench.pass(5_000);
+  await bench.stop();
+  const claims = [...bench.server.objects.values()].filter(
+    ({ kind }) => kind === resources.volumeClaim.kind,
+  );
+  const successor = { ...clusterOf({}), metadata: { ...clusterOf({}).metadata, uid: 'next' } };
+  const marks = readKeptVolumes(successor, claims, []).map(({ hasPeerTls }) => hasPeerTls);
+  assert.deepEqual(marks, [true, true, true]);
 });
 
 test('a user of a deleted cluster is released when the users are listed first', async () => {

@@ -31,7 +31,7 @@ test('durations are read as people write them', () => {
   for (const [text, ms] of rows) assert.equal(durationMs(text), ms, text);
 });
 
-test('absent tls means plain, and empty tls secures both surfaces', () => {
+test('absent tls asks for nothing, and empty tls secures both surfaces', () => {
   for (const none of [undefined, null]) assert.equal(read(none).tls, undefined);
   const { tls, problems, doubts } = read({});
   assert.deepEqual([...problems, ...doubts], []);
@@ -46,7 +46,13 @@ test('an empty provider is the default one', () => {
   assert.deepEqual(read({ peer: { provider: '' } }), read({ peer: {} }));
 });
 
-test('one surface alone leaves the other plain', () => {
+test('the opt-out of peer TLS asks for no client TLS', () => {
+  const { tls } = read({ peer: { enabled: false } });
+  assert.deepEqual([tls?.peer, tls?.client, tls?.isPeerDisabled], [undefined, undefined, true]);
+  assert.deepEqual(read({ peer: { enabled: true } }), read({ peer: {} }));
+});
+
+test('one surface alone says nothing of the other', () => {
   const { tls } = read({ client: { clientCertAuth: true } });
   assert.equal(tls?.peer, undefined);
   assert.equal(tls?.client?.clientCertAuth, true);

@@ -17,7 +17,7 @@ const cases: Readonly<Record<string, readonly (readonly [string, boolean])[]>> =
     ['delete the namespace, and bind its volumes / stopped', true],
     ['delete the claims and pods, and bind the volumes / running', false],
     ['restore the claims once their pods are gone (today) / running', false],
-    ['restore EtcdCluster main (without TLS) / running', true],
+    ['restore EtcdCluster main (without TLS) / running', false],
     ['revert everything (without TLS) / running', false],
     ['revert every Secret (before a leak) / running', false],
     ['lose every volume / running', true],

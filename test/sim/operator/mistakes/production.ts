@@ -45,7 +45,7 @@ export function objectsOf(api: Kubernetes): readonly Stored[] {
   return [...api.objects.values()].filter(({ metadata }) => metadata?.namespace === namespace);
 }
 
-/** The cluster begins without TLS. Later its CAs, root's password, a user and a member go. */
+/** The cluster begins without spec.tls. Later its CAs, root's password, a user and a member go. */
 export async function runProduction(): Promise<Production> {
   const installation = new Installation(manifests);
   const { api, world } = installation;
@@ -133,7 +133,7 @@ function lackOf(
   { api, world, status }: Installation,
   objects: readonly Stored[],
 ): string | undefined {
-  const { peer, client } = world.cluster.spec.tls ?? {};
+  const { client } = world.cluster.spec.tls ?? {};
   const isSecured = client !== undefined;
   const conditions = [
     'Ready',
@@ -151,7 +151,8 @@ function lackOf(
   const { members, instances, auth } = world;
   if (!world.allVotersRun() || !world.hasSettled || members.length !== 3 || instances.size !== 3)
     return 'there are not three voters';
-  const wanted = [peer, client].map((surface) => (surface ? 'tls' : 'plain')).join();
+  // The peers have TLS by the manifest or by default.
+  const wanted = isSecured ? 'tls,tls' : 'tls,plain';
   if (
     [...instances.values()].some(
       ({ tls }) => `${tls?.peer ?? 'plain'},${tls?.client ?? 'plain'}` !== wanted,
