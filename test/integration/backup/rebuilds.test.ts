@@ -4,6 +4,7 @@ import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { siteVariable } from '../../../src/base/reports/backup-site.ts';
 import { maybeParseRefusal } from '../../../src/base/reports/restore-refusal.ts';
+import { maybeParseSuccessorReport } from '../../../src/base/reports/successor-report.ts';
 import { timedBumpVariable } from '../../../src/base/revision-bump.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
@@ -97,6 +98,23 @@ test('each rebuild has the newest data, and a drill waits for a decision', { ski
   const all = (await listed(world, place)).map(({ history }) => history);
   await giveUp(`--history=${all.join()}`);
   assert.equal((await choices('--allow-empty'))[0], 'all-given-up');
+});
+
+test('data has a successor once a rebuild from all of it has stored a backup', {
+  skip,
+}, async (t) => {
+  const { world, place, resultFile, backup, rebuild } = sites(t);
+  await (await rebuild('db/main', '--allow-empty')).live('1');
+  const [old] = await listed(world, place);
+  const successor = async (revision: number) => {
+    const flags = [`--cluster-id=${old?.clusterId}`, `--revision=${revision}`];
+    const { code } = await backup('db/main', 'successor', ...flags, `--result-file=${resultFile}`);
+    assert.equal(code, 0);
+    return maybeParseSuccessorReport(readFileSync(resultFile, 'utf8'))?.successor?.site;
+  };
+  assert.equal(await successor(2), undefined);
+  await (await rebuild('other/main')).live('2');
+  assert.deepEqual([await successor(2), await successor(3)], ['other/main', undefined]);
 });
 
 test('a destination whose backups have expired is not empty', { skip }, async (t) => {
