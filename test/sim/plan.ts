@@ -94,7 +94,6 @@ export function drawPlan(world: World): Plan {
       `--compaction-batch-limit=${world.pick([1, 1, 3, 1_000])}`,
       `--compaction-sleep-interval=${world.pick([1, 80, 150])}ms`,
       `--compact-hash-check-time=${3 * electionMs}ms`,
-      `--compare-members-time=${3 * electionMs}ms`,
       `--shutdown-delay=${world.pick([0, 0, electionMs])}ms`,
       `--drain-when-unhealthy=${world.chance(0.5)}`,
       '--watch-progress-notify-interval=1s',

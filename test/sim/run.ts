@@ -5,6 +5,7 @@
  * - every answer is the model's at its revision, and in the order of real time,
  * - watches get every event once, and no lease ends before its time,
  * - `top` counts the model's keys, and at rest its old versions,
+ * - no comparison of the members finds a difference, and no alarm is raised,
  * - no member ends by itself, unless its disk has failed,
  * - after the faults, every member catches up in bounded time, with at most one new snapshot,
  * - all exports are equal to the model, and the table and log checks of `db check` find nothing,
@@ -37,8 +38,11 @@ export async function simulate(seed: number): Promise<World> {
   const world = new World(seed);
   await world.run(async () => {
     const drawn = drawPlan(world);
-    const plan: Plan =
-      seed % 4 === 3 ? { ...drawn, faults: [...drawn.faults, 'slow-link'] } : drawn;
+    const plan: Plan = {
+      ...drawn,
+      faults: seed % 4 === 3 ? [...drawn.faults, 'slow-link'] : drawn.faults,
+      flags: [...drawn.flags, `--compare-members-time=${3 * drawn.electionMs}ms`],
+    };
     const { limits, ...shown } = plan;
     world.tell('plan', `seed ${seed}`, { ...shown, snapshotHoldMs: limits.snapshotHoldMs });
     const cluster = new Cluster(world, plan);
