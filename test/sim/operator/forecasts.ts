@@ -127,6 +127,9 @@ function dropRacingWindows(world: World): void {
   const isFenceOpen = spec.fencedMembers?.some((name) => !status?.fencedMembers?.includes(name));
   if (isFenceOpen && spec.size > world.voters().length && spec.maintenance?.windows)
     world.set('maintenance.windows', undefined);
+  // So may a window close between the start of an update and its first restart, which needs it
+  // for the default peer TLS.
+  if (world.peers.isDue && !world.peers.isOwed) world.set('maintenance.windows', undefined);
 }
 
 function unchanged(world: World): Outcome {

@@ -261,7 +261,10 @@ class Run {
     // The leaps of this clock would pass a window over.
     world.set('maintenance.windows', undefined);
     world.set('etcdOptions', [...(this.#spec.etcdOptions ?? []), '--max-txn-ops=200']);
-    await comeToRest(world, this.operator, this.person, { restores: this.#asked.size });
+    // An application compacts, because an update under an alarm brings no peer TLS.
+    const afterPass = () => world.store.compact();
+    afterPass();
+    await comeToRest(world, this.operator, this.person, { restores: this.#asked.size, afterPass });
     assert.equal(world.peers.checkGoal(), 'tls', 'the update has left the peer port open');
   }
 
