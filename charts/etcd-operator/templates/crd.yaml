@@ -7598,7 +7598,8 @@ spec:
                       description: The history that it belongs to.
                     warning:
                       type: string
-                      description: Set if the restore point may be earlier than the requested one.
+                      description: Set if the restore point may be earlier than requested, or passwords or revisions need
+                        attention.
                     later:
                       type: object
                       description: A history with later data, if the newest data of another was restored.

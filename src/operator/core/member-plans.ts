@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { revisionFloorAt } from '../../base/revision-bump.ts';
 import { type RestoreSource, seedOf } from '../api/cluster/restore.ts';
-import { rootSecret } from '../api/cluster/users.ts';
+import { foundsWithAuth, rootSecret } from '../api/cluster/users.ts';
 import { bytesOf } from '../api/quantity.ts';
 import { memberVolumePlan } from '../resources/claim.ts';
 import { founderHash } from '../resources/founder-restore.ts';
@@ -33,7 +33,6 @@ export function memberPlan(
   const { peerUrl } = identity;
   const initial = bootstrap.initialCluster.find((one) => one.name === name)?.peerUrl ?? peerUrl;
   const isFounder = bootstrap.initialClusterState === 'new';
-  const { auth } = cluster.spec;
   const restore = isFounder ? founderSource(input) : undefined;
   const kept = keptImage(input, name);
   return {
@@ -43,7 +42,7 @@ export function memberPlan(
     ...quotaOf(input, name),
     claimName: observed.volumes.find(({ id }) => id === volumeId)?.name,
     ...(restore && { restore }),
-    ...(isFounder && auth?.enabled && { rootSecret: rootSecret(cluster) }),
+    ...(isFounder && foundsWithAuth(cluster) && { rootSecret: rootSecret(cluster) }),
     ...kept,
     templateHash: founderHash((kept ?? state).templateHash, restore),
   };

@@ -290,7 +290,7 @@ export const restoreFields = {
       savedAt: text('When it was saved.').exactOptional(),
       history: text('The history that it belongs to.').exactOptional(),
       warning: text(
-        'Set if the restore point may be earlier than the requested one.',
+        'Set if the restore point may be earlier than requested, or passwords or revisions need attention.',
       ).exactOptional(),
       later: reported('A history with later data, if the newest data of another was restored.', {
         history: text('Its ID.'),

@@ -51,3 +51,16 @@ export function needsRootLogin({ spec, status }: WithAuth): boolean {
 export function willRequireAuth({ spec, status }: WithAuth): boolean {
   return (spec.auth ?? status?.auth)?.enabled === true;
 }
+
+/**
+ * Whether founders enable authentication. Removing `spec.auth` leaves it on, and so must a restore
+ * in place from an older backup.
+ */
+export function foundsWithAuth(
+  cluster: WithAuth & { readonly spec: { readonly restore?: unknown } },
+): boolean {
+  const { auth, restore } = cluster.spec;
+  return (
+    auth?.enabled ?? (restore !== undefined && willRequireAuth(cluster) && needsRootLogin(cluster))
+  );
+}

@@ -36,6 +36,20 @@ test('a cluster is never open: new, restored from an open backup, or recreated',
   assert.deepEqual(await settleClosed(world), []);
 });
 
+for (const isOn of [true, false]) {
+  test(`without spec.auth, an open backup leaves authentication ${isOn ? 'on' : 'off'}`, async () => {
+    const world = new World(clusterOf({ size: 1, auth: { enabled: isOn } }), seededRandom(1));
+    const settle = () =>
+      isOn ? settleClosed(world) : new Operator(world).settle(new Person(world));
+    await settle();
+    const replaces = world.cluster.status?.clusterID;
+    world.edit({ size: 1, restore: { ...backup, replaces } });
+    await settle();
+    assert.notEqual(world.cluster.status?.clusterID, replaces);
+    assert.equal(world.auth.isEnabled, isOn);
+  });
+}
+
 test("a new cluster waits for the Secret that is named for root's password", async () => {
   const spec = { size: 1, auth: { ...auth, rootCredentialsSecretRef: { name: 'mine' } } };
   const world = new World(clusterOf(spec), seededRandom(1));

@@ -1,4 +1,4 @@
-import { rootSecret, rootUser } from '../../api/cluster/users.ts';
+import { foundsWithAuth, rootSecret, rootUser } from '../../api/cluster/users.ts';
 import { changeId, passwordId } from '../../core/observed/users.ts';
 import { act, fail, type PlanInput, type StepOutcome, waitFor } from '../../core/step.ts';
 import { lockoutOf, planAccess } from './plan-access.ts';
@@ -9,7 +9,7 @@ export function rootPasswordFirst({
   observed: { access },
   settings,
 }: PlanInput): StepOutcome | undefined {
-  if (cluster.spec.auth?.enabled !== true) return undefined;
+  if (!foundsWithAuth(cluster)) return undefined;
   const lockout = lockoutOf(cluster);
   if (lockout !== undefined) return fail('Bootstrapping', lockout.message);
   if (access === undefined) return waitFor('Bootstrapping', 'the users have not been checked yet');
