@@ -67,7 +67,8 @@ test('StatefulSets deleted as TLS is switched off return with TLS, and the switc
   const main = ['-n', namespace, 'etcdcluster/main'];
   await kubectl('annotate', ...main, 'etcd-ts.dev/reconcile=disabled');
   await reaches('Paused', 'Secured');
-  await kubectl('patch', ...main, '--type=merge', '-p', '{"spec":{"tls":null,"size":1}}');
+  const spec = { tls: { peer: { enabled: false }, client: null }, size: 1 };
+  await kubectl('patch', ...main, '--type=merge', '-p', JSON.stringify({ spec }));
   await kubectl('delete', 'statefulsets', '-n', namespace, '--all', '--cascade=foreground');
   await kubectl('annotate', ...main, 'etcd-ts.dev/reconcile-');
   await reaches('Progressing', 'Changing');
