@@ -62,7 +62,11 @@ export class NetworkPolicies {
         world.set('networkPolicy', pick(random, [undefined, undefined, {}, { enabled: false }])),
       'a lost record': () => {
         const { network: _, ...status } = world.cluster.status ?? {};
-        if ('phase' in status) world.cluster = { ...world.cluster, status };
+        if (!('phase' in status)) return;
+        world.cluster = { ...world.cluster, status };
+        // Just after a recreation the peer Service is gone too, and only retained volumes are left.
+        if (status.clusterID && !world.objects.has('Service/main-peer'))
+          this.#hasStartedEmpty = false;
       },
     };
     const [name, change] = pick(random, Object.entries(changes));

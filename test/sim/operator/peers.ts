@@ -38,12 +38,12 @@ export class Peers {
     this.#world = world;
   }
 
-  /** Before any member has started, this makes a new cluster. */
+  /** Before any volume exists, this makes a new cluster. */
   useDefault(operator?: Operator): void {
     const world = this.#world;
     world.trace.push('the operator has peer TLS by default');
     this.hasDefault = true;
-    this.isOwed = world.cluster.status === undefined;
+    this.isOwed = world.cluster.status === undefined && world.volumes.size === 0;
     world.edit(world.manifest);
     operator?.kill();
   }
