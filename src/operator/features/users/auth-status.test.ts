@@ -87,6 +87,19 @@ test("a revert that deletes root's Secret is a warning, whose command mends back
   checkBackupLogin(world);
 });
 
+test("a wrong password in root's Secret is a warning also after the status was lost", async () => {
+  const { world, operator, runPasses } = await running({ enabled: true });
+  world.change({ auth: undefined });
+  world.api.putPassword('main-root', 'never set in etcd');
+  const { status } = world.cluster;
+  world.cluster = { ...world.cluster, status: status && { ...status, auth: undefined } };
+  operator.kill();
+  await runPasses();
+  assert.ok(told(world).includes('RootPasswordUnknown'));
+  await operator.settle(new Person(world));
+  checkBackupLogin(world);
+});
+
 test("a restore without spec.auth sets root's password, and deletes no user", async () => {
   const { world, runPasses } = await running(own);
   world.api.putPassword('app', 'one');

@@ -18,7 +18,9 @@ export function authStatus(
   if (!enabled && auth === undefined && before === undefined) return undefined;
   const { name } = rootSecret(cluster);
   const known = hasRootPassword(cluster, access) ? name : before?.rootSecret;
-  const secret = known ?? (auth?.enabled ? name : undefined);
+  // A status that was lost must not hide that root's Secret has another password than etcd.
+  const isWrong = enabled && rootPasswordState(cluster, access)?.kind === 'other';
+  const secret = known ?? (auth?.enabled || isWrong ? name : undefined);
   return { enabled, ...(secret && { rootSecret: secret }) };
 }
 
@@ -27,8 +29,12 @@ export function hasRootPassword(
   cluster: EtcdCluster,
   access: ObservedAccess | undefined,
 ): boolean | undefined {
-  const state = access?.passwords.get(passwordId(rootUser, rootSecret(cluster)));
+  const state = rootPasswordState(cluster, access);
   if (!access?.found?.isEnabled || state === undefined) return undefined;
   if (state.kind === 'unusable' && state.reason !== 'SecretInvalid') return undefined;
   return state.kind === 'current';
+}
+
+export function rootPasswordState(cluster: EtcdCluster, access: ObservedAccess | undefined) {
+  return access?.passwords.get(passwordId(rootUser, rootSecret(cluster)));
 }

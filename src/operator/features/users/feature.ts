@@ -1,8 +1,6 @@
-import { rootSecret, rootUser } from '../../api/cluster/users.ts';
 import { type Warning, warn } from '../../api/cluster/warnings.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { event } from '../../core/action.ts';
-import { passwordId } from '../../core/observed/users.ts';
 import {
   act,
   type ChoreOutcome,
@@ -13,7 +11,7 @@ import {
   proceed,
 } from '../../core/step.ts';
 import { authCondition } from './auth-ready.ts';
-import { authStatus, hasRootPassword } from './auth-status.ts';
+import { authStatus, hasRootPassword, rootPasswordState } from './auth-status.ts';
 import { describeChange } from './describe-change.ts';
 import { planAccess } from './plan-access.ts';
 import { withPublicReports } from './public-reports.ts';
@@ -49,7 +47,7 @@ function lostRootPassword({ cluster, observed, settings }: PlanInput): readonly 
   const { spec, status } = cluster;
   const name = status?.auth?.rootSecret;
   if (spec.auth || !name || hasRootPassword(cluster, observed.access) !== false) return [];
-  const state = observed.access?.passwords.get(passwordId(rootUser, rootSecret(cluster)));
+  const state = rootPasswordState(cluster, observed.access);
   const command = settings.advice.resetRoot(cluster, state?.kind === 'missing');
   const message = `Secret ${name} does not have root's password, so backups cannot log in`;
   const remedies = [{ action: 'Put it there, or reset the password', command }];
