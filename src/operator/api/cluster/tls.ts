@@ -228,8 +228,12 @@ const tls = checked(surfaceChoices, {
   };
 });
 
+/**
+ * Its certificates last long, because a manifest without TLS gives no hint that a paused or absent
+ * operator would let the members lose each other.
+ */
 export const defaultPeerSurface: SurfaceSpec = {
-  ...surfaceOf({ provider: 'auto', clientCertAuth: true }),
+  ...surfaceOf({ provider: 'auto', clientCertAuth: true, auto: { duration: '1095d' } }),
   isDefault: true,
 };
 
