@@ -261,6 +261,7 @@ row(
     'backup',
     'restore',
     at('theirs-backups/'),
+    '--bump-revision=0',
     ...restoreFlags(oursOfBackup),
   ),
   await restore(at(`ours-backups/${backupFile}`), theirsOfBackup),

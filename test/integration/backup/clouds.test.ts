@@ -40,7 +40,7 @@ for (const emulator of emulators) {
     assert.equal(await stream.stop(), 0, stream.output);
     assert.match(await run('verify', place), /^verified changes: revisions \d+ to 11, /m);
     const dataDir = world.path('restored');
-    await run('restore', place, '--latest', `--data-dir=${dataDir}`);
+    await run('restore', place, '--bump-revision=0', `--data-dir=${dataDir}`);
     const restored = (await world.json('etcd-ts', 'db', 'hash', dataDir)) as { hash: number };
     assert.equal(restored.hash, (await client.hashKv(header?.revision ?? 0)).hash);
 
@@ -107,7 +107,7 @@ test('an immutable container keeps and takes backups, and every refusal is named
     assert.match(output, /409 BlobImmutableDueToPolicy .*use versioning and soft delete/);
   }
   const dataDir = world.path('restored');
-  const { code, output } = await run('restore', `--data-dir=${dataDir}`);
+  const { code, output } = await run('restore', '--bump-revision=0', `--data-dir=${dataDir}`);
   assert.equal(code, 0, output);
   const restored = (await world.json('etcd-ts', 'db', 'hash', dataDir)) as { hash: number };
   assert.equal(restored.hash, (await client.hashKv(0)).hash);

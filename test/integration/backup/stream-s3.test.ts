@@ -61,7 +61,7 @@ test('changes that S3 rejects for a while are stored eventually, and restore', {
   assert.deepEqual(server.uploads(), []);
 
   const dataDir = world.path('restored');
-  const restore = ['restore', place, s3, '--latest', `--data-dir=${dataDir}`];
+  const restore = ['restore', place, s3, '--bump-revision=0', `--data-dir=${dataDir}`];
   const restored = await ended(backupCommand(world, restore));
   assert.equal(restored.code, 0, restored.output);
   const found = (await world.json('etcd-ts', 'db', 'hash', dataDir)) as { hash: number };
