@@ -11,6 +11,7 @@ import {
   restoredIdentity,
   restoreSnapshot,
 } from '../../etcd/db/restore/restore.ts';
+import { isRootPasswordGiven } from '../../etcd/db/root-password.ts';
 import { formatId } from '../../etcd/proto/ids.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import { fetchAccess, type RestoredAccess } from '../access/fetch-access.ts';
@@ -126,7 +127,8 @@ async function restoreMember(
     const nowMs = isTimed ? clock.wallMs() : undefined;
     const bump = bumpFor(catalog.histories, revision, { ...request, nowMs });
     const given = flags.text('initial-cluster-token');
-    const token = isAlone ? given : tokenFor(given, chosen, bump.amount);
+    const changes = { bump: bump.amount, setsRootPassword: isRootPasswordGiven(flags) };
+    const token = isAlone ? given : tokenFor(given, chosen, changes);
     const db = dbCall(call, work, path, { bump: bump.amount, token });
     const historyId = chosen.choice.history.id;
     await restoreSnapshot(db, { historyId, revision, history, access: chosen.access.state });
@@ -136,7 +138,8 @@ async function restoreMember(
   const { bump, identity } = made;
   for (const warning of bump.warnings) say(`Warning: ${warning}`);
   const pinned = pinnedCommand(work, plan, access.from);
-  if (!isAlone) say(`for the same data, restore the others with: ${pinned}`);
+  if (!isAlone)
+    say(`for the same data, restore the others with this and your other flags:\n  ${pinned}`);
   const { savedAt, keys, hasNoFigures } = plan.backup.metadata;
   const { later, revision } = choice;
   return {

@@ -18,15 +18,23 @@ const quietMs = 15_000;
 
 /**
  * The members' IDs derive from the token. With the restored data in it, members that got different
- * data refuse each other, even at the same revision.
+ * data refuse each other, even at the same revision. A new password for root counts, because it
+ * raises the auth revision: that member would drop the writes that the others accept. The password
+ * itself stays out, since the IDs are public.
  */
 export function tokenFor(
   token: string,
   { plan, access }: { readonly plan: RestorePlan; readonly access: RestoredAccess },
-  bump: number,
+  { bump, setsRootPassword }: { readonly bump: number; readonly setsRootPassword: boolean },
 ): string {
   const { backup, toRevision } = plan;
-  const data = JSON.stringify([backup.metadata.sha256, toRevision, bump, access.digest]);
+  const data = JSON.stringify([
+    backup.metadata.sha256,
+    toRevision,
+    bump,
+    access.digest,
+    setsRootPassword,
+  ]);
   return `${token}-${createHash('sha256').update(data).digest('hex')}`;
 }
 

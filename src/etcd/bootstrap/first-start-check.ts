@@ -76,7 +76,8 @@ export function clusterIdMismatch(claimed: ClaimedIdentity, others: readonly big
       '--initial-cluster and --initial-cluster-token; to make it a new member there, add it with ' +
       'MemberAdd and start it with --initial-cluster-state=existing on an empty directory; if it ' +
       'is the first member of a restored cluster, stop the former members and start it again; ' +
-      'members that "backup restore" gave different data must be restored again, to one point',
+      'members that "backup restore" gave different data must be restored again, to one point ' +
+      'and with the same bump and root password',
   );
 }
 

@@ -19,8 +19,14 @@ export const rootPasswordFlag = textFlag(
   `a file with a new password for the user root (default: ${variable}, else it stays)`,
 );
 
+/** Reads no file, which may be a pipe that can be read once. */
+export function isRootPasswordGiven(flags: DbCall['flags']): boolean {
+  return flags.text(rootPasswordFlag.name) !== '' || Boolean(process.env[variable]);
+}
+
 /** Returns undefined if no password is given. A line end after it does not count. */
 export async function givenRootPassword({ flags }: DbCall): Promise<string | undefined> {
+  if (!isRootPasswordGiven(flags)) return undefined;
   const path = flags.text(rootPasswordFlag.name);
   const refuse = (why: string): never => {
     const from = path === '' ? variable : `--${rootPasswordFlag.name}`;
@@ -30,7 +36,6 @@ export async function givenRootPassword({ flags }: DbCall): Promise<string | und
     path === ''
       ? (process.env[variable] ?? '')
       : await readText(path).catch((error: unknown) => refuse(messageOf(error)));
-  if (path === '' && text === '') return undefined;
   const password = text.replace(/\r?\n$/, '');
   if (password === '') refuse('the password is empty');
   if (/[\r\n]/.test(password)) refuse('the password has more than one line');

@@ -1,6 +1,6 @@
 /** Members that are restored one by one form a cluster only if they got the same data. */
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { revisionBump } from '../../../src/base/revision-bump.ts';
 import type { MemberProcess } from '../../support/processes/member-process.ts';
@@ -36,6 +36,10 @@ async function prepare(t: TestContext) {
 /** The arguments of the command that the output suggests. */
 function suggested(stderr: string): readonly string[] {
   return (/etcd-ts backup restore (.*)/.exec(stderr)?.[1] ?? assert.fail(stderr)).split(' ');
+}
+
+function clusterOf({ stdout }: { readonly stdout: string }): string {
+  return /cluster (\w+)/.exec(stdout)?.[1] ?? assert.fail(stdout);
 }
 
 test('a destination that still grows is refused, with a command that gives all one revision', {
@@ -101,8 +105,6 @@ test('members with other users at the same revision get other IDs, and the print
     await world.etcdctl(source, 'user', 'add', `${name}:1`);
     await stream.waitFor(`.auth-${authRevision}-off.`);
   };
-  const clusterOf = ({ stdout }: { stdout: string }) =>
-    /cluster (\w+)/.exec(stdout)?.[1] ?? assert.fail(stdout);
   await addUser('ann', 2);
   const first = await restore(a, place, '--to-revision=1');
   await addUser('bob', 3);
@@ -113,4 +115,25 @@ test('members with other users at the same revision get other IDs, and the print
   start(a, b);
   await Promise.all([a.ready(), b.ready()]);
   for (const member of [a, b]) assert.equal(await world.etcdctl(member, 'user', 'list'), 'ann\n');
+});
+
+test('a member without the new password for root gets other IDs', { skip }, async (t) => {
+  const { world, place, source, a, b, restore } = await prepare(t);
+  await world.etcdctl(source, 'user', 'add', 'root:old');
+  await world.run(
+    'etcd-ts',
+    'backup',
+    'save',
+    `--endpoints=${source.endpoint}`,
+    place,
+    ...patience,
+  );
+  writeFileSync(world.path('password'), 'new');
+  const password = `--root-password-file=${world.path('password')}`;
+  const first = await restore(a, place, password);
+  const what = suggested(first.stderr);
+  assert.notEqual(clusterOf(await restore(b, ...what)), clusterOf(first));
+
+  rmSync(b.config.dataDir, { recursive: true });
+  assert.equal(clusterOf(await restore(b, ...what, password)), clusterOf(first));
 });
