@@ -20,7 +20,7 @@ import {
 } from '../etcd/proto/generated/etcdserverpb.ts';
 import { CallError } from './call-error.ts';
 import { Connection } from './connection.ts';
-import { Watcher } from './watcher.ts';
+import { Watcher, type WatchUpdate } from './watcher.ts';
 
 const refusal = { code: status.UNAVAILABLE, details: 'etcdserver: no leader' };
 
@@ -134,4 +134,19 @@ test('a watch resumes after its last event when the stream breaks', async (t) =>
   await until('both changes are seen', () => seen.length >= 2);
   assert.deepEqual(seen, [7, 8]);
   assert.deepEqual(asked, [5, 8]);
+});
+
+test('a running watch that the server cancels ends with the reason', async (t) => {
+  const cancelReason = 'etcdserver: permission denied';
+  const { endpoint } = await startEtcd(t, (stream) => {
+    stream.once('data', () => {
+      stream.write({ watchId: 1n, created: true });
+      stream.write({ watchId: 1n, canceled: true, cancelReason });
+    });
+  });
+  const watcher = new Watcher(connect(t, endpoint));
+  t.after(() => watcher.close());
+  const ended = Promise.withResolvers<WatchUpdate>();
+  await watcher.watch({}, ended.resolve);
+  assert.deepEqual(await ended.promise, { kind: 'lost', reason: new Error(cancelReason) });
 });

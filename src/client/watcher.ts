@@ -104,7 +104,13 @@ export class Watcher {
       this.#advance(watch, response);
       const isOver = response.canceled;
       if (!isOver || response.compactRevision !== 0) watch.tell({ kind: 'response', response });
-      if (isOver) this.#end(watch, { kind: 'over' });
+      if (!isOver) continue;
+      const { cancelReason } = response;
+      const hasReason = cancelReason !== '' && response.compactRevision === 0;
+      this.#end(
+        watch,
+        hasReason ? { kind: 'lost', reason: new Error(cancelReason) } : { kind: 'over' },
+      );
     }
   }
 
