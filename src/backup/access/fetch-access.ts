@@ -121,7 +121,10 @@ async function recordsUpTo(
 
 function withAdvice(error: unknown): never {
   if (!(error instanceof DamagedBackup)) throw error;
-  const advice = `--users-from=${fromSnapshot} restores without it, and may bring deleted users back`;
+  // The operator shows this to the author of a manifest, which has a point but no such flag.
+  const advice =
+    'choose an earlier point; by hand, ' +
+    `--users-from=${fromSnapshot} restores without it, and may bring deleted users back`;
   throw new DamagedBackup(`${error.message}; ${advice}`);
 }
 
