@@ -3,14 +3,13 @@
  * or a lost answer the command is simply run again.
  */
 import { currentRevision } from '../backup/source.ts';
-import type { Connection } from '../client/connection.ts';
 import type { ReplicaRecord } from '../etcd/proto/generated/replicapb.ts';
 import { sumOfIds } from '../etcd/proto/ids.ts';
 import { stopText } from '../etcd/proto/replica-text.ts';
 import { compareAll } from './hashes.ts';
 import { LeaseCopy } from './leases.ts';
 import { failAtSource, Refusal, reachSource, type Sides } from './sides.ts';
-import { changedUsersText, usersFingerprint } from './users.ts';
+import { requireSameUsers } from './users.ts';
 
 export type Planned = {
   /** How long the source's revision must stand still. */
@@ -42,7 +41,7 @@ export async function promotePlanned(sides: Sides, planned: Planned): Promise<vo
     if (now !== revision) throw stillWriting(revision, now);
   };
   try {
-    await requireSameUsers(sides, connection, planned);
+    await requireSameUsers(sides, connection, planned.acknowledgedUsers);
     // The hash would stall the clients of a source that is still in use, so this comes first.
     await requireStill(planned.quietMs / 2);
     await catchUp(sides, revision);
@@ -56,7 +55,7 @@ export async function promotePlanned(sides: Sides, planned: Planned): Promise<vo
     await requireStill(planned.quietMs);
     // Leases and users change without a revision, so they are compared after the last wait.
     const leaseSum = sumOfIds(await new LeaseCopy(sides).update(connection, reached));
-    await requireSameUsers(sides, connection, planned);
+    await requireSameUsers(sides, connection, planned.acknowledgedUsers);
     await requireStill(0);
     if (kind !== 'equal') throw new Refusal('Unverified', `${why}: promote again`);
     const { requestId } = planned;
@@ -72,12 +71,6 @@ export async function promoteForced({ replica, clock }: Omit<Sides, 'source'>): 
 
 function requireNotStopped({ stop }: ReplicaRecord): void {
   if (stop !== undefined) throw new Refusal('Stopped', stopText(stop));
-}
-
-async function requireSameUsers(sides: Sides, connection: Connection, planned: Planned) {
-  const users = await usersFingerprint(sides.source, connection);
-  if (users !== sides.replica.record.seededUsers && users !== planned.acknowledgedUsers)
-    throw new Refusal('UsersChanged', changedUsersText(users));
 }
 
 async function catchUp({ replica, clock, stop }: Sides, revision: number): Promise<void> {

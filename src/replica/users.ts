@@ -5,6 +5,8 @@ import { CallError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
 import { Code } from '../etcd/errors.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
+import type { ReplicaRecord } from '../etcd/proto/generated/replicapb.ts';
+import { Refusal, type Sides } from './sides.ts';
 
 const { AuthStatus, UserList, UserGet, RoleList, RoleGet } = methods.Auth;
 
@@ -40,4 +42,21 @@ export function changedUsersText(fingerprint: string): string {
     "the source's users or roles have changed since the seed, and a replica does not copy them: " +
     `make the same changes on the replica, and promote with --acknowledge-users=${fingerprint}`
   );
+}
+
+/** Throws a Refusal if users or roles differ, unless `acknowledged` is their fingerprint. */
+export async function requireSameUsers(
+  sides: Sides,
+  connection: Connection,
+  acknowledged: string,
+): Promise<void> {
+  const users = await usersFingerprint(sides.source, connection);
+  if (users !== sides.replica.record.seededUsers && users !== acknowledged)
+    throw new Refusal('UsersChanged', changedUsersText(users));
+}
+
+/** What differed when a follower last looked. Undefined if nothing did. */
+export function usersLeftText({ report, seededUsers }: ReplicaRecord): string | undefined {
+  if (!report?.users || report.users === seededUsers) return undefined;
+  return "the source's users or roles had changed since the seed: make the same changes here";
 }
