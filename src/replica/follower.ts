@@ -34,6 +34,12 @@ const stepBytes = (2 * batchBytesMax) / limits.replay.stepsMax;
 /** Go etcd reads the whole backlog again for every 1,000 revisions that it sends. */
 const behindAdvisedMax = 100_000;
 
+const jobs = {
+  source: 'read the source',
+  replay: 'write to the replica',
+  report: 'report to the replica',
+};
+
 class TooLarge extends Error {}
 
 export class Follower {
@@ -44,7 +50,11 @@ export class Follower {
   /** The connection that the feed reads from, once its history is known to be the replica's. */
   #source: Connection | undefined;
   readonly #seen = { completeMs: 0, sourceRevision: 0, sourceBytes: 0, mark: '' };
-  readonly #problems = { source: '', replay: '', upkeep: '', report: '' };
+  /** By job. A cause comes before its effects: the upkeep also fails while a side is down. */
+  readonly #problems = new Map<string, string>([
+    [jobs.source, ''],
+    [jobs.replay, ''],
+  ]);
 
   constructor(sides: Sides) {
     this.#sides = sides;
@@ -54,19 +64,22 @@ export class Follower {
 
   /** Why it cannot go on for now; empty while it can. */
   get problem(): string {
-    return Object.values(this.#problems).find((one) => one !== '') ?? '';
+    return [...this.#problems.values()].find((one) => one !== '') ?? '';
   }
 
   /** Returns when it is told to stop, or the replica has stopped or was promoted. Retries all else. */
   async run(): Promise<void> {
     await Promise.all([
-      this.#repeat('source', retryMs, () => this.#follow()),
-      this.#repeat('report', turnMs, () => this.#report()),
-      this.#repeat('upkeep', turnMs, async () => this.#source && this.#upkeep.turn(this.#source)),
+      this.#repeat(jobs.source, retryMs, () => this.#follow()),
+      this.#repeat(jobs.report, turnMs, () => this.#report()),
+      // The upkeep's connection is closed whenever the feed changes members: one failure is normal.
+      ...this.#upkeep.steps.map(({ job, turn }) =>
+        this.#repeat(job, turnMs, async () => this.#source && turn(this.#source), 1),
+      ),
     ]);
   }
 
-  async #repeat(part: Part, pauseMs: number, work: () => Promise<unknown>): Promise<void> {
+  async #repeat(job: string, pauseMs: number, work: () => Promise<unknown>, quietFailures = 0) {
     const { replica, clock } = this.#sides;
     for (let failures = 0; !this.#over.aborted; ) {
       const error = await work().then(
@@ -74,18 +87,17 @@ export class Follower {
         (cause: Error) => cause,
       );
       failures = error === undefined ? 0 : failures + 1;
-      // The upkeep's connection is closed whenever the feed changes members.
-      if (part !== 'upkeep' || failures !== 1) this.#troubled(part, error);
+      if (failures === 0 || failures > quietFailures) this.#troubled(job, error);
       if (replica.hasEnded) this.#ended.abort();
       await clock.after(pauseMs * Math.min(failures + 1, 8), this.#over).catch(() => {});
     }
   }
 
-  #troubled(part: Part, error: unknown): void {
-    const problem = error === undefined ? '' : problemText(part, error);
-    if (problem !== '' && problem !== this.#problems[part] && !this.#over.aborted)
+  #troubled(job: string, error: unknown): void {
+    const problem = error === undefined ? '' : problemText(job, error);
+    if (problem !== '' && problem !== this.#problems.get(job) && !this.#over.aborted)
       this.#sides.say(`${problem}; trying again`);
-    this.#problems[part] = problem;
+    this.#problems.set(job, problem);
   }
 
   async #report(): Promise<void> {
@@ -94,8 +106,8 @@ export class Follower {
     const { header, dbSize = 0 } = (await asking?.catch(() => undefined)) ?? {};
     if (header) Object.assign(this.#seen, { sourceRevision: header.revision, sourceBytes: dbSize });
     const { users } = this.#upkeep;
-    const { source: reading, replay, upkeep } = this.#problems;
-    const problem = reading || replay || upkeep;
+    const [, problem = ''] =
+      [...this.#problems].find(([job, text]) => text !== '' && job !== jobs.report) ?? [];
     await replica.replay([{ report: { ...this.#seen, atMs: clock.wallMs(), users, problem } }]);
   }
 
@@ -117,7 +129,7 @@ export class Follower {
         () => undefined,
         (error: Error) => error,
       );
-      if (lost !== undefined || replica.hasEnded) return this.#troubled('replay', lost);
+      if (lost !== undefined || replica.hasEnded) return this.#troubled(jobs.replay, lost);
       const choice = await MemberChoice.of(source);
       members = choice;
       requireSource(replica.record, choice.clusterId);
@@ -129,7 +141,7 @@ export class Follower {
         recognise: (connection, revision) => this.#recognise(choice, connection, revision),
         troubled: (error) => {
           this.#source = undefined;
-          this.#troubled('source', error);
+          this.#troubled(jobs.source, error);
         },
       });
       for await (const batch of inBatches(feed.news(), bytesOf, batchBytesMax))
@@ -184,7 +196,7 @@ export class Follower {
     }
     await this.#send(small);
     this.#seen.completeMs = completeMs;
-    for (const part of ['source', 'replay'] as const) this.#troubled(part, undefined);
+    for (const job of [jobs.source, jobs.replay]) this.#troubled(job, undefined);
   }
 
   async #largeStep(next: Revision): Promise<RevisionInit> {
@@ -212,7 +224,7 @@ export class Follower {
         );
         return;
       } catch (error) {
-        this.#troubled('replay', error);
+        this.#troubled(jobs.replay, error);
         await clock.after(retryMs * Math.min(failures, 8), this.#over);
         await replica.refresh().catch(() => {});
         // A replica that has recovered from a lost quorum may be further back than this batch.
@@ -223,16 +235,8 @@ export class Follower {
   }
 }
 
-const problemStarts = {
-  source: 'cannot read the source',
-  replay: 'cannot write to the replica',
-  upkeep: "cannot copy the source's leases and compactions",
-  report: 'cannot report to the replica',
-};
-type Part = keyof typeof problemStarts;
-
-function problemText(part: Part, error: unknown): string {
-  return error instanceof Refusal ? error.message : `${problemStarts[part]}: ${messageOf(error)}`;
+function problemText(job: string, error: unknown): string {
+  return error instanceof Refusal ? error.message : `cannot ${job}: ${messageOf(error)}`;
 }
 
 /** Throws the error again unless it is final. */

@@ -16,9 +16,21 @@ const restMsPerLease = 0.2;
 /** Hashing a store of this size takes no longer than a slow write. */
 const smallStoreBytes = 16 * 1024 * 1024;
 
+/** The follower repeats each step by itself, so one that fails or waits holds up no other. */
+export type UpkeepStep = {
+  /** What the follower cannot do while the step fails, such as "copy the source's leases". */
+  readonly job: string;
+  readonly turn: (source: Connection) => Promise<void>;
+};
+
 export class Upkeep {
   /** The fingerprint of the source's users; empty until it is known. */
   users = '';
+  readonly steps: readonly UpkeepStep[] = [
+    { job: "copy the source's leases", turn: (source) => this.#copyLeases(source) },
+    { job: "repeat the source's compactions", turn: (source) => this.#compactAndCompare(source) },
+    { job: "read the source's users", turn: (source) => this.#readUsers(source) },
+  ];
   readonly #sides: Sides;
   readonly #reach: Reach;
   readonly #leases: LeaseCopy;
@@ -30,23 +42,30 @@ export class Upkeep {
     this.#leases = new LeaseCopy(sides);
   }
 
-  async turn(source: Connection): Promise<void> {
+  async #readUsers(source: Connection): Promise<void> {
+    const nowMs = this.#sides.clock.monotonicMs();
+    if (nowMs < this.#dueMs.users) return;
+    this.users = await usersFingerprint(this.#sides.source, source);
+    this.#dueMs.users = nowMs + usersEveryMs;
+  }
+
+  async #copyLeases(source: Connection): Promise<void> {
+    const nowMs = this.#sides.clock.monotonicMs();
+    if (nowMs < this.#dueMs.leases) return;
+    const { size } = await this.#leases.update(source, this.#reach);
+    this.#dueMs.leases = nowMs + restMsPerLease * size;
+  }
+
+  async #compactAndCompare(source: Connection): Promise<void> {
     const sides = this.#sides;
-    const due = this.#dueMs;
     const nowMs = sides.clock.monotonicMs();
-    if (nowMs >= due.users) {
-      this.users = await usersFingerprint(sides.source, source);
-      due.users = nowMs + usersEveryMs;
-    }
-    if (nowMs >= due.leases)
-      due.leases = nowMs + restMsPerLease * (await this.#leases.update(source, this.#reach)).size;
     const status = await source.call(methods.Maintenance.Status, {}, deadlineOf(sides.source));
     let verdict = await this.#compact(source, status.header?.revision ?? 0);
     // Old versions of etcd hash a compaction differently in rare cases, so only all keys can prove
     // a difference.
     if (verdict?.kind === 'different' || this.#isFullHashDue(status, verdict)) {
       verdict = await compareAll(sides, source, this.#reach);
-      due.hash = nowMs + (status.dbSize > smallStoreBytes ? hourMs : 0);
+      this.#dueMs.hash = nowMs + (status.dbSize > smallStoreBytes ? hourMs : 0);
     }
     if (verdict !== undefined) await this.#record(verdict);
   }
