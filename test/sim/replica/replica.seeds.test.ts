@@ -4,7 +4,7 @@ import { sim } from '../sim-process.ts';
 import { plannedSteps, stepFaults } from './steps.ts';
 
 /** Together they reach all that is asserted. After a change, other seeds may be needed for that. */
-const seeds = [1, 4, 6, 7, 12, 13, 16, 21];
+const seeds = [1, 12, 16, 28, 35];
 
 const rare = [
   'planned promotion',
