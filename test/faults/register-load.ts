@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ChannelCredentials } from '@grpc/grpc-js';
 import { utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
 import type { Random } from '../../src/base/random.ts';
 import {
@@ -21,6 +22,8 @@ export type RegisterLoadOptions = {
   readonly pauseMs?: number;
   /** The canary: sends serializable reads but records them as linearizable. */
   readonly serializable?: boolean;
+  /** For members with TLS. */
+  readonly security?: ChannelCredentials | undefined;
 };
 
 /** Few keys, so that reads and swaps hit fresh writes. */
@@ -51,7 +54,7 @@ export class RegisterLoad {
     t.after(() => this.stop());
     for (const member of members) {
       for (let i = 0; i < (this.#options.clientsPerMember ?? 3); i += 1) {
-        const client = new EtcdClient(member.endpoint, requestTimeoutMs);
+        const client = new EtcdClient(member.endpoint, requestTimeoutMs, this.#options.security);
         this.#clients.push(client);
         this.#running.push(this.#run(client));
       }
@@ -76,7 +79,7 @@ export class RegisterLoad {
   /** Reads every key again through `member` to expose lost writes, then checks the history. */
   async assertLinearizable(t: TestContext, member: MemberProcess): Promise<void> {
     await this.stop();
-    const client = new EtcdClient(member.endpoint);
+    const client = new EtcdClient(member.endpoint, undefined, this.#options.security);
     try {
       for (let i = 0; i < keyCount; i += 1) {
         await until('a last read', async () => {

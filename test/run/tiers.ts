@@ -301,7 +301,8 @@ export const longSuites: readonly Suite[] = [
     shows: `Replicas of etcd 3.4, 3.5, 3.7 and etcd-ts end with their source's HashKV and leases,
       though followers and leaders are killed. A history across a planned promotion is
       linearizable, and etcdctl and a real kube-apiserver miss no event. A recording proxy sees
-      only reads of the source. etcd 3.4 needs Debian 12 (test/peers/build.sh --3.4).`,
+      only reads of the source. The source has TLS, users and 5,000 leases, behind a link of 100 ms
+      and 20 Mbit/s. etcd 3.4 needs Debian 12 (test/peers/build.sh --3.4).`,
     files: ['test/integration/replica/*.test.ts'],
     tools: [...withPeers, 'etcd-3.4', 'etcd-3.5', 'kube-apiserver'],
   },

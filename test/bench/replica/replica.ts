@@ -29,6 +29,8 @@ type Row = readonly [what: string, measured: string, must: string, goal: string]
 
 const value = 'v'.repeat(1_000);
 const allKeys = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
+const isBare = 'these rows show the cost of the programs themselves';
+const without = { link: isBare, tls: isBare, users: isBare, leases: isBare };
 const backlog = 100_000;
 const mirroredKeys = 10_000;
 const waitLong = { limitMs: 600_000 };
@@ -39,7 +41,7 @@ async function withSites<T>(
 ): Promise<T> {
   await using stack = new AsyncDisposableStack();
   const t = { passed: true, after: (end: () => Promise<void>) => stack.defer(end) } as TestContext;
-  const source = await startSource(t, { kind: 'etcd' });
+  const source = await startSource(t, { kind: 'etcd', without });
   await prepare?.(source);
   return await use({ source, replica: await startReplica(t, source) }, t);
 }
@@ -107,7 +109,7 @@ function catchUp(count: number): Promise<{ rate: number; peakMib: number }> {
 function mirrorRate(): Promise<number> {
   return withSites(async ({ source }, t) => {
     await putMany(source, mirroredKeys);
-    const target = await startSource(t, { kind: 'etcd' });
+    const target = await startSource(t, { kind: 'etcd', without });
     const [revision, startMs] = [await source.revision(), performance.now()];
     const mirror = [...source.flags(), 'make-mirror', '--rev=2', target.urls];
     await using _ = new RunningCommand(peerProgram('etcdctl'), mirror);

@@ -27,7 +27,11 @@ test('a running kube-apiserver moves from Go etcd to its replica, and a watch mi
 }, async (t) => {
   const source = await startSource(t, { kind: 'etcd' });
   const door = await openFrontDoor(t, source);
-  await using api = await startLoneApiServer([], `http://${door.endpoint}`);
+  const { caFile, client } = source.tls ?? assert.fail();
+  await using api = await startLoneApiServer(
+    [`--etcd-cafile=${caFile}`, `--etcd-certfile=${client.cert}`, `--etcd-keyfile=${client.key}`],
+    `https://${door.endpoint}`,
+  );
   using watch = await watchObjects(api);
   await using creator = createObjects(api);
   await creator.goOn();

@@ -6,6 +6,7 @@ import { type TestContext, test } from 'node:test';
 import { freePort } from '../../support/network/ports.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { missingPeers, peerProgram, repositoryRoot } from '../../support/processes/peers.ts';
+import { etcdctlTls } from '../../support/processes/process-cluster.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';
 import { until } from '../../support/until.ts';
 import { type Site, startSource } from './sites.ts';
@@ -19,6 +20,8 @@ const shown = Array.from(page.matchAll(/```sh\n([\s\S]*?)```/g)).flatMap(([, blo
     .split('\n'),
 );
 const [trial, status, read, seed, server, follow, promote, force, ...untested] = shown;
+const asShown = "the guide's commands have no flags for it";
+const without = { tls: asShown, users: asShown };
 
 async function shellFor(t: TestContext, source: Site) {
   const [client, peer] = [await freePort(), await freePort()];
@@ -26,7 +29,7 @@ async function shellFor(t: TestContext, source: Site) {
   const PATH = [dirname(etcdTs), dirname(peerProgram('etcdctl')), process.env['PATH']].join(':');
   const start = (line = '', ...more: readonly string[]): RunningCommand => {
     const own = line
-      .replace('SOURCE', source.urls)
+      .replace('SOURCE', source.distantUrls)
       .replaceAll('12379', `${client}`)
       .replaceAll('12380', `${peer}`);
     const usesDefault = /replica (try|status|promote)/.test(line);
@@ -46,7 +49,7 @@ async function shellFor(t: TestContext, source: Site) {
 
 test('the trial runs, goes on after a stop, and is promoted', { skip }, async (t) => {
   assert.deepEqual(untested, []);
-  const source = await startSource(t, { kind: 'etcd' });
+  const source = await startSource(t, { kind: 'etcd', without });
   const { start, run, url } = await shellFor(t, source);
   await source.client().put('a', 'seeded');
   const first = start(trial);
@@ -73,9 +76,10 @@ test('the trial runs, goes on after a stop, and is promoted', { skip }, async (t
 test('a trial works with only a client certificate for a source with users', {
   skip,
 }, async (t) => {
-  const source = await startSource(t, { kind: 'etcd', hasTls: true, hasUsers: true });
+  const source = await startSource(t, { kind: 'etcd' });
   const { start, run } = await shellFor(t, source);
-  const certificate = source.flags().filter((flag) => /^--(cacert|cert|key)=/.test(flag));
+  const { caFile, client } = source.tls ?? assert.fail();
+  const certificate = etcdctlTls(caFile, client);
   const running = start(trial, ...certificate);
   await running.waitFor('verified at');
   const password = /--replica-password-file=[^\s,']+/.exec(running.output)?.[0] ?? assert.fail();
@@ -85,7 +89,7 @@ test('a trial works with only a client certificate for a source with users', {
 });
 
 test('a replica is seeded, served and followed, and outlives its source', { skip }, async (t) => {
-  const source = await startSource(t, { kind: 'etcd' });
+  const source = await startSource(t, { kind: 'etcd', without });
   const { start, run } = await shellFor(t, source);
   await run(seed);
   await start(server).waitFor('ready to serve');

@@ -15,11 +15,11 @@ import {
   assertEqualSites,
   caughtUp,
   outputOf,
+  type ReplicaOptions,
   replicaCommand,
   replicaStatus,
   runReplica,
   type Site,
-  type SiteOptions,
   type Sites,
   type SourceOptions,
   startFollower,
@@ -31,7 +31,7 @@ const skip = missingPeers('etcd', 'etcdctl', 'etcdutl');
 const { KV, Lease } = methods;
 
 /** The source has the key `a` at revision 2. */
-async function seeded(t: TestContext, options: SourceOptions = {}, own: SiteOptions = {}) {
+async function seeded(t: TestContext, options: SourceOptions = {}, own: ReplicaOptions = {}) {
   const source = await startSource(t, { kind: 'etcd', ...options });
   await source.client().put('a', 'seeded');
   return { source, replica: await startReplica(t, source, own) };
@@ -78,7 +78,7 @@ test('100,000 deletions are replayed as a range or a lease, and other shapes who
   await fill(source, 6_000, (at) => ({ key: name('mixed', at), lease: at % 2 === 0 ? 5n : 0n }));
   await caughtUp(sites);
   const logBytes = async (): Promise<number> => {
-    const metrics = await (await fetch(`${replica.urls}/metrics`)).text();
+    const metrics = await replica.metrics();
     return Number(/^etcd_disk_wal_write_bytes_total (\S+)/m.exec(metrics)?.[1]);
   };
   const before = await logBytes();
@@ -158,6 +158,7 @@ test('a source that started empty under the same ids fails status and promote, a
   await source.client().ask(Lease.LeaseGrant, { ID: 5n, TTL: 3_600 });
   await source.client().put('a', 'seeded');
   const sites = { source, replica: await startReplica(t, source) };
+  const leases = await source.leases();
   const member = source.cluster.member(0);
   await member.stop();
   rmSync(member.config.dataDir, { recursive: true });
@@ -165,18 +166,18 @@ test('a source that started empty under the same ids fails status and promote, a
   await until('a read', () => source.client().range({ key: b('a') }));
   assert.match((await replicaStatus(sites)).problems.join(), /behind the replica's 2/);
   assert.match((await runReplica(sites, 'promote')).stderr, /behind the replica's 2/);
-  assert.deepEqual(await sites.replica.leases(), ['5 for 3600 s']);
+  assert.deepEqual(await sites.replica.leases(), leases);
 });
 
 test('a seed names the role that its user lacks, and the side that refuses a login', {
   skip,
 }, async (t) => {
-  const source = await startSource(t, { kind: 'etcd', hasUsers: true });
+  const source = await startSource(t, { kind: 'etcd' });
   const dataDir = `--data-dir=${join(source.cluster.folder, 'refused')}`;
   const seedAs = async (login: string) =>
     (await replicaCommand('seed', ...source.flags({ login }), dataDir)).stderr;
   assert.match(await seedAs(appLogin), /needs a user of the source that has the role root/);
-  assert.match(await seedAs('root:wrong'), /the source at http:.*authentication failed/);
+  assert.match(await seedAs('root:wrong'), /the source at https:.*authentication failed/);
 });
 
 test('a follower that starts while the replica has no quorum waits for it', { skip }, async (t) => {
@@ -229,7 +230,7 @@ test('a large store is verified only from kept hashes, and says unverified until
   assert.match((await runReplica(sites, 'status')).stdout, /^verified +unverified, because/m);
   await compact(9);
   await until('a check', async () => (await replicaStatus(sites)).verifiedRevision === 5);
-  const metrics = await (await fetch(`${source.urls}/metrics`)).text();
+  const metrics = await source.metrics();
   assert.match(metrics, /^etcd_mvcc_hash_rev_duration_seconds_count 0$/m);
 });
 
@@ -252,7 +253,7 @@ test('another cluster at the endpoints is named, and does not stop the replica',
 test('changed users block a promotion until exactly that change is acknowledged', {
   skip,
 }, async (t) => {
-  const sites = await seeded(t, { hasUsers: true });
+  const sites = await seeded(t);
   const { source, replica } = sites;
   const refusedWith = async (...flags: readonly string[]): Promise<string> => {
     const { code, stderr } = await runReplica(sites, 'promote', ...flags);
@@ -271,10 +272,10 @@ test('changed users block a promotion until exactly that change is acknowledged'
 });
 
 test('a lease or a role that appears during the quiet period is noticed', { skip }, async (t) => {
-  const sites = await seeded(t, { hasUsers: true });
+  const sites = await seeded(t);
   const { source, replica } = sites;
   const hashes = async (): Promise<string | undefined> => {
-    const metrics = await (await fetch(`${source.urls}/metrics`)).text();
+    const metrics = await source.metrics();
     return /^etcd_mvcc_hash_rev_duration_seconds_count (\S+)/m.exec(metrics)?.[1];
   };
   /** The command hashes the source halfway through the period. */
@@ -379,7 +380,7 @@ test('too small a quota is refused at the seed, and later only holds the replica
 });
 
 test('the way back is a replica of the promoted cluster', { skip }, async (t) => {
-  const there = await seeded(t);
+  const there = await seeded(t, {}, { hasLink: true });
   outputOf(await runReplica(there, 'promote'));
   await there.replica.client().put('b', 'second site');
   const back = { source: there.replica, replica: await startReplica(t, there.replica) };
@@ -391,14 +392,14 @@ test('the way back is a replica of the promoted cluster', { skip }, async (t) =>
 });
 
 test('a follower reads a renewed password from its file', { skip }, async (t) => {
-  const sites = await seeded(t, { hasUsers: true });
+  const sites = await seeded(t);
   const { source, replica } = sites;
   await source.etcdctl('user', 'add', 'copy:first');
   await source.etcdctl('user', 'grant-role', 'copy', 'root');
   const file = join(source.cluster.folder, 'password');
   writeFileSync(file, 'first\r\n');
-  const flags = () => [`--endpoints=${source.urls}`, '--user=copy', `--password-file=${file}`];
-  const asCopy = { source: Object.assign(Object.create(source) as Site, { flags }), replica };
+  const flags = () => [...source.flags({ login: 'copy' }), `--password-file=${file}`];
+  const asCopy = { source: { flags }, replica };
   const follower = startFollower(t, asCopy, '--replica-user=root:root-secret');
   await follower.waitFor('following');
   await source.client().ask(methods.Auth.UserChangePassword, { name: 'copy', password: 'second' });

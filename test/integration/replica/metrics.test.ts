@@ -5,7 +5,7 @@ import { caughtUp, promote, type Site, startFollower, startReplica, startSource 
 
 /** The replica's series on the site's first member, without their common prefix. */
 async function scrape(site: Site): Promise<ReadonlyMap<string, number>> {
-  const text = await (await fetch(`${site.cluster.member(0).clientUrl}/metrics`)).text();
+  const text = await site.metrics();
   const lines = text.matchAll(/^etcd_ts_replica_(\S+) (\S+)$/gm);
   return new Map(Array.from(lines, ([, name = '', value]) => [name, Number(value)]));
 }

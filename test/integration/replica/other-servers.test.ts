@@ -26,6 +26,8 @@ import {
 
 const skip = missingPeers('etcd', 'etcdctl', 'etcdutl') || missingRelease();
 const lastRelease = 'etcd-ts-0.7.0';
+const isBare = 'a learner or a restored member is started, and read, with no flags';
+const without = { tls: isBare, users: isBare };
 
 const formatFile = ({ config }: MemberProcess): string => join(config.dataDir, 'member/format');
 
@@ -46,7 +48,7 @@ for (const kind of ['etcd', lastRelease] as const) {
   test(`a learner of ${kind} gets nothing from a replica until it is promoted`, {
     skip,
   }, async (t) => {
-    const source = await startSource(t);
+    const source = await startSource(t, { without });
     await source.client().put('a', 'kept');
     const replica = await startReplica(t, source);
     const { cluster } = replica;
@@ -58,14 +60,11 @@ for (const kind of ['etcd', lastRelease] as const) {
     // Each side has refused the other's requests.
     await cluster.member(0).logs(/refused a peer that cannot be a replica/);
     await old.logs(/failed version compatibility check|failed to check version compatibility/);
-    const metrics = await (await fetch(`${cluster.member(0).clientUrl}/metrics`)).text();
+    const metrics = await replica.metrics();
     assert.doesNotMatch(metrics, /^etcd_network_peer_received_bytes_total\S* [1-9]/m);
     assert.deepEqual(globSync(join(old.config.dataDir, 'member/snap/*.snap*')), []);
     assert.doesNotMatch(old.logText(), /ready to serve client requests/);
-    const only = Object.assign(
-      Object.create(replica, { urls: { value: cluster.member(0).clientUrl } }) as Site,
-      { tls: undefined },
-    );
+    const only = { urls: cluster.member(0).clientUrl, tlsFlags: [] };
     outputOf(await runReplica({ source, replica: only }, 'promote'));
     await old.ready();
     assert.equal(await cluster.client(old).get('a', true), 'kept');
@@ -108,7 +107,7 @@ test('the last release refuses the data of a replica, and opens it after the pro
 test("a replica's snapshots and streamed backups restore as ordinary clusters", {
   skip,
 }, async (t) => {
-  const source = await startSource(t, { kind: 'etcd' });
+  const source = await startSource(t, { kind: 'etcd', without });
   const sites = { source, replica: await startReplica(t, source) };
   const { replica } = sites;
   const { folder } = replica.cluster;

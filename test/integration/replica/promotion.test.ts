@@ -28,7 +28,7 @@ const ttlSeconds = 60;
 test('a history across a planned promotion is linearizable', { skip }, async (t) => {
   const source = await startSource(t, { kind: 'etcd', size: 3 });
   const door = await openFrontDoor(t, source);
-  const load = startLoad(t, door.endpoint, 6);
+  const load = startLoad(t, source, door.endpoint, 6);
   await moreWrites(load);
   const replica = await startReplica(t, source, { size: 3 });
   const sites = { source, replica };
@@ -53,7 +53,7 @@ test('a promotion beside a client that still writes is refused, and the replica 
   const replica = await startReplica(t, source);
   const sites = { source, replica };
   startFollower(t, sites);
-  const load = startLoad(t, source.cluster.member(0).endpoint, 1);
+  const load = startLoad(t, source, source.cluster.member(0).endpoint, 1);
   await moreWrites(load);
 
   // The period is so long that even a starved client writes within it.
@@ -70,12 +70,12 @@ test('a promotion beside a client that still writes is refused, and the replica 
 });
 
 test('etcdctl keeps its watch, its lease and its lock through the switch', { skip }, async (t) => {
-  const source = await startSource(t, { kind: 'etcd', hasUsers: true });
+  const source = await startSource(t, { kind: 'etcd' });
   const replica = await startReplica(t, source);
   const sites = { source, replica };
   startFollower(t, sites);
   const door = await openFrontDoor(t, source);
-  const flags = source.flags({ urls: door.endpoint, login: appLogin });
+  const flags = source.flags({ urls: `https://${door.endpoint}`, login: appLogin });
   const etcdctl = (...args: readonly string[]) =>
     new RunningCommand(peerProgram('etcdctl'), [...flags, '--dial-timeout=30s', ...args]);
   const { ID } = await source.client().ask(methods.Lease.LeaseGrant, { TTL: ttlSeconds });
@@ -117,10 +117,15 @@ test('etcdctl keeps its watch, its lease and its lock through the switch', { ski
   await rival.waitFor('app/lock/');
 });
 
-function startLoad(t: TestContext, endpoint: string, clientsPerMember: number): RegisterLoad {
+function startLoad(
+  t: TestContext,
+  { security }: Site,
+  endpoint: string,
+  clientsPerMember: number,
+): RegisterLoad {
   const seed = testSeed();
   t.diagnostic(`SEED=${seed}`);
-  const options = { random: seededRandom(seed), clientsPerMember, pauseMs: 10 };
+  const options = { random: seededRandom(seed), clientsPerMember, pauseMs: 10, security };
   return new RegisterLoad(options).start(t, [{ endpoint }]);
 }
 

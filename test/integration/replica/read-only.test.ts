@@ -29,6 +29,7 @@ const alarmActions = { get: 0, activate: 1 };
 const noSpace = 1;
 const grpcHeaderBytes = 5;
 const changeRevisions = 5;
+const without = { tls: 'the proxy reads each call', link: 'the source advertises the proxy' };
 
 // etcd 3.4 is asked for its users in another way, and etcd-ts has methods of its own.
 for (const kind of ['etcd-3.4', 'etcd', 'etcd-ts'] as const) {
@@ -38,14 +39,14 @@ for (const kind of ['etcd-3.4', 'etcd', 'etcd-ts'] as const) {
     const port = await freePort();
     const urls = `http://127.0.0.1:${port}`;
     const flags = [`--advertise-client-urls=${urls}`];
-    const source = await startSource(t, { kind, hasUsers: true, flags });
+    const source = await startSource(t, { kind, flags, without });
     const calls = await startRecordingProxy(t, port, source.urls);
     const { members } = await source.client().memberList();
     assert.deepEqual(
       members.flatMap(({ clientURLs }) => clientURLs),
       [urls],
     );
-    const proxied = { hasUsers: true, flags: () => source.flags({ urls }) };
+    const proxied = { hasUsers: true, tls: undefined, flags: () => source.flags({ urls }) };
 
     await change(source);
     const atSeed = await stateOf(source);

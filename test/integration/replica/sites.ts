@@ -1,15 +1,23 @@
-/** A source and its replica as real processes. All that starts here ends with the test. */
+/**
+ * A source and its replica as real processes. The source is a distant site: it has TLS, users and
+ * 5,000 leases, and the replica's commands reach it over a link of 100 ms and 20 Mbit/s. The test's
+ * own clients reach both sides directly. All that starts here ends with the test.
+ */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import * as http from 'node:http';
+import * as https from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
-import { credentials } from '@grpc/grpc-js';
+import { type ChannelCredentials, credentials } from '@grpc/grpc-js';
 import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
-import { CertificateAuthority } from '../../support/network/certificates.ts';
+import { CertificateAuthority, type CertificateFiles } from '../../support/network/certificates.ts';
+import { DistantLink } from '../../support/network/distant-link.ts';
 import { freePort } from '../../support/network/ports.ts';
-import { etcdctlPatience } from '../../support/processes/etcdctl-patience.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { MemberProcess, type ServerKind } from '../../support/processes/member-process.ts';
 import {
@@ -22,11 +30,12 @@ import { type CommandResult, tryProgram } from '../../support/processes/run-prog
 import { RunningCommand } from '../../support/processes/running-command.ts';
 import { until } from '../../support/until.ts';
 
-export type SiteOptions = {
+/** The parts of a distant site that a test does without, each with its reason. */
+export type Without = { readonly [part in 'link' | 'tls' | 'users' | 'leases']?: string };
+
+type SiteOptions = {
   /** 1 unless given. */
   readonly size?: number;
-  /** Mutual TLS, with an authority of the site's own. */
-  readonly hasTls?: boolean;
   /** Further server flags, for every member. */
   readonly flags?: readonly string[];
 };
@@ -34,13 +43,32 @@ export type SiteOptions = {
 export type SourceOptions = SiteOptions & {
   /** etcd-ts unless given. */
   readonly kind?: ServerKind;
-  /** Enables authentication, with `rootLogin` and `appLogin`. */
-  readonly hasUsers?: boolean;
+  readonly without?: Without;
+};
+
+/** A replica has TLS and users if its source has them. */
+export type ReplicaOptions = SiteOptions & {
+  /** Gives it a link of its own, for a test in which it becomes a source. */
+  readonly hasLink?: boolean;
+  /** Its certificates are of another authority than the source's. */
+  readonly hasOwnAuthority?: boolean;
+};
+
+/** Mutual TLS. `client` names root, and `guest` no user. */
+type SiteTls = ClusterTls & { readonly guest: CertificateFiles };
+
+type SiteParts = {
+  readonly tls: SiteTls | undefined;
+  readonly hasUsers: boolean;
+  readonly link: DistantLink | undefined;
 };
 
 export type Sites = { readonly source: Site; readonly replica: Site };
-/** Commands need only the source's flags, so a proxy can stand for it. */
-type NamedSites = { readonly source: Pick<Site, 'flags'>; readonly replica: Site };
+/** Commands need only flags, so a proxy can stand for a side. */
+type NamedSites = {
+  readonly source: Pick<Site, 'flags'>;
+  readonly replica: Pick<Site, 'urls' | 'tlsFlags'>;
+};
 
 /** The fields of `replica status -w json` that tests read. */
 export type ReplicaStatus = {
@@ -66,6 +94,10 @@ const rootPassword = 'root-secret';
 export const rootLogin = `root:${rootPassword}`;
 /** This user may read and write the keys under `app/`. */
 export const appLogin = 'app:app-secret';
+
+export const standingLeaseCount = 5_000;
+const standingTtlSeconds = 7_200;
+const callsAtOnce = 250;
 
 /** Logins are cheap, and members join without waiting five seconds. */
 const quickFlags = ['--bcrypt-cost=4', '--strict-reconfig-check=false'];
@@ -96,14 +128,16 @@ export class RootClient extends EtcdClient {
 
 export class Site {
   readonly cluster: ProcessCluster;
-  readonly tls: ClusterTls | undefined;
+  readonly tls: SiteTls | undefined;
   readonly hasUsers: boolean;
+  readonly #link: DistantLink | undefined;
   readonly #clients = new Map<MemberProcess, RootClient>();
 
-  constructor(t: TestContext, cluster: ProcessCluster, tls?: ClusterTls, hasUsers = false) {
+  constructor(t: TestContext, cluster: ProcessCluster, { tls, hasUsers, link }: SiteParts) {
     this.cluster = cluster;
     this.tls = tls;
     this.hasUsers = hasUsers;
+    this.#link = link;
     t.after(async () => {
       if (!t.passed) for (const member of cluster.members) t.diagnostic(member.logTail(8));
       for (const client of this.#clients.values()) client.close();
@@ -111,14 +145,53 @@ export class Site {
     });
   }
 
+  get link(): DistantLink {
+    return this.#link ?? assert.fail('this site has no link');
+  }
+
+  /** The members' own addresses. */
   get urls(): string {
     return this.cluster.members.map((member) => member.clientUrl).join(',');
   }
 
-  /** etcdctl's flags for this site. */
-  flags({ urls = this.urls, login = rootLogin } = {}): readonly string[] {
-    const secured = this.tls === undefined ? [] : etcdctlTls(this.tls.caFile, this.tls.client);
-    return [`--endpoints=${urls}`, ...secured, ...(this.hasUsers ? [`--user=${login}`] : [])];
+  /** Their addresses from the other site, which lead over the link if there is one. */
+  get distantUrls(): string {
+    return this.cluster.members.map((member) => member.advertisedUrl).join(',');
+  }
+
+  /** The certificate names no user, because root's would hide a call that has lost its token. */
+  get tlsFlags(): readonly string[] {
+    return this.tls === undefined ? [] : etcdctlTls(this.tls.caFile, this.tls.guest);
+  }
+
+  /** etcdctl's flags for this site, from the other one. */
+  flags({ urls = this.distantUrls, login = rootLogin } = {}): readonly string[] {
+    return [`--endpoints=${urls}`, ...this.tlsFlags, ...(this.hasUsers ? [`--user=${login}`] : [])];
+  }
+
+  /** The text of a member's `/metrics`. */
+  async metrics(member = this.cluster.member(0)): Promise<string> {
+    const { get } = this.tls === undefined ? http : https;
+    const request = get(`${member.clientUrl}/metrics`, { ...this.#rootFiles(), agent: false });
+    const [response] = (await once(request, 'response')) as [http.IncomingMessage];
+    assert.equal(response.statusCode, 200);
+    return await text(response);
+  }
+
+  /** Root's certificate, for a client in this process. */
+  get security(): ChannelCredentials | undefined {
+    const files = this.#rootFiles();
+    return files && credentials.createSsl(files.ca, files.key, files.cert);
+  }
+
+  #rootFiles() {
+    if (this.tls === undefined) return undefined;
+    const { caFile, client } = this.tls;
+    return {
+      ca: readFileSync(caFile),
+      key: readFileSync(client.key),
+      cert: readFileSync(client.cert),
+    };
   }
 
   /** A client of this member, or else of the first one that runs. */
@@ -127,15 +200,7 @@ export class Site {
   ): RootClient {
     let client = this.#clients.get(member);
     if (client === undefined) {
-      const { caFile, client: files } = this.tls ?? {};
-      const [ca, key, cert] = [caFile, files?.key, files?.cert].map((path) =>
-        path === undefined ? undefined : readFileSync(path),
-      );
-      client = new RootClient(
-        member.endpoint,
-        undefined,
-        ca && credentials.createSsl(ca, key, cert),
-      );
+      client = new RootClient(member.endpoint, undefined, this.security);
       this.#clients.set(member, client);
     }
     return client;
@@ -143,7 +208,9 @@ export class Site {
 
   /** Runs the real etcdctl as root; throws with its output unless it ends with code 0. */
   async etcdctl(...args: readonly string[]): Promise<string> {
-    return outputOf(await this.cluster.run('etcdctl', [...this.flags(), ...args]));
+    return outputOf(
+      await this.cluster.run('etcdctl', [...this.flags({ urls: this.urls }), ...args]),
+    );
   }
 
   async revision(member?: MemberProcess): Promise<number> {
@@ -164,12 +231,12 @@ export class Site {
   /** Each lease's id and granted TTL, sorted. */
   async leases(member?: MemberProcess): Promise<readonly string[]> {
     const client = this.client(member);
-    const found: string[] = [];
-    for (const { ID } of (await client.ask(methods.Lease.LeaseLeases, {})).leases) {
+    const { leases } = await client.ask(methods.Lease.LeaseLeases, {});
+    const found = await forAll(leases, async ({ ID }) => {
       const { grantedTTL } = await client.ask(methods.Lease.LeaseTimeToLive, { ID });
-      found.push(`${ID.toString(16)} for ${grantedTTL} s`);
-    }
-    return found.sort();
+      return `${ID.toString(16)} for ${grantedTTL} s`;
+    });
+    return found.toSorted();
   }
 
   /** Each member's revision, compacted revision and hash, from the real etcdctl. */
@@ -186,28 +253,58 @@ export class Site {
 }
 
 export async function startSource(t: TestContext, options: SourceOptions = {}): Promise<Site> {
-  const { kind = 'etcd-ts', size = 1, hasTls, hasUsers, flags = [] } = options;
-  const tls = hasTls ? makeTls(t) : undefined;
-  const cluster = await ProcessCluster.start({ kind, size, tls, flags: [...quickFlags, ...flags] });
-  const source = new Site(t, cluster, tls, hasUsers);
-  if (hasUsers) await addUsers(source.client());
+  const { kind = 'etcd-ts', size = 1, without = {} } = options;
+  const tls = without.tls === undefined ? makeTls(t) : undefined;
+  const link = without.link === undefined ? openLink(t) : undefined;
+  const flags = [...quickFlags, ...(options.flags ?? [])];
+  const advertise = link?.leadTo.bind(link);
+  const cluster = await ProcessCluster.start({ kind, size, tls, flags, advertise });
+  const source = new Site(t, cluster, { tls, link, hasUsers: without.users === undefined });
+  if (link !== undefined) {
+    // The commands dial the addresses of the member list too, and must find no shorter way there.
+    const { members } = await source.client().memberList();
+    const advertised = members.flatMap(({ clientURLs }) => clientURLs);
+    for (const url of advertised) assert.ok(source.distantUrls.split(',').includes(url), url);
+  }
+  if (without.leases === undefined) await grantLeases(source, standingLeaseCount);
+  if (source.hasUsers) await addUsers(source.client());
   return source;
+}
+
+/** Grants leases that have no keys and outlast the test, and returns their ids. */
+export async function grantLeases(site: Site, count: number): Promise<readonly bigint[]> {
+  const ttls = Array.from({ length: count }, (_, at) => standingTtlSeconds + (at % 100));
+  const granted = await forAll(ttls, (TTL) => site.client().ask(methods.Lease.LeaseGrant, { TTL }));
+  return granted.map(({ ID }) => ID);
+}
+
+/** Makes a call for each item, many at a time, and returns the answers in order. */
+export async function forAll<Item, Answer>(
+  items: readonly Item[],
+  ask: (item: Item) => Promise<Answer>,
+): Promise<readonly Answer[]> {
+  const answers: Answer[] = [];
+  for (let at = 0; at < items.length; at += callsAtOnce)
+    answers.push(...(await Promise.all(items.slice(at, at + callsAtOnce).map(ask))));
+  return answers;
 }
 
 /** Seeds the first member, and lets the others join. It starts no follower. */
 export async function startReplica(
   t: TestContext,
-  source: Pick<Site, 'flags' | 'hasUsers'>,
-  options: SiteOptions = {},
+  source: Pick<Site, 'flags' | 'hasUsers' | 'tls'>,
+  options: ReplicaOptions = {},
 ): Promise<Site> {
-  const tls = options.hasTls ? makeTls(t) : undefined;
+  const tls = options.hasOwnAuthority ? makeTls(t) : source.tls;
+  const link = options.hasLink ? openLink(t) : undefined;
   const flags = [...quickFlags, ...(options.flags ?? [])];
-  const cluster = await ProcessCluster.start({ kind: 'etcd-ts', size: 0, tls, flags });
-  const replica = new Site(t, cluster, tls, source.hasUsers);
-  const [name, dataDir] = ['seeded', join(cluster.folder, 'seeded')];
+  const advertise = link?.leadTo.bind(link);
+  const cluster = await ProcessCluster.start({ kind: 'etcd-ts', size: 0, tls, flags, advertise });
+  const replica = new Site(t, cluster, { tls, link, hasUsers: source.hasUsers });
+  const [name, dataDir, clientPort] = ['seeded', join(cluster.folder, 'seeded'), await freePort()];
   const first = new MemberProcess({
     ...{ kind: 'etcd-ts', name, dataDir, logPath: `${dataDir}.log` },
-    ...{ clientPort: await freePort(), peerPort: await freePort() },
+    ...{ clientPort, advertisedPort: await advertise?.(clientPort), peerPort: await freePort() },
     flags: [...flags, ...tlsFlags(tls)],
     isSecured: tls !== undefined,
   });
@@ -220,20 +317,15 @@ export async function startReplica(
   return replica;
 }
 
-/** The flags that name both sides. */
+/** The flags that name both sides, for a command that runs beside the replica. */
 export function flagsOf({ source, replica }: NamedSites): readonly string[] {
-  const { tls, urls } = replica;
-  const secured = tls === undefined ? [] : etcdctlTls(tls.caFile, tls.client);
-  const own = [`--endpoints=${urls}`, ...secured].map((flag) => flag.replace('--', '--replica-'));
-  return [...source.flags(), ...own];
+  const own = [`--endpoints=${replica.urls}`, ...replica.tlsFlags];
+  return [...source.flags(), ...own.map((flag) => flag.replace('--', '--replica-'))];
 }
 
-/** Disposing of it is a kill -9. */
+/** It has the default timeouts, as all commands here. Disposing of it is a kill -9. */
 export function startFollower(t: TestContext, sites: NamedSites, ...flags: readonly string[]) {
-  const args = ['replica', 'follow', ...flagsOf(sites), ...flags];
-  const follower = new RunningCommand(etcdTs, args, {
-    env: { ...etcdctlPatience(args), ...process.env },
-  });
+  const follower = new RunningCommand(etcdTs, ['replica', 'follow', ...flagsOf(sites), ...flags]);
   t.after(async () => {
     if (!t.passed) t.diagnostic(`--- output of a follower\n${follower.output.slice(-3_000)}`);
     await follower[Symbol.asyncDispose]();
@@ -243,8 +335,7 @@ export function startFollower(t: TestContext, sites: NamedSites, ...flags: reado
 
 /** Runs `etcd-ts replica` with exactly these arguments; never throws for its exit code. */
 export function replicaCommand(...args: readonly string[]): Promise<CommandResult> {
-  const env = { ...etcdctlPatience(args), ...process.env };
-  return tryProgram(etcdTs, ['replica', ...args], { env });
+  return tryProgram(etcdTs, ['replica', ...args]);
 }
 
 /** Runs a command such as `promote` with the flags of both sides. */
@@ -284,8 +375,12 @@ export async function assertEqualSites({ source, replica }: Sites): Promise<void
     const hashes = [...(await source.hashes()), ...(await replica.hashes())];
     assert.equal(new Set(hashes).size, 1, hashes.join('\n'));
     const leases = await source.leases();
-    for (const member of replica.cluster.members)
-      assert.deepEqual(await replica.leases(member), leases);
+    for (const member of replica.cluster.members) {
+      const own = await replica.leases(member);
+      // A list of thousands would hide the difference.
+      const at = leases.findIndex((lease, i) => lease !== own[i]);
+      assert.deepEqual([own.length, own[at]], [leases.length, leases[at]]);
+    }
     return true;
   };
   await until('the replica equals its source', compare, { pauseMs: 250 });
@@ -297,12 +392,22 @@ export function outputOf({ code, stdout, stderr }: CommandResult): string {
   return stdout;
 }
 
-function makeTls(t: TestContext): ClusterTls {
+function openLink(t: TestContext): DistantLink {
+  const link = new DistantLink();
+  t.after(() => link[Symbol.dispose]());
+  return link;
+}
+
+function makeTls(t: TestContext): SiteTls {
   const folder = mkdtempSync(join(tmpdir(), 'replica-tls-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const authority = new CertificateAuthority(folder);
   const server = authority.issue('server', 'server', ['localhost', '127.0.0.1']);
-  return { caFile: authority.file, server, client: authority.issue('client', 'root', []) };
+  const [client, guest] = [
+    authority.issue('client', 'root', []),
+    authority.issue('guest', 'guest', []),
+  ];
+  return { caFile: authority.file, server, client, guest };
 }
 
 async function addUsers(client: RootClient): Promise<void> {

@@ -29,10 +29,10 @@ for (const kind of ['etcd-3.4', 'etcd-3.5', 'etcd', 'etcd-ts'] as const) {
   }, async (t) => {
     const seed = testSeed();
     t.diagnostic(`SEED=${seed}`);
-    const source = await startSource(t, { kind, size: 3, hasTls: true, hasUsers: true });
+    const source = await startSource(t, { kind, size: 3 });
     const load = new MixedLoad(t, source, seededRandom(seed));
     await load.goOn(operationsPerStep);
-    const replica = await startReplica(t, source, { size: 3, hasTls: true });
+    const replica = await startReplica(t, source, { size: 3, hasOwnAuthority: true });
     const sites = { source, replica };
     const goOn = async (): Promise<number> => {
       await load.goOn(operationsPerStep);

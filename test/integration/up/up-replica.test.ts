@@ -78,10 +78,12 @@ function linesOf(spec: object): readonly string[] {
   );
 }
 
-const sourceOf = (site: Site) => ({ endpoints: site.urls.split(',') });
+const sourceOf = (site: Site) => ({ endpoints: site.distantUrls.split(',') });
+const isPlain = 'the manifest names no credentials, and one test below has them';
+const without = { tls: isPlain, users: isPlain };
 
 test('a replica of Go etcd is promoted only by a request that finds it equal', limit, async (t) => {
-  const site = await startSource(t, { kind: 'etcd' });
+  const site = await startSource(t, { kind: 'etcd', without });
   await site.etcdctl('put', 'seeded', '1');
   const source = sourceOf(site);
   const standby = await Standby.start(t, 3, { replica: { source } });
@@ -142,7 +144,7 @@ test(
   'a cluster with data becomes a replica only on request, and again after a gap',
   limit,
   async (t) => {
-    const site = await startSource(t);
+    const site = await startSource(t, { without });
     const source = sourceOf(site);
     const standby = await Standby.start(t, 1, {});
     await withClient(standby.up, (client) => client.put('own', '1'));
@@ -191,7 +193,7 @@ test(
   'both sides may have TLS and users, and the follower reads a new password',
   limit,
   async (t) => {
-    const site = await startSource(t, { hasTls: true, hasUsers: true });
+    const site = await startSource(t);
     const { caFile = '', client } = site.tls ?? {};
     const clientFolder = join(site.cluster.folder, 'credentials');
     const rootPasswordFile = join(clientFolder, 'password');
@@ -223,7 +225,12 @@ test(
 test('one balanced address is enough, also when its connections end', limit, async (t) => {
   // In another site, the URLs in the source's member list lead nowhere.
   const flags = [`--advertise-client-urls=http://127.0.0.1:${await freePort()}`];
-  const site = await startSource(t, { kind: 'etcd', size: 3, flags });
+  const site = await startSource(t, {
+    kind: 'etcd',
+    size: 3,
+    flags,
+    without: { ...without, link: 'the members advertise a dead address' },
+  });
   const door = await openFrontDoor(t, site);
   const source = { endpoints: [`http://${door.endpoint}`] };
   const standby = await Standby.start(t, 1, { replica: { source } });

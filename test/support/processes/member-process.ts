@@ -18,6 +18,8 @@ export type MemberConfig = {
   readonly dataDir: string;
   readonly logPath: string;
   readonly clientPort: number;
+  /** The port of a proxy, which the member advertises to clients instead of its own. */
+  readonly advertisedPort?: number | undefined;
   readonly peerPort: number;
   readonly flags: readonly string[];
   /** A wrapper command, such as a shell that sets a limit first. */
@@ -59,6 +61,11 @@ export class MemberProcess {
 
   get clientUrl(): string {
     return `${this.#scheme}://${this.endpoint}`;
+  }
+
+  get advertisedUrl(): string {
+    const { clientPort, advertisedPort = clientPort } = this.config;
+    return `${this.#scheme}://127.0.0.1:${advertisedPort}`;
   }
 
   get peerUrl(): string {
@@ -188,7 +195,7 @@ function commandOf(
     `--name=${name}`,
     `--data-dir=${dataDir}`,
     `--listen-client-urls=${member.clientUrl}`,
-    `--advertise-client-urls=${member.clientUrl}`,
+    `--advertise-client-urls=${member.advertisedUrl}`,
     `--listen-peer-urls=${member.peerUrl}`,
     `--initial-advertise-peer-urls=${member.peerUrl}`,
     `--initial-cluster=${initialCluster}`,

@@ -39,6 +39,8 @@ export type ClusterOptions = {
   readonly tls?: ClusterTls | undefined;
   /** https URLs, with certificates that `flags` name. */
   readonly isSecured?: boolean;
+  /** Opens a proxy for a member's client port, and returns the port that the member advertises. */
+  readonly advertise?: ((clientPort: number) => Promise<number>) | undefined;
 };
 
 export type ClusterTls = {
@@ -68,6 +70,7 @@ export class ProcessCluster {
       flags: [],
       tls: undefined,
       runBy: undefined,
+      advertise: undefined,
       under: tmpdir(),
       isSecured: options.tls !== undefined,
       ...options,
@@ -280,6 +283,7 @@ export class ProcessCluster {
   ): Promise<MemberProcess> {
     this.#madeCount += 1;
     const name = `m${this.#madeCount}`;
+    const clientPort = await freePort();
     return new MemberProcess({
       kind,
       flags: [...this.#options.flags, ...tlsFlags(this.#options.tls), ...flags],
@@ -288,7 +292,8 @@ export class ProcessCluster {
       name,
       dataDir: join(this.folder, name),
       logPath: join(this.folder, `${name}.log`),
-      clientPort: await freePort(),
+      clientPort,
+      advertisedPort: await this.#options.advertise?.(clientPort),
       peerPort: await freePort(),
     });
   }
