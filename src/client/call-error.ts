@@ -73,6 +73,13 @@ export function hasEtcdError(error: unknown, name: EtcdErrorName): boolean {
   return error instanceof CallError && error.details === etcdMessage(name);
 }
 
+/** The token is missing, has expired, or is older than a change of users and roles. */
+export function isTokenRefusal(details: string): boolean {
+  const names = ['UserEmpty', 'InvalidAuthToken', 'AuthOldRevision'] as const;
+  // A watch's `cancelReason` may have the gRPC status before the message.
+  return names.some((name) => details.endsWith(etcdMessage(name)));
+}
+
 export function isReplicaRefusal(error: unknown): boolean {
   return error instanceof CallError && error.details === replicaMessage;
 }

@@ -4,8 +4,12 @@ import {
   type Client,
   type ClientDuplexStream,
   type ClientReadableStream,
+  type ClientUnaryCall,
   Metadata,
+  status,
 } from '@grpc/grpc-js';
+import { type Clock, systemClock } from '../base/clock.ts';
+import { ChannelSockets } from '../base/net/channel-sockets.ts';
 import {
   type GrpcServerAddress,
   grpcClient,
@@ -36,11 +40,50 @@ export type CallOptions = {
 /** gRPC-Go's minimum interval between pings. etcd disconnects a client that pings within 5 s. */
 export const keepAliveMsMin = 10_000;
 
+/**
+ * How much a server may send ahead over a long link. It allows 20 to 40 MB a second at a round trip
+ * of 100 ms, where HTTP/2's default allows 0.6.
+ */
+export const windowBytes = 4 * 1024 * 1024;
+/** A link that carries this much between two looks is busy, with more than pings and short answers. */
+export const busyBytesMin = 16 * 1024;
+const busyLookMs = 2_000;
+const silenceLookMs = 250;
+/** Node fires a timer with a longer delay at once. */
+const timerMsMax = 0x7fff_ffff;
+
+/**
+ * Gives a channel a large window. On a slow link, pings and answers then wait behind a stream's
+ * data, so the channel takes arriving bytes for life, as gRPC-Go does and grpc-js does not.
+ */
+export type LongLink = {
+  readonly keepAliveMs: number;
+  readonly keepAliveTimeoutMs: number;
+  readonly clock: Clock;
+};
+
 export class Channel {
   readonly #client: Client;
+  readonly #sockets: ChannelSockets;
+  readonly #link: LongLink | undefined;
+  readonly #open = { calls: 0, streams: 0 };
+  #stopLooking: (() => void) | undefined;
 
-  constructor(server: GrpcServerAddress, options: ChannelOptions) {
-    this.#client = grpcClient(server, options);
+  constructor(server: GrpcServerAddress, options: ChannelOptions, link?: LongLink) {
+    this.#link = link;
+    this.#sockets = new ChannelSockets(link?.clock ?? systemClock);
+    const wide = link && {
+      'grpc-node.flow_control_window': windowBytes,
+      // grpc-js sends the pings, and `#began` judges the silence.
+      'grpc.keepalive_time_ms': link.keepAliveMs,
+      'grpc.keepalive_timeout_ms': timerMsMax,
+    };
+    this.#client = grpcClient(server, { ...options, ...wide }, this.#sockets);
+  }
+
+  /** Includes the bytes of messages that are still arriving. */
+  get receivedBytes(): number {
+    return this.#sockets.receivedBytes;
   }
 
   get target(): string {
@@ -54,13 +97,25 @@ export class Channel {
 
   /** Rejects with gRPC's `ServiceError`. */
   call<Q, R>(method: Method<Q, R>, request: NoInfer<Q>, options: CallOptions): Promise<R> {
+    const { deadline = Infinity } = options;
+    const clock = this.#open.streams > 0 && deadline < Infinity ? this.#link?.clock : undefined;
     return new Promise((resolve, reject) => {
-      this.#client.makeUnaryRequest(
+      const call = this.#client.makeUnaryRequest(
         ...wireOf(method),
         request,
-        ...headOf(options),
+        ...headOf(clock === undefined ? options : { ...options, deadline: Infinity }),
         (error, response) => (error === null ? resolve(response as R) : reject(error)),
       );
+      this.#began(call, 'calls');
+      if (clock === undefined) return;
+      const answered = new AbortController();
+      call.once('status', () => answered.abort());
+      const giveUp = (): void => {
+        const details = 'Deadline exceeded';
+        reject(Object.assign(new Error(details), { code: status.DEADLINE_EXCEEDED, details }));
+        call.cancel();
+      };
+      this.#overdue(clock, deadline, answered.signal).then(giveUp, () => {});
     });
   }
 
@@ -69,14 +124,20 @@ export class Channel {
     request: NoInfer<Q>,
     options: CallOptions,
   ): ClientReadableStream<R> {
-    return this.#client.makeServerStreamRequest(...wireOf(method), request, ...headOf(options));
+    const stream = this.#client.makeServerStreamRequest(
+      ...wireOf(method),
+      request,
+      ...headOf(options),
+    );
+    return this.#began(stream, 'streams');
   }
 
   stream<Q, R>(
     method: Method<Q, R, 'bidi-stream'>,
     options: CallOptions,
   ): ClientDuplexStream<Q, R> {
-    return this.#client.makeBidiStreamRequest(...wireOf(method), ...headOf(options));
+    const stream = this.#client.makeBidiStreamRequest(...wireOf(method), ...headOf(options));
+    return this.#began(stream, 'streams');
   }
 
   /** Resolves when the channel is connected, or with the reason why the wait has ended. */
@@ -84,8 +145,38 @@ export class Channel {
     return new Promise((resolve) => this.#client.waitForReady(deadline, resolve));
   }
 
+  /** Calls that are still open fail a second later. */
   close(): void {
     this.#client.close();
+    this.#sockets.close();
+  }
+
+  /** Pings go out only while a call is open, so only that time counts as silence. */
+  #began<C extends ClientUnaryCall>(call: C, kind: 'calls' | 'streams'): C {
+    if (this.#link === undefined) return call;
+    const { clock, keepAliveMs, keepAliveTimeoutMs } = this.#link;
+    this.#open[kind] += 1;
+    this.#stopLooking ??= clock.every(silenceLookMs, () =>
+      this.#sockets.expect(silenceLookMs, keepAliveMs + keepAliveTimeoutMs),
+    );
+    call.once('status', () => {
+      this.#open[kind] -= 1;
+      if (this.#open.calls + this.#open.streams > 0) return;
+      this.#stopLooking?.();
+      this.#stopLooking = undefined;
+    });
+    return call;
+  }
+
+  /** An answer that was sent by the deadline may be behind a whole window of a stream's data. */
+  async #overdue(clock: Clock, deadline: Deadline, answered: AbortSignal): Promise<void> {
+    let seenBytes = this.receivedBytes;
+    await clock.after(Math.max(0, deadline - clock.wallMs()), answered);
+    const lastByte = this.receivedBytes + windowBytes;
+    while (this.receivedBytes >= seenBytes + busyBytesMin && seenBytes < lastByte) {
+      seenBytes = this.receivedBytes;
+      await clock.after(busyLookMs, answered);
+    }
   }
 }
 

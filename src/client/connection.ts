@@ -5,10 +5,11 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
+import { type Clock, systemClock } from '../base/clock.ts';
 import { type ClientTls, grpcTlsContext } from '../base/net/grpc-client.ts';
 import { notSentMessage } from '../etcd/errors.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
-import { CallError, callErrorOf, hasEtcdError } from './call-error.ts';
+import { CallError, callErrorOf, hasEtcdError, isTokenRefusal, received } from './call-error.ts';
 import {
   type CallOptions,
   Channel,
@@ -43,16 +44,22 @@ export type ConnectionSettings = {
 };
 
 const clientApiVersion = '3.7';
+const leaderRequired = { hasleader: 'true' };
 const attemptsMax = 100;
 const attemptPauseMs = 25;
 /** How long to wait for another endpoint before reusing one that just failed. */
 const otherEndpointMs = 100;
 const lastErrorMs = 50;
 const stepMs = 500;
+/** A token of this age is taken for valid, so a command that opens a stream logs in only once. */
+const freshTokenMs = 1_000;
+/** Bounds a login for a call without a deadline, since other calls wait for it too. */
+const loginMsMax = 20_000;
 
 /** The methods that are safe to retry when their outcome is unknown, as in etcd's client. */
 const repeatable: ReadonlySet<string> = new Set(
   [
+    methods.Auth.Authenticate,
     methods.Auth.RoleGet,
     methods.Auth.RoleList,
     methods.Auth.UserGet,
@@ -81,11 +88,22 @@ export class Connection {
   readonly #channels: readonly Channel[];
   #current: Channel | undefined;
   #token: string | undefined;
+  /** Undefined if a token is given, or no password. */
+  readonly #login: Login | undefined;
+  #loggingIn: Promise<void> | undefined;
+  /** Counts the logins that have succeeded. */
+  #logins = 0;
+  #loggedInMs = -Infinity;
   #isClosed = false;
+  readonly #clock: Clock;
 
-  constructor(settings: ConnectionSettings) {
+  constructor(settings: ConnectionSettings, clock = systemClock) {
+    const { login, token, keepAliveTimeoutMs } = settings;
+    const keepAliveMs = Math.max(settings.keepAliveMs, keepAliveMsMin);
+    this.#clock = clock;
+    this.#login = token === undefined && login?.password !== '' ? login : undefined;
     this.#settings = settings;
-    this.#token = settings.token;
+    this.#token = token;
     this.#channels = settings.endpoints.map((text) => {
       const endpoint = parseEndpoint(text);
       const { target } = endpoint;
@@ -96,30 +114,15 @@ export class Connection {
         tunnel === undefined
           ? { target, tls }
           : { target: tunnel, tls: tls && { ...tls, serverName }, isDirect: true };
-      return new Channel(server, optionsOf(settings));
+      return new Channel(server, optionsOf(settings), { keepAliveMs, keepAliveTimeoutMs, clock });
     });
     if (this.#channels.length === 1) this.#current = this.#channels[0];
   }
 
   /** Gets a token if a user and password are set. Succeeds if authentication is disabled. */
   async login(): Promise<void> {
-    const { login, token, dialTimeoutMs } = this.#settings;
-    if (login === undefined || token !== undefined || login.password === '') return;
-    this.#token = undefined;
-    const authenticate = (password: string) => {
-      const deadline = dialTimeoutMs > 0 ? Date.now() + dialTimeoutMs : Infinity;
-      return this.call(methods.Auth.Authenticate, { name: login.user, password }, deadline);
-    };
-    try {
-      const answer = await authenticate(login.password).catch(async (error: unknown) => {
-        const current = hasEtcdError(error, 'AuthFailed') ? await login.reload?.() : undefined;
-        if (current === undefined || current === login.password) throw error;
-        return await authenticate(current);
-      });
-      this.#token = answer.token;
-    } catch (error) {
-      if (!hasEtcdError(error, 'AuthNotEnabled')) throw error;
-    }
+    const { dialTimeoutMs } = this.#settings;
+    await this.#sharedLogin(dialTimeoutMs > 0 ? Date.now() + dialTimeoutMs : Infinity);
   }
 
   async call<Q, R>(method: Method<Q, R>, request: NoInfer<Q>, deadline: Deadline): Promise<R> {
@@ -130,16 +133,9 @@ export class Connection {
       const message = `trying to send message larger than max ${sizes}`;
       throw new CallError(status.RESOURCE_EXHAUSTED, message);
     }
-    for (let attempt = 1; ; attempt += 1) {
-      const channel = await this.ready(deadline);
-      try {
-        return await this.#send(channel, method, bytes, deadline);
-      } catch (error) {
-        if (!(error instanceof CallError) || attempt >= attemptsMax) throw error;
-        if (!(await this.#mayRepeat(error, method))) throw error;
-        await this.#pauseAfter(attempt, deadline);
-      }
-    }
+    return await this.#attempt(method, deadline, (channel) =>
+      this.#send(channel, method, bytes, deadline),
+    );
   }
 
   /** Opens a server stream, which may end with an error. */
@@ -148,17 +144,47 @@ export class Connection {
     request: NoInfer<Q>,
     deadline: Deadline,
   ): Promise<ClientReadableStream<R>> {
-    const channel = await this.ready(deadline);
+    const channel = await this.#readyForStream(deadline);
     return channel.serverStream(method, request, { ...this.#options(), deadline });
   }
 
-  /** Opens a bidirectional stream, which the server ends if it loses its leader. */
+  /**
+   * Opens a bidirectional stream, which the server ends if it loses its leader. `deadline` bounds
+   * only the wait for an endpoint and a login.
+   */
   async stream<Q, R>(
     method: Method<Q, R, 'bidi-stream'>,
     deadline: Deadline,
   ): Promise<ClientDuplexStream<Q, R>> {
-    const channel = await this.ready(deadline);
-    return channel.stream(method, this.#options({ hasleader: 'true' }));
+    const channel = await this.#readyForStream(deadline);
+    return channel.stream(method, this.#options(leaderRequired));
+  }
+
+  /** Sends one message on a bidirectional stream, and returns the first answer. */
+  async exchange<Q, R>(
+    method: Method<Q, R, 'bidi-stream'>,
+    request: NoInfer<Q>,
+    deadline: Deadline,
+  ): Promise<R> {
+    return await this.#attempt(method, deadline, async (channel) => {
+      const stream = channel.stream(method, { ...this.#options(leaderRequired), deadline });
+      stream.write(request);
+      for await (const answer of received(stream)) {
+        stream.end();
+        return answer;
+      }
+      throw new CallError(status.UNAVAILABLE, 'the server ended the stream');
+    });
+  }
+
+  /** Whether a new login may cure this refusal. */
+  isCuredByLogin(details: string): boolean {
+    return this.#login !== undefined && isTokenRefusal(details);
+  }
+
+  /** All that has arrived, also of messages that are not complete yet. */
+  get receivedBytes(): number {
+    return this.#channels.reduce((sum, channel) => sum + channel.receivedBytes, 0);
   }
 
   /** Returns the current endpoint's channel, or else the first one that connects. */
@@ -190,19 +216,89 @@ export class Connection {
     for (const channel of this.#channels) channel.close();
   }
 
-  async #mayRepeat(error: CallError, method: Method<never, unknown>): Promise<boolean> {
-    const { login } = this.#settings;
-    const hasOldToken =
-      hasEtcdError(error, 'InvalidAuthToken') || hasEtcdError(error, 'AuthOldRevision');
-    if (hasOldToken && this.#settings.token === undefined) {
-      if (login !== undefined) await this.login();
-      return true;
+  /** The old token stays in use until there is a new one, so a failed login changes nothing. */
+  async #sharedLogin(deadline: Deadline): Promise<void> {
+    if (this.#login === undefined) return;
+    this.#loggingIn ??= this.#authenticate(this.#login, deadline).finally(() => {
+      this.#loggingIn = undefined;
+    });
+    await this.#loggingIn;
+  }
+
+  async #authenticate(login: Login, deadline: Deadline): Promise<void> {
+    const send = (password: string) =>
+      this.call(methods.Auth.Authenticate, { name: login.user, password }, deadline);
+    try {
+      const answer = await send(login.password).catch(async (error: unknown) => {
+        const current = hasEtcdError(error, 'AuthFailed') ? await login.reload?.() : undefined;
+        if (current === undefined || current === login.password) throw error;
+        return await send(current);
+      });
+      this.#token = answer.token;
+    } catch (error) {
+      if (!hasEtcdError(error, 'AuthNotEnabled')) throw error;
+      this.#token = undefined;
     }
+    this.#logins += 1;
+    this.#loggedInMs = this.#clock.monotonicMs();
+  }
+
+  /**
+   * Logs in for a call, again if the login gets no answer while the call has time. The login may
+   * outlast the call, so that calls with short deadlines get a token too.
+   */
+  async #loginBy(deadline: Deadline): Promise<void> {
+    const done = new AbortController();
+    const repeated = async (attempt: number): Promise<void> => {
+      await this.#sharedLogin(Date.now() + loginMsMax).catch(async (error: unknown) => {
+        const isUnanswered = error instanceof CallError && error.isUnanswered;
+        if (!isUnanswered || done.signal.aborted || attempt >= attemptsMax) throw error;
+        await repeated(attempt + 1);
+      });
+    };
+    const late = this.#clock.after(Math.max(0, deadline - Date.now()), done.signal).then(() => {
+      throw new CallError(status.DEADLINE_EXCEEDED, 'the login took too long');
+    });
+    await Promise.race([repeated(1), late]).finally(() => done.abort());
+  }
+
+  /** A stream cannot be repeated once its caller has it, so it gets a new token, as in etcd's client. */
+  async #readyForStream(deadline: Deadline): Promise<Channel> {
+    const isFresh = this.#clock.monotonicMs() - this.#loggedInMs < freshTokenMs;
+    if (this.#login !== undefined && !isFresh) await this.#loginBy(deadline);
+    return await this.ready(deadline);
+  }
+
+  async #attempt<R>(
+    { path }: { readonly path: string },
+    deadline: Deadline,
+    send: (channel: Channel) => Promise<R>,
+  ): Promise<R> {
+    for (let attempt = 1; ; attempt += 1) {
+      const channel = await this.ready(deadline);
+      const logins = this.#logins;
+      try {
+        return await send(channel);
+      } catch (error) {
+        if (!(error instanceof CallError) || attempt >= attemptsMax) throw error;
+        if (this.isCuredByLogin(error.details) && path !== methods.Auth.Authenticate.path) {
+          // Another call may have logged in since this one was sent.
+          if (logins === this.#logins) await this.#loginBy(deadline);
+        } else if (!(await this.#mayRepeat(error, path, channel))) throw error;
+        await this.#pauseAfter(attempt, deadline);
+      }
+    }
+  }
+
+  async #mayRepeat(error: CallError, path: string, channel: Channel): Promise<boolean> {
+    // A user with a certificate needs no login for the new revision of users and roles.
+    if (hasEtcdError(error, 'AuthOldRevision')) return this.#settings.token === undefined;
     const isLearner = hasEtcdError(error, 'NotSupportedForLearner');
-    const isSafe = repeatable.has(method.path) || error.details === notSentMessage;
+    const isSafe = repeatable.has(path) || error.details === notSentMessage;
     const isRepeated =
       (isLearner && this.#channels.length > 1) || (isSafe && error.code === status.UNAVAILABLE);
-    if (isRepeated) await this.leave();
+    // Calls that fail together must not each switch, or the second would switch back.
+    if (isRepeated && channel === this.#current) await this.leave();
     return isRepeated;
   }
 
@@ -222,7 +318,9 @@ export class Connection {
   ): Promise<R> {
     const encoded = { ...method, encodeRequest: () => bytes };
     try {
-      return await channel.call(encoded, undefined, { ...this.#options(), deadline });
+      // Some releases of etcd refuse a login that carries an expired token.
+      const token = method.path === methods.Auth.Authenticate.path ? undefined : this.#token;
+      return await channel.call(encoded, undefined, { ...this.#options(), token, deadline });
     } catch (error) {
       const failure = error as ServiceError;
       // gRPC also throws errors without a status, for example once the channel is closed.
@@ -247,8 +345,6 @@ function tlsFor({ security }: Endpoint, given: ClientTls | undefined): ClientTls
 function optionsOf(settings: ConnectionSettings): ChannelOptions {
   return {
     ...(settings.userAgent && { 'grpc.primary_user_agent': settings.userAgent }),
-    'grpc.keepalive_time_ms': Math.max(settings.keepAliveMs, keepAliveMsMin),
-    'grpc.keepalive_timeout_ms': settings.keepAliveTimeoutMs,
     'grpc.max_send_message_length': -1,
     'grpc.max_receive_message_length': settings.receiveBytesMax,
     'grpc.initial_reconnect_backoff_ms': 100,

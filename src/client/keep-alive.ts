@@ -1,7 +1,6 @@
-import { status } from '@grpc/grpc-js';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
 import type { LeaseKeepAliveResponse } from '../etcd/proto/generated/etcdserverpb.ts';
-import { CallError, received } from './call-error.ts';
+import { CallError } from './call-error.ts';
 import type { Connection } from './connection.ts';
 
 /** The timeout for a lease's first renewal. */
@@ -14,13 +13,7 @@ export async function renewOnce(
   id: bigint,
   deadline: number,
 ): Promise<LeaseKeepAliveResponse> {
-  const stream = await connection.stream(methods.Lease.LeaseKeepAlive, deadline);
-  stream.write({ ID: id });
-  for await (const answer of received(stream)) {
-    stream.end();
-    return answer;
-  }
-  throw new CallError(status.UNAVAILABLE, 'the server ended the stream');
+  return await connection.exchange(methods.Lease.LeaseKeepAlive, { ID: id }, deadline);
 }
 
 /**
@@ -43,8 +36,6 @@ export async function* renewals(
       if (!(error instanceof CallError)) throw error;
       await pause(retryMs);
       await connection.leave();
-      // The token may have expired.
-      await connection.login().catch(() => {});
     }
   }
 }

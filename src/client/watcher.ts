@@ -77,7 +77,14 @@ export class Watcher {
     const stream = await this.#connection.stream(methods.Watch.Watch, Infinity);
     this.#stream = stream;
     this.#creating = [];
-    stream.on('data', (response: WatchResponse) => this.#onResponse(response));
+    stream.on('data', (response: WatchResponse) => {
+      if (this.#stream !== stream) return;
+      if (!this.#connection.isCuredByLogin(response.cancelReason))
+        return this.#onResponse(response);
+      // A stream keeps the token that it was opened with.
+      end(new CallError(status.UNAVAILABLE, response.cancelReason));
+      stream.cancel();
+    });
     const end = (error: CallError): void => {
       if (this.#stream !== stream) return; // The end that follows an error.
       this.#stream = undefined;
@@ -85,6 +92,7 @@ export class Watcher {
     };
     stream.on('error', (error: ServiceError) => end(callErrorOf(error)));
     stream.on('end', () => end(new CallError(status.UNAVAILABLE, 'stream ended')));
+    if (this.#isClosed) return stream.cancel();
     for (const watch of this.#watches) this.#create(watch);
   }
 
@@ -137,8 +145,11 @@ export class Watcher {
   }
 
   #onEnd(error: CallError): void {
-    if (this.#isClosed) return;
-    const passes = error.code === status.UNAVAILABLE || error.code === status.INTERNAL;
+    if (this.#isClosed || this.#connection.isClosed) return;
+    const passes =
+      error.code === status.UNAVAILABLE ||
+      error.code === status.INTERNAL ||
+      this.#connection.isCuredByLogin(error.details);
     if (passes && error.details !== etcdMessage('NoLeader')) {
       setTimeout(() => void this.#comeBack(), this.#pauseMs);
       this.#pauseMs = Math.min(this.#pauseMs * 2, pauseMsMax);
@@ -151,8 +162,6 @@ export class Watcher {
     if (this.#isClosed || this.#watches.size === 0) return;
     try {
       await this.#connection.leave();
-      // The token may have expired.
-      await this.#connection.login();
       await this.#open();
     } catch (error) {
       const isLate = error instanceof CallError && error.code === status.DEADLINE_EXCEEDED;

@@ -11,6 +11,7 @@ import {
 } from '@grpc/grpc-js';
 import { systemClock } from '../clock.ts';
 import { messageOf } from '../text/error-text.ts';
+import { ChannelSockets } from './channel-sockets.ts';
 import { nameLookup } from './name-lookup.ts';
 import { grpcRoute, type HostPort, hostPortText, isLoopback, type Proxy, tunnel } from './proxy.ts';
 import { TlsContext, type TlsContextOptions } from './tls-context.ts';
@@ -34,8 +35,6 @@ export type ClientTls = {
   readonly takesCommonName?: boolean;
 };
 
-/** gRPC-Go's time for setting up a connection. */
-const handshakeMs = 20_000;
 /** The least time between two lookups for one channel. */
 const lookupPauseMs = 500;
 
@@ -52,13 +51,16 @@ type FirstHop = {
 const firstHopOption = `${experimental.SUBCHANNEL_ARGS_EXCLUDE_KEY_PREFIX}.first_hop`;
 const lookups = new WeakMap<Client, FirstHop>();
 
-export function grpcClient(server: GrpcServerAddress, options: ChannelOptions): Client {
+export function grpcClient(
+  server: GrpcServerAddress,
+  options: ChannelOptions,
+  sockets = new ChannelSockets(systemClock),
+): Client {
   const { target, tls, isDirect = false } = server;
   const isSocket = target.startsWith('unix:');
   // etcd's client expects the name of a socket's file in the certificate.
   const place = placeOf(isSocket ? target.replace(/^unix:(.*\/)?/s, '') : target);
   const { proxy, isDirectToo } = isSocket || isDirect ? {} : grpcRoute(place);
-  const isPlain = tls === undefined && proxy === undefined;
   const firstHop: FirstHop = {
     places: proxy === undefined ? [place] : isDirectToo ? [place, proxy] : [proxy],
     addresses: new Map(),
@@ -71,7 +73,7 @@ export function grpcClient(server: GrpcServerAddress, options: ChannelOptions): 
   };
   const client = new Client(
     isSocket ? target : `${scheme}:${hostPortText(place)}`,
-    isPlain ? ChannelCredentials.createInsecure() : new Handshake(place, proxyAt, tls),
+    new Handshake(place, proxyAt, tls, sockets),
     { ...options, 'grpc.enable_http_proxy': 0, [firstHopOption]: firstHop },
   );
   if (!isSocket) lookups.set(client, firstHop);
@@ -114,9 +116,16 @@ class Handshake extends ChannelCredentials {
   readonly #place: HostPort;
   readonly #proxyAt: ProxyAt;
   readonly #tls: ClientTls | undefined;
+  readonly #sockets: ChannelSockets;
 
-  constructor(place: HostPort, proxyAt: ProxyAt, tls: ClientTls | undefined) {
+  constructor(
+    place: HostPort,
+    proxyAt: ProxyAt,
+    tls: ClientTls | undefined,
+    sockets: ChannelSockets,
+  ) {
     super();
+    this.#sockets = sockets;
     this.#place = place;
     this.#proxyAt = proxyAt;
     this.#tls = tls;
@@ -132,7 +141,10 @@ class Handshake extends ChannelCredentials {
 
   _createSecureConnector(): experimental.SecureConnector {
     return {
-      connect: async (socket) => ({ socket: await this.#run(socket), secure: this._isSecure() }),
+      connect: async (socket) => ({
+        socket: await this.#sockets.adopt(socket, () => this.#run(socket)),
+        secure: this._isSecure(),
+      }),
       waitForReady: () => Promise.resolve(),
       getCallCredentials: () => CallCredentials.createEmpty(),
       destroy: () => {},
@@ -141,28 +153,19 @@ class Handshake extends ChannelCredentials {
 
   async #run(connected: Socket): Promise<Socket> {
     let socket = connected;
-    const done = new AbortController();
-    systemClock.after(handshakeMs, done.signal).then(
-      () => socket.destroy(new Error('the handshake timed out')),
-      () => {},
-    );
-    try {
-      const proxy = this.#proxyAt(socket);
-      if (proxy !== undefined) await tunnel(socket, proxy, this.#place);
-      if (this.#tls === undefined) return socket;
-      const context = (await this.#tls.reload?.()) ?? this.#tls.context;
-      if (socket.destroyed) throw socket.errored ?? new Error('the connection was closed');
-      const { serverName: host = this.#place.host, isUnchecked = false } = this.#tls;
-      const legacy = this.#tls.takesCommonName && { onCommonName: () => {} };
-      socket = context.connect({ socket, ALPNProtocols: ['h2'] }, { host, isUnchecked, ...legacy });
-      // An error may come before HTTP/2 listens for it.
-      socket.on('error', () => {});
-      await once(socket, 'secureConnect');
-      if (socket.destroyed) throw socket.errored ?? new Error('the connection was closed');
-      return socket;
-    } finally {
-      done.abort();
-    }
+    const proxy = this.#proxyAt(socket);
+    if (proxy !== undefined) await tunnel(socket, proxy, this.#place);
+    if (this.#tls === undefined) return socket;
+    const context = (await this.#tls.reload?.()) ?? this.#tls.context;
+    if (socket.destroyed) throw socket.errored ?? new Error('the connection was closed');
+    const { serverName: host = this.#place.host, isUnchecked = false } = this.#tls;
+    const legacy = this.#tls.takesCommonName && { onCommonName: () => {} };
+    socket = context.connect({ socket, ALPNProtocols: ['h2'] }, { host, isUnchecked, ...legacy });
+    // An error may come before HTTP/2 listens for it.
+    socket.on('error', () => {});
+    await once(socket, 'secureConnect');
+    if (socket.destroyed) throw socket.errored ?? new Error('the connection was closed');
+    return socket;
   }
 }
 

@@ -119,11 +119,6 @@ export class Members {
       this.#connections.set(endpoint, connection);
       return await connection.call(method, request, this.#session.deadlineFromNow());
     } catch (error) {
-      // A connection whose new login has failed has no token, and would never get one.
-      if (hasEtcdError(error, 'UserEmpty')) {
-        this.#connections.get(endpoint)?.close();
-        this.#connections.delete(endpoint);
-      }
       return new Error(reasonOf(error instanceof Failure ? (error.cause ?? error) : error));
     }
   }
