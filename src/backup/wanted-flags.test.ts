@@ -27,8 +27,18 @@ test('a time is taken as people write it, but only with a zone and a real date',
   const timeOf = (text: string) => wantedOf(given({ 'to-time': text }), undefined).point;
   const noon = { kind: 'time', atMs: Date.UTC(2026, 11, 23, 13) };
   const zones = ['T13:00:00Z', 't13:00z', ' 14:00:00+01:00', ' 08:00:00 -0500', ' 13:00:00,0 UTC'];
-  for (const rest of zones) assert.deepEqual(timeOf(`2026-12-23${rest}`), noon, rest);
-  for (const text of ['2026-12-23T13:00:00', '2026-11-31T13:00:00Z', '2026-12-23', 'yesterday']) {
+  const wholeHours = [' 14:00:00+01', ' 08:00:00.000 -05', 'T13:00+00'];
+  for (const rest of [...zones, ...wholeHours, 'T18:30:00+0530'])
+    assert.deepEqual(timeOf(`2026-12-23${rest}`), noon, rest);
+  for (const text of [
+    '2026-12-23T13:00:00',
+    '2026-11-31T13:00:00Z',
+    '2026-12-23',
+    '2026-12-23 13:00+1',
+    '2026-12-23 13:00+01:',
+    '2026-12-23 13:00+25',
+    'yesterday',
+  ]) {
     assert.throws(() => timeOf(text), /is not a time/, text);
   }
 });

@@ -1,5 +1,6 @@
 /** The flags that choose what is restored. Each is obeyed or refused; an empty value is refused. */
 import { isHistoryId } from '../base/reports/history-summary.ts';
+import { maybeZonedTime } from '../base/text/zoned-time.ts';
 import type { Flag, FlagValues } from '../command-line/flag-values.ts';
 import { badArguments } from '../ctl/failure.ts';
 import { formatId, maybeParseId } from '../etcd/proto/ids.ts';
@@ -51,14 +52,9 @@ function pointOf(flags: FlagValues, backup: string | undefined): Point {
   return { kind: 'revision', revision };
 }
 
-/** Requires a time zone, because the machine's zone may not be the one the user meant. */
 function parseTime(text: string): number {
-  const form = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?) ?(Z|UTC|[+-]\d\d:?\d\d)$/i;
-  const [, day = '', time = '', zone = ''] = form.exec(text.trim()) ?? [];
-  const offset = /^[+-]/.test(zone) ? `${zone.slice(0, 3)}:${zone.slice(-2)}` : 'Z';
-  const ms = Date.parse(`${day}T${time.replace(',', '.')}${offset}`);
-  // Date.parse takes the 31st of a short month for a day of the next.
-  if (!Number.isNaN(ms) && new Date(day).toISOString().startsWith(day)) return ms;
+  const time = maybeZonedTime(text);
+  if (time !== undefined) return Date.parse(time);
   throw badArguments(`--to-time ${text || '""'} is not a time such as 2026-12-23T13:00:00Z`);
 }
 

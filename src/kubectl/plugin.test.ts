@@ -374,6 +374,7 @@ test('restore says what it takes, and what goes further, before it asks', async 
     ],
     ['--to-revision 70', /revision 70 \(between 2026-11-01T00:00:00Z and .*\) of cluster c1/],
     ['--to-time 2026-11-01T01:30:00Z', /01:30:00Z \(between revisions 1 and 90\) of cluster c1/],
+    ['--to-time 2026-11-01T02:30+01', /02:30:00\+01:00 \(between revisions 1 and 90\)/],
     ['--latest', /cluster c1 .*revision 90 of 2026-11-01T02:00:00Z(?!.*also have)/],
   ] as const) {
     const said = await plugin(`restore ${flags}`, 'no');

@@ -1,6 +1,8 @@
 /** Turns the flags of `kubectl etcd restore` into a source, and says what that source holds. */
+
 import { describeHistory, type HistorySummary } from '../../base/reports/history-summary.ts';
 import type { HistoryRange } from '../../base/reports/stream-report.ts';
+import { maybeZonedTime } from '../../base/text/zoned-time.ts';
 import type { BackupDestination } from '../../operator/api/backup/backup-destination.ts';
 import { readEtcdBackup } from '../../operator/api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../../operator/api/backup/etcd-backup-schedule.ts';
@@ -33,7 +35,8 @@ type Point = { readonly toTime?: string; readonly toRevision?: number; readonly 
 
 export async function chooseSource(call: CommandContext, cluster: Cluster): Promise<ChosenSource> {
   const { flags, api, namespace } = call;
-  const toTime = flags.isGiven('to-time') ? flags.text('to-time') : undefined;
+  const typed = flags.isGiven('to-time') ? flags.text('to-time') : undefined;
+  const toTime = typed && (maybeZonedTime(typed) ?? typed);
   const toRevision = flags.isGiven('to-revision') ? flags.number('to-revision') : undefined;
   const point = omitUndefined({
     toTime,
