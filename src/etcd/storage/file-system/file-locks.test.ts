@@ -33,6 +33,7 @@ test('the kernel’s list names files by device and number', (t) => {
   assert.equal(isInLockList(path, `${line(ino + 1n)}\n${line(ino)}\n`), true);
   assert.equal(isInLockList(path, `${line(ino + 1n)}\n`), false);
   assert.equal(isInLockList(path, `${line(ino).replace('1:', '1: ->')}\n`), false, 'it only waits');
+  assert.equal(isInLockList(path, `${line(ino).replace('WRITE', 'READ')}\n`), false, 'it reads');
 });
 
 test('a record lock of another database connection is found', (t) => {

@@ -5,8 +5,8 @@ import { DatabaseSync } from 'node:sqlite';
 const SQLITE_BUSY = 5;
 
 /**
- * Whether another process holds a lock on the file. A running Go etcd holds a flock on its database
- * and record locks on its log; Node has no API for either.
+ * Whether another process has locked the file for writing. A running Go etcd holds a flock on its
+ * database and record locks on its log; Node has no API for either. A shared lock is a reader's.
  *
  * Record locks, even from other containers, are detected by opening the file read-only with SQLite,
  * which takes a shared lock before it notices that the file is not its own. Flocks are looked up in
@@ -47,5 +47,8 @@ export function isInLockList(path: string, list: string): boolean {
   const minor = (dev & 0xffn) | ((dev >> 12n) & 0xffffff00n);
   const hex = (number: bigint): string => number.toString(16).padStart(2, '0');
   const name = `${hex(major)}:${hex(minor)}:${ino}`;
-  return list.split('\n').some((line) => !line.includes('->') && line.split(/\s+/).includes(name));
+  return list.split('\n').some((line) => {
+    const words = line.split(/\s+/);
+    return words.includes(name) && words.includes('WRITE') && !words.includes('->');
+  });
 }
