@@ -21,7 +21,7 @@ import { assertCanOpen, fetchHistory, fetchSnapshot, storedChunks } from './fetc
 import { readCatalog } from './history/catalog.ts';
 import { lossesOf, orphanText } from './history/coverage.ts';
 import type { History } from './history/histories.ts';
-import { chainOf, filesOf, type RestorePlan, spanFrom, spanText } from './history/reach.ts';
+import { chainOf, filesOf, type RestorePlan, spansWith, spanText } from './history/reach.ts';
 import { formatJson } from './history/record.ts';
 import { select } from './history/select.ts';
 import { isSystemError } from './scratch.ts';
@@ -96,7 +96,7 @@ async function verifyHistory(work: Work, history: History): Promise<readonly str
     await attempt(() => verifyBackup(work, backup, { plan }));
   }
   // A restore to a time reads these, and one to a revision may be proved with them.
-  const reach = history.backups.filter(isIntact).map((one) => spanFrom(files, one));
+  const reach = history.backups.filter(isIntact).map(spansWith(files));
   const isReachable = ({ first, last }: (typeof files)[number]): boolean =>
     reach.some((span) => first <= span.last && last >= span.first);
   for (const file of [...unread].filter(isReachable)) {

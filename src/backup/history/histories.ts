@@ -21,6 +21,7 @@ type Found = {
 };
 
 type Item = Backup | Series;
+type Growing = HistoryRecord & { backups: Backup[]; series: Series[]; end: number };
 
 /** Oldest first. `taken` are the numbers of all records, also of those that cannot be read. */
 export function groupIntoHistories(found: Found, taken: readonly number[]): readonly History[] {
@@ -47,7 +48,7 @@ export function groupIntoHistories(found: Found, taken: readonly number[]): read
     }
     // Only the record names the parent, so a history whose record is lost has none.
     const lost = { format: 1, id, clusterId, began: 'unknown', replaces: {} } as const;
-    histories.set(id, withItem(histories.get(id) ?? emptyHistory(lost), item));
+    histories.set(id, add(histories.get(id) ?? emptyHistory(lost), item));
     current.set(clusterId, id);
   }
   return [...histories.values()]
@@ -59,17 +60,24 @@ export function groupIntoHistories(found: Found, taken: readonly number[]): read
     .toSorted((a, b) => (a.id < b.id ? -1 : 1));
 }
 
-export function emptyHistory(record: HistoryRecord): History {
+export function emptyHistory(record: HistoryRecord): Growing {
   return { ...record, backups: [], series: [], end: 0 };
 }
 
 export function withItem(history: History, item: Item): History {
+  return add({ ...history, backups: [...history.backups], series: [...history.series] }, item);
+}
+
+/** Changes the history, because a copy for each of thousands of items takes quadratic time. */
+function add(history: Growing, item: Item): Growing {
   if ('isWhole' in item) {
-    const end = Math.max(history.end, item.metadata.revision);
-    return { ...history, backups: [...history.backups, item], end };
+    history.backups.push(item);
+    history.end = Math.max(history.end, item.metadata.revision);
+  } else {
+    history.series.push(item);
+    history.end = Math.max(history.end, hasBegun(item) ? endOf(item).revision : 0);
   }
-  const end = Math.max(history.end, hasBegun(item) ? endOf(item).revision : 0);
-  return { ...history, series: [...history.series, item], end };
+  return history;
 }
 
 /** A series comes after its base, and before the backup that it saves in the same second. */

@@ -1,11 +1,22 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { testSeed } from '../../../test/support/seed.ts';
 import { backup, series } from '../../../test/support/storage/backup-place.ts';
+import { seededRandom } from '../../base/random.ts';
 import type { Backup } from '../destination/backups.ts';
 import type { Series } from '../stream/series.ts';
+import { byRevision } from '../stream/series.ts';
 import { coverageOf } from './coverage.ts';
 import { groupIntoHistories, type History } from './histories.ts';
-import { missingIn, plansTo, reachOf, unreachableMessage } from './reach.ts';
+import {
+  chainOf,
+  filesOf,
+  missingIn,
+  plansTo,
+  reachOf,
+  spansWith,
+  unreachableMessage,
+} from './reach.ts';
 
 const historiesOf = (backups: readonly Backup[], ...all: readonly Series[]) =>
   groupIntoHistories({ records: [], backups, series: all }, []);
@@ -46,6 +57,39 @@ test('the first revision of a series may be incomplete, so it continues no other
     reachOf(historyOf([backup(150, 2)], whole, series([6, 7], [[first, 500]])));
   assert.deepEqual(reachWith(400), [{ first: 145, last: 500 }]);
   assert.deepEqual(reachWith(401), [{ first: 145, last: 400 }]);
+});
+
+test('a backup reaches the end of its chain, however the files overlap', (t) => {
+  const seed = testSeed();
+  t.diagnostic(`SEED=${seed}`);
+  const random = seededRandom(seed);
+  const [model = assert.fail()] = filesOf(historyOf([], whole));
+  for (let round = 0; round < 200; round += 1) {
+    const files = Array.from({ length: random.below(12) }, () => {
+      const first = 1 + random.below(25);
+      const isFirstPartial = random.below(3) === 0;
+      return { ...model, first, last: first + random.below(6), isFirstPartial };
+    }).toSorted(byRevision);
+    const spanFrom = spansWith(files);
+    for (let from = 1; from < 32; from += 1)
+      assert.equal(spanFrom(backup(from, 2)).last, chainOf(files, from).at(-1)?.last ?? from);
+  }
+});
+
+test('the reach of 1,000 backups looks at each of 1,000 change files only a few times', () => {
+  const [model = assert.fail()] = filesOf(historyOf([], whole));
+  let looks = 0;
+  const files = Array.from({ length: 1_000 }, (_, at) => {
+    const file = { ...model, first: 10 * at + 1, last: 10 * at + 10, isFirstPartial: false };
+    const get = (_file: object, name: keyof typeof file) => {
+      looks += 1;
+      return file[name];
+    };
+    return new Proxy<typeof file>(file, { get });
+  });
+  const spanFrom = spansWith(files);
+  for (let at = 0; at < 1_000; at += 1) assert.equal(spanFrom(backup(10 * at + 5, 2)).last, 10_000);
+  assert.ok(looks < 20_000, `${looks}`);
 });
 
 test('a damaged backup reaches nothing', () => {

@@ -48,24 +48,58 @@ export function chainOf(
   let next = from;
   for (const file of files) {
     if (next > to || file.first > next) break;
-    if (file.last < next || (file.isFirstPartial && file.first === next && next > from)) continue;
+    if (next > from ? !continuesAt(file, next) : file.last < next) continue;
     chain.push(file);
     next = file.last + 1;
   }
   return chain;
 }
 
-/** A snapshot has the revisions since its compaction, and its changes those after it. */
-export function spanFrom(files: readonly PlanFile[], { metadata }: Backup): Span {
-  const { revision, compactRevision } = metadata;
-  const last = chainOf(files, revision).at(-1)?.last ?? revision;
-  return { first: Math.max(1, compactRevision), last };
+function continuesAt({ first, last, isFirstPartial }: PlanFile, next: number): boolean {
+  return last >= next && !(isFirstPartial && first === next);
+}
+
+/**
+ * Returns what a backup reaches with these files: its snapshot has the revisions since its
+ * compaction, and the chain from it those after. The chains of all backups share their ends, so
+ * those are found once.
+ */
+export function spansWith(files: readonly PlanFile[]): (backup: Backup) => Span {
+  /** For each file, the last revision of a chain that has it. */
+  const ends = files.map(({ last }) => last);
+  for (let at = files.length - 1; at >= 0; at -= 1) {
+    const next = (ends[at] as number) + 1;
+    for (let later = at + 1; (files[later]?.first ?? Infinity) <= next; later += 1) {
+      if (!continuesAt(files[later] as PlanFile, next)) continue;
+      ends[at] = ends[later] as number;
+      break;
+    }
+  }
+  let highest = 0;
+  const highestSoFar = files.map(({ last }) => (highest = Math.max(highest, last)));
+  return ({ metadata: { revision, compactRevision } }) => {
+    const at = firstAtLeast(highestSoFar, revision);
+    const hasChain = (files[at]?.first ?? Infinity) <= revision;
+    return {
+      first: Math.max(1, compactRevision),
+      last: hasChain ? (ends[at] as number) : revision,
+    };
+  };
+}
+
+function firstAtLeast(sorted: readonly number[], wanted: number): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((sorted[middle] as number) < wanted) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 /** All revisions that can be restored, in order. */
 export function reachOf(history: History): readonly Span[] {
-  const files = filesOf(history);
-  const spans = history.backups.filter(isIntact).map((backup) => spanFrom(files, backup));
+  const spans = history.backups.filter(isIntact).map(spansWith(filesOf(history)));
   return joined(spans.filter(({ first, last }) => first <= last));
 }
 
@@ -77,16 +111,24 @@ export function plansTo(history: History, toRevision: number): readonly RestoreP
   });
   const before = usable.filter(({ metadata }) => metadata.revision < toRevision).toReversed();
   const after = usable.filter(({ metadata }) => metadata.revision >= toRevision);
+  const spanFrom = spansWith(files);
   const forward = before
-    .map((backup) => ({ backup, files: chainOf(files, backup.metadata.revision, toRevision) }))
-    .filter((plan) => (plan.files.at(-1)?.last ?? 0) >= toRevision);
+    .filter((backup) => spanFrom(backup).last >= toRevision)
+    .map((backup) => ({
+      backup,
+      toRevision,
+      // All chains together are long, and the first plan is usually the only one that is used.
+      get files() {
+        return chainOf(files, backup.metadata.revision, toRevision);
+      },
+    }));
   const proof = chainOf(files, toRevision, toRevision);
-  const cut = after.map((backup) => ({ backup, files: proof }));
+  const cut = after.map((backup) => ({ backup, files: proof, toRevision }));
   // Only a backup that names its history can do without the proof.
   const unproved = after
     .filter(({ metadata }) => proof.length > 0 && metadata.history !== undefined)
-    .map((backup) => ({ backup, files: [] }));
-  return [...forward, ...cut, ...unproved].map((plan) => ({ ...plan, toRevision }));
+    .map((backup) => ({ backup, files: [], toRevision }));
+  return [...forward, ...cut, ...unproved];
 }
 
 /** The revisions that a series stored after an intact backup, and that cannot be restored now. */
@@ -100,7 +142,8 @@ export function missingIn(history: History): readonly Span[] {
       ? [{ first: Math.max(base.metadata.revision + 1, base.metadata.compactRevision), last }]
       : [];
   });
-  return joined(promised).flatMap((span) => without(span, reachOf(history)));
+  const reach = reachOf(history);
+  return joined(promised).flatMap((span) => without(span, reach));
 }
 
 function without({ first, last }: Span, others: readonly Span[]): readonly Span[] {

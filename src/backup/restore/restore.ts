@@ -167,12 +167,15 @@ export async function restoreWanted<Made>(
 ): Promise<Chosen & { readonly made: Made }> {
   const { store, scratch, say } = work;
   const choice = await select(work, catalog, wanted);
-  const { history, revision, warnings } = choice;
-  const plans = openable(work, choice.plans);
+  const { history, revision, warnings, plans } = choice;
+  // The error names the key that the best plan needs.
+  if (!plans.some((plan) => canOpen(work, plan)))
+    for (const plan of plans) assertCanOpen(work, plan);
   say(`restoring revision ${revision} of history ${history.id}, cluster ${history.clusterId}`);
   for (const warning of warnings) say(`Warning: ${warning}`);
   let failure: Failure | undefined;
   for (const plan of plans) {
+    if (!canOpen(work, plan)) continue;
     const named = store.location + snapshotFile(plan.backup);
     if (failure !== undefined) say(`${failure.message}; trying another way to that revision`);
     try {
@@ -206,15 +209,8 @@ export async function restoreWanted<Made>(
   throw failure ?? new Error('there is no intact backup');
 }
 
-/** Throws, naming the key that the best restore plan needs, if the given keys open none. */
-function openable(work: Work, plans: readonly RestorePlan[]): readonly RestorePlan[] {
-  const open = plans.filter(({ backup, files }) => {
-    return [backup.metadata, ...files].every((one) =>
-      work.encryption.canOpen(one.recipients ?? []),
-    );
-  });
-  if (open.length === 0) for (const plan of plans) assertCanOpen(work, plan);
-  return open;
+function canOpen({ encryption }: Work, { backup, files }: RestorePlan): boolean {
+  return [backup.metadata, ...files].every((one) => encryption.canOpen(one.recipients ?? []));
 }
 
 function assertVersion(named: string, { metadata }: Backup): void {

@@ -5,7 +5,7 @@ import { timeText } from '../destination/metadata.ts';
 import { readCatalog } from '../history/catalog.ts';
 import type { History } from '../history/histories.ts';
 import { begin, identify, marksOf } from '../history/identify.ts';
-import { filesOf, spanFrom } from '../history/reach.ts';
+import { filesOf, spansWith } from '../history/reach.ts';
 import { formatJson, type Mark } from '../history/record.ts';
 import type { MemberProbe } from '../source.ts';
 import type { Work } from '../work.ts';
@@ -56,8 +56,8 @@ export async function startSeries(
       ? undefined
       : intact.findLast(({ metadata }) => metadata.revision >= oldest);
   const revision = resumed?.revision ?? base?.metadata.revision ?? seen.revision;
-  const files = isDamaged ? [] : filesOf(history);
-  const leadsThere = (backup: Backup): boolean => spanFrom(files, backup).last >= revision;
+  const spanFrom = spansWith(isDamaged ? [] : filesOf(history));
+  const leadsThere = (backup: Backup): boolean => spanFrom(backup).last >= revision;
   const start = {
     marks: [...marksOf(history), seen.mark],
     needsSnapshot: !intact.some(leadsThere),
