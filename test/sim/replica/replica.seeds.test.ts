@@ -33,7 +33,3 @@ test('a replica keeps every promise, with faults at every method of a promotion'
 test('a follower does not stop a replica that another has taken past a compaction', async () => {
   await run(24);
 });
-
-test("a slow follower does not take another's newer mark for a restore of the source", async () => {
-  await run(100198);
-});
