@@ -1,9 +1,19 @@
 /** The text in at most `max` characters. A longer one is cut between words, and ends with `...`. */
 export function shortened(text: string, max: number): string {
-  if (text.length <= max) return text;
-  const space = text.lastIndexOf(' ', max - 4);
+  return text.length <= max ? text : cut(text, max - 3);
+}
+
+/** The same for a bound on the bytes of its UTF-8. */
+export function shortenedToBytes(text: string, max: number): string {
+  const fitting = (bytes: number) => new TextEncoder().encodeInto(text, new Uint8Array(bytes)).read;
+  return fitting(max) === text.length ? text : cut(text, fitting(max - 3));
+}
+
+/** Keeps at most `kept` characters before the `...`. */
+function cut(text: string, kept: number): string {
+  const space = text.lastIndexOf(' ', kept - 1);
   // A very long word is cut all the same, or little would be left.
-  return space > max / 2
+  return space > (kept + 3) / 2
     ? `${text.slice(0, space)} ...`
-    : `${text.slice(0, max - 3).toWellFormed()}...`;
+    : `${text.slice(0, kept).toWellFormed()}...`;
 }

@@ -83,3 +83,13 @@ test('a long message is cut to what the API server takes', async () => {
   await bench.warn('x'.repeat(5_000));
   assert.equal(bench.created[0]?.note?.length, 1_024);
 });
+
+test('the API server counts the bytes of a message, not its characters', async () => {
+  for (const message of ['ä'.repeat(600), 'путь к '.repeat(100), `x${'🙂'.repeat(300)}`]) {
+    const bench = new Bench();
+    await bench.warn(message);
+    const note = bench.created[0]?.note ?? '';
+    assert.ok(Buffer.byteLength(note) <= 1_024 && Buffer.byteLength(note) > 1_000, note);
+    assert.ok(message.startsWith(note.replace(/ ?\.\.\.$/, '')));
+  }
+});

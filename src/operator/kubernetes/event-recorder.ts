@@ -1,7 +1,7 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { shortened } from '../../base/text/shortened.ts';
+import { shortenedToBytes } from '../../base/text/shortened.ts';
 import { apiVersion, clusterKind } from '../api/etcd-cluster.ts';
 import {
   microTime,
@@ -20,7 +20,7 @@ export interface EventClient {
 type Series = { readonly name: string; count: number; firstMs: number; writtenMs: number };
 
 /** The API server's limit of a note. */
-const NOTE_LENGTH_MAX = 1_024;
+const NOTE_BYTES_MAX = 1_024;
 /** Equal events within this time are one series; Kubernetes drops events after an hour. */
 const SERIES_MS = 600_000;
 /** A series' count is written no more often than this. */
@@ -54,7 +54,7 @@ export class EventRecorder {
     const about = kind === clusterKind ? 'cluster' : kind;
     this.#log.info(message, { [about]: `${namespace}/${name}`, type, reason });
     const nowMs = this.#clock.wallMs();
-    const note = shortened(message, NOTE_LENGTH_MAX);
+    const note = shortenedToBytes(message, NOTE_BYTES_MAX);
     const key = `${uid}\n${type}\n${reason}\n${note}`;
     const known = this.#series.get(key);
     try {
