@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Source, sourceOf } from '../backup/source.ts';
+import { ownUserAgent } from '../base/reports/client-summary.ts';
 import { decodeText } from '../base/text/decode-text.ts';
 import type { ConnectionSettings } from '../client/connection.ts';
 import type { Flag } from '../command-line/flag-values.ts';
@@ -93,6 +94,8 @@ export async function openReplica(
       ...settings,
       ...(login && { login, token: undefined }),
       endpoints: endpoints.map((one) => one.trim()),
+      // The source gets no such agent: its credentials are copies that only a person renews.
+      userAgent: ownUserAgent,
       tls: readOtherTls(flags, 'replica-') ?? settings.tls,
       sendBytesMax: limits.replay.bytesMax + limits.requestOverheadBytes,
     });

@@ -2,7 +2,6 @@
 import { clusterStateFlag, resultFileFlag } from '../backup/restore/member-start.ts';
 import { runUntilStopped } from '../backup/run-until-stopped.ts';
 import { systemClock } from '../base/clock.ts';
-import { ownUserAgent } from '../base/reports/client-summary.ts';
 import { inShell } from '../base/text/in-shell.ts';
 import { printableLines } from '../base/text/printable.ts';
 import { alignColumns } from '../base/text/table.ts';
@@ -159,7 +158,7 @@ export async function runReplica(
 ): Promise<number> {
   const surroundings = { environment, output: processOutput, input: processInput };
   const parse = () => Promise.resolve(readCommandLine(root, argv));
-  return await runCommand(parse, { ...surroundings, userAgent: ownUserAgent });
+  return await runCommand(parse, surroundings);
 }
 
 async function working(call: Call, run: (work: Seeding) => Promise<void>): Promise<void> {

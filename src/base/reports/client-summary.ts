@@ -1,8 +1,9 @@
 /** What a member tells the operator about its clients. */
 
 /**
- * The operator, its backups, the kubectl plugin and etcdctl in a member's pod send this user agent.
- * They pick up new addresses and certificates by themselves, so members leave them out.
+ * The operator, its backups, the kubectl plugin and etcdctl in a member's pod send this user agent,
+ * and so does a follower to its replica. They pick up new addresses and certificates by themselves,
+ * so members leave them out.
  */
 export const ownUserAgent = 'etcd-ts-tools';
 /** Sets the user agent of ctl. */
