@@ -14,31 +14,31 @@ import { processOutput } from '../ctl/terminal/output.ts';
 import { rawArguments } from '../ctl/terminal/raw-arguments.ts';
 import { etcdTsVersion } from '../version.ts';
 import type { Command, Kubernetes, Terminal } from './command.ts';
-import { adopt } from './commands/adopt.ts';
-import { backup } from './commands/backup.ts';
-import { ctl, top } from './commands/ctl.ts';
-import { diff } from './commands/diff.ts';
-import { giveUp } from './commands/give-up.ts';
-import { hibernate, wake } from './commands/hibernate.ts';
-import { moveLeader } from './commands/move-leader.ts';
-import { promote } from './commands/promote.ts';
-import { recover } from './commands/recover.ts';
-import { replace } from './commands/replace.ts';
-import { replaceCa } from './commands/replace-ca.ts';
-import { report } from './commands/report.ts';
-import { resetRoot } from './commands/reset-root.ts';
-import { restart } from './commands/restart.ts';
-import { restore } from './commands/restore.ts';
-import { status } from './commands/status.ts';
 import { withArgumentSeparator } from './passed-arguments.ts';
 
-const commands: readonly Command[] = [
-  ...[status, diff, top, ctl, report],
-  ...[backup, restore, giveUp, recover, resetRoot, adopt, promote],
-  ...[restart, moveLeader, replace, replaceCa, hibernate, wake],
-];
+/** Only the command that runs is loaded, because writes pause while `promote` starts. */
+const loaders: Readonly<Record<string, () => Promise<Command>>> = {
+  status: async () => (await import('./commands/status.ts')).status,
+  diff: async () => (await import('./commands/diff.ts')).diff,
+  top: async () => (await import('./commands/ctl.ts')).top,
+  ctl: async () => (await import('./commands/ctl.ts')).ctl,
+  report: async () => (await import('./commands/report.ts')).report,
+  backup: async () => (await import('./commands/backup.ts')).backup,
+  restore: async () => (await import('./commands/restore.ts')).restore,
+  'give-up': async () => (await import('./commands/give-up.ts')).giveUp,
+  recover: async () => (await import('./commands/recover.ts')).recover,
+  'reset-root': async () => (await import('./commands/reset-root.ts')).resetRoot,
+  adopt: async () => (await import('./commands/adopt.ts')).adopt,
+  promote: async () => (await import('./commands/promote.ts')).promote,
+  restart: async () => (await import('./commands/restart.ts')).restart,
+  'move-leader': async () => (await import('./commands/move-leader.ts')).moveLeader,
+  replace: async () => (await import('./commands/replace.ts')).replace,
+  'replace-ca': async () => (await import('./commands/replace-ca.ts')).replaceCa,
+  hibernate: async () => (await import('./commands/hibernate.ts')).hibernate,
+  wake: async () => (await import('./commands/hibernate.ts')).wake,
+};
 
-const root: Command = {
+const program: Command = {
   name: 'kubectl etcd',
   about: `Works with the EtcdClusters of etcd-ts ${etcdTsVersion}. CLUSTER may be left out where the namespace has one.`,
   flags: [
@@ -47,8 +47,16 @@ const root: Command = {
     { name: 'kubeconfig', type: 'text', about: 'Default: KUBECONFIG, or ~/.kube/config' },
     { name: 'as', type: 'text', about: 'Kubernetes user to impersonate' },
   ],
-  commands,
 };
+
+/** Has only the command that the words name, or all for the help and for a wrong name. */
+async function loadRoot(words: readonly string[]): Promise<Command> {
+  const names = Object.keys(loaders).map((name) => ({ name, about: '' }));
+  const [, named] = readCommandLine<Command>({ ...program, commands: names }, words).path;
+  const wanted = Object.entries(loaders).filter(([name]) => name === (named?.name ?? name));
+  const commands = await Promise.all(wanted.map(([, load]) => load()));
+  return { ...program, commands };
+}
 
 /** Returns the exit code. */
 export function runPlugin(argv: readonly string[], environment: Environment): Promise<number> {
@@ -66,6 +74,7 @@ export async function runPluginIn(
   argv: readonly string[],
 ): Promise<number> {
   const words = argv[0] === 'help' ? [...argv.slice(1), '--help'] : argv;
+  const root = await loadRoot(words);
   const { path } = readCommandLine(root, words);
   const {
     takes = 0,
@@ -73,7 +82,7 @@ export async function runPluginIn(
     run,
     name,
     usage,
-  } = commands.find((one) => one === path[1]) ?? root;
+  } = root.commands?.find((one) => one === path[1]) ?? root;
   const read = readCommandLine(
     root,
     takes === 'passed' ? withArgumentSeparator(flagsOf(path), words) : words,
