@@ -3692,6 +3692,10 @@ spec:
                           description: Promote without the source. Changes that have not arrived are lost, and clients list
                             again.
                           default: false
+                        acceptLoss:
+                          type: boolean
+                          description: "With force: promote even if the source still answers and has changes that the replica
+                            lacks."
                         acknowledgeUsers:
                           type: string
                           description: The fingerprint of the source's changed users, from the status.
@@ -3704,6 +3708,9 @@ spec:
                           minimum: 0
                       required:
                         - clusterID
+                      x-kubernetes-validations:
+                        - rule: "!(has(self.acceptLoss) && self.acceptLoss) || (has(self.force) && self.force)"
+                          message: acceptLoss needs force
                     follower:
                       type: object
                       description: How the pod of the follower runs.
@@ -5813,7 +5820,7 @@ spec:
                           description: Whether it was promoted without its source.
                     latePutRevision:
                       type: integer
-                      description: The first revision after the promotion at which the former source has taken a put.
+                      description: The first revision after the promotion at which the former source has taken a write.
                       format: int64
                 maintenance:
                   type: object

@@ -103,11 +103,11 @@ export async function requestChange(
   call: CommandContext,
   cluster: Cluster,
   { annotations, spec }: { readonly annotations?: object; readonly spec?: object },
-): Promise<void> {
+): Promise<StoredObject> {
   requireUnpaused(call, cluster);
   const { metadata } = cluster;
   const patch = { metadata: { uid: metadata.uid, annotations }, spec };
-  await call.api.mergePatch(resources.etcdCluster, metadata, patch);
+  return await call.api.mergePatch<StoredObject>(resources.etcdCluster, metadata, patch);
 }
 
 export function requireUnpaused(call: CommandContext, { name, metadata }: Cluster): void {

@@ -17,8 +17,13 @@ export type Kubernetes = {
     onError: (why: string) => void,
     namespace?: string,
   ) => Promise<string>;
-  /** Runs a command in a member's container, and rejects with its error if it fails. */
-  readonly exec: (pod: string, command: readonly string[], input: string) => Promise<void>;
+  /** Runs a command, by default in a member's container. Resolves to its output, or rejects with its error. */
+  readonly exec: (
+    pod: string,
+    command: readonly string[],
+    input: string,
+    options?: { readonly container: string; readonly timeoutMs: number },
+  ) => Promise<string>;
   /** Runs `kubectl apply` as a server-side dry run; absent without kubectl. */
   readonly dryRun?: (args: readonly string[], input: Uint8Array | string) => Promise<DryRunResult>;
 };

@@ -55,10 +55,11 @@ export async function openKubernetes(flags: FlagValues, terminal: Terminal): Pro
         ? forwardByKubectl(forwarder, { namespace: its, name }, port, onError)
         : forwardPort(route, { namespace: its, name }, port, onError),
     ...(kubectl && { dryRun: (args, input) => dryRun(kubectl, args, input) }),
-    exec: async (pod, command, input) => {
+    exec: async (pod, command, input, options) => {
       if (kubectl === undefined) throw new Error('kubectl is needed: set PATH or KUBECTL_PATH');
-      const target = [`--namespace=${namespace}`, `--container=${containerName}`, `pod/${pod}`];
-      await exec(kubectl, [...target, '--', ...command], input);
+      const { container = containerName, timeoutMs } = options ?? {};
+      const target = [`--namespace=${namespace}`, `--container=${container}`, `pod/${pod}`];
+      return await exec(kubectl, [...target, '--', ...command], input, timeoutMs);
     },
   };
 }

@@ -65,12 +65,13 @@ export function exec(
   { program, flags, environment }: Kubectl,
   args: readonly string[],
   input: string,
-): Promise<void> {
-  const options = { env: environment, timeout: execMs };
+  timeoutMs = execMs,
+): Promise<string> {
+  const options = { env: environment, timeout: timeoutMs };
   return new Promise((resolve, reject) => {
     const words = ['exec', '--stdin', ...flags, ...args];
-    const { stdin } = execFile(program, words, options, (error, _, stderr) => {
-      if (error === null) return resolve();
+    const { stdin } = execFile(program, words, options, (error, stdout, stderr) => {
+      if (error === null) return resolve(stdout);
       const [said = ''] = stderr.replace(logLines, '').trim().split('\n\n');
       const why = said.replace(/^error: /i, '').replaceAll('\n', '; ');
       reject(new Error(why || `${program} exec ended with ${error.signal ?? error.code}`));

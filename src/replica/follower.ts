@@ -17,6 +17,7 @@ import { messageOf } from '../base/text/error-text.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
 import type { Connection } from '../client/connection.ts';
 import { limits } from '../etcd/config/limits.ts';
+import { mentions } from '../etcd/errors.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
 import type { RevisionInit, StopInit } from '../etcd/proto/generated/replicapb.ts';
 import { hasSameEnd, mayBeShort, shortStep, wholeBytes, wholeStep } from './revision-step.ts';
@@ -51,9 +52,9 @@ export class Follower {
   #source: Connection | undefined;
   readonly #seen = { completeMs: 0, sourceRevision: 0, sourceBytes: 0, mark: '' };
   /** By job. A cause comes before its effects: the upkeep also fails while a side is down. */
-  readonly #problems = new Map<string, string>([
-    [jobs.source, ''],
-    [jobs.replay, ''],
+  readonly #problems = new Map<string, Problem | undefined>([
+    [jobs.source, undefined],
+    [jobs.replay, undefined],
   ]);
 
   constructor(sides: Sides) {
@@ -64,7 +65,12 @@ export class Follower {
 
   /** Why it cannot go on for now; empty while it can. */
   get problem(): string {
-    return [...this.#problems.values()].find((one) => one !== '') ?? '';
+    return this.trouble.problem;
+  }
+
+  /** The same, with its code. */
+  get trouble(): Problem {
+    return [...this.#problems.values()].find(Boolean) ?? { problem: '', problemReason: '' };
   }
 
   /** Returns when it is told to stop, or the replica has stopped or was promoted. Retries all else. */
@@ -94,10 +100,10 @@ export class Follower {
   }
 
   #troubled(job: string, error: unknown): void {
-    const problem = error === undefined ? '' : problemText(job, error);
-    if (problem !== '' && problem !== this.#problems.get(job) && !this.#over.aborted)
-      this.#sides.say(`${problem}; trying again`);
-    this.#problems.set(job, problem);
+    const found = error === undefined ? undefined : problemOf(job, error);
+    if (found && found.problem !== this.#problems.get(job)?.problem && !this.#over.aborted)
+      this.#sides.say(`${found.problem}; trying again`);
+    this.#problems.set(job, found);
   }
 
   async #report(): Promise<void> {
@@ -106,9 +112,8 @@ export class Follower {
     const { header, dbSize = 0 } = (await asking?.catch(() => undefined)) ?? {};
     if (header) Object.assign(this.#seen, { sourceRevision: header.revision, sourceBytes: dbSize });
     const { users } = this.#upkeep;
-    const [, problem = ''] =
-      [...this.#problems].find(([job, text]) => text !== '' && job !== jobs.report) ?? [];
-    await replica.replay([{ report: { ...this.#seen, atMs: clock.wallMs(), users, problem } }]);
+    const [, problem] = [...this.#problems].find(([job, one]) => one && job !== jobs.report) ?? [];
+    await replica.replay([{ report: { ...this.#seen, atMs: clock.wallMs(), users, ...problem } }]);
   }
 
   async #reach(revision: number): Promise<void> {
@@ -235,8 +240,14 @@ export class Follower {
   }
 }
 
-function problemText(job: string, error: unknown): string {
-  return error instanceof Refusal ? error.message : `cannot ${job}: ${messageOf(error)}`;
+type Problem = { readonly problem: string; readonly problemReason: string };
+
+/** The operator chooses its remedy by the code. */
+function problemOf(job: string, error: unknown): Problem {
+  if (error instanceof Refusal) return { problem: error.message, problemReason: error.reason };
+  const isLogin = job === jobs.source && mentions(error, 'AuthFailed', 'PermissionDenied');
+  const problem = `cannot ${job}: ${messageOf(error)}`;
+  return { problem, problemReason: isLogin ? 'LoginRefused' : '' };
 }
 
 /** Throws the error again unless it is final. */

@@ -29,8 +29,7 @@ export async function serveOperator(call: Call, given: Seeding): Promise<void> {
     process.stdin.on('close', () => orphaned.abort()).resume();
   const state: State = { report: { problem: '' } };
   const stopReporting = await startReporting(call, work, () => {
-    const problem = state.follower?.problem ?? state.report.problem;
-    return JSON.stringify({ ...state.report, problem });
+    return JSON.stringify({ ...state.report, ...state.follower?.trouble });
   });
   while (!work.stop.aborted) {
     await serveReplica(call, work, state).catch((error: unknown) => {

@@ -9,6 +9,8 @@ const formerSources = ['runs', 'compacted', 'gone'] as const;
 export type FollowerReport = {
   /** Why it cannot go on for now; empty while it can. */
   readonly problem: string;
+  /** Its code, if a person must act: see `Report` in proto/replicapb/replica.proto. */
+  readonly problemReason?: string;
   /** After a promotion. `compacted` means that it runs, and may have taken puts unseen. */
   readonly formerSource?: (typeof formerSources)[number];
   /** The first revision after the promotion at which the source has taken a put. */
@@ -19,10 +21,12 @@ const problemLengthMax = 1_024;
 
 /** The follower may run any image. Throws if the text is no report. */
 export function parseFollowerReport(text: string): FollowerReport {
-  const { problem, formerSource, latePutRevision } = JSON.parse(text) as FollowerReport;
+  const report = JSON.parse(text) as FollowerReport;
+  const { problem, problemReason, formerSource, latePutRevision } = report;
   if (typeof problem !== 'string') throw new Error('the answer is not the report of a follower');
   return {
     problem: shortened(problem, problemLengthMax),
+    ...(typeof problemReason === 'string' && /^\w{1,64}$/.test(problemReason) && { problemReason }),
     ...(formerSource && formerSources.includes(formerSource) && { formerSource }),
     ...(latePutRevision && Number.isSafeInteger(latePutRevision) && { latePutRevision }),
   };

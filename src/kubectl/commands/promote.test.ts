@@ -3,8 +3,10 @@ import { mock, test } from 'node:test';
 import { parse } from 'yaml';
 import { healthy, main, refuse, world } from '../../../test/support/operator/plugin-world.ts';
 import { reconcileAnnotation } from '../../operator/api/etcd-cluster.ts';
-import { promotionRequestId } from '../../operator/features/replica/promotion.ts';
+import { followerLabel } from '../../operator/features/replica/follower-deployment.ts';
+import { promotionRequestId } from '../../operator/features/replica/requests.ts';
 import { resources } from '../../operator/kubernetes-client/resources.ts';
+import { literal } from '../../operator/resources/literal-text.ts';
 import { clusterOf, type StoredObject } from '../cluster.ts';
 
 const { clusterID } = healthy;
@@ -25,7 +27,7 @@ function standby(more: object = {}, status: object = {}) {
   /** Stands for the operator, which identifies the request as it has parsed it. */
   const answer = (statusOf: (id: string) => object) => {
     hooks.onWait = async (ms) => {
-      assert.equal(ms, 200);
+      assert.equal(ms, 50);
       const id = promotionRequestId((await request()) ?? assert.fail('no request'));
       await patch({ status: { replica: statusOf(id) } });
     };
@@ -118,6 +120,37 @@ test('--force says what may be lost, asks only on a terminal, and outlasts a tim
   assert.match(await plugin('promote --force', 'main'), /^1 .*RestorePending.*withdrawn/s);
   answer(() => promoted);
   assert.match(await plugin('promote --force --yes', ''), /^0 .*main is promoted/s);
+});
+
+test('--force that meets an objection is withdrawn, and --accept-loss is written', async () => {
+  const { plugin, request, answer } = standby();
+  answer(refused('SourceAhead'));
+  assert.match(await plugin('promote --force'), /^1 .*--force --accept-loss -n db.*withdrawn/s);
+  assert.equal(await request(), undefined);
+  assert.match(await plugin('promote --accept-loss'), /^1 .*needs --force/);
+  answer(() => promoted);
+  assert.match(await plugin('promote --force --accept-loss'), /^0 .*main is promoted/s);
+  assert.equal((await request())?.acceptLoss, true);
+});
+
+test("--check runs in the follower's pod with its flags, and writes nothing", async () => {
+  const { plugin, api, put, exec } = standby();
+  assert.match(await plugin('promote --check'), /^1 .*follower does not run/);
+  const args = ['--endpoints=a:1', literal('--user=$(a)$$'), '--listen-status=:2381'];
+  const spec = { containers: [{ name: 'proxy' }, { name: 'backup', args }] };
+  const status = { conditions: [{ type: 'Ready', status: 'True' }] };
+  put('pod', 'old', { spec }, { labels: { [followerLabel]: 'main' } });
+  put('pod', 'new', { spec, status }, { labels: { [followerLabel]: 'main' } });
+  exec.mock.mockImplementationOnce(async () => 'both are equal\n');
+  assert.match(await plugin('promote --check'), /^0 both are equal\nWithin an hour/);
+  assert.deepEqual(exec.mock.calls[0]?.arguments.slice(0, 2), [
+    'new',
+    ['etcd-ts', 'replica', 'check', '--endpoints=a:1', '--user=$(a)$$'],
+  ]);
+  exec.mock.mockImplementationOnce(() => Promise.reject(new Error('they differ')));
+  assert.match(await plugin('promote --check'), /^1 .*not passed the check: they differ/);
+  assert.match(await plugin('promote --check --force'), /^1 .*not both/);
+  assert.equal(api.writes.length, 0);
 });
 
 test('a cluster that cannot be promoted says why, and nothing is written', async () => {

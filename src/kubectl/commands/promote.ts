@@ -6,7 +6,11 @@ import {
   replicaStatusOf,
 } from '../../operator/api/cluster/replica.ts';
 import { conditionIn } from '../../operator/api/conditions.ts';
-import { promotionRequestId } from '../../operator/features/replica/promotion.ts';
+import {
+  mayNeedForce,
+  objection,
+  promotionRequestId,
+} from '../../operator/features/replica/requests.ts';
 import { replacingPatch } from '../../operator/kubernetes-client/replacing-patch.ts';
 import { resources } from '../../operator/kubernetes-client/resources.ts';
 import {
@@ -23,7 +27,7 @@ import { type Command, type CommandContext, confirm, printLine, yesFlag } from '
 import { done, failed, follow, inProgress, type Progress, waitFlags } from '../wait.ts';
 
 /** Writes pause until the command returns. */
-const POLL_MS = 200;
+const POLL_MS = 50;
 
 type Request = Parameters<typeof promotionRequestId>[0];
 
@@ -31,14 +35,25 @@ export const promote: Command = {
   name: 'promote',
   usage: '[CLUSTER]',
   about: 'Makes a replica an ordinary cluster, which takes writes',
-  details: `Makes a replica an ordinary cluster, which takes writes. Cut all clients off from the
-source first: the follower checks that the source stands still, and that both sides are equal.
+  details: `Makes a replica an ordinary cluster, which takes writes. First run it with --check,
+while clients still use the source. Then cut them all off, and run it without: the follower checks
+that the source stands still, and that the replica has all of its changes.
 After a refusal the request is withdrawn, and without --force also after a timeout or Ctrl-C.`,
   flags: [
+    {
+      name: 'check',
+      type: 'bool',
+      about: 'Only compare the replica with its source, so that writes pause briefly afterwards',
+    },
     {
       name: 'force',
       type: 'bool',
       about: 'Promote without the source, and lose the changes that have not arrived',
+    },
+    {
+      name: 'accept-loss',
+      type: 'bool',
+      about: 'With --force: promote even if the source still answers and is ahead',
     },
     {
       name: 'acknowledge-users',
@@ -51,6 +66,10 @@ After a refusal the request is withdrawn, and without --force also after a timeo
     const acknowledgeUsers = call.flags.text('acknowledge-users') || undefined;
     if (acknowledgeUsers && !/^[0-9a-f]{8}$/.test(acknowledgeUsers))
       throw new Error('--acknowledge-users must be eight hexadecimal digits, from the status');
+    const [force, isCheck] = [call.flags.isOn('force'), call.flags.isOn('check')];
+    const acceptLoss = call.flags.isOn('accept-loss') || undefined;
+    if (acceptLoss && !force) throw new Error('--accept-loss needs --force');
+    if (isCheck && force) throw new Error('give --check or --force, not both');
     const cluster = await findCluster(call);
     const { name, metadata, spec } = cluster;
     requireNoReseed(call, cluster);
@@ -62,12 +81,14 @@ After a refusal the request is withdrawn, and without --force also after a timeo
         ...howLines(cluster),
       );
     const replica = promotableReplica(call, cluster);
-    const force = call.flags.isOn('force');
+    // Only the check needs these modules, and writes pause while a promotion loads its own.
+    if (isCheck) return await (await import('./promotion-check.ts')).checkPromotion(call, cluster);
     if (force) confirmLoss(call, cluster, replica);
     else requireFollower(cluster);
     // Each value gets one attempt, and each request makes a new generation.
     const attempt = Math.max(metadata.generation, (spec.replica?.promote?.attempt ?? 0) + 1);
-    await ask(call, cluster, { clusterID: replica.clusterID, force, acknowledgeUsers, attempt });
+    const { clusterID } = replica;
+    await ask(call, cluster, { clusterID, force, acceptLoss, acknowledgeUsers, attempt });
   },
 };
 
@@ -106,7 +127,8 @@ function promotableReplica(call: CommandContext, cluster: Cluster): ReplicaStatu
 /** The request would wait two minutes for it, while clients are cut off. */
 function requireFollower({ name, status }: Cluster): void {
   const { reason, message } = conditionIn(status, 'Following') ?? {};
-  if (reason === 'FollowerFailing') throw new Error(`${name} is not promoted, because ${message}`);
+  if (reason === 'FollowerFailing' || reason === 'SourceReplaced')
+    throw new Error(`${name} is not promoted, because ${message}`);
 }
 
 /** The flag itself is the consent of a script, which must not fail while a site is down. */
@@ -122,13 +144,13 @@ function confirmLoss(
     `${name} will be promoted without its source. Any change that has not arrived will be lost, ` +
     `and clients will list again. By its status, which can be a minute old, it has revision ` +
     `${revision}, last saw the source at ${sourceRevision}, and is ${lagSeconds} s behind.${why} ` +
-    'Nothing checks that the source is down: if it runs, both will take writes.';
+    'If the source runs, both will take writes.';
   confirm(call, name, loss, { isConfirmed: !call.isInteractive });
 }
 
 async function ask(call: CommandContext, cluster: Cluster, request: Request): Promise<void> {
   const { api, stopAsked } = call;
-  const id = promotionRequestId(request);
+  let id = promotionRequestId(request);
   const read = async (): Promise<Cluster | undefined> => {
     const stored = await api.get<StoredObject>(resources.etcdCluster, cluster.metadata);
     return stored?.metadata?.uid === cluster.metadata.uid ? clusterOf(stored) : undefined;
@@ -146,7 +168,9 @@ async function ask(call: CommandContext, cluster: Cluster, request: Request): Pr
   };
   try {
     const promote = replacingPatch(storedRequest(cluster), request);
-    await requestChange(call, cluster, { spec: { replica: { promote } } });
+    const stored = await requestChange(call, cluster, { spec: { replica: { promote } } });
+    // The CRD of 0.8.0 drops `acceptLoss`.
+    id = promotionRequestId(clusterOf(stored).spec.replica?.promote ?? request);
     const options = { pollMs: POLL_MS, staysInEffect: request.force };
     await follow(call, cluster, () => (stop ? Promise.race([stop, look()]) : look()), options);
   } catch (error) {
@@ -198,13 +222,19 @@ function refusalText(call: CommandContext, { name }: Cluster, refusal: Promotion
   const { reason = '', message } = refusal;
   const command = (...flags: readonly string[]) =>
     kubectlCommand(call, 'etcd promote', name, ...flags);
-  const mayBeLost = ['Stopped', 'NoSource', 'Failed', 'Expired'].includes(reason);
+  const refused = `${name} is not promoted (${reason}), because ${message}`;
+  if (reason === objection)
+    return [
+      refused,
+      `To lose nothing, cut all clients off from the source, and run: ${command()}`,
+      `To give those changes up: ${command('--force', '--accept-loss')}`,
+    ].join('\n');
   return [
-    `${name} is not promoted (${reason}), because ${message}`,
+    refused,
     reason === 'Stopped'
       ? `For the command that seeds it again: ${kubectlCommand(call, 'etcd status', name)}`
       : 'Clients may go back to the source. Remove the cause, cut them off, and run this command again.',
-    ...(mayBeLost
+    ...(mayNeedForce.includes(reason)
       ? [`Only if the source is lost, and at the cost of its last changes: ${command('--force')}`]
       : []),
   ].join('\n');

@@ -76,7 +76,8 @@ async function resetThrough(
   const failures: string[] = [];
   for (const pod of pods) {
     try {
-      return await call.exec(pod, command, password);
+      await call.exec(pod, command, password);
+      return;
     } catch (error) {
       failures.push(`  ${pod}: ${messageOf(error)}`);
     }

@@ -72,6 +72,10 @@ export class AssumedReplica {
     if (this.#record === undefined) return;
     if (action.kind === 'request-promotion' || action.kind === 'refuse-promotion')
       this.#record = { ...this.#record, request: action.request };
+    if (action.kind === 'request-promotion' && action.request.isForced) {
+      const answer = { reason: 'NoObjection', message: 'the source is assumed not to be ahead' };
+      this.#record = { ...this.#record, request: { ...action.request, ...answer } };
+    }
     const isForced = action.kind === 'force-promotion';
     if (isForced || isPlannedPromotion(action))
       this.#record = { ...this.#record, promotion: { revision: 0, atMs: nowMs, isForced } };
@@ -80,5 +84,6 @@ export class AssumedReplica {
 
 /** The operator also writes a request that it has refused already. */
 export function isPlannedPromotion(action: Action): boolean {
-  return action.kind === 'request-promotion' && action.request.reason === '';
+  if (action.kind !== 'request-promotion') return false;
+  return action.request.reason === '' && !action.request.isForced;
 }

@@ -66,6 +66,8 @@ export class Effects {
       this.notes.add(
         'the replica is promoted if its source stands still and both are equal: cut all clients off from the source first',
       );
+    if (action.kind === 'request-promotion' && action.request.isForced)
+      this.notes.add('the promotion is refused if the source answers and is ahead');
     if (action.kind !== 'force-promotion') return;
     this.dataLoss.add("the source's changes that have not arrived are lost");
     this.notes.add('the replica is promoted by force, and clients list again');

@@ -277,6 +277,10 @@ const following = {
       'It is further behind, because the follower does not run, or cannot reach one side.',
       'Act before the source compacts what the replica lacks. The message has the error.',
     ],
+    SourceReplaced: [
+      "Another cluster answers at the source's endpoints, as after a restore of the source.",
+      'Correct the endpoints, or [seed it again](../guides/standby.md#seeding-again) with the command in the message.',
+    ],
     ReplicaStopped: [
       'It [can no longer become equal](../guides/replica.md#verification), and keeps its data.',
       'Seed it again with the command in the message. If the source is lost, promote it by force.',

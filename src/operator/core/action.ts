@@ -222,7 +222,7 @@ export const actionDescriptions: Readonly<Record<Described, string>> = {
   'end-trial': 'removing the trial restore',
   'run-follower': 'starting the follower',
   'stop-follower': 'stopping the follower',
-  'request-promotion': 'asking the follower to promote the replica',
+  'request-promotion': 'telling the follower of the promotion',
   'refuse-promotion': 'closing the request for a promotion',
   'force-promotion': 'promoting the replica by force',
   'add-learner': 'adding learner',

@@ -65,7 +65,7 @@ function withLockout(
 
 /** Reasons of TLSReady and AuthReady that no wait ends. A missing Secret may be on its way. */
 const blocking = ['NotPermitted', 'NameTaken', 'SecretInvalid', 'NoLogins'];
-const notFollowing = ['ReplicaStopped', 'SourceRemoved'];
+const notFollowing = ['ReplicaStopped', 'SourceReplaced', 'SourceRemoved'];
 /** The same, unless cert-manager may be about to issue another certificate. */
 const badCertificate = [
   ...['SecretIncomplete', 'KeyMismatch', 'Expired', 'WrongUsage', 'NamesMissing'],

@@ -8,6 +8,11 @@ export function literal(text: string): string {
   return text.replace(/\$(?=[$(])/g, () => '$$');
 }
 
+/** What the process gets of a text from `literal`. */
+export function expanded(text: string): string {
+  return text.replaceAll('$$', () => '$');
+}
+
 export function literalVariable(variable: V1EnvVar): V1EnvVar {
   return variable.value === undefined ? variable : { ...variable, value: literal(variable.value) };
 }

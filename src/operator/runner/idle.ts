@@ -31,7 +31,7 @@ export function mayIdle(
   const followsClients =
     status.clientsAtRisk?.some(({ reason }) => !reason.startsWith('Certificate')) === true ||
     !['Secured', 'PeerPortOpen'].includes(conditionIn(status, 'TLSReady')?.reason ?? 'Secured');
-  // No stream tells of a follower that fails, or of puts at its former source.
+  // No stream tells of a follower that fails, or of writes at its former source.
   if (observed.follower !== undefined) return false;
   if (hasOwnTokens || isWaiting || followsClients || !isIdle(result)) return false;
   const ms = reconcileLimits.restMaxMs;

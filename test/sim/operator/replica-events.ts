@@ -21,11 +21,17 @@ function promote(world: World, hasClients: boolean): boolean {
   return ask(world, (clusterID) => ({ promote: { clusterID, attempt } }));
 }
 
+function force(world: World, hasClients: boolean, more: object = {}): boolean {
+  world.replica.source.hasClients = hasClients;
+  return ask(world, (clusterID) => ({ promote: { clusterID, force: true, ...more } }));
+}
+
 export const replicaEvents = {
   promote: (world) => promote(world, false),
   'promote while clients write': (world) => promote(world, true),
-  'promote by force': (world) =>
-    ask(world, (clusterID) => ({ promote: { clusterID, force: true } })),
+  'promote by force': (world) => force(world, false),
+  'promote by force while clients write': (world) => force(world, true),
+  'promote by force and accept the loss': (world) => force(world, true, { acceptLoss: true }),
   reseed: (world) => ask(world, (reseeds) => ({ reseeds })),
   'reseed as a primary': (world) => ask(world, (id) => ({ reseeds: `${id}-primary` })),
   'the request is removed': (world) =>
@@ -39,6 +45,7 @@ export const replicaEvents = {
     (replica.source.downUntilMs = clock.wallMs() + ms),
   'the source compacts past the follower': ({ replica: { source } }) =>
     (source.compactRevision = source.revision += 2),
+  'the source is restored': ({ replica }) => replica.isActive && (replica.source.isReplaced = true),
   "the source's users change": (world) =>
     (world.replica.source.users = String(world.nextId()).padStart(8, '0')),
 } satisfies Record<string, ReplicaEvent>;

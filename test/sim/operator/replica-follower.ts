@@ -17,11 +17,14 @@ export class Source {
   downUntilMs = 0;
   /** The fingerprint of its users. */
   users = '00000000';
+  /** Whether a restore has given it a cluster ID that the replica does not have. */
+  isReplaced = false;
 }
 
 type Deployment = { readonly uid: string; readonly hash: string; readonly plan: FollowerPlan };
 
-const unreachable = 'the source does not answer';
+const unreachable = { problem: 'the source does not answer' };
+const otherCluster = { problem: 'another cluster answers', problemReason: 'OtherCluster' };
 
 export class Follower {
   downUntilMs = 0;
@@ -30,6 +33,8 @@ export class Follower {
   #report: FollowerReport | undefined;
   /** The request for which it compares both sides. That takes one tick. */
   #comparing: string | undefined;
+  /** For how many ticks it has run without a break. */
+  #ticks = 0;
   readonly #world: World;
 
   constructor(world: World) {
@@ -41,6 +46,11 @@ export class Follower {
     const { uid, hash } = this.#deployment;
     const obstacle = this.#obstacle;
     return { uid, hash, obstacle, report: obstacle ? undefined : this.#report };
+  }
+
+  /** Whether it has answered the operator for so long that no pass can have missed that. */
+  get wasSeenRunning(): boolean {
+    return this.observed?.report !== undefined && this.#ticks > 3;
   }
 
   get #obstacle(): string {
@@ -67,6 +77,7 @@ export class Follower {
 
   tick(): void {
     const { replica } = this.#world;
+    this.#ticks = this.observed?.report ? this.#ticks + 1 : 0;
     if (this.#deployment === undefined || this.#obstacle) return;
     const problem = this.#problemWith(this.#deployment.plan);
     const { stored, isSourceUp, source } = replica;
@@ -76,11 +87,19 @@ export class Follower {
       const { revision } = stored.promotion;
       const late = isSourceUp && source.revision > revision && { latePutRevision: revision + 1 };
       this.#report = { problem, formerSource: isSourceUp ? 'runs' : 'gone', ...late };
-    } else if (stored.stop === undefined) {
-      if (!isSourceUp) this.#report = { problem: unreachable };
-      this.#follow(stored);
-      this.#answer();
+      return;
     }
+    if (stored.stop === undefined) {
+      this.#report = this.#sourceProblem ?? this.#report;
+      this.#follow(stored);
+    }
+    this.#answer();
+  }
+
+  get #sourceProblem(): FollowerReport | undefined {
+    const { isSourceUp, source } = this.#world.replica;
+    if (!isSourceUp) return unreachable;
+    return source.isReplaced ? otherCluster : undefined;
   }
 
   /** Why it cannot use the replica. */
@@ -101,9 +120,9 @@ export class Follower {
     const { replica, clock, store, leader } = this.#world;
     const { revision, compactRevision, users } = replica.source;
     const atMs = clock.wallMs();
-    if (!replica.isSourceUp || store.isFull) {
-      const problem = replica.isSourceUp ? 'database space exceeded' : unreachable;
-      return replica.update({ report: { ...stored.report, atMs, problem } });
+    if (this.#sourceProblem || store.isFull) {
+      const problem = this.#sourceProblem ?? { problem: 'database space exceeded' };
+      return replica.update({ report: { ...stored.report, atMs, problemReason: '', ...problem } });
     }
     if (compactRevision > stored.revision) {
       this.#world.events.push('gap');
@@ -120,7 +139,14 @@ export class Follower {
     const { replica } = this.#world;
     const { stored } = replica;
     const request = stored?.request;
-    if (stored === undefined || stored.stop || request?.reason !== '') return;
+    if (stored === undefined || request?.reason !== '') return;
+    if (request.isForced) {
+      const { hasClients, revision } = replica.source;
+      const isAhead = !this.#sourceProblem && (hasClients || revision > stored.revision);
+      const reason = isAhead ? 'SourceAhead' : 'NoObjection';
+      return replica.refuse({ ...request, reason, message: `the follower says ${reason}` });
+    }
+    if (stored.stop) return;
     const isCompared = this.#comparing === request.id;
     this.#comparing = request.id;
     if (!isCompared) return;
@@ -133,6 +159,7 @@ export class Follower {
     const { replica, clock } = this.#world;
     const { users, hasClients, revision } = replica.source;
     if (!replica.isSourceUp) return 'Failed';
+    if (replica.source.isReplaced) return 'OtherCluster';
     if (users !== stored.seededUsers && users !== acknowledgedUsers) return 'UsersChanged';
     if (hasClients) return 'SourceWrites';
     if (stored.revision < revision) return 'Behind';

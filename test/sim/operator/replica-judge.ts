@@ -16,7 +16,10 @@ import { type RestoreSource, seedOf } from '../../../src/operator/api/cluster/re
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import type { MemberPlan } from '../../../src/operator/core/member-plan.ts';
-import { promotionRequestId } from '../../../src/operator/features/replica/promotion.ts';
+import {
+  type Promote,
+  promotionRequestId,
+} from '../../../src/operator/features/replica/requests.ts';
 import type { World } from './cluster-model.ts';
 import type { Stored } from './replica-model.ts';
 
@@ -31,6 +34,10 @@ export class ReplicaJudge {
   /** The values that the replica was asked for, and those that must not promote any more. */
   readonly #sent = new Set<string>();
   readonly #closed = new Set<string>();
+  /** The forced value to which the follower has objected, for as long as it stays in the manifest. */
+  #objected: string | undefined;
+  /** The forced values for which the follower has been asked. */
+  readonly #questioned = new Set<string>();
   readonly #promoted = new Set<bigint>();
   readonly #shownPromoted = new Set<bigint>();
   readonly #world: World;
@@ -65,26 +72,33 @@ export class ReplicaJudge {
     if (spec === undefined) return false;
     if (replica.stored === undefined || this.isReseeded) return true;
     const isAsked = this.isStandby && spec.promote?.clusterID === this.#id;
-    return isAsked && this.#closed.has(promotionRequestId(spec.promote));
+    const value = isAsked ? promotionRequestId(spec.promote) : '';
+    return this.#closed.has(value) || this.#objected === value;
   }
 
   noteManifest(): void {
     const { promote, reseeds } = this.#world.cluster.spec.replica ?? {};
     if (reseeds !== undefined) this.reseeds.add(reseeds);
+    if (this.#objected !== (promote && promotionRequestId(promote))) this.#objected = undefined;
     if (promote?.force === false) this.#planned.set(promotionRequestId(promote), promote.clusterID);
   }
 
-  noteRefusal(id: string): void {
-    this.#closed.add(valueOf(id));
+  noteRefusal({ id, reason, isForced }: PromotionRequest): void {
+    if (!isForced) this.#closed.add(valueOf(id));
+    else if (reason === 'SourceAhead') this.#objected = forcedValueOf(id);
   }
 
   noteRecovery(stored: Stored | undefined): void {
     if (stored?.request?.reason === '') this.#closed.delete(valueOf(stored.request.id));
   }
 
-  judgeRequest({ id, reason }: PromotionRequest): void {
-    this.#sent.add(valueOf(id));
-    if (reason !== '') this.noteRefusal(id);
+  judgeRequest(request: PromotionRequest): void {
+    const { id, reason, isForced, untilMs } = request;
+    if (isForced && untilMs >= this.#world.clock.wallMs())
+      this.#world.accuse('asks a question that a follower of 0.8.0 may answer with a promotion');
+    if (isForced) this.#questioned.add(forcedValueOf(id));
+    else this.#sent.add(valueOf(id));
+    if (reason !== '') this.noteRefusal(request);
   }
 
   /** `request` is undefined for a forced promotion. */
@@ -95,11 +109,21 @@ export class ReplicaJudge {
     if (request === undefined) {
       if (!this.#wasPromoted && !(promote?.force && promote.clusterID === this.#id))
         world.blame('forces a promotion that was not asked for', 'spec.replica');
+      else if (!this.#wasPromoted && promote && !promote.acceptLoss) this.#judgeForce(promote);
     } else if (this.#planned.get(value) !== this.#id)
       world.accuse('requests a promotion that was not asked for');
     else if (this.#closed.has(value))
       world.accuse('lets a value promote that was refused or withdrawn');
     this.#promoted.add(world.clusterId);
+  }
+
+  #judgeForce(promote: Promote): void {
+    const world = this.#world;
+    const value = promotionRequestId(promote);
+    if (value === this.#objected)
+      world.blame('forces a promotion although the source was ahead', 'spec.replica');
+    else if (!this.#questioned.has(value) && world.replica.follower.wasSeenRunning)
+      world.blame('forces a promotion without asking the follower', 'spec.replica');
   }
 
   /** `former` is the cluster that the new one replaces. Its record is still the model's. */
@@ -168,4 +192,8 @@ export class ReplicaJudge {
 /** The value of `promote` that a request in the record stands for. */
 function valueOf(id: string): string {
   return id.split(',')[0] ?? '';
+}
+
+function forcedValueOf(id: string): string {
+  return valueOf(id).split(':')[1] ?? '';
 }

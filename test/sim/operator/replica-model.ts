@@ -108,6 +108,7 @@ export class ReplicaModel {
     const { revision, users: seededUsers } = this.source;
     const stored = { revision, seededUsers, seededMs: world.clock.wallMs() };
     this.#log = [{ index: 0, stored }];
+    this.source.isReplaced = false;
     world.auth = new AuthModel();
     world.store.compact();
     world.revisions.beginHistory();
@@ -136,7 +137,7 @@ export class ReplicaModel {
     const { request } = this.stored ?? {};
     if (request?.id !== refusal.id || request.reason !== '') return;
     this.update({ request: refusal });
-    this.judge.noteRefusal(refusal.id);
+    this.judge.noteRefusal(refusal);
     this.#world.events.push(`refused: ${refusal.reason}`);
   }
 

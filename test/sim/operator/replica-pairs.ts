@@ -28,6 +28,14 @@ const ownStories: Catalog['stories'] = {
     begin: (world) => replicaEvents['promote while clients write'](world),
   },
   'forced promotion': { spec, begin: (world) => replicaEvents['promote by force'](world) },
+  'promotion that accepts the loss': {
+    spec,
+    begin: (world) => replicaEvents['promote by force and accept the loss'](world),
+  },
+  'refused forced promotion': {
+    spec,
+    begin: (world) => replicaEvents['promote by force while clients write'](world),
+  },
   'reseed of a replica': { spec, begin: (world) => replicaEvents.reseed(world) },
   'reseed of a primary': { begin: (world) => replicaEvents['reseed as a primary'](world) },
 };

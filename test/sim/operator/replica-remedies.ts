@@ -12,6 +12,8 @@ import { replicaSpec } from './replica-events.ts';
  */
 export function isChosenForReplica({ cause, action }: RemedyStatus): boolean | undefined {
   if (action.startsWith('Only if the source is lost')) return false;
+  if (action === 'Only to give those changes up') return false;
+  if (action.startsWith('If the address is wrong')) return false;
   if (cause === 'NotAReplica') return action.startsWith('To withdraw it');
   if (cause === 'SourceIsStale') return action.includes('copy it again');
   return cause === 'RefusedForReplica' ? true : undefined;

@@ -45,7 +45,9 @@ export function world(spec: object = {}, status: object = {}, annotations = {}) 
   });
   const specOf = async (kind: keyof typeof resources = 'etcdCluster', name = 'main') =>
     (await api.get<StoredObject>(resources[kind], { ...main, name }))?.spec;
-  const exec = mock.fn(async (_pod: string, _command: readonly string[], _input: string) => {});
+  const exec = mock.fn(
+    async (_pod: string, _command: readonly string[], _input: string, _options?: object) => '',
+  );
   /** `onWait` runs whenever the plugin waits, and `stopAsked` stands for Ctrl-C. */
   const hooks = { onWait: async (_ms: number) => {}, stopAsked: () => new Promise<void>(() => {}) };
   /** Resolves to the exit code and all output. With an `answer` there is a terminal. */

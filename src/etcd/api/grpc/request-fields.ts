@@ -95,14 +95,22 @@ type HandledOrRefused = {
   ReplicaStateRequest: 'serializable';
   ReplayRequest: 'sourceId' | 'steps';
   Step: 'revision' | 'leases' | 'compaction' | 'report' | 'check' | 'stop' | 'request' | 'refusal';
-  PromotionRequest: 'id' | 'acknowledgedUsers' | 'untilMs' | 'reason' | 'message';
+  PromotionRequest: 'id' | 'acknowledgedUsers' | 'untilMs' | 'reason' | 'message' | 'isForced';
   Revision: 'revision' | 'atMs' | 'changes' | 'deletedRange' | 'revokedLease';
   Change: 'key' | 'isDeleted' | 'value' | 'lease' | 'version' | 'createRevision';
   DeletedRange: KeyRange;
   Leases: 'granted' | 'endedLeases';
   GrantedLease: 'ID' | 'TTL';
   Compaction: 'revision';
-  Report: 'atMs' | 'completeMs' | 'sourceRevision' | 'sourceBytes' | 'users' | 'mark' | 'problem';
+  Report:
+    | 'atMs'
+    | 'completeMs'
+    | 'sourceRevision'
+    | 'sourceBytes'
+    | 'users'
+    | 'mark'
+    | 'problem'
+    | 'problemReason';
   Check: 'revision' | 'atMs' | 'unverified';
   Stop: 'reason' | 'message' | 'revision';
   PromoteRequest: 'promotion';

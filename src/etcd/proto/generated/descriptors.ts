@@ -846,6 +846,7 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'users', jsonName: 'users', number: 5, type: 'string', repeated: false },
     { name: 'mark', jsonName: 'mark', number: 6, type: 'string', repeated: false },
     { name: 'problem', jsonName: 'problem', number: 7, type: 'string', repeated: false },
+    { name: 'problem_reason', jsonName: 'problemReason', number: 8, type: 'string', repeated: false },
   ],
   'replica.v1.Check': [
     { name: 'revision', jsonName: 'revision', number: 1, type: 'int64', repeated: false },
@@ -863,6 +864,7 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'until_ms', jsonName: 'untilMs', number: 3, type: 'int64', repeated: false },
     { name: 'reason', jsonName: 'reason', number: 4, type: 'string', repeated: false },
     { name: 'message', jsonName: 'message', number: 5, type: 'string', repeated: false },
+    { name: 'is_forced', jsonName: 'isForced', number: 6, type: 'bool', repeated: false },
   ],
   'replica.v1.Promotion': [
     { name: 'revision', jsonName: 'revision', number: 1, type: 'int64', repeated: false },

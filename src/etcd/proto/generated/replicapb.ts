@@ -764,6 +764,8 @@ export interface Report {
   readonly mark: string;
   /** Why the follower cannot go on for now; empty while it can. */
   readonly problem: string;
+  /** Its code, such as OtherCluster or LoginRefused; empty if waiting may end it. */
+  readonly problemReason: string;
 }
 export type ReportInit = {
   readonly atMs?: number | undefined;
@@ -773,6 +775,7 @@ export type ReportInit = {
   readonly users?: string | undefined;
   readonly mark?: string | undefined;
   readonly problem?: string | undefined;
+  readonly problemReason?: string | undefined;
 };
 
 export function encodeReport(m: ReportInit): Uint8Array {
@@ -791,6 +794,7 @@ function newReport(): Draft<Report> {
     users: '',
     mark: '',
     problem: '',
+    problemReason: '',
   };
 }
 
@@ -827,6 +831,10 @@ export function readReport(r: Reader, into: Report | undefined): Report {
         m.problem = r.string();
         break;
       }
+      case 66: {
+        m.problemReason = r.string();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -835,6 +843,9 @@ export function readReport(r: Reader, into: Report | undefined): Report {
 }
 
 export function writeReport(w: Writer, m: ReportInit): void {
+  if (m.problemReason !== undefined && m.problemReason !== '') {
+    w.string(m.problemReason); w.byte(66);
+  }
   if (m.problem !== undefined && m.problem !== '') {
     w.string(m.problem); w.byte(58);
   }
@@ -997,6 +1008,8 @@ export interface PromotionRequest {
   /** Why it was refused, as a code and in words; empty while it is open. */
   readonly reason: string;
   readonly message: string;
+  /** The follower does not promote. It answers SourceAhead or NoObjection, and the operator forces. */
+  readonly isForced: boolean;
 }
 export type PromotionRequestInit = {
   readonly id?: string | undefined;
@@ -1004,6 +1017,7 @@ export type PromotionRequestInit = {
   readonly untilMs?: number | undefined;
   readonly reason?: string | undefined;
   readonly message?: string | undefined;
+  readonly isForced?: boolean | undefined;
 };
 
 export function encodePromotionRequest(m: PromotionRequestInit): Uint8Array {
@@ -1020,6 +1034,7 @@ function newPromotionRequest(): Draft<PromotionRequest> {
     untilMs: 0,
     reason: '',
     message: '',
+    isForced: false,
   };
 }
 
@@ -1048,6 +1063,10 @@ export function readPromotionRequest(r: Reader, into: PromotionRequest | undefin
         m.message = r.string();
         break;
       }
+      case 48: {
+        m.isForced = r.bool();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -1056,6 +1075,9 @@ export function readPromotionRequest(r: Reader, into: PromotionRequest | undefin
 }
 
 export function writePromotionRequest(w: Writer, m: PromotionRequestInit): void {
+  if (m.isForced !== undefined && m.isForced !== false) {
+    w.bool(m.isForced); w.byte(48);
+  }
   if (m.message !== undefined && m.message !== '') {
     w.string(m.message); w.byte(42);
   }

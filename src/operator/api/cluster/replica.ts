@@ -56,7 +56,7 @@ const source = checked(sourceFields, {
 const expectedId = 'the ID of this cluster, in quotes, as status.clusterID has it';
 const withoutZeros = (id: string): string => id.replace(/^0+(?=[0-9a-f])/, '');
 
-const promote = object(
+const promoteFields = object(
   'Makes the replica an ordinary cluster. While this is set, a new EtcdCluster does not seed.',
   {
     clusterID: text('status.clusterID of the replica. A cluster with another ID is unaffected.', {
@@ -67,6 +67,10 @@ const promote = object(
     force: flag(
       'Promote without the source. Changes that have not arrived are lost, and clients list again.',
     ).default(false),
+    // No default: a refused value is known by the hash of its fields.
+    acceptLoss: flag(
+      'With force: promote even if the source still answers and has changes that the replica lacks.',
+    ).optional(),
     acknowledgeUsers: text("The fingerprint of the source's changed users, from the status.", {
       pattern: /^[0-9a-f]{8}$/,
       maxLength: 8,
@@ -77,6 +81,16 @@ const promote = object(
     }).optional(),
   },
 );
+
+const promote = checked(promoteFields, {
+  rules: [
+    {
+      rule: '!(has(self.acceptLoss) && self.acceptLoss) || (has(self.force) && self.force)',
+      message: 'acceptLoss needs force',
+      holds: ({ acceptLoss, force }) => !acceptLoss || force,
+    },
+  ],
+});
 
 const replicaSpec = checked(
   object(
@@ -145,7 +159,7 @@ const replicaStatus = reported('Present in a cluster that is or was a replica, o
   }).optional(),
   promotion: promotion.optional(),
   latePutRevision: integer(
-    'The first revision after the promotion at which the former source has taken a put.',
+    'The first revision after the promotion at which the former source has taken a write.',
   ).optional(),
 });
 

@@ -64,10 +64,10 @@ export const warningSections = {
   },
   Replicas: {
     SourceTakesPuts:
-      'The former source has taken puts after the promotion, which this cluster lacks.',
+      'The former source has taken writes after the promotion, which this cluster lacks.',
     SourceStillRuns:
       'The former source still answers, so clients may still read or renew leases there.',
-    SourceNotWatched: 'The follower does not run, so puts at the former source go unnoticed.',
+    SourceNotWatched: 'The follower does not run, so writes at the former source go unnoticed.',
     PromotionNotInSpec:
       'The cluster was promoted, but a rebuild from its manifest would copy the former source.',
     PromotionForOtherCluster: '`spec.replica.promote` names another cluster, so nothing happens.',

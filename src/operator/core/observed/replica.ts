@@ -22,6 +22,7 @@ export type ReplicaRecord = {
   /** When a follower last reported; 0 if none has. */
   readonly reportMs: number;
   readonly problem: string;
+  readonly problemReason?: string;
   /** The fingerprint of the source's users: '' while unchanged, undefined while unknown. */
   readonly changedUsers: string | undefined;
   readonly verified?: { readonly revision: number; readonly atMs: number } | undefined;
@@ -37,6 +38,8 @@ export type PromotionRequest = {
   readonly id: string;
   readonly acknowledgedUsers: string;
   readonly untilMs: number;
+  /** It only asks whether the source is ahead, and promotes nothing. */
+  readonly isForced: boolean;
   /** Why it was refused; both are '' while it is open. */
   readonly reason: string;
   readonly message: string;
@@ -72,7 +75,7 @@ export type FollowerAction =
 
 /** Calls to the replica. Each is one log entry, which has no effect a second time. */
 export type PromotionAction =
-  /** Asks the follower for a planned promotion. */
+  /** Asks the follower for a planned promotion, or for its objection to a forced one. */
   | {
       readonly kind: 'request-promotion';
       readonly sourceId: string;

@@ -315,7 +315,7 @@ function replicaAlerts(series: Series) {
       expr: series.warning('SourceTakesPuts'),
       for: '1m',
       severity: 'critical',
-      says: 'lacks puts that its former source has taken after the promotion',
+      says: 'lacks writes that its former source has taken after the promotion',
     },
   } satisfies Alerts;
 }

@@ -4,8 +4,8 @@ import { actionDescriptions } from '../../core/action.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import type { ReplicaRecord } from '../../core/observed/replica.ts';
-import { reseedRemedy } from '../../core/restore-advice.ts';
 import type { PlanInput } from '../../core/step.ts';
+import { problemRemedies, stopRemedies } from './remedies.ts';
 
 const lagMsMax = reconcileLimits.replicaLagMsMax;
 
@@ -48,35 +48,33 @@ function following(input: PlanInput, record: ReplicaRecord | undefined): BareCon
 }
 
 function stopped(input: PlanInput, reason: string, why: string): Cause {
-  const { cluster, settings } = input;
-  const promote = { clusterID: formedClusterId(cluster), force: true };
   const message = `the replica has stopped (${reason}), because ${why}`;
-  const cause: Cause = { reason: 'ReplicaStopped', message };
-  // Both commands name the cluster ID, which adopted volumes show a pass before it is recorded.
-  if (promote.clusterID === '') return cause;
-  return withRemedies(cause, reseedRemedy(input, 'its data'), {
-    action: 'Only if the source is lost, go on with this data',
-    command: settings.advice.patch(cluster, { replica: { promote, reseeds: null } }),
-  });
+  return withRemedies({ reason: 'ReplicaStopped', message }, ...stopRemedies(input, reason));
 }
 
 /** A follower that restarts or changes members has trouble for a moment, so only a lag counts. */
 function troubleOf(input: PlanInput, record: ReplicaRecord): Cause | undefined {
-  const { cluster, observed, settings, nowMs } = input;
+  const { observed, nowMs } = input;
   const { follower, refusedWrites = [] } = observed;
   const isLate = nowMs - record.completeMs > lagMsMax;
   if (record.reportMs > 0 && !isLate) return undefined;
   const starting = actionDescriptions['run-follower'];
   const obstacle = refusedWrites.find(({ what }) => what === starting)?.why ?? follower?.obstacle;
   const isHeard = nowMs - record.reportMs <= lagMsMax;
-  const problem = follower?.report?.problem || (isHeard ? record.problem : '');
-  const remedy = {
-    action: 'Repair the source or the way to it, or correct spec.replica and its Secrets',
-    command: settings.advice.edit(cluster),
-  };
-  if (obstacle || problem) {
-    const message = obstacle ? `the follower does not run: ${obstacle}` : problem;
-    return withRemedies({ reason: 'FollowerFailing', message }, remedy);
+  if (obstacle) {
+    const message = `the follower does not run: ${obstacle}`;
+    return withRemedies({ reason: 'FollowerFailing', message }, ...problemRemedies(input, ''));
+  }
+  const told = [follower?.report, isHeard ? record : undefined].find((one) => one?.problem);
+  if (told !== undefined) {
+    const { problem, problemReason = '' } = told;
+    // The follower's own words give the advice for a replica without an operator.
+    const other = `the source was cluster ${record.sourceId}, but another one answers at its endpoints, and nothing is copied`;
+    const cause: Cause =
+      problemReason === 'OtherCluster'
+        ? { reason: 'SourceReplaced', message: other }
+        : { reason: 'FollowerFailing', message: problem };
+    return withRemedies(cause, ...problemRemedies(input, problemReason));
   }
   if (!isHeard) return { reason: 'FollowerStarting', message: 'the follower has not reported yet' };
   const message = `the replica is more than ${lagMsMax / 1_000} s behind its source, and is catching up`;

@@ -95,12 +95,12 @@ function warningsOf(input: PlanInput, status: ReplicaStatus) {
     command: settings.advice.patch(cluster, { replica: null }),
   };
   const named = spec.promote?.clusterID;
-  const unseen = formerSource === 'compacted' ? ', and may have taken puts unseen' : '';
+  const unseen = formerSource === 'compacted' ? ', and may have taken writes unseen' : '';
   const warnings: Partial<Record<WarningReason, Problem>> = {
     SourceTakesPuts: latePutRevision
       ? {
           message:
-            `the former source, cluster ${sourceClusterID}, has taken puts from revision ${latePutRevision} on, ` +
+            `the former source, cluster ${sourceClusterID}, has taken writes from revision ${latePutRevision} on, ` +
             'which this cluster lacks: copy what you need, find the clients that use it, and stop it',
           remedies: [done],
         }
@@ -114,7 +114,7 @@ function warningsOf(input: PlanInput, status: ReplicaStatus) {
         : undefined,
     SourceNotWatched:
       role === 'Promoted' && observed.follower?.obstacle
-        ? `nothing checks the former source for puts, because the follower does not run: ${observed.follower.obstacle}`
+        ? `nothing checks the former source for writes, because the follower does not run: ${observed.follower.obstacle}`
         : undefined,
     PromotionNotInSpec:
       role === 'Promoted' && named === undefined

@@ -6,9 +6,12 @@ import {
   verdictOf,
 } from '../../../../test/support/operator/replica-passes.ts';
 import type { ReconcileResult } from '../../core/pass.ts';
+import { contentHash } from '../../resources/content-hash.ts';
 
 const planned = { promote: { clusterID: 'c1' } };
 const forced = { promote: { clusterID: 'c1', force: true } };
+const accepted = { promote: { ...forced.promote, acceptLoss: true } };
+const ahead = { reason: 'SourceAhead', message: 'the source has later changes' };
 const done = { promotion: { revision: 9, atMs: 0, isForced: false } };
 const restore = { replaces: 'c1', name: 'good', destination: { pvc: { claimName: 'backups' } } };
 
@@ -18,8 +21,8 @@ function requestOf({ actions }: ReconcileResult) {
 }
 
 /** A replica whose record has an open request. */
-function withOpenRequest() {
-  const replica = new ReplicaPasses().settled().ask(planned);
+function withOpenRequest(spec: object = planned) {
+  const replica = new ReplicaPasses().settled().ask(spec);
   const request = requestOf(replica.pass());
   replica.record = { request };
   return { replica, request };
@@ -107,7 +110,7 @@ test('a stopped replica refuses a planned promotion, and takes a forced one', ()
   const replica = new ReplicaPasses().settled().ask(planned);
   replica.record = { stop: { reason: 'Gap', message: 'the source compacted' } };
   assert.equal(requestOf(replica.pass()).reason, 'Stopped');
-  assert.deepEqual(kindsOf(replica.ask(forced).pass()), ['force-promotion']);
+  assert.deepEqual(kindsOf(replica.ask(accepted).pass()), ['force-promotion']);
 });
 
 test('a forced promotion needs no follower', () => {
@@ -117,7 +120,73 @@ test('a forced promotion needs no follower', () => {
     obstacle: 'no node',
     report: undefined,
   };
+  assert.deepEqual(kindsOf(replica.pass()), ['request-promotion'], 'it still reports');
+  replica.record = { reportMs: replica.nowMs - 10_000 };
   assert.deepEqual(kindsOf(replica.pass()), ['force-promotion']);
+});
+
+for (const reason of ['NoObjection', 'SourceWrites', 'Failed']) {
+  test(`a forced promotion goes on after the answer ${reason}`, () => {
+    const { replica, request } = withOpenRequest(forced);
+    assert.deepEqual([request.isForced, request.untilMs], [true, 0]);
+    replica.record = { request: { ...request, isForced: false, reason, message: 'why' } };
+    const result = replica.pass();
+    assert.deepEqual(
+      [kindsOf(result), result.status.replica?.role, result.status.replica?.promotion?.reason],
+      [['force-promotion'], 'Promoting', undefined],
+    );
+  });
+}
+
+test('a forced promotion waits three seconds for an answer, also if the status is lost', () => {
+  const { replica, request } = withOpenRequest(forced);
+  replica.status = { clusterID: 'c1' };
+  assert.deepEqual(kindsOf(replica.pass(2.9)), []);
+  const closed = requestOf(replica.pass(0.1));
+  assert.deepEqual([closed.id, closed.reason], [request.id, 'Unanswered']);
+  replica.record = { request: closed };
+  assert.deepEqual(kindsOf(replica.pass()), ['force-promotion']);
+});
+
+test('an operator that was away asks again, because the source may be back', () => {
+  for (const reason of ['', 'NoObjection']) {
+    const { replica, request } = withOpenRequest(forced);
+    replica.record = { request: { ...request, reason } };
+    const again = requestOf(replica.pass(600));
+    assert.deepEqual([again.id === request.id, again.isForced, again.reason], [false, true, '']);
+  }
+});
+
+test('an objection holds while its value stays, without follower, status or record', () => {
+  for (const loses of ['status', 'record']) {
+    const { replica, request } = withOpenRequest(forced);
+    replica.record = { request: { ...request, ...ahead } };
+    const commands = replica.pass().status.remedies?.map(({ command }) => command);
+    assert.match(String(commands), /"force":false.*"acceptLoss":true.*"promote":null/);
+    if (loses === 'status') replica.status = { clusterID: 'c1' };
+    else replica.record = {};
+    replica.follower = undefined;
+    const result = replica.pass(86_400);
+    assert.ok(!kindsOf(result).some((kind) => kind.endsWith('promotion')));
+    assert.equal(verdictOf(result, 'Stalled'), 'True PromotionRefused');
+    assert.ok(kindsOf(replica.ask(accepted).pass()).includes('force-promotion'));
+  }
+});
+
+test('a forced value that is removed and comes back is asked anew, and a planned one is not', () => {
+  const { replica, request: first } = withOpenRequest();
+  replica.record = { request: { ...first, reason: 'SourceWrites' } };
+  replica.record = { request: { ...requestOf(replica.ask(forced).pass()), ...ahead } };
+  replica.pass();
+  replica.record = { request: requestOf(replica.ask({}).pass()) };
+  assert.deepEqual(kindsOf(replica.pass()), []);
+  assert.equal(replica.ask(planned).pass().status.replica?.promotion?.reason, 'Repeated');
+  const again = requestOf(replica.ask(forced).pass());
+  assert.deepEqual([again.isForced, again.reason], [true, '']);
+});
+
+test('a value without acceptLoss has the ID that 0.8.0 gave it, so its refusal holds', () => {
+  assert.equal(withOpenRequest().request.id, contentHash({ clusterID: 'c1', force: false }));
 });
 
 for (const [what, spec] of Object.entries({ planned, forced })) {

@@ -1,18 +1,16 @@
 /**
- * `spec.replica.promote`. The operator forces a promotion itself. For a planned one it writes a
- * request into the replica, and the follower, which reaches the source, makes one attempt.
+ * `spec.replica.promote`. For a planned promotion the operator writes a request into the replica,
+ * and the follower, which reaches the source, makes one attempt.
  */
 import type { Suggestion } from '../../api/cluster/remedies.ts';
-import type { PromotionStatus, ReplicaSpec } from '../../api/cluster/replica.ts';
+import type { PromotionStatus } from '../../api/cluster/replica.ts';
 import { isoSeconds, timeOf, withRemedies } from '../../api/conditions.ts';
-import { type Action, event } from '../../core/action.ts';
 import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
 import type { PromotionRequest, ReplicaRecord } from '../../core/observed/replica.ts';
 import { withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { type Requester, requested } from '../../core/operations/request.ts';
-import { hasQuorum, membersToCall } from '../../core/state.ts';
+import { hasQuorum } from '../../core/state.ts';
 import {
-  act,
   blockedBy,
   meetsPreconditions,
   type PlanInput,
@@ -20,27 +18,25 @@ import {
   type StepOutcome,
   waitFor,
 } from '../../core/step.ts';
-import { contentHash } from '../../resources/content-hash.ts';
+import { force, planForced } from './forced-promotion.ts';
+import {
+  forcedRequest,
+  mayNeedForce,
+  nextId,
+  objection,
+  type Promote,
+  promotionRequestId,
+  valuesIn,
+} from './requests.ts';
 import { observedRole, recordedRole, roleOf } from './role.ts';
+import { lookMs, writeRequest } from './write-request.ts';
 
 /** Clients are cut off while a planned promotion is open, and nobody waits longer for them. */
 export const promotionMsMax = 120_000;
-/** Writes pause for as long as it takes. */
-const lookMs = 250;
-/** How many values the record remembers. A rollback in Git brings one of the last few back. */
-const valuesMax = 16;
 
-type Promote = NonNullable<ReplicaSpec['promote']>;
 type Refusal = Pick<PromotionRequest, 'reason' | 'message'>;
 
-export function promotionRequestId(promote: Promote): string {
-  return contentHash(promote);
-}
-
-/** The record has room for one request, so its ID also lists the earlier values, newest first. */
-function valuesIn(record: ReplicaRecord | undefined): readonly string[] {
-  return record?.request?.id.split(',') ?? [];
-}
+const repeated: Refusal = { reason: 'Repeated', message: 'this value has had its one attempt' };
 
 function storedRequest(record: ReplicaRecord | undefined, value: string) {
   return valuesIn(record)[0] === value ? record?.request : undefined;
@@ -61,12 +57,23 @@ export function requestStatus(input: PlanInput): PromotionStatus | undefined {
   const last = recordedRole(input)?.promotion;
   const before = last?.request === request ? last : undefined;
   const requestTime = before?.requestTime ?? isoSeconds(input.nowMs);
-  const stored = storedRequest(observedRole(input)?.record, request);
-  // An open request may still promote, so it counts as refused only once the replica says so.
-  const refusal = stored ?? (promote.force ? undefined : before);
-  const { reason, message } = (refusal?.reason ? refusal : obstacleOf(input, promote)) ?? {};
-  const isShown = reason && (promote.force || refusal?.reason);
-  return { request, requestTime, ...(isShown && { reason, message }) };
+  const { record } = observedRole(input) ?? {};
+  const { reason, message } =
+    (promote.force
+      ? (objectionTo(request, record, before) ?? obstacleOf(input, promote))
+      : // An open request may still promote, so it counts as refused only once the replica says so.
+        (storedRequest(record, request) ?? before)) ?? {};
+  return { request, requestTime, ...(reason && { reason, message }) };
+}
+
+/**
+ * It holds for as long as the value stays in the spec. Otherwise a value that was left in Git would
+ * promote at the source's next short outage. The status has it too, because a recovery may lose it.
+ */
+function objectionTo(value: string, record: ReplicaRecord | undefined, before?: PromotionStatus) {
+  const stored = forcedRequest(record);
+  const answers = [stored?.value === value ? stored.request : undefined, before];
+  return answers.find((one) => one?.reason === objection);
 }
 
 /** What the operator can tell without the source. */
@@ -117,29 +124,24 @@ function planPromotion(input: PlanInput, asked: Promote, withdrawal: Suggestion)
   }
   if (record === undefined)
     return blockedBy('Promoting', 'the promotion needs a quorum of the replica that answers');
-  if (asked.force) return force(input, 'promoted the replica by force');
+  if (asked.force) return planForced(input, asked, record);
   // The status has the time before the request is sent, so no restart of the operator extends it.
   const untilMs = (timeOf(requestTime) ?? 0) + promotionMsMax;
-  const id = [...new Set([value, ...valuesIn(record)])].slice(0, valuesMax).join();
-  const open = { id, untilMs, acknowledgedUsers: asked.acknowledgeUsers ?? '' };
   const stored = storedRequest(record, value);
   const refusal = ownRefusal(input, asked, record, stored?.untilMs ?? untilMs);
-  const call = { sourceId: record.sourceId, via: membersToCall(input.state) };
-  if (stored === undefined) {
-    const request = { ...open, reason: '', message: '', ...refusal };
-    return act('Promoting', [{ kind: 'request-promotion', ...call, request }]);
-  }
+  if (stored === undefined)
+    return writeRequest(input, record, 'request-promotion', {
+      ...{ id: nextId(record, value), untilMs, acknowledgedUsers: asked.acknowledgeUsers ?? '' },
+      ...{ isForced: false, reason: '', message: '', ...refusal },
+    });
   if (refusal === undefined)
-    return waitFor('Promoting', 'the follower compares the replica with its source', lookMs);
-  return act('Promoting', [
-    { kind: 'refuse-promotion', ...call, request: { ...stored, ...refusal } },
-  ]);
+    return waitFor('Promoting', 'the follower makes the replica equal to its source', lookMs);
+  return writeRequest(input, record, 'refuse-promotion', { ...stored, ...refusal });
 }
 
 function ownRefusal(input: PlanInput, asked: Promote, record: ReplicaRecord, untilMs: number) {
   if (record.stop) return { reason: 'Stopped', message: `it has stopped: ${record.stop.message}` };
-  if (valuesIn(record).indexOf(promotionRequestId(asked)) > 0)
-    return { reason: 'Repeated', message: 'this value has had its one attempt' };
+  if (valuesIn(record).indexOf(promotionRequestId(asked)) > 0) return repeated;
   if (input.nowMs <= untilMs) return obstacleOf(input, asked);
   const message = `it took more than ${promotionMsMax / 1_000} s, and clients may be back at the source`;
   return { reason: 'Expired', message };
@@ -152,20 +154,35 @@ function retries(input: PlanInput, asked: Promote, reason: string): Suggestion[]
       { action: 'To promote it', command: settings.advice.patch(cluster, { restore: null }) },
     ];
   const patch = (more: object) => settings.advice.patch(cluster, { replica: { promote: more } });
+  if (reason === objection) {
+    const attempt = nextAttempt(input, asked);
+    const planned = {
+      action: 'To lose nothing, switch over while all clients are cut off from the source',
+      command: patch({ force: false, attempt }),
+    };
+    return [
+      ...(observedRole(input)?.record?.stop ? [] : [planned]),
+      { action: 'Only to give those changes up', command: patch({ acceptLoss: true }) },
+    ];
+  }
   const again = retry(input, asked, reason);
   const forced = {
     action: 'Only if the source is lost, and at the cost of its last changes',
     command: patch({ force: true }),
   };
   if (reason === 'Stopped') return [forced];
-  return reason === 'Failed' || reason === 'Expired' ? [again, forced] : [again];
+  return mayNeedForce.includes(reason) ? [again, forced] : [again];
+}
+
+/** No earlier value has this number, if it came from here or from the plugin. */
+function nextAttempt({ cluster }: PlanInput, asked: Promote): number {
+  return Math.max(cluster.metadata.generation, (asked.attempt ?? 0) + 1);
 }
 
 /** Also removes what the last attempt has met, or the next one would be refused too. */
 function retry(input: PlanInput, asked: Promote, reason: string): Suggestion {
   const { cluster, settings } = input;
-  // No earlier value has this number, if it came from here or from the plugin.
-  const attempt = Math.max(cluster.metadata.generation, (asked.attempt ?? 0) + 1);
+  const attempt = nextAttempt(input, asked);
   const users = reason === 'UsersChanged' && observedRole(input)?.record?.changedUsers;
   const promote = { attempt, ...(users && { acknowledgeUsers: users }) };
   const restore = obstacleOf(input, asked) && { restore: null };
@@ -177,23 +194,19 @@ function retry(input: PlanInput, asked: Promote, reason: string): Suggestion {
   };
 }
 
-function force({ cluster, state, nowMs }: PlanInput, what: string): StepOutcome {
-  const seenRevision = cluster.status?.highestRevision ?? 0;
-  const actions: Action[] = [
-    { kind: 'force-promotion', seenRevision, atMs: nowMs, via: membersToCall(state) },
-    event('Warning', 'PromotionForced', what),
-  ];
-  return act('Promoting', actions);
-}
-
 /** Brings the replica's record in line with a spec that asks for nothing. */
 function settle(input: PlanInput): StepOutcome {
   const record = confirmedRecord(input);
   if (record === undefined || record.promotion !== undefined) return proceed;
   if (roleOf(input) === 'Promoted')
     return force(input, 'the data is from before the promotion, so it was promoted again');
-  if (record.request?.reason !== '') return proceed;
-  const request = { ...record.request, reason: 'Withdrawn', message: 'the request was withdrawn' };
-  const call = { sourceId: record.sourceId, via: membersToCall(input.state) };
-  return act('Promoting', [{ kind: 'refuse-promotion', ...call, request }]);
+  const { request } = record;
+  // A forced value that comes back is a new decision, which an old answer must not settle.
+  if (request && forcedRequest(record)) {
+    const closed = { ...request, ...repeated, id: nextId(record), isForced: false };
+    return writeRequest(input, record, 'request-promotion', closed);
+  }
+  if (request?.reason !== '') return proceed;
+  const withdrawn = { ...request, reason: 'Withdrawn', message: 'the request was withdrawn' };
+  return writeRequest(input, record, 'refuse-promotion', withdrawn);
 }

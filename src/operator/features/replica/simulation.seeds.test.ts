@@ -26,11 +26,19 @@ for (const [story, point, event, expected] of [
   ['planned promotion', 'Promote Verifying act', "the source's users change", 'planned promotion'],
   ['planned promotion', 'Promote Verifying wait', 'the status is lost', 'planned promotion'],
   [
-    'forced promotion',
+    'promotion that accepts the loss',
     'Promote Verifying act',
     'the only survivor lags',
     'a recovery loses a promotion',
   ],
+  [
+    'refused forced promotion',
+    'Promote Verifying act',
+    'the status is lost',
+    'refused: SourceAhead',
+  ],
+  ['refused forced promotion', 'Promote Verifying act', 'the follower is down', 'forced promotion'],
+  ['hibernate of a replica', 'Hibernate Stopping act', 'the source is restored', 'seeded again'],
   ['reseed of a replica', 'Restore Stopping act', 'the request is removed', 'FollowerStarted'],
   ['reseed of a primary', 'Restore Starting act', 'the source is down', 'seeded again'],
   [
@@ -135,7 +143,7 @@ const promoteWith =
 const canaries: readonly [string, (parts: Parts) => Parts, readonly Step[], RegExp][] = [
   [
     'a promotion that nothing has asked for',
-    deluded(withReplica({ promote: { clusterID: 'c1', force: true } })),
+    deluded(withReplica({ promote: { clusterID: 'c1', force: true, acceptLoss: true } })),
     [() => {}],
     /forces a promotion that was not asked for/,
   ],
@@ -144,6 +152,28 @@ const canaries: readonly [string, (parts: Parts) => Parts, readonly Step[], RegE
     misled(promote, forgetful),
     [promoteWith(1, true), promoteWith(2, true), promoteWith(1, false)],
     /lets a value promote that was refused/,
+  ],
+  [
+    'a forced promotion that does not ask the follower',
+    misled(promote, (input) => ({
+      ...input,
+      observed: { ...input.observed, follower: undefined },
+    })),
+    [replicaEvents['promote by force while clients write']],
+    /without asking the follower/,
+  ],
+  [
+    'a refused forced promotion that goes on when the source is down',
+    misled(promote, (input) =>
+      withCluster(({ status }) => ({
+        status: { ...status, replica: { ...status?.replica, promotion: undefined } },
+      }))(input.observed.follower?.obstacle ? forgetful(input) : input),
+    ),
+    [
+      replicaEvents['promote by force while clients write'],
+      (world) => replicaEvents['the follower is down'](world, 600_000),
+    ],
+    /although the source was ahead/,
   ],
   [
     'a new seed that nothing has asked for',

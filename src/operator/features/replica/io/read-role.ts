@@ -51,6 +51,7 @@ function recordOf(stored: StoredRecord): ReplicaRecord {
     completeMs: report?.completeMs || seededMs,
     reportMs: report?.atMs ?? 0,
     problem: short(report?.problem),
+    problemReason: short(report?.problemReason),
     changedUsers: users === seededUsers ? '' : users && short(users),
     unverified: short(stored.unverified),
     stop: stop && { reason: short(stop.reason), message: short(stop.message) },

@@ -1,0 +1,59 @@
+/**
+ * `spec.replica.promote.force`. The operator promotes by itself, but first asks a follower that
+ * runs whether the source is alive and ahead. Question and answer are in the replica's record, so
+ * they outlast the operator.
+ */
+import { type Action, event } from '../../core/action.ts';
+import type { ReplicaRecord } from '../../core/observed/replica.ts';
+import { membersToCall } from '../../core/state.ts';
+import { act, type PlanInput, type StepOutcome, waitFor } from '../../core/step.ts';
+import { forcedId, forcedRequest, type Promote, promotionRequestId } from './requests.ts';
+import { lookMs, writeRequest } from './write-request.ts';
+
+/** The follower looks at the source for two seconds. */
+const answerMsMax = 3_000;
+/** An operator that was away for longer asks again, because the source may be back. */
+const questionMsMax = 60_000;
+/** A follower reports to the replica once a second. */
+const reportMsMax = 5_000;
+
+/** For a value that has met no objection. */
+export function planForced(input: PlanInput, asked: Promote, record: ReplicaRecord): StepOutcome {
+  const { nowMs } = input;
+  const promote = (why: string) => force(input, `promoted the replica by force: ${why}`);
+  if (asked.acceptLoss) return promote('acceptLoss gives up what the source has beyond it');
+  const value = promotionRequestId(asked);
+  const stored = forcedRequest(record);
+  // The clock of an earlier operator may have been ahead.
+  const ageMs = stored?.value === value ? Math.abs(nowMs - stored.askedMs) : Infinity;
+  const runs = followerRuns(input, record);
+  if (stored === undefined || ageMs > questionMsMax) {
+    if (!runs) return promote('no follower runs that could look at the source');
+    // A follower of 0.8.0 takes it for a planned promotion, which this time limit makes impossible.
+    const open = { untilMs: 0, isForced: true, acknowledgedUsers: '', reason: '', message: '' };
+    const request = { id: forcedId(record, value, nowMs), ...open };
+    return writeRequest(input, record, 'request-promotion', request);
+  }
+  const { request } = stored;
+  if (request.reason !== '') return promote(request.message);
+  if (runs && ageMs < answerMsMax)
+    return waitFor('Promoting', 'the follower looks whether the source is ahead', lookMs);
+  // The question is closed first, so that no objection can be recorded beside the promotion.
+  const closed = { ...request, reason: 'Unanswered', message: 'the follower has not answered' };
+  return writeRequest(input, record, 'refuse-promotion', closed);
+}
+
+/** Its own port may be slow or blocked, so its reports to the replica count too. */
+function followerRuns({ observed: { follower }, nowMs }: PlanInput, record: ReplicaRecord) {
+  if (follower === undefined) return false;
+  return follower.report !== undefined || Math.abs(nowMs - record.reportMs) <= reportMsMax;
+}
+
+export function force({ cluster, state, nowMs }: PlanInput, what: string): StepOutcome {
+  const seenRevision = cluster.status?.highestRevision ?? 0;
+  const actions: Action[] = [
+    { kind: 'force-promotion', seenRevision, atMs: nowMs, via: membersToCall(state) },
+    event('Warning', 'PromotionForced', what),
+  ];
+  return act('Promoting', actions);
+}
