@@ -271,8 +271,6 @@ export const limits = Object.freeze({
   verifiedTokensMax: 10_000,
   /** Longer tokens are verified but not cached. */
   verifiedTokenBytesMax: 4_096,
-  /** Calls waiting for this member to apply the entry that issued their token. */
-  tokenWaitsMax: 1_000,
   /**
    * Passwords being hashed at once. Each holds a thread of Node's pool for tens of milliseconds;
    * the other threads are for the disk.

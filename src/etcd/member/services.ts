@@ -295,7 +295,7 @@ function createWrites({ config, state, clock }: ServiceParts, access: Access): C
 }
 
 function createAccess(parts: ServiceParts, clients: () => ConnectedClients): Access {
-  const { config, consensus, state, clock } = parts;
+  const { consensus, state, clock } = parts;
   return new Access({
     consensus,
     auth: () => state.current.auth,
@@ -303,9 +303,7 @@ function createAccess(parts: ServiceParts, clients: () => ConnectedClients): Acc
     tokens: parts.auth.tokens,
     predatesAuth: (call) => clients().predatesAuth(call),
     appliedIndex: () => state.current.applier.appliedIndex,
-    hasSource: () => state.current.replica.record !== undefined,
     clock,
-    requestTimeoutMs: requestTimeoutMs(config),
     log: new SampledLog(parts.log.child('auth'), clock),
   });
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import {
   RpcMember,
@@ -80,22 +80,30 @@ test('a certificate identifies its owner, but not the clients of a gateway', asy
   );
 });
 
-test('a token whose entry is not applied yet waits for that entry', async () => {
+/** Holds read barriers, as a member does that is behind. Returns what lets them pass. */
+function lag(t: TestContext, member: RpcMember): () => void {
+  const applied = Promise.withResolvers<void>();
+  t.mock.method(member.consensus, 'readBarrier', () => applied.promise);
+  return applied.resolve;
+}
+
+test('a token whose entry is not applied yet waits for that entry', async (t) => {
   const member = await enabled();
+  const catchUp = lag(t, member);
   const index = member.machine.applier.appliedIndex;
   const early = `abcdefghijklmnop.${index}`;
   const waiting = put(member, 'b', { token: early });
   await turns();
   const authenticate = { name: 'ann', simpleToken: 'abcdefghijklmnop' };
   await member.consensus.propose({ authenticate });
-  await member.elapse(10);
+  catchUp();
   assert.equal(await waiting, 'put');
 });
 
-test('the wait for a token’s entry ends at the request timeout', async () => {
+test('a token from before a restore is refused without a wait for its index', async () => {
   const member = await enabled();
   const waiting = put(member, 'b', { token: 'abcdefghijklmnop.99999' });
-  await member.elapse(7_000);
+  // The member's clock stands still.
   assert.equal(await waiting, '16 etcdserver: invalid auth token');
 });
 
@@ -123,8 +131,9 @@ function refusals(stream: TestStream): readonly (readonly [bigint, string])[] {
     .map(({ watchId, cancelReason }) => [watchId, cancelReason] as const);
 }
 
-test('requests of a watch stream are answered in their order while a token is looked up', async () => {
+test('requests of a watch stream are answered in their order while a token is looked up', async (t) => {
   const member = await enabled();
+  const catchUp = lag(t, member);
   const index = member.machine.applier.appliedIndex;
   const stream = member.open('/etcdserverpb.Watch/Watch', { token: `ponmlkjihgfedcba.${index}` });
   const create = (key: string, rangeEnd: string): void => {
@@ -140,6 +149,7 @@ test('requests of a watch stream are answered in their order while a token is lo
   await member.consensus.propose({
     authenticate: { name: 'ann', simpleToken: 'ponmlkjihgfedcba' },
   });
+  catchUp();
   await member.elapse(10);
   const denied = 'rpc error: code = PermissionDenied desc = etcdserver: permission denied';
   assert.deepEqual(refusals(stream), [

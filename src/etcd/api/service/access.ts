@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../../base/clock.ts';
 import type { LogFields } from '../../../base/log.ts';
-import { limits } from '../../config/limits.ts';
 import { type Caller, type Cancelable, callAsPromise } from '../../consensus/caller.ts';
 import type { Answer, Consensus, DecodedRequest } from '../../consensus/consensus.ts';
 import { EtcdError, isEtcdError } from '../../errors.ts';
@@ -49,18 +48,14 @@ export type AccessOptions = {
   readonly attachedKeys: AttachedKeys;
   readonly tokens: Tokens;
   readonly appliedIndex: () => number;
-  /** Whether the cluster is or was a replica, whose clients bring the tokens of its source. */
-  readonly hasSource?: () => boolean;
   /** Whether the call's connection was opened while authentication was disabled. */
   readonly predatesAuth?: (call: ServiceCall) => boolean;
   readonly clock: Clock;
-  readonly requestTimeoutMs: number;
   readonly log: SampledLogger;
 };
 
 type Identified = AuthInfo | undefined;
 
-const waitStepMs = 10;
 /** Naming a client anew costs a short list a few per cent of its time. */
 const knownClientsMax = 1_024;
 
@@ -75,7 +70,6 @@ export class Access {
   readonly #options: AccessOptions;
   /** The users of calls whose token had to be waited for or verified. */
   readonly #lateUsers = new WeakMap<ServiceCall, string>();
-  #waits = 0;
   /** The last client of each recent connection. */
   readonly #clients = new Map<string | undefined, { user: string | undefined; client: Client }>();
 
@@ -283,7 +277,9 @@ export class Access {
     if (index === undefined || index < this.#options.appliedIndex()) {
       throw new EtcdError('InvalidAuthToken');
     }
-    return this.#whenApplied(index, call.signal).then(() => {
+    // This member may not have applied the login yet. A wait for `index` could last for days: the
+    // token may be from before a restore, or from the source of a replica.
+    return this.#options.consensus.readBarrier(call.signal).then(() => {
       const now = this.#known(tokens, token);
       if (now === undefined) throw new EtcdError('InvalidAuthToken');
       return now;
@@ -294,30 +290,6 @@ export class Access {
     const { auth, clock } = this.#options;
     const username = tokens.usernameOf(token, clock.monotonicMs());
     return username === undefined ? undefined : { username, revision: auth().revision };
-  }
-
-  /**
-   * Waits for the entry after `index`, which created the token. A client may present a new token
-   * before this member has applied that entry.
-   */
-  async #whenApplied(index: number, signal: AbortSignal | undefined): Promise<void> {
-    const { consensus, clock, appliedIndex, requestTimeoutMs } = this.#options;
-    // The source's token names an index that this log may not reach for days.
-    if (this.#options.hasSource?.() === true) return await consensus.readBarrier(signal);
-    if (this.#waits >= limits.tokenWaitsMax) throw new EtcdError('RequestTooManyRequests');
-    const deadlineMs = clock.monotonicMs() + requestTimeoutMs;
-    this.#waits += 1;
-    try {
-      while (appliedIndex() <= index) {
-        if (consensus.refusal !== undefined) throw consensus.refusal;
-        if (signal?.aborted === true || clock.monotonicMs() >= deadlineMs) {
-          throw new EtcdError('InvalidAuthToken');
-        }
-        await clock.after(waitStepMs, signal).catch(() => undefined);
-      }
-    } finally {
-      this.#waits -= 1;
-    }
   }
 }
 

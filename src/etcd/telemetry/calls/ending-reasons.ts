@@ -141,7 +141,7 @@ const calls = {
   'too-many-requests': {
     line: 'refused a call: too many requests are waiting',
     level: 'warn',
-    when: '[A queue](server.md#fair-queuing) is full, 20,000 writes (or 128 MiB) or 100,000 reads wait for the log, 5,000 committed entries are not applied yet, 1,000 long reads are open, 1,000 calls wait for their token, or writes outrun the check of a nearly full volume.',
+    when: '[A queue](server.md#fair-queuing) is full, 20,000 writes (or 128 MiB) or 100,000 reads wait for the log, 5,000 committed entries are not applied yet, 1,000 long reads are open, or writes outrun the check of a nearly full volume.',
     result: '`too many requests`',
   },
   'request-too-large': {
