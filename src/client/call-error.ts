@@ -39,6 +39,9 @@ export class CallError extends Error {
   }
 }
 
+/** The client has refused a message for its size, which it knew from the first bytes. */
+export class MessageTooLarge extends CallError {}
+
 /** These errors are missing from the error table of etcd's client library. */
 const unlisted: ReadonlySet<string> = new Set([
   etcdMessage('InvalidClientAPIVersion'),
@@ -66,7 +69,7 @@ export function callErrorOf({ code, details }: ServiceError, hint?: string): Cal
   const size = /^Received message larger than max \((\d+) vs (\d+)\)/.exec(details);
   if (size === null) return new CallError(code, details, hint);
   const message = `grpc: received message larger than max (${size[1]} vs. ${size[2]})`;
-  return new CallError(status.RESOURCE_EXHAUSTED, message);
+  return new MessageTooLarge(status.RESOURCE_EXHAUSTED, message);
 }
 
 export function hasEtcdError(error: unknown, name: EtcdErrorName): boolean {

@@ -15,6 +15,7 @@ import {
   grpcClient,
   lookupFailureOf,
   targetOf,
+  withoutReadAhead,
 } from '../base/net/grpc-client.ts';
 
 /** A row of `methods`, such as `methods.KV.Range`. */
@@ -66,7 +67,9 @@ export class Channel {
   readonly #client: Client;
   readonly #sockets: ChannelSockets;
   readonly #link: LongLink | undefined;
-  readonly #open = { calls: 0, streams: 0 };
+  #openCalls = 0;
+  /** Data of a stream may still be on its way after the stream's end. */
+  #hasStreamed = false;
   #stopLooking: (() => void) | undefined;
 
   constructor(server: GrpcServerAddress, options: ChannelOptions, link?: LongLink) {
@@ -98,7 +101,7 @@ export class Channel {
   /** Rejects with gRPC's `ServiceError`. */
   call<Q, R>(method: Method<Q, R>, request: NoInfer<Q>, options: CallOptions): Promise<R> {
     const { deadline = Infinity } = options;
-    const clock = this.#open.streams > 0 && deadline < Infinity ? this.#link?.clock : undefined;
+    const clock = this.#hasStreamed && deadline < Infinity ? this.#link?.clock : undefined;
     return new Promise((resolve, reject) => {
       const call = this.#client.makeUnaryRequest(
         ...wireOf(method),
@@ -106,7 +109,7 @@ export class Channel {
         ...headOf(clock === undefined ? options : { ...options, deadline: Infinity }),
         (error, response) => (error === null ? resolve(response as R) : reject(error)),
       );
-      this.#began(call, 'calls');
+      this.#began(call);
       if (clock === undefined) return;
       const answered = new AbortController();
       call.once('status', () => answered.abort());
@@ -129,15 +132,19 @@ export class Channel {
       request,
       ...headOf(options),
     );
-    return this.#began(stream, 'streams');
+    this.#hasStreamed = true;
+    return this.#began(stream);
   }
 
   stream<Q, R>(
     method: Method<Q, R, 'bidi-stream'>,
     options: CallOptions,
   ): ClientDuplexStream<Q, R> {
-    const stream = this.#client.makeBidiStreamRequest(...wireOf(method), ...headOf(options));
-    return this.#began(stream, 'streams');
+    const stream = withoutReadAhead(() =>
+      this.#client.makeBidiStreamRequest(...wireOf(method), ...headOf(options)),
+    );
+    this.#hasStreamed = true;
+    return this.#began(stream);
   }
 
   /** Resolves when the channel is connected, or with the reason why the wait has ended. */
@@ -152,16 +159,16 @@ export class Channel {
   }
 
   /** Pings go out only while a call is open, so only that time counts as silence. */
-  #began<C extends ClientUnaryCall>(call: C, kind: 'calls' | 'streams'): C {
+  #began<C extends ClientUnaryCall>(call: C): C {
     if (this.#link === undefined) return call;
     const { clock, keepAliveMs, keepAliveTimeoutMs } = this.#link;
-    this.#open[kind] += 1;
+    this.#openCalls += 1;
     this.#stopLooking ??= clock.every(silenceLookMs, () =>
       this.#sockets.expect(silenceLookMs, keepAliveMs + keepAliveTimeoutMs),
     );
     call.once('status', () => {
-      this.#open[kind] -= 1;
-      if (this.#open.calls + this.#open.streams > 0) return;
+      this.#openCalls -= 1;
+      if (this.#openCalls > 0) return;
       this.#stopLooking?.();
       this.#stopLooking = undefined;
     });

@@ -53,8 +53,11 @@ export async function sourceFor(call: Call, endpoints?: readonly string[]): Prom
   const { flags, session } = call;
   const isOwn = flags.isGiven('endpoints') || flags.isGiven('discovery-srv');
   const settings = { ...(await sourceSettings(call)), ...(!isOwn && endpoints && { endpoints }) };
-  const connect = (some = settings.endpoints, dialTimeoutMs = settings.dialTimeoutMs) =>
-    session.open({ ...settings, endpoints: some, dialTimeoutMs });
+  const connect = (
+    some = settings.endpoints,
+    dialTimeoutMs = settings.dialTimeoutMs,
+    bytesMax?: number,
+  ) => session.open({ ...settings, endpoints: some, dialTimeoutMs }, bytesMax);
   return { ...sourceOf(call), session: { settings: () => Promise.resolve(settings), connect } };
 }
 

@@ -142,7 +142,7 @@ export class Follower {
       const feed = new ChangeFeed({ ...position, changes: undefined, completeMs: undefined }, 0, {
         ...{ clock, stop: AbortSignal.any([this.#over, round.signal]), askMs: turnMs },
         frozenMs: Math.max(frozenMs, source.answerMs),
-        connect: () => choice.connect(),
+        connect: (bytesMax) => choice.connect(bytesMax),
         recognise: (connection, revision) => this.#recognise(choice, connection, revision),
         troubled: (error) => {
           this.#source = undefined;

@@ -2,18 +2,23 @@ import assert from 'node:assert/strict';
 import { PassThrough, Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
+import { until } from '../../../test/support/until.ts';
 import { CallError } from '../../client/call-error.ts';
+import { busyBytesMin } from '../../client/channel.ts';
 import type { Connection } from '../../client/connection.ts';
 import { Code, etcdMessage } from '../../etcd/errors.ts';
 import {
-  decodeWatchResponse,
   encodeWatchResponse,
   type RangeRequestInit,
   type WatchRequestInit,
+  type WatchResponseInit,
 } from '../../etcd/proto/generated/etcdserverpb.ts';
-import { ChangeFeed } from './change-feed.ts';
+import { ChangeFeed, type FeedNews } from './change-feed.ts';
+import { messageBytesMax } from './watch-mode.ts';
+import { slicedWatch } from './watch-slices.ts';
 
 const roundTripMs = 10;
+const tooLarge = 'Received message larger than max (2 vs 1)';
 
 /** A member whose watch sends only what the test tells it to. */
 class Member {
@@ -22,6 +27,9 @@ class Member {
   /** The code with which it refuses `Origin`, if it does. */
   originRefusal: number | undefined = Code.unimplemented;
   compactRevision = 0;
+  receivedBytes = 0;
+  /** The limit for a message of each connection. */
+  readonly limits: (number | undefined)[] = [];
   /** Whether each watch has asked for fragments. */
   readonly watches: boolean[] = [];
   /** The revisions that were read to see whether they are compacted. */
@@ -52,7 +60,16 @@ class Member {
 
   put(modRevision: number): void {
     const events = [{ kv: { key: Uint8Array.of(1), modRevision } }];
-    this.#responses.write(decodeWatchResponse(encodeWatchResponse({ events })));
+    this.send({ events });
+  }
+
+  send(response: WatchResponseInit): void {
+    this.#responses.write(slicedWatch.decodeResponse(encodeWatchResponse(response)));
+  }
+
+  async fail(error: Error = new CallError(Code.resourceExhausted, tooLarge)): Promise<void> {
+    this.#responses.destroy(error);
+    await this.pass(100, 50);
   }
 
   async pass(ms: number, stepMs = ms): Promise<void> {
@@ -68,15 +85,22 @@ async function follow(t: TestContext, member: Member) {
   const stop = new AbortController();
   t.after(() => stop.abort());
   const position = { revision: 1, changes: undefined, isStored: true, completeMs: undefined };
+  const troubles: string[] = [];
   const feed = new ChangeFeed(position, 0, {
     ...{ clock: member.clock, stop: stop.signal, frozenMs: 10_000, askMs: 1_000 },
-    connect: async () => member as unknown as Connection,
+    connect: async (bytesMax) => {
+      member.limits.push(bytesMax);
+      return member as unknown as Connection;
+    },
     recognise: async () => 1,
-    troubled: () => {},
+    troubled: (error) => troubles.push(error.message),
   });
-  const ended = Readable.from(feed.news()).toArray().catch(String);
+  const sizes: number[] = [];
+  const note = (news: FeedNews) =>
+    void (news.kind === 'revision' && sizes.push(news.changes.length));
+  const ended = Readable.from(feed.news()).forEach(note).catch(String);
   await turns();
-  return { feed, ended };
+  return { feed, ended, troubles, sizes };
 }
 
 for (const [who, originRefusal, isAsked] of [
@@ -133,3 +157,105 @@ test('a silent watch gets twice the time at each attempt, until the feed has cau
   await member.pass(20_000, 500);
   assert.equal(member.watches.length, 4);
 });
+
+function eventsOf(revisions: readonly number[], valueBytes = 1) {
+  const value = Buffer.alloc(valueBytes);
+  return revisions.map((modRevision, i) => ({ kv: { key: Uint8Array.of(i), value, modRevision } }));
+}
+
+test('a revision is delivered as soon as it is whole, while its response goes on', async (t) => {
+  const member = new Member();
+  const { sizes } = await follow(t, member);
+  member.send({ events: eventsOf([2, 2, 3]), fragment: true });
+  await turns();
+  assert.deepEqual(sizes, [2]);
+  member.send({ events: eventsOf([3, 3]), fragment: true });
+  await turns();
+  assert.deepEqual(sizes, [2]);
+  member.send({ events: eventsOf([3, 4]) });
+  await turns();
+  assert.deepEqual(sizes, [2, 4, 1]);
+});
+
+test('the part of a revision that a broken watch has sent is dropped', async (t) => {
+  const member = new Member();
+  const { sizes } = await follow(t, member);
+  member.send({ events: eventsOf([2, 3]), fragment: true });
+  await turns();
+  await member.fail(new CallError(Code.unavailable, 'gone'));
+  member.send({ events: eventsOf([3, 3]) });
+  await turns();
+  assert.deepEqual(sizes, [1, 2]);
+});
+
+test('the slices of a large message keep its revisions whole, and cost an old etcd one check', async (t) => {
+  const member = Object.assign(new Member(), { version: '3.5.17' });
+  const { sizes } = await follow(t, member);
+  member.send({ events: eventsOf([2, 2, 2, 3, 4, 4, 4, 4, 5], 400_000) });
+  await member.pass(5 * roundTripMs, roundTripMs);
+  assert.deepEqual([sizes, member.checked], [[3, 1, 4, 1], [1]]);
+});
+
+test('Go etcd is asked for fragments after a message that is too large, until the feed has caught up', async (t) => {
+  const member = new Member();
+  const { troubles } = await follow(t, member);
+  await member.fail();
+  assert.deepEqual(member.watches, [false, true]);
+  member.put(2);
+  await member.pass(500);
+  assert.deepEqual([member.watches, member.limits], [[false, true, false], [messageBytesMax]]);
+  assert.deepEqual(troubles, []);
+});
+
+test('fragments stay while a new watch would have to reread a revision that is too large', async (t) => {
+  const member = new Member();
+  const { feed } = await follow(t, member);
+  await member.fail();
+  for (let bytes = 0; bytes <= messageBytesMax; bytes += 1_000_000)
+    member.send({ events: eventsOf([2], 1_000_000), fragment: true });
+  member.put(2);
+  await until('the revision is delivered', () => feed.revision === 2);
+  await member.pass(1_000);
+  member.send({ header: { revision: 2 } });
+  await member.pass(500);
+  assert.deepEqual(member.watches, [false, true]);
+});
+
+test('a fragment that is too large lifts the limit, and a lower limit of the user is reported', async (t) => {
+  const member = new Member();
+  const { troubles } = await follow(t, member);
+  await member.fail();
+  await member.fail();
+  assert.deepEqual([member.limits, troubles], [[messageBytesMax, undefined], []]);
+  await member.fail();
+  assert.deepEqual([member.watches, troubles.length], [[false, true, true, true], 1]);
+});
+
+for (const [bytes, fragment] of [
+  [100_000, false],
+  [3_000_000, true],
+] as const) {
+  test(`a watch that breaks ${bytes} bytes into a message is repeated ${fragment ? 'with' : 'without'} fragments`, async (t) => {
+    const member = new Member();
+    await follow(t, member);
+    member.receivedBytes += bytes;
+    await member.fail(new CallError(Code.unavailable, 'gone'));
+    assert.deepEqual(member.watches, [false, fragment]);
+  });
+}
+
+for (const [what, bytesPerSecond, isKept] of [
+  ['a message that is arriving', busyBytesMin, true],
+  ['the answers to its own queries', 200, false],
+  ['more bytes than a message can have', messageBytesMax / 8, false],
+] as const) {
+  test(`a watch is ${isKept ? 'kept' : 'not kept'} alive by ${what}`, async (t) => {
+    const member = new Member();
+    await follow(t, member);
+    for (let second = 0; second < 25; second += 1) {
+      member.receivedBytes += bytesPerSecond;
+      await member.pass(1_000);
+    }
+    assert.equal(member.watches.length, isKept ? 1 : 2);
+  });
+}

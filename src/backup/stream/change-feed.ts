@@ -1,15 +1,16 @@
 import type { Clock } from '../../base/clock.ts';
 import { CallError, hasEtcdError, received } from '../../client/call-error.ts';
+import { busyBytesMin, windowBytes } from '../../client/channel.ts';
 import type { Connection } from '../../client/connection.ts';
-import type { WatchStream } from '../../client/watcher.ts';
 import { Code } from '../../etcd/errors.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import type { WatchResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
-import type { Event } from '../../etcd/proto/generated/mvccpb.ts';
+import type { WatchRequestInit, WatchResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
 import { currentRevision } from '../source.ts';
 import { changeLine, type ReceivedChange } from './changes-file.ts';
 import { inBatches } from './in-batches.ts';
 import { ClusterReplaced } from './member-choice.ts';
+import { messageBytesMax, WatchMode } from './watch-mode.ts';
+import { slicedWatch, unsliced } from './watch-slices.ts';
 
 /** All changes of one revision; each revision follows the one before. */
 export type Revision = {
@@ -26,6 +27,8 @@ export type FeedNews =
   | { readonly kind: 'complete'; readonly atMs: number };
 
 type Changes = readonly ReceivedChange[];
+/** A change gets its time once its revision is complete. */
+type Arriving = { -readonly [Field in keyof ReceivedChange]: ReceivedChange[Field] };
 
 export type Position = {
   readonly revision: number;
@@ -53,8 +56,8 @@ export class SeriesEnded extends Error {
 }
 
 export type FeedOptions = {
-  /** Connects to a different member than last time, if there is one. */
-  readonly connect: () => Promise<Connection>;
+  /** Connects to a different member than last time, if any, and refuses messages above `bytesMax`. */
+  readonly connect: (bytesMax: number | undefined) => Promise<Connection>;
   /** Returns the cluster's revision. Throws SeriesEnded if it may be in another history. */
   readonly recognise: (connection: Connection, revision: number) => Promise<number>;
   readonly clock: Clock;
@@ -91,9 +94,10 @@ export class ChangeFeed {
   #lastMs: number;
   /**
    * The watches that were given up as silent since the feed last caught up. Each doubles the next
-   * one's time, because a large response shows no progress until all of it has arrived.
+   * one's time, because Go etcd sends nothing while it reads a backlog.
    */
   #silences = 0;
+  readonly #mode = new WatchMode();
 
   /** `fromMs` is the earliest time that the feed may report. */
   constructor(position: Position, fromMs: number, options: FeedOptions) {
@@ -113,7 +117,7 @@ export class ChangeFeed {
     let pauseMs = pauseMsFirst;
     while (!stop.aborted) {
       try {
-        for await (const news of this.#follow(await connect())) {
+        for await (const news of this.#followAt(await connect(this.#mode.bytesMax))) {
           pauseMs = pauseMsFirst;
           yield news;
         }
@@ -127,19 +131,29 @@ export class ChangeFeed {
     }
   }
 
-  async *#follow(connection: Connection): AsyncGenerator<FeedNews, void> {
+  /** Returns if the connection's limit for a message is too low. */
+  async *#followAt(connection: Connection): AsyncGenerator<FeedNews, void> {
+    const { bytesMax } = this.#mode;
+    // Fragments cost etcd-ts nothing.
+    const isOurs = await isEtcdTs(connection, Math.max(callMsMin, this.#options.frozenMs));
+    for (let isDue = true; isDue && bytesMax === this.#mode.bytesMax; )
+      isDue = yield* this.#follow(connection, isOurs);
+  }
+
+  /** Returns true if the mode has changed, so that another watch is due. */
+  async *#follow(connection: Connection, isOurs: boolean): AsyncGenerator<FeedNews, boolean> {
     const { revision } = this.#position;
     const { clock, askMs, frozenMs } = this.#options;
-    // Go etcd takes quadratic time to cut a response into fragments.
-    const fragment = await isEtcdTs(connection, Math.max(callMsMin, frozenMs));
-    const stream = await connection.stream(
-      methods.Watch.Watch,
-      Date.now() + Math.max(callMsMin, frozenMs),
-    );
+    const answerMs = Math.max(callMsMin, frozenMs);
+    const fragment = isOurs || this.#mode.cause !== undefined;
+    // Go etcd may need minutes for one fragment, and would begin anew for the next watch.
+    const isSlow = !isOurs && this.#mode.cause === 'size';
+    const doublings = isSlow ? doublingsMax : Math.min(this.#silences, doublingsMax);
+    const stream = await connection.stream(slicedWatch, Date.now() + answerMs);
     const progress = new Progress(connection, stream, {
       clock,
       frozenMs,
-      silentMsMax: Math.max(callMsMin, frozenMs) * 2 ** Math.min(this.#silences, doublingsMax),
+      silentMsMax: answerMs * 2 ** doublings,
       nowMs: () => this.#nowMs(),
     });
     const cancel = (): void => stream.cancel();
@@ -150,13 +164,17 @@ export class ChangeFeed {
       const from = { ...allKeys, startRevision: revision, fragment, progressNotify: true };
       stream.write({ createRequest: from });
       void progress.ask();
-      for await (const news of this.#read(connection, received(stream), progress)) {
+      for await (const news of this.#read(connection, unsliced(received(stream)), progress)) {
         progress.isWaiting = true;
         yield news;
         progress.isWaiting = false;
         progress.moved();
+        const isCurrent = news.kind === 'complete' && this.#lastMs - news.atMs <= askMs;
+        if (isCurrent && !isOurs && this.#mode.caughtUp()) return true;
       }
+      return false;
     } catch (error) {
+      if (this.#mode.failed(error, progress.unfinishedBytes, progress.isSilent)) return true;
       throw progress.failure ?? error;
     } finally {
       if (progress.isSilent) this.#silences += 1;
@@ -172,26 +190,25 @@ export class ChangeFeed {
     progress: Progress,
   ): AsyncGenerator<FeedNews, void> {
     let isOverlapOpen = true;
-    let events: Event[] = [];
+    const revisions = new RevisionJoiner();
     for await (const { response, met } of this.#verified(connection, responses)) {
       progress.moved();
       assertGoesOn(response);
-      for (const event of response.events) events.push(event);
-      if (response.created || response.fragment) continue;
+      if (response.created) continue;
+      this.#mode.passed(response);
       const atMs = this.#nowMs();
-      for (const changes of byRevision(events, atMs)) {
+      for (const changes of revisions.completedBy(response)) {
         const revision = changes[0]?.modRevision ?? 0;
         if (isOverlapOpen) yield* this.#overlap(revision === this.revision ? changes : [], atMs);
         isOverlapOpen = false;
         if (revision > this.revision) yield this.#next(revision, changes, atMs, met);
       }
       // A response without events means that there were no changes up to its revision.
-      const told = response.header?.revision ?? 0;
-      if (events.length === 0 && isOverlapOpen && told >= this.revision) {
+      const isEmpty = response.events.length === 0 && !response.fragment;
+      if (isEmpty && isOverlapOpen && (response.header?.revision ?? 0) >= this.revision) {
         yield* this.#overlap([], atMs);
         isOverlapOpen = false;
       }
-      events = [];
       const completeMs = isOverlapOpen ? undefined : progress.completeAt(this.revision);
       if (completeMs === undefined) continue;
       this.#position = { ...this.#position, completeMs };
@@ -206,6 +223,7 @@ export class ChangeFeed {
     responses: AsyncIterable<WatchResponse>,
   ): AsyncGenerator<{ response: WatchResponse; met: Meeting }, void> {
     let met: Meeting | undefined;
+    let isInside = false;
     for await (const batch of inBatches(responses, bytesOf, batchBytesMax)) {
       // Only now is it certain that the process which answers is the one that serves the watch.
       met ??= {
@@ -214,7 +232,12 @@ export class ChangeFeed {
         dropsDeletions: await dropsDeletions(connection),
       };
       // The check costs a round trip, and that of the oldest response covers the later ones.
-      const first = batch.map(firstRevisionOf).find((revision) => revision > this.revision);
+      // The member has read the later fragments of a response together with its first.
+      const first = batch
+        .filter((_, i) => !(batch[i - 1]?.fragment ?? isInside))
+        .map(firstRevisionOf)
+        .find((revision) => revision > this.revision);
+      isInside = batch.at(-1)?.fragment === true;
       if (met.dropsDeletions && first !== undefined) await assertWhole(connection, first);
       for (const response of batch) yield { response, met };
     }
@@ -234,11 +257,11 @@ export class ChangeFeed {
     }
     this.#position = { ...this.#position, changes: changes ?? found, isStored: true };
     if (isStored) return;
-    const late = found.map((one) => ({ ...one, isLate: true }));
+    const late = found.map((one) => ({ ...one, atMs, isLate: true }));
     yield { kind: 'revision', revision, changes: late, atMs, isOld: true };
   }
 
-  #next(revision: number, found: Changes, atMs: number, met: Meeting): FeedNews {
+  #next(revision: number, changes: Arriving[], atMs: number, met: Meeting): FeedNews {
     const { revision: last, completeMs } = this.#position;
     if (revision !== last + 1) {
       throw new Error(`a member sent revision ${revision} right after ${last}`);
@@ -246,7 +269,8 @@ export class ChangeFeed {
     const isOld = revision <= met.revision;
     const sinceMs = isOld ? completeMs : Math.max(completeMs ?? 0, met.atMs);
     const isLate = atMs - (sinceMs ?? -Infinity) > Math.max(lateMsMin, 2 * this.#options.askMs);
-    const changes = isLate ? found.map((one) => ({ ...one, isLate, sinceMs })) : found;
+    for (const change of changes)
+      Object.assign(change, isLate ? { atMs, isLate, sinceMs } : { atMs });
     this.#position = { ...this.#position, revision, changes };
     return { kind: 'revision', revision, changes, atMs, isOld };
   }
@@ -309,6 +333,8 @@ async function assertWhole(connection: Connection, revision: number): Promise<vo
   });
 }
 
+type WatchStream = { write(request: WatchRequestInit): void; cancel(): void };
+
 type Times = Pick<FeedOptions, 'clock' | 'frozenMs'> & {
   readonly silentMsMax: number;
   readonly nowMs: () => number;
@@ -320,7 +346,9 @@ class Progress {
   readonly #stream: WatchStream;
   #asked: { readonly revision: number; readonly atMs: number } | undefined;
   readonly #times: Times;
-  #movedMs: number;
+  #movedMs = 0;
+  /** The connection's count of bytes at the last response, and at the last sign of life. */
+  #bytes = { atResponse: 0, atLife: 0 };
   #isAsking = false;
   /** True while the feed waits for its consumer rather than for the member. */
   isWaiting = false;
@@ -330,13 +358,32 @@ class Progress {
 
   constructor(connection: Connection, stream: WatchStream, times: Times) {
     this.#times = times;
-    this.#movedMs = times.clock.monotonicMs();
     this.#connection = connection;
     this.#stream = stream;
+    this.moved();
+  }
+
+  /** What has arrived since the last response, with the answers to other calls. */
+  get unfinishedBytes(): number {
+    return this.#connection.receivedBytes - this.#bytes.atResponse;
   }
 
   moved(): void {
+    const { receivedBytes } = this.#connection;
     this.#movedMs = this.#times.clock.monotonicMs();
+    this.#bytes = { atResponse: receivedBytes, atLife: receivedBytes };
+  }
+
+  /** A message that is arriving is no silence. More bytes than it can have belong to other calls. */
+  #silentMs(): number {
+    const nowMs = this.#times.clock.monotonicMs();
+    const { receivedBytes } = this.#connection;
+    const isArriving = receivedBytes >= this.#bytes.atLife + busyBytesMin;
+    if (isArriving && this.unfinishedBytes <= messageBytesMax + windowBytes) {
+      this.#movedMs = nowMs;
+      this.#bytes.atLife = receivedBytes;
+    }
+    return this.isWaiting ? 0 : nowMs - this.#movedMs;
   }
 
   /** Cancels the watch if the member does not answer or has stalled. */
@@ -344,10 +391,10 @@ class Progress {
     if (this.#isAsking) return;
     this.#isAsking = true;
     try {
-      const { clock, frozenMs, silentMsMax, nowMs } = this.#times;
+      const { frozenMs, silentMsMax, nowMs } = this.#times;
       const atMs = nowMs();
       const revision = await currentRevision(this.#connection, frozenMs);
-      const silentMs = this.isWaiting ? 0 : clock.monotonicMs() - this.#movedMs;
+      const silentMs = this.#silentMs();
       this.isSilent = this.#asked !== undefined && silentMs > silentMsMax;
       if (this.isSilent) throw new Error('the member has stopped sending changes');
       this.#asked ??= { revision, atMs };
@@ -378,16 +425,22 @@ function assertGoesOn({ canceled, compactRevision, cancelReason }: WatchResponse
 }
 
 /** Groups events by revision. A member splits a revision only across fragments. */
-function* byRevision(events: readonly Event[], atMs: number): Iterable<Changes> {
-  let changes: ReceivedChange[] = [];
-  for (const { type, kv } of events) {
-    if (kv === undefined) continue;
-    const last = changes.at(-1);
-    if (last !== undefined && last.modRevision !== kv.modRevision) {
-      yield changes;
-      changes = [];
+class RevisionJoiner {
+  #open: Arriving[] = [];
+
+  /** A revision is complete when the next one begins, or its response ends. */
+  *completedBy({ events, fragment }: WatchResponse): Iterable<Arriving[]> {
+    for (const { type, kv } of events) {
+      if (kv === undefined) continue;
+      if (kv.modRevision !== this.#open[0]?.modRevision) yield* this.#take();
+      this.#open.push({ ...kv, isDeleted: type === 1, atMs: 0, isLate: false });
     }
-    changes.push({ ...kv, isDeleted: type === 1, atMs, isLate: false });
+    if (!fragment) yield* this.#take();
   }
-  if (changes.length > 0) yield changes;
+
+  #take(): Arriving[][] {
+    const changes = this.#open;
+    this.#open = [];
+    return changes.length === 0 ? [] : [changes];
+  }
 }

@@ -141,7 +141,7 @@ export class ChangeStream {
     if (started.needsSnapshot) await access.check();
     const feed = new ChangeFeed(started.position, started.fromMs, {
       ...{ clock, stop: over, askMs: lagMs / 4, frozenMs, troubled },
-      connect: () => members.connect(),
+      connect: (bytesMax) => members.connect(bytesMax),
       recognise: (connection, revision) => this.#recognise(running, connection, revision),
     });
     const giveUp = new AbortController();

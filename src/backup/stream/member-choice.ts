@@ -79,7 +79,7 @@ export class MemberChoice {
   }
 
   /** Rediscovers the members, which may have changed, and connects to one. */
-  async connect(): Promise<Connection> {
+  async connect(bytesMax?: number): Promise<Connection> {
     this.#connection?.close();
     this.#connection = undefined;
     const { endpoints: given } = await this.#source.session.settings();
@@ -98,7 +98,7 @@ export class MemberChoice {
     const member = members.find(({ endpoint }) => endpoint !== this.#left) ?? members[0];
     if (member === undefined) throw new Error('no healthy voting member answers');
     this.#left = member.endpoint;
-    this.#connection = await this.#source.session.connect([member.endpoint]);
+    this.#connection = await this.#source.session.connect([member.endpoint], undefined, bytesMax);
     this.#member = member;
     this.name = nameOf(member);
     return this.#connection;

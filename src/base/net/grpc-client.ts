@@ -1,6 +1,7 @@
 /** gRPC clients that dial as etcd's do. grpc-js has other rules for names, proxies and TLS. */
 import { once } from 'node:events';
 import { isIP, type Socket } from 'node:net';
+import { getDefaultHighWaterMark, setDefaultHighWaterMark } from 'node:stream';
 import {
   CallCredentials,
   ChannelCredentials,
@@ -78,6 +79,17 @@ export function grpcClient(
   );
   if (!isSocket) lookups.set(client, firstHop);
   return client;
+}
+
+/** A stream would hold 16 messages of any size for a slow reader, beside its window. */
+export function withoutReadAhead<S>(open: () => S): S {
+  const usual = getDefaultHighWaterMark(true);
+  setDefaultHighWaterMark(true, 0);
+  try {
+    return open();
+  } finally {
+    setDefaultHighWaterMark(true, usual);
+  }
 }
 
 /** The target that a client was made for. */

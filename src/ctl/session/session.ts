@@ -69,13 +69,20 @@ export class Session {
   }
 
   /** A connection to any of the endpoints, logged in within `loginMs` or `--dial-timeout`. */
-  async connect(endpoints?: readonly string[], loginMs?: number): Promise<Connection> {
+  async connect(
+    endpoints?: readonly string[],
+    loginMs?: number,
+    bytesMax?: number,
+  ): Promise<Connection> {
     const settings = await this.settings();
-    return await this.open({
-      ...settings,
-      endpoints: endpoints ?? settings.endpoints,
-      dialTimeoutMs: loginMs ?? settings.dialTimeoutMs,
-    });
+    return await this.open(
+      {
+        ...settings,
+        endpoints: endpoints ?? settings.endpoints,
+        dialTimeoutMs: loginMs ?? settings.dialTimeoutMs,
+      },
+      bytesMax,
+    );
   }
 
   /** Connects to another cluster, using the flags that begin with `prefix`. */
@@ -89,11 +96,16 @@ export class Session {
     });
   }
 
-  /** Connects and logs in. The connection is closed with the session at the latest. */
-  async open(settings: ConnectionSettings): Promise<Connection> {
+  /**
+   * Connects and logs in. The connection is closed with the session at the latest. `bytesMax`
+   * lowers the limit for a received message.
+   */
+  async open(settings: ConnectionSettings, bytesMax?: number): Promise<Connection> {
     if (this.#warning !== undefined) this.output.complaint(`warning: ${this.#warning}`);
     this.#warning = undefined;
-    const connection = new Connection(settings);
+    const given = settings.receiveBytesMax;
+    const receiveBytesMax = given < 0 ? (bytesMax ?? given) : Math.min(given, bytesMax ?? given);
+    const connection = new Connection({ ...settings, receiveBytesMax });
     // Drop closed connections, which would pile up in a long-running command.
     this.#connections = [...this.#connections.filter((one) => !one.isClosed), connection];
     try {

@@ -1,0 +1,49 @@
+import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import {
+  decodeWatchResponse,
+  type WatchResponse,
+} from '../../etcd/proto/generated/etcdserverpb.ts';
+import { Reader } from '../../etcd/proto/wire.ts';
+
+/** Decoded events take several times their bytes, and up to ten times if they are deletions. */
+const sliceBytes = 64 * 1024;
+const eventsField = 11;
+
+/** A response, or the fragments into which the client has cut it. */
+export type SlicedResponse = WatchResponse | Iterable<WatchResponse>;
+
+/** Watch, with large responses decoded only as far as they are read. */
+export const slicedWatch = {
+  ...methods.Watch.Watch,
+  decodeResponse: (bytes: Uint8Array): SlicedResponse =>
+    bytes.length > sliceBytes ? slicesOf(bytes) : decodeWatchResponse(bytes),
+};
+
+export async function* unsliced(
+  responses: AsyncIterable<SlicedResponse>,
+): AsyncGenerator<WatchResponse, void> {
+  for await (const response of responses) {
+    if (Symbol.iterator in response) yield* response;
+    else yield response;
+  }
+}
+
+/** Each slice is a copy, so that a change that is kept does not keep the whole message. */
+function* slicesOf(bytes: Uint8Array): Iterable<WatchResponse> {
+  const cuts: number[] = [];
+  const others: Uint8Array[] = [];
+  for (const reader = new Reader(bytes); reader.pos < reader.end; ) {
+    const start = reader.pos;
+    const tag = reader.tag();
+    reader.skip(tag);
+    if (tag >>> 3 !== eventsField) others.push(bytes.subarray(start, reader.pos));
+    else if (start >= (cuts.at(-1) ?? -Infinity) + sliceBytes) cuts.push(start);
+  }
+  const whole = decodeWatchResponse(Buffer.concat(others));
+  if (cuts.length === 0) yield whole;
+  for (const [i, start] of cuts.entries()) {
+    const end = cuts[i + 1];
+    const { events } = decodeWatchResponse(new Uint8Array(bytes.subarray(start, end)));
+    yield { ...whole, events, fragment: whole.fragment || end !== undefined };
+  }
+}
