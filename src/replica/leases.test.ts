@@ -17,7 +17,7 @@ function connectionTo(listed: ReadonlySet<bigint>, ttls = new Map<bigint, number
 }
 
 /** `meanwhile` runs after each replay on the replica, whose leases are `ours`. */
-function update(source: Connection, ours: Set<bigint>, meanwhile = (): void => {}) {
+function update(source: Connection, ours: Set<bigint>, meanwhile = (): void => {}, unsure = ours) {
   const replay = (steps: readonly StepInit[]): Promise<void> => {
     for (const { leases } of steps) {
       for (const { ID = 0n } of leases?.granted ?? []) ours.add(ID);
@@ -25,7 +25,9 @@ function update(source: Connection, ours: Set<bigint>, meanwhile = (): void => {
     }
     return Promise.resolve(meanwhile());
   };
-  const sides = { source: { answerMs: 1 }, replica: { connection: connectionTo(ours), replay } };
+  const unsureLeases = () => Promise.resolve({ revision: 1, ids: unsure });
+  const replica = { connection: connectionTo(ours), replay, unsureLeases };
+  const sides = { source: { answerMs: 1 }, replica };
   return new LeaseCopy(sides as unknown as Sides).update(source, () => Promise.resolve());
 }
 

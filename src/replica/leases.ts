@@ -2,44 +2,54 @@
 import { currentHeader, deadlineOf } from '../backup/source.ts';
 import type { Connection } from '../client/connection.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
+import type { StepInit } from '../etcd/proto/generated/replicapb.ts';
 import type { Sides } from './sides.ts';
 
 /** Resolves once the replica has this revision of the source. */
 export type Reach = (revision: number) => Promise<void>;
 
-const queriesAtOnce = 32;
+type Options = {
+  /** Also asks for the TTLs that the replica knows. A lease without keys may have a new one. */
+  readonly asksAll?: boolean;
+  /** These steps go with each replay. */
+  readonly alongside?: readonly StepInit[];
+};
+
+/** Over a link of 100 ms, this asks for 2,500 TTLs a second. */
+const queriesAtOnce = 256;
 const leasesPerStep = 1_024;
 
 export class LeaseCopy {
   readonly #sides: Sides;
-  /** The leases that have the source's TTL on the replica. */
-  #copied = new Set<bigint>();
+  readonly #options: Options;
 
-  constructor(sides: Sides) {
+  constructor(sides: Sides, options: Options = {}) {
     this.#sides = sides;
+    this.#options = options;
   }
 
   /** Gives the replica the source's leases, and returns their ids. */
   async update(source: Connection, reach: Reach): Promise<ReadonlySet<bigint>> {
     const { replica } = this.#sides;
+    const { asksAll = false, alongside = [] } = this.#options;
     // The replica is listed first: a later list could have a lease that another follower has just
     // copied, which is missing from the source's list because it is newer, and has not ended.
+    const { revision, ids: unsure } = await replica.unsureLeases();
     const ours = await this.#list(replica.connection);
     const theirs = await this.#currentList(source);
-    this.#copied = new Set(
-      [...this.#copied].filter((id) => ours.ids.has(id) && theirs.ids.has(id)),
-    );
-    for (const some of inParts(without(theirs.ids, this.#copied), leasesPerStep)) {
+    const isDue = (id: bigint) => asksAll || !ours.ids.has(id) || (unsure?.has(id) ?? true);
+    for (const some of inParts([...theirs.ids].filter(isDue), leasesPerStep)) {
       const granted = await this.#withTtls(source, some);
-      await replica.replay([{ leases: { granted } }]);
-      for (const { ID } of granted) this.#copied.add(ID);
+      await replica.replay([...alongside, { leases: { granted, revision } }]);
       // The others have ended since the list, and would keep their provisional TTL.
-      for (const id of some) if (!this.#copied.has(id)) theirs.ids.delete(id);
+      for (const id of some) theirs.ids.delete(id);
+      for (const { ID } of granted) theirs.ids.add(ID);
     }
     // Until then, a revision that is still on its way may use a lease that has since ended.
     await reach(theirs.revision);
-    for (const endedLeases of inParts(without(ours.ids, theirs.ids), leasesPerStep))
-      await replica.replay([{ leases: { endedLeases } }]);
+    const ended = [...ours.ids].filter((id) => !theirs.ids.has(id));
+    for (const endedLeases of inParts(ended, leasesPerStep))
+      await replica.replay([...alongside, { leases: { endedLeases } }]);
     return theirs.ids;
   }
 
@@ -70,10 +80,6 @@ export class LeaseCopy {
       found.push(...(await Promise.all(some.map(ask))));
     return found.filter(({ TTL }) => TTL > 0);
   }
-}
-
-function without(ids: ReadonlySet<bigint>, others: ReadonlySet<bigint>): bigint[] {
-  return [...ids].filter((id) => !others.has(id));
 }
 
 function* inParts<T>(items: readonly T[], size: number): Iterable<readonly T[]> {

@@ -10,11 +10,11 @@ import { messageOf } from '../base/text/error-text.ts';
 import type { Call } from '../ctl/session/command.ts';
 import { openReplica } from './connections.ts';
 import { Follower } from './follower.ts';
-import { findLatePuts, latePutsText } from './late-puts.ts';
 import { promotionText } from './promote.ts';
 import { answerRequests } from './requested-promotion.ts';
 import type { Seeding } from './seed.ts';
-import type { Sides } from './sides.ts';
+import { isRefusedBySource, type Sides } from './sides.ts';
+import { findWrites, lateWritesText } from './source-writes.ts';
 
 const retryMs = 1_000;
 const formerSourceEveryMs = 5_000;
@@ -90,19 +90,26 @@ async function serveReplica(call: Call, work: Seeding, state: State): Promise<vo
   await watchFormerSource(sides, replica.record.promotion.revision, state);
 }
 
-/** Asks often, so that no compaction hides a put. A source that does not answer counts as gone. */
+/** Asks often, so that no compaction hides a write. A source that does not answer counts as gone. */
 async function watchFormerSource(sides: Sides, promoted: number, state: State): Promise<void> {
   const { clock, stop, say } = sides;
   let [from, hasGap] = [promoted, false];
   while (!stop.aborted) {
-    const late = await findLatePuts(sides, from).catch(() => undefined);
-    const first = late?.puts[0]?.revision;
-    const isNews = (first !== undefined || late?.isUnknown) && !state.report.latePutRevision;
-    if (late && isNews) say(`Warning: ${latePutsText(late)}`);
-    hasGap ||= late?.isUnknown === true;
-    from = Math.max(from, late?.revision ?? 0);
-    const formerSource = late === undefined ? 'gone' : hasGap ? 'compacted' : 'runs';
-    state.report = { ...(first && { latePutRevision: first }), ...state.report, formerSource };
+    const late = await findWrites(sides, from).catch((error: Error) => error);
+    if (late instanceof Error) {
+      const formerSource = isRefusedBySource(late) ? 'refuses' : 'gone';
+      if (formerSource === 'refuses' && state.report.formerSource !== formerSource)
+        say(`Warning: the former source runs, and cannot be checked for writes: ${late.message}`);
+      state.report = { ...state.report, formerSource };
+    } else {
+      const first = late.writes[0]?.revision;
+      const warning = state.report.latePutRevision ? undefined : lateWritesText(late);
+      if (warning !== undefined) say(`Warning: ${warning}`);
+      hasGap ||= late.isUnknown;
+      from = late.revision;
+      const formerSource = hasGap ? 'compacted' : 'runs';
+      state.report = { ...(first && { latePutRevision: first }), ...state.report, formerSource };
+    }
     await clock.after(formerSourceEveryMs, stop).catch(() => {});
   }
 }

@@ -3,16 +3,20 @@
  * or a lost answer the command is simply run again.
  */
 import { currentRevision } from '../backup/source.ts';
+import { messageOf } from '../base/text/error-text.ts';
+import { CallError } from '../client/call-error.ts';
+import type { Connection } from '../client/connection.ts';
+import { Code } from '../etcd/errors.ts';
 import type { ReplicaRecord } from '../etcd/proto/generated/replicapb.ts';
 import { sumOfIds } from '../etcd/proto/ids.ts';
-import { stopText } from '../etcd/proto/replica-text.ts';
-import { compareAll } from './hashes.ts';
+import { catchUp, isChecked, requireNotStopped, requireSameHash } from './check.ts';
 import { LeaseCopy } from './leases.ts';
 import { failAtSource, Refusal, reachSource, type Sides } from './sides.ts';
+import { findWrites, lateWritesText, SourceWrites, writesText } from './source-writes.ts';
 import { requireSameUsers } from './users.ts';
 
 export type Planned = {
-  /** How long the source's revision must stand still. */
+  /** How long the source must take no write. */
   readonly quietMs: number;
   /** The fingerprint of the changed users that a person has accepted; empty if none. */
   readonly acknowledgedUsers: string;
@@ -21,13 +25,17 @@ export type Planned = {
 };
 
 export const quietMsDefault = 1_000;
-const catchUpStepMs = 20;
-/** A follower that runs replays something within this time, even after a failover. */
-const stuckMs = 10_000;
+/** A promotion that is killed holds the followers up for this long. */
+const hold = { hold: { ms: 5_000 } };
+const release = { hold: { ms: 0 } };
+/** An attempt fails if a follower's step was already on its way when the hold began. */
+const attemptsMax = 3;
+/** A forced promotion waits this long for the source. */
+const lookMs = 2_000;
 
 /** Promotes the replica if it equals a source that takes no writes. Throws a Refusal otherwise. */
 export async function promotePlanned(sides: Sides, planned: Planned): Promise<void> {
-  const { source, replica, clock, stop } = sides;
+  const { source, replica, clock, stop, say } = sides;
   await replica.refresh();
   if (replica.record.promotion !== undefined) return;
   requireNotStopped(replica.record);
@@ -35,65 +43,138 @@ export async function promotePlanned(sides: Sides, planned: Planned): Promise<vo
     failAtSource(source, error),
   );
   const sinceMs = clock.monotonicMs();
-  const requireStill = async (forMs: number): Promise<void> => {
-    await clock.after(Math.max(0, sinceMs + forMs - clock.monotonicMs()), stop);
-    const now = await currentRevision(connection, source.answerMs);
-    if (now !== revision) throw stillWriting(revision, now);
-  };
+  const quietFor = (ms: number) =>
+    clock.after(Math.max(0, sinceMs + ms - clock.monotonicMs()), stop);
+  const pause = new Pause(sides, connection, revision);
   try {
-    await requireSameUsers(sides, connection, planned.acknowledgedUsers);
-    // The hash would stall the clients of a source that is still in use, so this comes first.
-    await requireStill(planned.quietMs / 2);
+    if (!isChecked(replica.record, clock.wallMs())) {
+      say('comparing the hashes first. A check before the switch makes the pause shorter');
+      // The hash would stall the clients of a source that is still in use.
+      await quietFor(planned.quietMs / 2);
+      await pause.requireNoWrites();
+      await requireSameHash(sides, connection);
+    }
     await catchUp(sides, revision);
-    const reached = async (wanted: number): Promise<void> => {
-      if (wanted > revision) throw stillWriting(revision, wanted);
-    };
-    const { kind, why } = await compareAll(sides, connection, reached);
-    if (kind === 'different')
-      await replica.replay([{ stop: { reason: 'WrongHash', message: why } }]);
-    requireNotStopped(replica.record);
-    await requireStill(planned.quietMs);
-    // Leases and users change without a revision, so they are compared after the last wait.
-    const leaseSum = sumOfIds(await new LeaseCopy(sides).update(connection, reached));
-    await requireSameUsers(sides, connection, planned.acknowledgedUsers);
-    await requireStill(0);
-    if (kind !== 'equal') throw new Refusal('Unverified', `${why}: promote again`);
-    const { requestId } = planned;
-    await replica.promote({ revision, leaseSum, requestId, atMs: clock.wallMs() });
+    await quietFor(planned.quietMs);
+    await pause.promote(planned);
+    await pause.warnOfLateWrites();
   } finally {
-    connection.close();
+    pause.close();
   }
+}
+
+/** The time in which clients are cut off from the source, and its leases go on expiring. */
+class Pause {
+  readonly #sides: Sides;
+  readonly #connection: Connection;
+  readonly #changes: SourceWrites;
+
+  constructor(sides: Sides, connection: Connection, revision: number) {
+    this.#sides = sides;
+    this.#connection = connection;
+    this.#changes = new SourceWrites(sides, connection, revision);
+  }
+
+  async promote(planned: Planned): Promise<void> {
+    const { replica } = this.#sides;
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await this.#attempt(planned);
+      } catch (error) {
+        await replica.replay([release]).catch(() => {});
+        if (attempt === attemptsMax || !hasChanged(error)) throw error;
+        await catchUp(this.#sides, this.#changes.revision);
+      }
+    }
+  }
+
+  /**
+   * The replica is promoted at the revision at which it is held. The source's list is later, so it
+   * lacks every lease that had expired by then. A lease that expires later keeps its keys.
+   */
+  async #attempt({ acknowledgedUsers, requestId }: Planned): Promise<void> {
+    const sides = this.#sides;
+    const { replica, clock } = sides;
+    await replica.replay([hold]);
+    if (replica.record.promotion !== undefined) return;
+    requireNotStopped(replica.record);
+    const { revision } = replica;
+    // Leases and users change without a revision, so they are compared after the last wait.
+    const users = requireSameUsers(sides, this.#connection, acknowledgedUsers);
+    users.catch(() => {}); // It is awaited after the leases, whose steps renew the hold.
+    const copy = new LeaseCopy(sides, { alongside: [hold] });
+    const listed = await copy.update(this.#connection, () => Promise.resolve());
+    await users;
+    await this.requireNoWrites();
+    const kept = [...this.#changes.expiries].flatMap(([id, at]) => {
+      return at > revision && !listed.has(id) ? [id] : [];
+    });
+    const unsure = kept.length > 0 ? await replica.unsureLeases() : undefined;
+    if (kept.some((id) => unsure?.ids?.has(id)))
+      throw new Refusal('Changed', 'a lease has expired before its TTL was known: promote again');
+    const leaseSum = sumOfIds([...listed, ...kept]);
+    await replica.promote({ revision, leaseSum, requestId, atMs: clock.wallMs() });
+  }
+
+  async requireNoWrites(): Promise<void> {
+    await this.#read();
+    const { writes, isUnknown } = this.#changes;
+    if (writes.length > 0) {
+      const advice = 'Cut all clients off from the source, and promote again';
+      const what = `a client still writes to the source: ${writesText(writes)}`;
+      throw new Refusal('SourceWrites', `${what}. ${advice}`);
+    }
+    if (isUnknown)
+      throw new Refusal('Unverified', 'the source has just compacted its changes: promote again');
+  }
+
+  /** A write may have come between the last look and the promotion. */
+  async warnOfLateWrites(): Promise<void> {
+    await this.#read().catch(() => {});
+    const warning = lateWritesText(this.#changes);
+    if (warning !== undefined) this.#sides.say(`Warning: ${warning}`);
+  }
+
+  close(): void {
+    this.#changes.close();
+    this.#connection.close();
+  }
+
+  async #read(): Promise<void> {
+    const { source } = this.#sides;
+    await currentRevision(this.#connection, source.answerMs)
+      .then((revision) => this.#changes.readTo(revision))
+      .catch((error: unknown) => failAtSource(source, error));
+  }
+}
+
+function hasChanged(error: unknown): boolean {
+  if (error instanceof Refusal) return error.reason === 'Changed';
+  return error instanceof CallError && error.code === Code.failedPrecondition;
+}
+
+/** Throws a Refusal if the source shows, within two seconds, a write that the replica lacks. */
+export async function requireNoLoss(sides: Sides): Promise<void> {
+  const { replica, clock, stop, say } = sides;
+  const { record, revision } = replica;
+  // A source with another history has other changes under the same revisions.
+  if (record.promotion !== undefined || record.stop?.reason === 'OtherHistory') return;
+  const over = new AbortController();
+  const looking = { ...sides, stop: AbortSignal.any([stop, over.signal]) };
+  const found = await Promise.race([
+    findWrites(looking, revision, 1).catch((error: unknown) => messageOf(error)),
+    clock.after(lookMs, looking.stop).then(() => 'it did not answer within two seconds'),
+  ]).finally(() => over.abort());
+  if (typeof found === 'string') return say(`going on without the source: ${found}`);
+  if (found.writes.length === 0) return;
+  throw new Refusal(
+    'SourceAhead',
+    `the source answers, and has writes that the replica lacks: ${writesText(found.writes)}`,
+  );
 }
 
 export async function promoteForced({ replica, clock }: Omit<Sides, 'source'>): Promise<void> {
   await replica.promote({ isForced: true, atMs: clock.wallMs() });
-}
-
-function requireNotStopped({ stop }: ReplicaRecord): void {
-  if (stop !== undefined) throw new Refusal('Stopped', stopText(stop));
-}
-
-async function catchUp({ replica, clock, stop }: Sides, revision: number): Promise<void> {
-  let [at, movedMs] = [0, 0];
-  for (await replica.refresh(); replica.revision < revision; await replica.refresh()) {
-    requireNotStopped(replica.record);
-    if (replica.revision !== at) [at, movedMs] = [replica.revision, clock.monotonicMs()];
-    if (clock.monotonicMs() - movedMs > stuckMs) {
-      const why = replica.record.report?.problem || 'start "etcd-ts replica follow"';
-      const where = `the replica stays at revision ${at}, and the source is at ${revision}`;
-      throw new Refusal('Behind', `${where}: ${why}`);
-    }
-    await clock.after(catchUpStepMs, stop);
-  }
-}
-
-function stillWriting(before: number, now: number): Refusal {
-  return new Refusal(
-    'SourceWrites',
-    `the source went from revision ${before} to ${now}, so a client still writes to it, or a ` +
-      `lease has just expired. "etcdctl watch --rev=${before + 1} --prefix ''" shows the ` +
-      'changes. Cut all clients off from the source, and promote again',
-  );
 }
 
 export function promotionText({ promotion, receivedMs, seededMs, report }: ReplicaRecord): string {

@@ -3,6 +3,7 @@ import { clusterStateFlag, resultFileFlag } from '../backup/restore/member-start
 import { runUntilStopped } from '../backup/run-until-stopped.ts';
 import { systemClock } from '../base/clock.ts';
 import { inShell } from '../base/text/in-shell.ts';
+import { plural } from '../base/text/plural.ts';
 import { printableLines } from '../base/text/printable.ts';
 import { alignColumns } from '../base/text/table.ts';
 import { readCommandLine } from '../command-line/command-line.ts';
@@ -17,16 +18,23 @@ import { processOutput } from '../ctl/terminal/output.ts';
 import { rootPasswordFlag } from '../etcd/db/root-password.ts';
 import { sourceName, stopText } from '../etcd/proto/replica-text.ts';
 import { removeAbandonedScratch } from '../etcd/storage/file-system/scratch-folder.ts';
+import { check } from './check.ts';
 import { openReplica, replicaFlags, sourceFlags, sourceFor, textFlag } from './connections.ts';
 import { Follower } from './follower.ts';
-import { findLatePuts, latePutsText } from './late-puts.ts';
 import { serveOperator } from './operator-follower.ts';
-import { promoteForced, promotePlanned, promotionText, quietMsDefault } from './promote.ts';
+import {
+  promoteForced,
+  promotePlanned,
+  promotionText,
+  quietMsDefault,
+  requireNoLoss,
+} from './promote.ts';
 import type { Seeding } from './seed.ts';
 import { runSeed } from './seed-command.ts';
 import { Refusal, type Replica, type Sides } from './sides.ts';
 import { statusOf, summaryLine } from './status.ts';
 import { startTrial } from './trial.ts';
+import { usersLeftText } from './users.ts';
 
 const quotaFlag = (gib: number, about: string): Flag => ({
   ...{ name: 'quota-backend-bytes', type: 'integer' as const, about },
@@ -89,7 +97,7 @@ promoted. It keeps no data, so it can be killed at any time, and two can run at 
 1 once the replica has stopped for good.
 
 With --listen-status or --status-file it serves the operator, and never exits by itself: it also
-carries out planned promotions, and afterwards watches the source for puts.`,
+carries out planned promotions, and afterwards watches the source for writes.`,
   flags: [
     textFlag('listen-status', 'HOST:PORT at which /status answers'),
     textFlag('status-file', 'File that receives the same status'),
@@ -109,32 +117,51 @@ const status: Command = {
   name: 'status',
   about: 'Shows the lag and the last verification',
   details: `Shows the replica's lag, its last verification and both stores' sizes. After a
-promotion it shows the puts that the source has taken since. Exits with 1 if the replica does not
-follow, or if there are such puts.`,
+promotion it shows the writes that the source has taken since. Exits with 1 if the replica does not
+follow, or if there are such writes.`,
   flags: replicaFlags,
   run: (call) => working(call, (work) => runStatus(call, work)),
+};
+
+const acknowledgeFlag = textFlag(
+  'acknowledge-users',
+  "The fingerprint of the source's changed users, from the refusal",
+);
+
+const checking: Command = {
+  name: 'check',
+  about: 'Compares the replica with its source, before a switchover',
+  details: `Compares the hashes of all keys, the TTLs of all leases, and the users, while clients
+still use the source. A promotion within the next hour need not compare the hashes while the clients
+are cut off. A Go member applies no writes while it hashes, so name one that does not lead.`,
+  flags: [acknowledgeFlag, ...replicaFlags],
+  run: (call) => working(call, (work) => runCheck(call, work)),
 };
 
 const promote: Command = {
   name: 'promote',
   about: 'Makes the replica an ordinary cluster',
-  details: `Makes the replica an ordinary cluster. First cut all clients off from the source. The
-command refuses unless the source's revision stands still, and revision, hash and leases are equal.
-Then point the clients at the replica, and stop the source: nothing else does.
+  details: `Makes the replica an ordinary cluster. First run "etcd-ts replica check", and then cut
+all clients off from the source. The command refuses unless the source takes no writes, and the
+replica has all its changes. Then point the clients at the replica, and stop the source: nothing
+else does.
 
-With --force it does not ask the source. Changes that have not arrived are lost, and the revision is
-bumped so that clients list again.`,
+With --force it needs neither the source nor a follower. Changes that have not arrived are lost, and
+the revision is bumped so that clients list again. It refuses only if the source shows, within two
+seconds, writes that the replica lacks.`,
   flags: [
     { name: 'force', type: 'bool', about: 'Promote without the source' },
-    textFlag(
-      'acknowledge-users',
-      "The fingerprint of the source's changed users, from the refusal",
-    ),
+    {
+      name: 'accept-loss',
+      type: 'bool',
+      about: 'With --force, give up the writes that only the source has',
+    },
+    acknowledgeFlag,
     {
       name: 'quiet-period',
       type: 'duration',
       initial: `${quietMsDefault}ms`,
-      about: "How long the source's revision must stand still",
+      about: 'How long the source must take no write',
     },
     ...replicaFlags,
   ],
@@ -146,7 +173,7 @@ const root: Command = {
   about: "Keeps a live copy of any etcd. etcdctl's flags and variables name that source",
   flags: [...globalFlags, ...sourceFlags],
   commands: [
-    ...[trial, seeding, follow, status, promote],
+    ...[trial, seeding, follow, status, checking, promote],
     { name: 'options', about: 'Prints the flags that every command takes', ...options },
   ],
 };
@@ -236,23 +263,39 @@ async function runStatus(call: Call, work: Seeding): Promise<void> {
   if (problems.length > 0) throw new Failure(exitCodes.error, 'not healthy', false);
 }
 
+async function runCheck(call: Call, work: Seeding): Promise<void> {
+  const sides = await sidesOf(call, work, await openReplica(call));
+  const { revision, leases } = await check(sides, call.flags.text('acknowledge-users'));
+  call.session.output.lines([
+    `the replica equals its source at revision ${revision}, with ${plural(leases, 'lease')}`,
+  ]);
+  work.say('Within an hour, cut all clients off from the source, and promote.');
+}
+
 async function runPromote(call: Call, work: Seeding): Promise<void> {
   const { flags, session } = call;
-  const quietMs = flags.number('quiet-period');
+  const [quietMs, isForced] = [flags.number('quiet-period'), flags.isOn('force')];
   if (quietMs < 0) throw badArguments('--quiet-period is negative');
+  if (flags.isOn('accept-loss') && !isForced) throw badArguments('--accept-loss needs --force');
   const sides = await sidesOf(call, work, await openReplica(call));
   const { replica } = sides;
   const wasPromoted = replica.record.promotion !== undefined;
-  if (flags.isOn('force')) await promoteForced(sides);
+  if (isForced && !flags.isOn('accept-loss')) await requireNoLoss(sides).catch(adviseOnLoss);
+  if (isForced) await promoteForced(sides);
   else await promotePlanned(sides, { quietMs, acknowledgedUsers: flags.text('acknowledge-users') });
   const { record } = replica;
   session.output.lines([
     `the replica was ${wasPromoted ? 'already ' : ''}${promotionText(record)}`,
   ]);
+  const users = record.promotion?.isForced ? usersLeftText(record) : undefined;
+  if (users !== undefined) work.say(`Warning: ${users}`);
   work.say('Now point the clients at it, and stop the source.');
-  if (wasPromoted || record.promotion?.isForced !== false) return;
-  // A write may have come between the last check and the promotion.
-  const late = await findLatePuts(sides, record.promotion.revision).catch(() => undefined);
-  const warning = late && latePutsText(late);
-  if (warning !== undefined) work.say(`Warning: ${warning}`);
+}
+
+function adviseOnLoss(error: unknown): never {
+  if (!(error instanceof Refusal)) throw error;
+  const advice =
+    'To keep them, cut all clients off from the source, let a follower catch up, and promote ' +
+    'without --force. To give them up, add --accept-loss';
+  throw new Refusal(error.reason, `${error.message}. ${advice}`);
 }

@@ -1,7 +1,7 @@
-/** Carries out the planned promotions that the operator asks for in the replica's record. */
+/** Answers the operator's requests for a promotion, which are in the replica's record. */
 import { messageOf } from '../base/text/error-text.ts';
 import type { PromotionRequest } from '../etcd/proto/generated/replicapb.ts';
-import { promotePlanned, quietMsDefault } from './promote.ts';
+import { promotePlanned, quietMsDefault, requireNoLoss } from './promote.ts';
 import { Refusal, type Sides } from './sides.ts';
 
 /** The follower's own calls refresh the record, at least once a second. */
@@ -27,8 +27,13 @@ export async function answerRequests(sides: Sides): Promise<void> {
 /** Resolves to the refusal, if there is one. */
 async function attempt(sides: Sides, request: PromotionRequest) {
   const { id: requestId, acknowledgedUsers } = request;
-  sides.say('a planned promotion is requested: comparing the replica with its source');
+  const kind = request.isForced ? 'forced' : 'planned';
+  sides.say(`a ${kind} promotion is requested: comparing the replica with its source`);
   try {
+    if (request.isForced) {
+      await requireNoLoss(sides);
+      return { ...request, reason: 'NoObjection', message: '' };
+    }
     await promotePlanned(sides, { quietMs: quietMsDefault, acknowledgedUsers, requestId });
     return undefined;
   } catch (error) {

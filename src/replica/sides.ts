@@ -2,7 +2,7 @@
 import { currentRevision, deadlineOf, hashDeadlineOf, type Source } from '../backup/source.ts';
 import type { Clock } from '../base/clock.ts';
 import { messageOf } from '../base/text/error-text.ts';
-import { CallError } from '../client/call-error.ts';
+import { CallError, hasEtcdError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
 import { exitCodes, Failure } from '../ctl/failure.ts';
 import { Code } from '../etcd/errors.ts';
@@ -45,15 +45,23 @@ export function requireSource(record: ReplicaRecord, clusterId: string): void {
 export async function reachSource({ source, replica }: Sides) {
   const { record, revision: replayed } = replica;
   const connection = await source.session.connect();
-  const { header } = await connection.call(methods.Maintenance.Status, {}, deadlineOf(source));
-  requireSource(record, formatId(header?.clusterId ?? 0n));
-  const revision = await currentRevision(connection, source.answerMs);
-  if (revision >= replayed || record.promotion !== undefined) return { connection, revision };
-  throw new Refusal(
-    'SourceBehind',
-    `the source is at revision ${revision}, behind the replica's ${replayed}, so it was restored ` +
-      'or started empty. To go on with the data of the replica, promote it with --force',
-  );
+  try {
+    // Both are sent at once. Status needs no quorum, so it names another cluster in any state.
+    const reading = currentRevision(connection, source.answerMs);
+    reading.catch(() => {});
+    const { header } = await connection.call(methods.Maintenance.Status, {}, deadlineOf(source));
+    requireSource(record, formatId(header?.clusterId ?? 0n));
+    const revision = await reading;
+    if (revision >= replayed || record.promotion !== undefined) return { connection, revision };
+    throw new Refusal(
+      'SourceBehind',
+      `the source is at revision ${revision}, behind the replica's ${replayed}, so it was ` +
+        'restored or started empty. To go on with the data of the replica, promote it with --force',
+    );
+  } catch (error) {
+    connection.close();
+    throw error;
+  }
 }
 
 /** Names the side in the error of a call to it. Other errors stay as they are. */
@@ -63,6 +71,14 @@ export function failureAt(side: string, endpoints: readonly string[], error: unk
   if (!(cause instanceof CallError) && !isUnreached) return error;
   const message = `the ${side} at ${endpoints.join(', ')}: ${messageOf(error)}`;
   return new Failure(exitCodes.badConnection, message, true, cause);
+}
+
+/** Whether an etcd answers at the source's address, and refuses the credentials. */
+export function isRefusedBySource(error: Error): boolean {
+  const cause = error instanceof Failure ? error.cause : error;
+  return (['AuthFailed', 'PermissionDenied', 'UserEmpty'] as const).some((name) =>
+    hasEtcdError(cause, name),
+  );
 }
 
 /** Throws the error again, with the source's name and endpoints. */
@@ -108,6 +124,15 @@ export class Replica {
   refresh(serializable = false): Promise<void> {
     const { ReplicaState } = methods.Replica;
     return this.#take(this.connection.call(ReplicaState, { serializable }, this.deadline));
+  }
+
+  /** The leases whose TTL may not be the source's. Undefined if the member cannot tell. */
+  async unsureLeases(): Promise<{ revision: number; ids: ReadonlySet<bigint> | undefined }> {
+    const request = { unsureLeases: true };
+    const answer = this.connection.call(methods.Replica.ReplicaState, request, this.deadline);
+    await this.#take(answer);
+    const { header, unsureLeases } = await answer;
+    return { revision: header?.revision ?? 0, ids: unsureLeases && new Set(unsureLeases.ids) };
   }
 
   replay(steps: readonly StepInit[], isLarge = false): Promise<void> {

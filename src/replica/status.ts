@@ -7,10 +7,10 @@ import { methods } from '../etcd/proto/generated/descriptors.ts';
 import type { ReplicaRecord } from '../etcd/proto/generated/replicapb.ts';
 import { formatId } from '../etcd/proto/ids.ts';
 import { sourceName, whyNotFollowing } from '../etcd/proto/replica-text.ts';
-import { findLatePuts, latePutsText } from './late-puts.ts';
 import { promotionText } from './promote.ts';
-import { Refusal, type Replica, reachSource, type Sides } from './sides.ts';
-import { changedUsersText, usersFingerprint } from './users.ts';
+import { isRefusedBySource, Refusal, type Replica, reachSource, type Sides } from './sides.ts';
+import { findWrites, lateWritesText } from './source-writes.ts';
+import { changedUsersText, usersFingerprint, usersLeftText } from './users.ts';
 
 export type Status = {
   readonly rows: readonly (readonly [title: string, text: string])[];
@@ -79,23 +79,29 @@ async function askSource(sides: Sides) {
 async function promotedStatus(sides: Sides): Promise<Status> {
   const { record } = sides.replica;
   const { revision = 0, isForced = false } = record.promotion ?? {};
-  const late = await findLatePuts(sides, revision).catch((error: Error) => error);
+  const late = await findWrites(sides, revision).catch((error: Error) => error);
   const fields = { promotedRevision: revision, isForced };
   const rows = [
     ['role', `ordinary cluster, ${promotionText(record)}`],
     ['former source', sourceName(record)],
   ] as const;
+  const users = isForced ? usersLeftText(record) : undefined;
+  const notes = users === undefined ? [] : [users];
   if (late instanceof Error) {
-    const note = `the former source could not be checked for later puts: ${messageOf(late)}`;
-    return { rows, problems: [], notes: [note], fields };
+    const unchecked = `the former source could not be checked for later writes: ${messageOf(late)}`;
+    return isRefusedBySource(late)
+      ? { rows, problems: [unchecked], notes, fields }
+      : { rows, problems: [], notes: [...notes, unchecked], fields };
   }
-  const problem = latePutsText(late);
-  const runs = 'the former source has taken no put, but still runs: stop it';
+  const problem = lateWritesText(late);
+  const runs = 'the former source has taken no write, but still runs: stop it';
+  const listed = (wanted: boolean) =>
+    late.writes.flatMap(({ isDeletion, ...write }) => (isDeletion === wanted ? [write] : []));
   return {
     rows,
     problems: problem === undefined ? [] : [problem],
-    notes: problem === undefined ? [runs] : [],
-    fields: { ...fields, latePuts: late.puts },
+    notes: problem === undefined ? [...notes, runs] : notes,
+    fields: { ...fields, latePuts: listed(false), lateDeletions: listed(true) },
   };
 }
 

@@ -2,8 +2,8 @@
 
 /** These use all 64 bits, and become `bigint`. */
 const identities = namesIn(`
-  ClusterID ID NodeID cluster_id ended_leases from id leader leader_id learners learners_next lease
-  lease_sum memberID member_ID member_id node_id revoked_lease source_id targetID to vote
+  ClusterID ID NodeID cluster_id ended_leases from id ids leader leader_id learners learners_next
+  lease lease_sum memberID member_ID member_id node_id revoked_lease source_id targetID to vote
   voters voters_outgoing watch_id
 `);
 
@@ -18,7 +18,7 @@ const quantities = namesIn(`
   not_before_seconds promoted_index raftAppliedIndex raftIndex raftTerm raft_term received_ms
   refused rejectHint remaining_TTL remaining_bytes requests rev revision revisions_behind
   scanned_keys seeded_ms slow_watchers source_bytes source_revision start_revision store_bytes term
-  type used_ms version waited_ms watchers window_ms writes until_ms
+  type used_ms version waited_ms watchers window_ms writes until_ms ms
 `);
 
 export function isIdentity(name: string): boolean {

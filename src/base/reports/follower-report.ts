@@ -1,6 +1,6 @@
 import { shortened } from '../text/shortened.ts';
 
-const formerSources = ['runs', 'compacted', 'gone'] as const;
+const formerSources = ['runs', 'compacted', 'refuses', 'gone'] as const;
 
 /**
  * What a replica's follower tells the operator, beside the record in the replica. Anyone who
@@ -11,9 +11,9 @@ export type FollowerReport = {
   readonly problem: string;
   /** Its code, if a person must act: see `Report` in proto/replicapb/replica.proto. */
   readonly problemReason?: string;
-  /** After a promotion. `compacted` means that it runs, and may have taken puts unseen. */
+  /** After a promotion. With `compacted` or `refuses` it runs, and may have taken writes unseen. */
   readonly formerSource?: (typeof formerSources)[number];
-  /** The first revision after the promotion at which the source has taken a put. */
+  /** The first revision after the promotion at which the source has taken a write. */
   readonly latePutRevision?: number;
 };
 

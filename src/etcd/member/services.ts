@@ -255,14 +255,16 @@ function createDowngradeService({ consensus, state, log }: ServiceParts): Downgr
 }
 
 function createReplicaService(
-  { consensus, state }: ServiceParts,
+  { consensus, state, clock }: ServiceParts,
   { access, space }: KvServiceOptions,
 ): ReplicaService {
   return new ReplicaService({
     consensus,
     access,
     space,
-    record: () => state.current.replica.record,
+    clock,
+    role: () => state.current.replica,
+    unsureLeases: () => state.current.lessor.unsure(),
     store: () => state.current.store,
     storeBytes: () => state.current.backend.sizeBytes(),
   });

@@ -19,7 +19,7 @@ const shown = Array.from(page.matchAll(/```sh\n([\s\S]*?)```/g)).flatMap(([, blo
     .trim()
     .split('\n'),
 );
-const [trial, status, read, seed, server, follow, promote, force, ...untested] = shown;
+const [trial, status, read, seed, server, follow, check, promote, force, ...untested] = shown;
 const asShown = "the guide's commands have no flags for it";
 const without = { tls: asShown, users: asShown };
 
@@ -32,7 +32,7 @@ async function shellFor(t: TestContext, source: Site) {
       .replace('SOURCE', source.distantUrls)
       .replaceAll('12379', `${client}`)
       .replaceAll('12380', `${peer}`);
-    const usesDefault = /replica (try|status|promote)/.test(line);
+    const usesDefault = /replica (try|status|check|promote)/.test(line);
     const words = [own, ...more, usesDefault ? `--replica-endpoints=${url}` : ''].join(' ');
     const surroundings = { cwd: source.cluster.folder, env: { PATH } };
     const command = new RunningCommand('sh', ['-c', `exec ${words}`], surroundings);
@@ -67,6 +67,7 @@ test('the trial runs, goes on after a stop, and is promoted', { skip }, async (t
   const second = start(trial);
   await second.waitFor('going on with the replica');
   await until('the change', async () => (await run(read)).includes('meanwhile'));
+  await run(check);
   await run(promote);
   await second.waitFor('until Ctrl-C');
   await run(`etcdctl --endpoints=${url} put c own`);

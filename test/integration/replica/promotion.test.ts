@@ -60,7 +60,7 @@ test('a promotion beside a client that still writes is refused, and the replica 
   const refused = await runReplica(sites, 'promote', '--quiet-period=6s');
 
   assert.equal(refused.code, 1, refused.stdout);
-  assert.match(refused.stderr, /went from revision \d+ to \d+, so a client still writes/);
+  assert.match(refused.stderr, /a client still writes to the source: \S+ at revision \d+/);
   await assert.rejects(replica.client().put('key', 'value'), /replica/);
   await moreWrites(load);
   await load.stop();

@@ -70,7 +70,7 @@ for (const kind of ['etcd-3.4', 'etcd', 'etcd-ts'] as const) {
     await until('a verification', async () => (await replicaStatus(sites)).verifiedRevision !== 0);
     await promote(sites);
     assert.equal(await follower.ended(), 0);
-    assert.match(outputOf(await runReplica(sites, 'status')), /has taken no put/);
+    assert.match(outputOf(await runReplica(sites, 'status')), /has taken no write/);
 
     assert.deepEqual(await stateOf(source), atLastChange);
     const others = calls.filter((call) => !isReading(call)).map(({ path }) => path);

@@ -106,6 +106,7 @@ class Link {
       throw callErrorOf((await opened)?.error);
     }
     return Object.assign(responses(), {
+      on: () => {},
       write: (request: Q) => {
         void opened?.then((stream) => stream.send(method.encodeRequest(request)));
         opened ??= client.stream(node, method, request);

@@ -1,6 +1,6 @@
 /** Checks what a promotion has left behind, once the faults are over. */
 import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
-import { findLatePuts } from '../../../src/replica/late-puts.ts';
+import { findWrites } from '../../../src/replica/source-writes.ts';
 import { Client } from '../client.ts';
 import type { Node } from '../cluster.ts';
 import { Process } from '../event-queue.ts';
@@ -11,7 +11,7 @@ import { forbidden, hasFormatFile, type Promoted, type Witness } from './witness
 
 /** A member may have to restart, and to load two snapshots. */
 const recoversWithinMs = 60_000;
-const latePutsMax = 10;
+const lateWritesMax = 10;
 
 export function checkNothingLost({ world }: Pair, load: Load, promoted: Promoted, look: Look) {
   const { revision, ttls } = promoted;
@@ -31,19 +31,21 @@ export async function checkLatePuts(pair: Pair, load: Load, from: number): Promi
   if (world.chance(0.3)) await load.put();
   await within(world, recoversWithinMs, async () => {
     const late = await openSides(pair, 'status', { process: new Process(world, 0) })
-      .then((sides) => findLatePuts(sides, from))
+      .then((sides) => findWrites(sides, from))
       .catch((error: unknown) => tellFailure(world, 'status', error));
     if (late === undefined) return 'the search for late puts fails';
     const model = source.oracle.catchUp();
     if (late.isUnknown && model.compacted > from) return undefined;
     const readTo = Math.max(late.revision, load.acknowledged);
-    const puts = model
-      .changes(from + 1)
-      .filter(({ isDelete, main }) => !isDelete && main <= readTo);
-    const expected = puts.slice(0, latePutsMax).map(({ key, main }) => `${key}@${main}`);
-    const found = late.puts.map(({ key, revision }) => `${key}@${revision}`);
+    const leaseBefore = (index: number, key: string): bigint | undefined =>
+      model.versions.slice(0, index).findLast((one) => one.key === key)?.lease;
+    const writes = model.versions.filter(({ isDelete, main, key }, index) => {
+      return main > from && main <= readTo && (!isDelete || leaseBefore(index, key) === 0n);
+    });
+    const expected = writes.slice(0, lateWritesMax).map(({ key, main }) => `${key}@${main}`);
+    const found = late.writes.map(({ key, revision }) => `${key}@${revision}`);
     if (late.isUnknown || found.join() !== expected.join())
-      world.violate(`the late puts are [${expected.join()}], but [${found.join()}] are reported`);
+      world.violate(`the late writes are [${expected.join()}], but [${found.join()}] are reported`);
     if (found.length > 0) world.count('late put reported');
     return undefined;
   });

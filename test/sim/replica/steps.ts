@@ -3,15 +3,15 @@ import type { World } from '../event-queue.ts';
 
 /** Each method that a planned promotion calls, and how often it usually does. */
 export const plannedSteps = {
-  'replica ReplicaState': 3,
+  'replica ReplicaState': 4,
   'source Status': 1,
-  'source Range': 6,
-  'source AuthStatus': 2,
+  'source Range': 4,
+  'source AuthStatus': 1,
   'source HashKV': 1,
   'replica HashKV': 1,
   'source LeaseLeases': 1,
   'source LeaseTimeToLive': 1,
-  'replica Replay': 1,
+  'replica Replay': 3,
   'replica LeaseLeases': 1,
   'replica Promote': 1,
 };

@@ -92,14 +92,24 @@ type HandledOrRefused = {
   SpaceRequest: 'prefix' | 'depth' | 'fresh';
   AccessRequest: 'statusOnly';
 
-  ReplicaStateRequest: 'serializable';
+  ReplicaStateRequest: 'serializable' | 'unsureLeases';
   ReplayRequest: 'sourceId' | 'steps';
-  Step: 'revision' | 'leases' | 'compaction' | 'report' | 'check' | 'stop' | 'request' | 'refusal';
+  Step:
+    | 'revision'
+    | 'leases'
+    | 'compaction'
+    | 'report'
+    | 'check'
+    | 'stop'
+    | 'request'
+    | 'refusal'
+    | 'hold';
   PromotionRequest: 'id' | 'acknowledgedUsers' | 'untilMs' | 'reason' | 'message' | 'isForced';
   Revision: 'revision' | 'atMs' | 'changes' | 'deletedRange' | 'revokedLease';
   Change: 'key' | 'isDeleted' | 'value' | 'lease' | 'version' | 'createRevision';
   DeletedRange: KeyRange;
-  Leases: 'granted' | 'endedLeases';
+  Leases: 'granted' | 'endedLeases' | 'revision';
+  Hold: 'ms';
   GrantedLease: 'ID' | 'TTL';
   Compaction: 'revision';
   Report:

@@ -4,7 +4,7 @@ import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes as b, emptyBytes } from '../../../base/bytes.ts';
 import { replicaMessage } from '../../errors.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
-import { decodeReplicaRecord } from '../../proto/generated/replicapb.ts';
+import { decodeReplicaRecord, type StepInit } from '../../proto/generated/replicapb.ts';
 
 const { KV, Lease, Replica, Auth } = methods;
 const sourceId = 7n;
@@ -69,6 +69,7 @@ test('a replay for another source, or with a malformed step, is refused before t
     { revision: { revision: 2 } },
     { revision: { ...second, revokedLease: 5n } },
     { revision: { revision: 2, changes: [{ version: 1, createRevision: 2 }] } },
+    { hold: { ms: 3_600_000 } },
     { leases: { granted: [{ ID: 0n, TTL: 5 }] } },
     { leases: { granted: [{ ID: 1n, TTL: 2 ** 50 }] } },
   ])
@@ -105,3 +106,36 @@ test('a token of the source is refused after one read barrier, also once promote
   await assert.rejects(member.ask(KV.Put, { key: b('b') }, { token }), /invalid auth token/);
   assert.equal(member.consensus.barriers, 1);
 });
+
+test('a hold keeps back the revisions and leases of followers, until it ends', async () => {
+  const member = becomeReplica(new RpcMember());
+  const send = (...steps: StepInit[]) => member.ask(Replica.Replay, { sourceId, steps });
+  const hold = { hold: { ms: 5_000 } };
+  const grant = (ID: bigint) => ({ leases: { granted: [{ ID, TTL: 9 }] } });
+  const state = async () => {
+    const { header, leases } = await member.ask(Lease.LeaseLeases, {});
+    return [header?.revision, leases.length];
+  };
+  await send(hold);
+  const held = Promise.all([send({ revision: second }), send(grant(6n))]);
+  await send({ report: { atMs: 1 } });
+  await send(hold, grant(7n));
+  await member.elapse(4_000);
+  assert.deepEqual(await state(), [1, 1]);
+  await member.elapse(1_000);
+  await held;
+  assert.deepEqual(await state(), [2, 3]);
+});
+
+for (const ending of ['release', 'promotion'] as const) {
+  test(`a ${ending} ends a hold at once`, async () => {
+    const member = becomeReplica(new RpcMember());
+    await member.ask(Replica.Replay, { sourceId, steps: [{ hold: { ms: 5_000 } }] });
+    const held = member.ask(Replica.Replay, replay);
+    await member.elapse(100);
+    if (ending === 'promotion') await member.ask(Replica.Promote, { promotion: { revision: 1 } });
+    else await member.ask(Replica.Replay, { sourceId, steps: [{ hold: {} }] });
+    await member.elapse(100);
+    assert.equal((await held).header?.revision, ending === 'release' ? 2 : 1);
+  });
+}

@@ -1,3 +1,4 @@
+import type { Clock } from '../../../base/clock.ts';
 import { limits } from '../../config/limits.ts';
 import type { Answer, Consensus } from '../../consensus/consensus.ts';
 import { Code, EtcdError, StatusError } from '../../errors.ts';
@@ -6,10 +7,12 @@ import {
   type PromoteRequest,
   type ReplayRequest,
   type ReplicaStateRequest,
+  type UnsureLeases,
 } from '../../proto/generated/etcdtspb.ts';
 import type { ReplicaRecord, Step } from '../../proto/generated/replicapb.ts';
 import { formatId } from '../../proto/ids.ts';
 import { replayCost } from '../../state/alarm/quota.ts';
+import type { ReplicaRole } from '../../state/replica/replica-role.ts';
 import type { Access, ServiceCall } from './access.ts';
 import type { SpaceGuard } from './space-guard.ts';
 
@@ -17,10 +20,14 @@ type ReplicaServiceOptions = {
   readonly consensus: Consensus;
   readonly access: Access;
   readonly space: SpaceGuard;
-  readonly record: () => ReplicaRecord | undefined;
+  readonly clock: Clock;
+  readonly role: () => ReplicaRole;
+  readonly unsureLeases: () => readonly bigint[];
   readonly store: () => { readonly currentRevision: number; readonly compactRevision: number };
   readonly storeBytes: () => number;
 };
+
+const holdStepMs = 20;
 
 /**
  * Serves a replica's follower and its promotion. Only a replica proposes their entries, so they
@@ -33,9 +40,9 @@ export class ReplicaService {
     this.#options = options;
   }
 
-  async state({ serializable }: ReplicaStateRequest, { signal }: ServiceCall): Promise<Answer> {
-    if (!serializable) await this.#options.consensus.readBarrier(signal);
-    return this.#answer();
+  async state(request: ReplicaStateRequest, { signal }: ServiceCall): Promise<Answer> {
+    if (!request.serializable) await this.#options.consensus.readBarrier(signal);
+    return this.#answer(request.unsureLeases ? { ids: this.#options.unsureLeases() } : undefined);
   }
 
   async replay({ sourceId, steps }: ReplayRequest, call: ServiceCall): Promise<Answer> {
@@ -47,7 +54,8 @@ export class ReplicaService {
     }
     if (steps.length > limits.replay.stepsMax) throw new EtcdError('TooManyOps');
     for (const step of steps) checkStep(step);
-    if (record.promotion !== undefined) return this.#answer();
+    await this.#waitForHold(steps, call);
+    if (this.#record().promotion !== undefined) return this.#answer();
     await space.ensureSpace(steps.reduce((sum, step) => sum + replayCost(step), 0));
     await Promise.all(steps.map((replay) => access.propose({ replay }, call)));
     return this.#answer();
@@ -60,22 +68,37 @@ export class ReplicaService {
     return this.#answer();
   }
 
+  /** The hold only spares a promotion its retries: the applier does not know of it. */
+  async #waitForHold(steps: readonly Step[], { signal }: ServiceCall): Promise<void> {
+    const { role, clock } = this.#options;
+    if (steps.some(({ hold }) => hold) || !steps.some((one) => one.revision ?? one.leases)) return;
+    while (role().isActive && clock.monotonicMs() < role().heldUntilMs)
+      await clock.after(holdStepMs, signal);
+  }
+
   #record(): ReplicaRecord {
-    const record = this.#options.record();
+    const { record } = this.#options.role();
     if (record !== undefined) return record;
     throw new StatusError(Code.failedPrecondition, 'etcdserver: this cluster is not a replica');
   }
 
-  #answer(): Answer {
-    const { record, store, storeBytes } = this.#options;
+  #answer(unsureLeases?: UnsureLeases): Answer {
+    const { role, store, storeBytes } = this.#options;
     const { currentRevision: revision, compactRevision } = store();
-    const fields = { record: record(), compactRevision, storeBytes: storeBytes() };
+    const fields = {
+      record: role().record,
+      compactRevision,
+      storeBytes: storeBytes(),
+      unsureLeases,
+    };
     return { body: encodeReplicaStateResponse(fields), revision };
   }
 }
 
 /** Refuses what the applier could only apply in part. */
-function checkStep({ revision, leases }: Step): void {
+function checkStep({ revision, leases, hold }: Step): void {
+  if (hold !== undefined && hold.ms > limits.replay.holdMsMax)
+    throw invalid('the hold is too long');
   const { changes = [], deletedRange, revokedLease = 0n } = revision ?? {};
   const forms = [changes.length > 0, deletedRange !== undefined, revokedLease !== 0n];
   if (revision !== undefined && forms.filter(Boolean).length !== 1)

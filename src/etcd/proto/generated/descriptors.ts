@@ -580,6 +580,7 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
   ],
   'etcdts.v1.ReplicaStateRequest': [
     { name: 'serializable', jsonName: 'serializable', number: 1, type: 'bool', repeated: false },
+    { name: 'unsure_leases', jsonName: 'unsureLeases', number: 2, type: 'bool', repeated: false },
   ],
   'etcdts.v1.ReplayRequest': [
     { name: 'source_id', jsonName: 'sourceId', number: 1, type: 'uint64', repeated: false, big: true },
@@ -593,6 +594,10 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'record', jsonName: 'record', number: 2, type: 'message', repeated: false, typeName: 'replica.v1.ReplicaRecord' },
     { name: 'compact_revision', jsonName: 'compactRevision', number: 3, type: 'int64', repeated: false },
     { name: 'store_bytes', jsonName: 'storeBytes', number: 4, type: 'int64', repeated: false },
+    { name: 'unsure_leases', jsonName: 'unsureLeases', number: 5, type: 'message', repeated: false, typeName: 'etcdts.v1.UnsureLeases' },
+  ],
+  'etcdts.v1.UnsureLeases': [
+    { name: 'ids', jsonName: 'ids', number: 1, type: 'int64', repeated: true, big: true },
   ],
   'etcdts.v1.TrafficRequest': [
     { name: 'prefix', jsonName: 'prefix', number: 1, type: 'bytes', repeated: false },
@@ -807,6 +812,10 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'stop', jsonName: 'stop', number: 6, type: 'message', repeated: false, typeName: 'replica.v1.Stop' },
     { name: 'request', jsonName: 'request', number: 7, type: 'message', repeated: false, typeName: 'replica.v1.PromotionRequest' },
     { name: 'refusal', jsonName: 'refusal', number: 8, type: 'message', repeated: false, typeName: 'replica.v1.PromotionRequest' },
+    { name: 'hold', jsonName: 'hold', number: 9, type: 'message', repeated: false, typeName: 'replica.v1.Hold' },
+  ],
+  'replica.v1.Hold': [
+    { name: 'ms', jsonName: 'ms', number: 1, type: 'int64', repeated: false },
   ],
   'replica.v1.Revision': [
     { name: 'revision', jsonName: 'revision', number: 1, type: 'int64', repeated: false },
@@ -830,6 +839,7 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
   'replica.v1.Leases': [
     { name: 'granted', jsonName: 'granted', number: 1, type: 'message', repeated: true, typeName: 'replica.v1.GrantedLease' },
     { name: 'ended_leases', jsonName: 'endedLeases', number: 2, type: 'int64', repeated: true, big: true },
+    { name: 'revision', jsonName: 'revision', number: 3, type: 'int64', repeated: false },
   ],
   'replica.v1.GrantedLease': [
     { name: 'ID', jsonName: 'ID', number: 1, type: 'int64', repeated: false, big: true },

@@ -1269,9 +1269,11 @@ export function writeAccessResponse(w: Writer, m: AccessResponseInit): void {
 export interface ReplicaStateRequest {
   /** The member answers without asking its quorum. */
   readonly serializable: boolean;
+  readonly unsureLeases: boolean;
 }
 export type ReplicaStateRequestInit = {
   readonly serializable?: boolean | undefined;
+  readonly unsureLeases?: boolean | undefined;
 };
 
 export function encodeReplicaStateRequest(m: ReplicaStateRequestInit): Uint8Array {
@@ -1284,6 +1286,7 @@ export function decodeReplicaStateRequest(bytes: Uint8Array): ReplicaStateReques
 function newReplicaStateRequest(): Draft<ReplicaStateRequest> {
   return {
     serializable: false,
+    unsureLeases: false,
   };
 }
 
@@ -1296,6 +1299,10 @@ export function readReplicaStateRequest(r: Reader, into: ReplicaStateRequest | u
         m.serializable = r.bool();
         break;
       }
+      case 16: {
+        m.unsureLeases = r.bool();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -1304,6 +1311,9 @@ export function readReplicaStateRequest(r: Reader, into: ReplicaStateRequest | u
 }
 
 export function writeReplicaStateRequest(w: Writer, m: ReplicaStateRequestInit): void {
+  if (m.unsureLeases !== undefined && m.unsureLeases !== false) {
+    w.bool(m.unsureLeases); w.byte(16);
+  }
   if (m.serializable !== undefined && m.serializable !== false) {
     w.bool(m.serializable); w.byte(8);
   }
@@ -1422,12 +1432,15 @@ export interface ReplicaStateResponse {
   readonly record: ReplicaRecord | undefined;
   readonly compactRevision: number;
   readonly storeBytes: number;
+  /** Only on request. */
+  readonly unsureLeases: UnsureLeases | undefined;
 }
 export type ReplicaStateResponseInit = {
   readonly header?: ResponseHeaderInit | undefined;
   readonly record?: ReplicaRecordInit | undefined;
   readonly compactRevision?: number | undefined;
   readonly storeBytes?: number | undefined;
+  readonly unsureLeases?: UnsureLeasesInit | undefined;
 };
 
 export function encodeReplicaStateResponse(m: ReplicaStateResponseInit): Uint8Array {
@@ -1443,6 +1456,7 @@ function newReplicaStateResponse(): Draft<ReplicaStateResponse> {
     record: undefined,
     compactRevision: 0,
     storeBytes: 0,
+    unsureLeases: undefined,
   };
 }
 
@@ -1471,6 +1485,12 @@ export function readReplicaStateResponse(r: Reader, into: ReplicaStateResponse |
         m.storeBytes = r.int64Clamped();
         break;
       }
+      case 42: {
+        const outer = r.enter();
+        m.unsureLeases = readUnsureLeases(r, m.unsureLeases);
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -1479,6 +1499,12 @@ export function readReplicaStateResponse(r: Reader, into: ReplicaStateResponse |
 }
 
 export function writeReplicaStateResponse(w: Writer, m: ReplicaStateResponseInit): void {
+  if (m.unsureLeases !== undefined) {
+    const end = w.size();
+    writeUnsureLeases(w, m.unsureLeases);
+    w.uint(w.size() - end);
+    w.byte(42);
+  }
   if (m.storeBytes !== undefined && m.storeBytes !== 0) {
     w.int(m.storeBytes); w.byte(32);
   }
@@ -1494,6 +1520,60 @@ export function writeReplicaStateResponse(w: Writer, m: ReplicaStateResponseInit
   if (m.header !== undefined) {
     const end = w.size();
     writeResponseHeader(w, m.header);
+    w.uint(w.size() - end);
+    w.byte(10);
+  }
+}
+
+/** The leases whose TTL this member has not been told since their first key, or since its start. */
+export interface UnsureLeases {
+  readonly ids: readonly bigint[];
+}
+export type UnsureLeasesInit = {
+  readonly ids?: readonly bigint[] | undefined;
+};
+
+export function encodeUnsureLeases(m: UnsureLeasesInit): Uint8Array {
+  return encodeWith(writeUnsureLeases, m);
+}
+export function decodeUnsureLeases(bytes: Uint8Array): UnsureLeases {
+  return readUnsureLeases(new Reader(bytes), undefined);
+}
+
+function newUnsureLeases(): Draft<UnsureLeases> {
+  return {
+    ids: [],
+  };
+}
+
+export function readUnsureLeases(r: Reader, into: UnsureLeases | undefined): UnsureLeases {
+  const m = (into as Draft<UnsureLeases> | undefined) ?? newUnsureLeases();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.ids.push(r.int64Big());
+        break;
+      }
+      case 10: {
+        const outer = r.enterPacked();
+        while (r.pos < r.end) m.ids.push(r.int64Big());
+        r.leavePacked(outer);
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeUnsureLeases(w: Writer, m: UnsureLeasesInit): void {
+  if (m.ids !== undefined && m.ids.length !== 0) {
+    const end = w.size();
+    for (let i = m.ids.length - 1; i >= 0; i--) {
+      w.big(m.ids[i] as bigint);
+    }
     w.uint(w.size() - end);
     w.byte(10);
   }

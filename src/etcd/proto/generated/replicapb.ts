@@ -200,6 +200,7 @@ export interface Step {
   readonly request: PromotionRequest | undefined;
   /** Refuses the record's request, if that has the same id and is still open. */
   readonly refusal: PromotionRequest | undefined;
+  readonly hold: Hold | undefined;
 }
 export type StepInit = {
   readonly revision?: RevisionInit | undefined;
@@ -210,6 +211,7 @@ export type StepInit = {
   readonly stop?: StopInit | undefined;
   readonly request?: PromotionRequestInit | undefined;
   readonly refusal?: PromotionRequestInit | undefined;
+  readonly hold?: HoldInit | undefined;
 };
 
 export function encodeStep(m: StepInit): Uint8Array {
@@ -229,6 +231,7 @@ function newStep(): Draft<Step> {
     stop: undefined,
     request: undefined,
     refusal: undefined,
+    hold: undefined,
   };
 }
 
@@ -285,6 +288,12 @@ export function readStep(r: Reader, into: Step | undefined): Step {
         r.leave(outer);
         break;
       }
+      case 74: {
+        const outer = r.enter();
+        m.hold = readHold(r, m.hold);
+        r.leave(outer);
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -293,6 +302,12 @@ export function readStep(r: Reader, into: Step | undefined): Step {
 }
 
 export function writeStep(w: Writer, m: StepInit): void {
+  if (m.hold !== undefined) {
+    const end = w.size();
+    writeHold(w, m.hold);
+    w.uint(w.size() - end);
+    w.byte(74);
+  }
   if (m.refusal !== undefined) {
     const end = w.size();
     writePromotionRequest(w, m.refusal);
@@ -340,6 +355,50 @@ export function writeStep(w: Writer, m: StepInit): void {
     writeRevision(w, m.revision);
     w.uint(w.size() - end);
     w.byte(10);
+  }
+}
+
+/** Keeps followers from replaying revisions and leases, so that a promotion finds the replica as it has compared it. A request that has this step is not held. It is not stored. */
+export interface Hold {
+  /** 0 ends it. */
+  readonly ms: number;
+}
+export type HoldInit = {
+  readonly ms?: number | undefined;
+};
+
+export function encodeHold(m: HoldInit): Uint8Array {
+  return encodeWith(writeHold, m);
+}
+export function decodeHold(bytes: Uint8Array): Hold {
+  return readHold(new Reader(bytes), undefined);
+}
+
+function newHold(): Draft<Hold> {
+  return {
+    ms: 0,
+  };
+}
+
+export function readHold(r: Reader, into: Hold | undefined): Hold {
+  const m = (into as Draft<Hold> | undefined) ?? newHold();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.ms = r.int64Clamped();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeHold(w: Writer, m: HoldInit): void {
+  if (m.ms !== undefined && m.ms !== 0) {
+    w.int(m.ms); w.byte(8);
   }
 }
 
@@ -589,10 +648,13 @@ export interface Leases {
   readonly granted: readonly GrantedLease[];
   /** These are removed, unless they have keys. */
   readonly endedLeases: readonly bigint[];
+  /** The replica had this revision before the source was asked for the TTLs. */
+  readonly revision: number;
 }
 export type LeasesInit = {
   readonly granted?: readonly GrantedLeaseInit[] | undefined;
   readonly endedLeases?: readonly bigint[] | undefined;
+  readonly revision?: number | undefined;
 };
 
 export function encodeLeases(m: LeasesInit): Uint8Array {
@@ -606,6 +668,7 @@ function newLeases(): Draft<Leases> {
   return {
     granted: [],
     endedLeases: [],
+    revision: 0,
   };
 }
 
@@ -630,6 +693,10 @@ export function readLeases(r: Reader, into: Leases | undefined): Leases {
         r.leavePacked(outer);
         break;
       }
+      case 24: {
+        m.revision = r.int64Clamped();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -638,6 +705,9 @@ export function readLeases(r: Reader, into: Leases | undefined): Leases {
 }
 
 export function writeLeases(w: Writer, m: LeasesInit): void {
+  if (m.revision !== undefined && m.revision !== 0) {
+    w.int(m.revision); w.byte(24);
+  }
   if (m.endedLeases !== undefined && m.endedLeases.length !== 0) {
     const end = w.size();
     for (let i = m.endedLeases.length - 1; i >= 0; i--) {

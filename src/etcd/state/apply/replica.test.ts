@@ -256,3 +256,29 @@ test('only a snapshot for a member has the role', () => {
     });
   assert.deepEqual([metaKeys(true), metaKeys(false)], [[utf8Text(replicaKey)], []]);
 });
+
+test("a lease's TTL is unsure from its first key until it was asked for after that", async () => {
+  const replica = newReplica();
+  const unsure = () => replica.state.lessor.unsure();
+  const tell = (revision: number) =>
+    replica.apply({ replay: { leases: { granted: [{ ID: 5n, TTL: 9 }], revision } } });
+  replica.apply(replay(2, put('a', 2, 1, 5n)));
+  assert.deepEqual(unsure(), [5n]);
+  tell(2);
+  replica.apply(replay(3, put('b', 3, 1, 5n)));
+  assert.deepEqual(unsure(), []);
+
+  // The source may have revoked it here, and granted it again.
+  replica.apply(replay(4, deletion('a'), deletion('b')));
+  replica.apply(replay(5, put('a', 5, 1, 5n)));
+  tell(4);
+  assert.deepEqual(unsure(), [5n]);
+  tell(5);
+  assert.deepEqual(unsure(), []);
+  tell(4); // A slow follower.
+  assert.deepEqual(unsure(), [5n]);
+
+  await replica.restart();
+  tell(4);
+  assert.deepEqual(unsure(), [5n]);
+});

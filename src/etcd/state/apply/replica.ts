@@ -16,6 +16,7 @@ import type {
   Step,
 } from '../../proto/generated/replicapb.ts';
 import { sumOfIds } from '../../proto/ids.ts';
+import type { ReadTxn } from '../../storage/backend/backend.ts';
 import { attachedKeys } from '../../storage/backend/lease-keys.ts';
 import type { CompactionJob } from '../mvcc/compaction.ts';
 import type { Write } from '../mvcc/key-visit-estimator.ts';
@@ -51,17 +52,24 @@ export function* applyRevision(context: ApplyContext, next: Revision): Steps<Uin
   if (leaseRevoke !== undefined) yield* applyLeaseRevoke(context, leaseRevoke);
   for (const change of next.changes) {
     if (write.budget.isSpent) yield;
-    applyChange(context, change);
+    applyChange(context, change, next.revision);
   }
   state.replica.store(write.txn, { ...record, receivedMs: next.atMs });
   return emptyBytes;
 }
 
-function applyChange({ state, write, nowMs }: ApplyContext, change: Change): void {
+function applyChange(
+  { state, write, nowMs }: ApplyContext,
+  change: Change,
+  revision: number,
+): void {
   const { key, value, lease } = change;
   if (change.isDeleted) return void write.deleteKey(key);
-  if (lease !== 0n && !state.lessor.has(lease))
-    state.lessor.grant(write.txn, lease, provisionalTtlSeconds, nowMs);
+  if (lease !== 0n && isEmpty(write.txn, lease)) {
+    if (!state.lessor.has(lease))
+      state.lessor.grant(write.txn, lease, provisionalTtlSeconds, nowMs);
+    state.lessor.noteFirstKey(lease, revision);
+  }
   write.put(key, value, lease);
   write.budget.spend(1, key.length + value.length);
 }
@@ -89,6 +97,7 @@ function* fits({ write }: ApplyContext, { revision, changes }: Revision): Steps<
 export function applyStep(context: ApplyContext, step: Step): CompactionJob | undefined {
   const { state, write } = context;
   const { leases, compaction, report, check, stop, request, refusal: refused } = step;
+  if (step.hold !== undefined) state.replica.heldUntilMs = context.nowMs + step.hold.ms;
   // A stopped replica still answers requests, or one would stay open for ever.
   const isAnswer = (request ?? refused) !== undefined && state.replica.isActive;
   const record = isAnswer ? state.replica.record : followingRecord(context);
@@ -111,13 +120,14 @@ function isOpen({ request }: ReplicaRecord, id: string): boolean {
   return request?.id === id && request.reason === '';
 }
 
-function applyLeases({ state, write, nowMs }: ApplyContext, leases: Leases): void {
-  const { lessor } = state;
-  for (const { ID, TTL } of leases.granted) lessor.grantOrChange(write.txn, ID, TTL, nowMs);
-  for (const id of leases.endedLeases) {
-    const isEmpty = attachedKeys(write.txn, id, emptyBytes, 1).length === 0;
-    if (isEmpty && lessor.has(id)) lessor.revoke(write.txn, id);
-  }
+function applyLeases({ state: { lessor }, write }: ApplyContext, leases: Leases): void {
+  for (const lease of leases.granted) lessor.grantOrChange(write.txn, lease, leases.revision);
+  for (const id of leases.endedLeases)
+    if (isEmpty(write.txn, id) && lessor.has(id)) lessor.revoke(write.txn, id);
+}
+
+function isEmpty(txn: ReadTxn, lease: bigint): boolean {
+  return attachedKeys(txn, lease, emptyBytes, 1).length === 0;
 }
 
 function merged(before: Report | undefined, report: Report): Report {

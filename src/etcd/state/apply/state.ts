@@ -31,14 +31,15 @@ export type State = {
 /** Loads metadata, leases, alarms, users and members. Keys are not read. */
 export function loadState(backend: Backend, options: StateOptions): State {
   const replica = backend.read((txn) => ReplicaRole.load(txn));
+  const store = new MvccStore(backend, options);
   return {
     replica,
     backend,
-    store: new MvccStore(backend, options),
+    store,
     lessor: backend.read((txn) => {
       const { leaseTtlSecondsMin, leaseCheckpoints, leaseMeter } = options;
       const lessor = Lessor.load(txn, leaseTtlSecondsMin, leaseCheckpoints, leaseMeter);
-      if (replica.isActive) lessor.hold();
+      if (replica.isActive) lessor.hold(store.currentRevision);
       return lessor;
     }),
     alarms: backend.read((txn) => AlarmStore.load(txn)),

@@ -3,6 +3,7 @@ import { emptyBytes } from '../../../base/bytes.ts';
 import { limits } from '../../config/limits.ts';
 import { EtcdError } from '../../errors.ts';
 import { decodeLease, encodeLease } from '../../proto/generated/leasepb.ts';
+import type { GrantedLease } from '../../proto/generated/replicapb.ts';
 import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 import { leaseIdBytes } from '../../storage/backend/lease-keys.ts';
 import { ExpiryHeap } from './expiry-heap.ts';
@@ -30,6 +31,9 @@ type Lease = {
   heapMs: number;
   /** When the next checkpoint is due; Infinity if not scheduled. */
   checkpointMs: number;
+  /** On a replica, the revisions at which its TTL was asked for, and it last got a first key. */
+  askedRevision: number;
+  firstKeyRevision: number;
 };
 
 /** Checkpoints replicate the remaining TTL of long leases so that a new primary resumes from it. */
@@ -149,6 +153,14 @@ export class Lessor {
     }));
   }
 
+  /** On a replica, the leases whose TTL may not be the source's. After a start, that is all. */
+  unsure(): bigint[] {
+    const ids: bigint[] = [];
+    for (const { id, askedRevision, firstKeyRevision } of this.#leases.values())
+      if (askedRevision < firstKeyRevision) ids.push(id);
+    return ids;
+  }
+
   /** Resets each expiry to the checkpointed or full TTL plus `extendMs`, spreading large sets. */
   promote(extendMs: number, nowMs: number): void {
     if (this.#held !== undefined) {
@@ -170,8 +182,10 @@ export class Lessor {
     for (const lease of leases) this.#schedule(lease, lease.expiryMs);
   }
 
-  hold(): void {
+  /** Any lease may have got its first key at the store's `revision`. */
+  hold(revision: number): void {
     this.#held = {};
+    for (const lease of this.#leases.values()) lease.firstKeyRevision = revision;
   }
 
   demote(): void {
@@ -285,9 +299,17 @@ export class Lessor {
   }
 
   /** For a held lessor, whose leases have no expiry that a new TTL would move. */
-  grantOrChange(txn: WriteTxn, id: bigint, ttlSeconds: number, nowMs: number): void {
-    if (!this.#leases.has(id)) this.grant(txn, id, ttlSeconds, nowMs);
-    else this.#persist(txn, this.#add(id, Math.max(ttlSeconds, this.#minTtlSeconds), 0));
+  grantOrChange(txn: WriteTxn, { ID, TTL }: GrantedLease, askedRevision: number): void {
+    const before = this.#leases.get(ID);
+    if (before === undefined) this.grant(txn, ID, TTL, 0);
+    else this.#persist(txn, this.#add(ID, Math.max(TTL, this.#minTtlSeconds), 0));
+    const firstKeyRevision = before?.firstKeyRevision ?? 1;
+    Object.assign(this.#leases.get(ID) as Lease, { askedRevision, firstKeyRevision });
+  }
+
+  /** An empty lease that gets a key may have been granted again at the source, with another TTL. */
+  noteFirstKey(id: bigint, revision: number): void {
+    (this.#leases.get(id) as Lease).firstKeyRevision = revision;
   }
 
   /** Ends `hold`. Every lease starts with its full TTL. */
@@ -346,7 +368,8 @@ export class Lessor {
   #add(id: bigint, ttlSeconds: number, checkpointSeconds: number): Lease {
     const never = Number.POSITIVE_INFINITY;
     const times = { expiryMs: never, noticeMs: never, heapMs: never, checkpointMs: never };
-    const lease = { id, ttlSeconds, checkpointSeconds, renewedMs: 0, ...times };
+    const revisions = { askedRevision: 0, firstKeyRevision: 1 };
+    const lease = { id, ttlSeconds, checkpointSeconds, renewedMs: 0, ...times, ...revisions };
     this.#leases.set(id, lease);
     return lease;
   }

@@ -14,6 +14,8 @@ export const replicaKey = utf8Bytes('etcdTsReplica');
 
 /** Whether this cluster is a replica, and of what. It changes only through the applier. */
 export class ReplicaRole {
+  /** Followers wait until this monotonic time. A restart forgets it, and a promotion tries again. */
+  heldUntilMs = 0;
   #record: ReplicaRecord | undefined;
   #isActive = false;
 

@@ -1,0 +1,73 @@
+/** The slow part of a switchover, which runs while clients still use the source. */
+import type { Connection } from '../client/connection.ts';
+import type { ReplicaRecord } from '../etcd/proto/generated/replicapb.ts';
+import { stopText, whyNotFollowing } from '../etcd/proto/replica-text.ts';
+import { compareAll } from './hashes.ts';
+import { LeaseCopy } from './leases.ts';
+import { failAtSource, Refusal, reachSource, type Sides } from './sides.ts';
+import { requireSameUsers } from './users.ts';
+
+/** A promotion relies on a comparison of the hashes for this long. */
+const checkedMsMax = 3_600_000;
+const catchUpStepMs = 20;
+/** A follower that runs replays something within this time, even after a failover. */
+const stuckMs = 10_000;
+
+/** Throws a Refusal unless hashes, leases and users are equal. It may be repeated at any time. */
+export async function check(sides: Sides, acknowledgedUsers: string) {
+  const { source, replica, say } = sides;
+  const { promotion } = replica.record;
+  if (promotion !== undefined) throw new Refusal('Promoted', 'the replica is already promoted');
+  requireNotStopped(replica.record);
+  const { connection } = await reachSource(sides).catch((error) => failAtSource(source, error));
+  try {
+    await requireSameUsers(sides, connection, acknowledgedUsers);
+    say('asking the source for the TTL of each lease');
+    const leases = await new LeaseCopy(sides, { asksAll: true }).update(connection, (revision) =>
+      catchUp(sides, revision),
+    );
+    say('comparing the hashes of all keys');
+    return { revision: await requireSameHash(sides, connection), leases: leases.size };
+  } finally {
+    connection.close();
+  }
+}
+
+/** Since the comparison, only a follower would have noticed that the source was restored. */
+export function isChecked(record: ReplicaRecord, nowMs: number): boolean {
+  const ageMs = Math.abs(nowMs - (record.verified?.atMs ?? Number.NEGATIVE_INFINITY));
+  return ageMs <= checkedMsMax && whyNotFollowing(record, nowMs) === undefined;
+}
+
+/** Returns the revision at which both sides are equal. */
+export async function requireSameHash(sides: Sides, connection: Connection): Promise<number> {
+  const { replica, clock } = sides;
+  const reach = (revision: number) => catchUp(sides, revision);
+  const { kind, revision, why } = await compareAll(sides, connection, reach);
+  if (kind === 'unverified') throw new Refusal('Unverified', `${why}: try again`);
+  const stop = { reason: 'WrongHash', message: why };
+  await replica.replay([
+    kind === 'equal' ? { check: { revision, atMs: clock.wallMs() } } : { stop },
+  ]);
+  requireNotStopped(replica.record);
+  return revision;
+}
+
+export function requireNotStopped({ stop }: ReplicaRecord): void {
+  if (stop !== undefined) throw new Refusal('Stopped', stopText(stop));
+}
+
+/** Waits for a follower. */
+export async function catchUp({ replica, clock, stop }: Sides, revision: number): Promise<void> {
+  let [at, movedMs] = [0, 0];
+  for (await replica.refresh(); replica.revision < revision; await replica.refresh()) {
+    requireNotStopped(replica.record);
+    if (replica.revision !== at) [at, movedMs] = [replica.revision, clock.monotonicMs()];
+    if (clock.monotonicMs() - movedMs > stuckMs) {
+      const why = replica.record.report?.problem || 'start "etcd-ts replica follow"';
+      const where = `the replica stays at revision ${at}, and the source is at ${revision}`;
+      throw new Refusal('Behind', `${where}: ${why}`);
+    }
+    await clock.after(catchUpStepMs, stop);
+  }
+}
