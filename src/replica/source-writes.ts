@@ -3,6 +3,7 @@ import { deadlineOf } from '../backup/source.ts';
 import { utf8Text } from '../base/bytes.ts';
 import { printable } from '../base/text/printable.ts';
 import { hasEtcdError, received } from '../client/call-error.ts';
+import { busyBytesMin } from '../client/channel.ts';
 import type { Connection } from '../client/connection.ts';
 import type { WatchStream } from '../client/watcher.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
@@ -85,13 +86,22 @@ export class SourceWrites {
 
   /** Undefined if nothing comes in time. */
   async #next(): Promise<WatchResponse | undefined> {
-    const { source, clock, stop } = this.#sides;
     const { responses } = await this.#watch;
     const answered = new AbortController();
-    const silence = clock.after(source.answerMs, AbortSignal.any([stop, answered.signal]));
+    const silence = this.#silence(AbortSignal.any([this.#sides.stop, answered.signal]));
     const next = await Promise.race([responses.next(), silence]).finally(() => answered.abort());
     if (next?.done) throw new Error('its watch has ended');
     return next?.value;
+  }
+
+  /** A large response may still be arriving. */
+  async #silence(stop: AbortSignal): Promise<void> {
+    const { source, clock } = this.#sides;
+    let seenBytes: number;
+    do {
+      seenBytes = this.#connection.receivedBytes;
+      await clock.after(source.answerMs, stop);
+    } while (this.#connection.receivedBytes >= seenBytes + busyBytesMin);
   }
 
   async #requireCompacted(): Promise<void> {

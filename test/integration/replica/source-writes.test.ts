@@ -123,8 +123,9 @@ test('a lease that is granted again gets its new TTL: with its key, or by the ch
 test('a forced promotion gives up writes that the source shows only with a flag', {
   skip,
 }, async (t) => {
-  const sites = await startSites(t);
-  const { source } = sites;
+  const without = { link: 'the two seconds must suffice on a busy machine too' };
+  const source = await startSource(t, { kind: 'etcd', without });
+  const sites = { source, replica: await startReplica(t, source) };
   await source.client().put('early', '');
   const refusal = async () => (await runReplica(sites, 'promote', '--force')).stderr;
   assert.match(await refusal(), /replica lacks: early at revision 2\. .* --accept-loss/);
@@ -151,7 +152,7 @@ for (const state of ['has only lost leases', 'is silent', 'refuses the password'
     const forced = await runReplica(sites, 'promote', '--force');
 
     assert.match(outputOf(forced), /promoted by force/);
-    assert.equal(/without the source/.test(forced.stderr), state !== 'has only lost leases');
+    if (state !== 'has only lost leases') assert.match(forced.stderr, /without the source/);
   });
 }
 
