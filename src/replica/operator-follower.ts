@@ -11,7 +11,7 @@ import type { Call } from '../ctl/session/command.ts';
 import { openReplica } from './connections.ts';
 import { Follower } from './follower.ts';
 import { promotionText } from './promote.ts';
-import { answerRequests } from './requested-promotion.ts';
+import { answerRequest, answerRequests } from './requested-promotion.ts';
 import type { Seeding } from './seed.ts';
 import { isRefusedBySource, type Sides } from './sides.ts';
 import { findWrites, lateWritesText } from './source-writes.ts';
@@ -72,7 +72,9 @@ async function serveReplica(call: Call, work: Seeding, state: State): Promise<vo
   const ended = new AbortController();
   try {
     state.report = { ...state.report, problem: '' };
-    if (!replica.hasEnded) {
+    // The source of a stopped replica is the most likely one to be ahead of a forced promotion.
+    if (replica.hasEnded) await answerRequest(sides);
+    else {
       state.follower = new Follower(sides);
       const answering = answerRequests({
         ...sides,

@@ -4,9 +4,13 @@ import type { PromotionRequest } from '../etcd/proto/generated/replicapb.ts';
 import { promotePlanned, quietMsDefault, requireNoLoss } from './promote.ts';
 import { Refusal, type Sides } from './sides.ts';
 
-/** The follower's own calls refresh the record, at least once a second. */
-const lookMs = 50;
+const lookMs = 100;
 const retryMs = 500;
+/**
+ * The follower's own calls refresh the record with each revision, but only once a second when the
+ * clients are cut off. So for this long after the last revision the record is read at each look.
+ */
+const pauseMsMax = 30_000;
 
 /**
  * Returns when it is told to stop. A follower that is killed before it has recorded a refusal
@@ -15,13 +19,25 @@ const retryMs = 500;
 export async function answerRequests(sides: Sides): Promise<void> {
   const { replica, clock, stop } = sides;
   let refusal: PromotionRequest | undefined;
+  let last = { revision: 0, atMs: 0 };
   while (!stop.aborted && !replica.hasEnded) {
-    const { request } = replica.record;
-    const isOpen = request?.reason === '';
-    if (isOpen && refusal?.id !== request.id) refusal = await attempt(sides, request);
-    if (isOpen && refusal && !stop.aborted) await replica.replay([{ refusal }]).catch(() => {});
+    const nowMs = clock.monotonicMs();
+    if (replica.revision !== last.revision) last = { revision: replica.revision, atMs: nowMs };
+    else if (nowMs - last.atMs < pauseMsMax) await replica.refresh().catch(() => {});
+    const isOpen = replica.record.request?.reason === '';
+    refusal = await answerRequest(sides, refusal);
     await clock.after(isOpen ? retryMs : lookMs, stop).catch(() => {});
   }
+}
+
+/** Answers the record's request if it is open, and resolves to the last refusal. */
+export async function answerRequest(sides: Sides, last?: PromotionRequest) {
+  const { replica, stop } = sides;
+  const { request, promotion } = replica.record;
+  if (request?.reason !== '' || promotion !== undefined) return last;
+  const refusal = last?.id === request.id ? last : await attempt(sides, request);
+  if (refusal && !stop.aborted) await replica.replay([{ refusal }]).catch(() => {});
+  return refusal;
 }
 
 /** Resolves to the refusal, if there is one. */
