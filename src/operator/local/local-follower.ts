@@ -1,6 +1,8 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type FollowerReport, parseFollowerReport } from '../../base/reports/follower-report.ts';
+import { inShell } from '../../base/text/in-shell.ts';
+import { isReplica } from '../api/cluster/replica.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { lastExitReason } from '../core/member-health.ts';
 import type { FollowerAction, ObservedFollower } from '../core/observed/replica.ts';
@@ -52,6 +54,9 @@ export class LocalFollower {
       recordFile: recordFileOf(dir, name),
     };
     this.#running = { supervisor: new Supervisor(plan, this.#options), hash };
+    if (!isReplica(cluster)) return;
+    const check = `etcd-ts replica check ${flags.map(inShell).join(' ')}`;
+    this.#options.onEvent(`before a switchover, compare both sides: ${check}`);
   }
 
   async stop(): Promise<void> {

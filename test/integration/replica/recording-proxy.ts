@@ -11,6 +11,7 @@ import type { TestContext } from 'node:test';
 
 export type RecordedCall = {
   readonly path: string;
+  readonly userAgent: string;
   /** The request's body so far, with gRPC's framing. */
   readonly chunks: readonly Buffer[];
 };
@@ -34,7 +35,7 @@ export async function startRecordingProxy(
     }
     session.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       const chunks: Buffer[] = [];
-      calls.push({ path: headers[':path'] ?? '', chunks });
+      calls.push({ path: headers[':path'] ?? '', userAgent: headers['user-agent'] ?? '', chunks });
       stream.on('data', (chunk: Buffer) => chunks.push(chunk));
       forward(stream, headers, upstream);
     });

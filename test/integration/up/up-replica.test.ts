@@ -1,16 +1,21 @@
 /** `etcd-ts up` with `spec.replica`: the reconcile with real members and a real follower. */
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { promisify } from 'node:util';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
+import { ownUserAgent } from '../../../src/base/reports/client-summary.ts';
 import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { freePort } from '../../support/network/ports.ts';
+import { etcdTs } from '../../support/processes/launcher.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { UpCluster, withClient } from '../../support/processes/up-cluster.ts';
 import { until } from '../../support/until.ts';
 import { openFrontDoor } from '../replica/front-door.ts';
+import { startRecordingProxy } from '../replica/recording-proxy.ts';
 import { outputOf, type Site, startSource } from '../replica/sites.ts';
 
 const skip =
@@ -65,6 +70,13 @@ class Standby {
     });
   }
 
+  async isRefused(reason: string): Promise<void> {
+    await until(`the refusal ${reason}`, () => {
+      const { replica } = this.status;
+      return replica?.promotion?.reason === reason || assert.fail(JSON.stringify(replica));
+    });
+  }
+
   async has(key: string, serializable = true): Promise<void> {
     await withClient(this.up, async (client) => {
       assert.equal((await client.range({ key: utf8Bytes(key), serializable })).count, 1);
@@ -102,9 +114,14 @@ test('a replica of Go etcd is promoted only by a request that finds it equal', l
     while (isWriting) await site.client().put('busy', 'x');
   })();
   standby.edit({ replica: { source, promote: { clusterID } } });
-  const refusal = await standby.says('PromotionRefused').finally(() => (isWriting = false));
-  await writing;
-  assert.match(refusal, /a client still writes/);
+  try {
+    await standby.isRefused('SourceWrites');
+    standby.edit({ replica: { source, promote: { clusterID, force: true } } });
+    await standby.isRefused('SourceAhead');
+  } finally {
+    isWriting = false;
+    await writing;
+  }
 
   // The source is quiet now, and neither a new operator nor a new follower tries again.
   await standby.up.stop();
@@ -114,6 +131,7 @@ test('a replica of Go etcd is promoted only by a request that finds it equal', l
   await until('the follower has had time for an attempt', () => {
     const log = readFileSync(join(standby.up.folder, 'data', 'follower.log'), 'utf8');
     assert.equal(log.match(/a planned promotion is requested/g)?.length, 1);
+    assert.equal(log.match(/a forced promotion is requested/g)?.length, 1);
     return standby.status.conditions.some(({ reason }) => reason === 'Following');
   });
   await standby.hasRole('Replica');
@@ -174,6 +192,8 @@ test(
     await site.etcdctl('compact', String(await site.revision()));
     await standby.up.run([]);
     assert.match(await standby.says('ReplicaStopped'), /Gap/);
+    standby.edit({ replica: { source, promote: { clusterID: second, force: true } } });
+    await standby.isRefused('SourceAhead');
     standby.edit({ replica: { source, reseeds: second } });
     await standby.says('Following');
     await standby.has('missed');
@@ -207,6 +227,9 @@ test(
       tls: { peer: {}, client: { clientCertAuth: true } },
     });
     await standby.says('UsersUnchanged');
+    const [check = ''] = /etcd-ts replica check .*/.exec(standby.up.outputTail(100)) ?? [];
+    const { stdout } = await promisify(execFile)('sh', ['-c', `${dirname(etcdTs)}/${check}`]);
+    assert.match(stdout, /equals its source/);
 
     await site.client().ask(methods.Auth.UserChangePassword, { name: 'root', password: 'renewed' });
     writeFileSync(rootPasswordFile, 'renewed\n');
@@ -243,3 +266,27 @@ test('one balanced address is enough, also when its connections end', limit, asy
   standby.edit({ replica: { source, promote: { clusterID: standby.status.clusterID } } });
   await standby.hasRole('Promoted');
 });
+
+test(
+  'the source takes the follower for a client, and another cluster there needs a new seed',
+  limit,
+  async (t) => {
+    const start = () =>
+      startSource(t, { without: { ...without, link: 'a proxy reads each call' } });
+    const [site, restored, port] = [await start(), await start(), await freePort()];
+    const calls = await startRecordingProxy(t, port, site.urls);
+    const door = await openFrontDoor(t, { host: '127.0.0.1', port });
+    const source = { endpoints: [`http://${door.endpoint}`] };
+    const standby = await Standby.start(t, 1, { replica: { source } });
+    await standby.says('Following');
+    assert.ok(calls.length > 0 && !calls.some(({ userAgent }) => userAgent.includes(ownUserAgent)));
+
+    await restored.etcdctl('put', 'restored', '1');
+    door.cut();
+    door.pointAt(restored);
+    const [, reseeds] = /"reseeds":"(\w+)"/.exec(await standby.says('SourceReplaced')) ?? [];
+    standby.edit({ replica: { source, reseeds } });
+    await standby.says('Following');
+    await standby.has('restored');
+  },
+);

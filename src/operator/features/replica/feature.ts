@@ -95,7 +95,10 @@ function warningsOf(input: PlanInput, status: ReplicaStatus) {
     command: settings.advice.patch(cluster, { replica: null }),
   };
   const named = spec.promote?.clusterID;
-  const unseen = formerSource === 'compacted' ? ', and may have taken writes unseen' : '';
+  const unseen = {
+    compacted: ', and may have taken writes unseen',
+    refuses: ", and refuses the follower's credentials, so its writes go unseen",
+  }[formerSource as string];
   const warnings: Partial<Record<WarningReason, Problem>> = {
     SourceTakesPuts: latePutRevision
       ? {
@@ -108,7 +111,7 @@ function warningsOf(input: PlanInput, status: ReplicaStatus) {
     SourceStillRuns:
       role === 'Promoted' && formerSource !== 'gone' && !latePutRevision
         ? {
-            message: `the former source, cluster ${sourceClusterID}, still runs${unseen}: stop it`,
+            message: `the former source, cluster ${sourceClusterID}, still runs${unseen ?? ''}: stop it`,
             remedies: [done],
           }
         : undefined,

@@ -35,7 +35,7 @@ export function planForced(input: PlanInput, asked: Promote, record: ReplicaReco
     return writeRequest(input, record, 'request-promotion', request);
   }
   const { request } = stored;
-  if (request.reason !== '') return promote(request.message);
+  if (request.reason !== '') return promote(`the follower has not objected (${request.reason})`);
   if (runs && ageMs < answerMsMax)
     return waitFor('Promoting', 'the follower looks whether the source is ahead', lookMs);
   // The question is closed first, so that no objection can be recorded beside the promotion.

@@ -29,6 +29,7 @@ for (const teller of ['record', 'follower']) {
   for (const [problemReason, verdict, expected] of [
     ['OtherCluster', 'True SourceReplaced', /address is wrong.*\n.*restored.*"reseeds":"c1"/],
     ['LoginRefused', 'False FollowerFailing', /^Copy .* password to Secret source-root[^\n]*$/],
+    ['UnfitSource', 'False FollowerFailing', /^Name the source's members[^\n]*$/],
     ['', 'False FollowerFailing', /^Repair the source[^\n]*$/],
   ] as const) {
     test(`the problem "${problemReason}" has its remedy, if the ${teller} tells it`, () => {

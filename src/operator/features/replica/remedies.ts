@@ -43,6 +43,12 @@ export function problemRemedies(input: PlanInput, reason: string): readonly Sugg
       edit('If the address is wrong, correct spec.replica.source.endpoints'),
       ...stopRemedies(input, reason),
     ];
+  if (reason === 'UnfitSource')
+    return [
+      edit(
+        "Name the source's members in spec.replica.source.endpoints, or a balancer of connections",
+      ),
+    ];
   if (reason !== 'LoginRefused')
     return [edit('Repair the source or the way to it, or correct spec.replica and its Secrets')];
   const { rootPasswordSecretRef: secret, rootPasswordFile } = cluster.spec.replica?.source ?? {};
