@@ -78,9 +78,10 @@ export const storySuites: readonly Suite[] = [
   ),
   e2e(
     'e2e-standby',
-    `On a real Kubernetes, an application with a lock and a watch switches to a standby and back,
-      and a Go etcd outside Kubernetes moves in. It prints the pauses of writes.`,
+    `On a real Kubernetes, an application with a lock and a watch, and a kube-controller-manager,
+      switch to a standby and back, and a Go etcd outside Kubernetes moves in. It prints pauses.`,
     'peers',
+    'kube-apiserver',
   ),
   e2e(
     'e2e-losses',

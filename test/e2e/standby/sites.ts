@@ -54,7 +54,10 @@ export async function following(site: TestedCluster, size: number): Promise<Etcd
 }
 
 /** Runs the command of the status whose purpose matches, as it stands there. */
-export async function typeRemedy({ remedies = [] }: EtcdClusterStatus, purpose: RegExp) {
+export async function typeRemedy(status: EtcdClusterStatus, purpose: RegExp) {
+  const remedies = [status, ...(status.warningDetails ?? [])].flatMap(({ remedies = [] }) => [
+    ...remedies,
+  ]);
   const found = remedies.find(({ action }) => purpose.test(action));
   await command('sh', '-c', found?.command ?? assert.fail(JSON.stringify(remedies)));
 }

@@ -1,19 +1,22 @@
 /**
  * docs/guides/standby.md with two sites. Each is a namespace with default-deny, TLS and users, and
- * reaches the other at a node port. The application is outside, behind one address.
+ * reaches the other at a node port. An application and a Kubernetes control plane are outside,
+ * behind one address.
  */
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after } from 'node:test';
+import { after, type TestContext } from 'node:test';
+import { missingKubeApiserver } from '../../bench/load/kube-apiserver.ts';
 import { Journal } from '../../clients/application/journal.ts';
 import { openFrontDoor } from '../../integration/replica/front-door.ts';
 import { missingPeers, peerProgram } from '../../support/processes/peers.ts';
 import { kubectlEtcd, patientMembers } from '../application.ts';
 import { command, installOperator, kubectl, until } from '../kubernetes.ts';
 import { story } from '../story.ts';
-import { TestedCluster } from '../tested-cluster.ts';
+import { longPatienceMs, TestedCluster } from '../tested-cluster.ts';
+import { type ControlPlane, startControlPlane } from './control-plane.ts';
 import {
   followerPods,
   following,
@@ -49,12 +52,14 @@ class Site extends TestedCluster {
 
 const [first, second] = [new Site('e2e-standby-a', 32_379), new Site('e2e-standby-b', 32_380)];
 const step = story();
-const skip = missingPeers('client-application');
+const skip = missingPeers('client-application') || missingKubeApiserver();
 const folder = mkdtempSync(join(tmpdir(), 'standby-'));
 const door = await openFrontDoor({ after }, first);
 let journal: Journal;
-after(() => {
+let controlPlane: ControlPlane;
+after(async () => {
   journal?.[Symbol.dispose]();
+  await controlPlane?.[Symbol.asyncDispose]();
   rmSync(folder, { recursive: true });
 });
 
@@ -70,13 +75,26 @@ step(
     await prepare(first);
     await first.apply(first.spec);
     await first.settled(3);
-    await kubectl('wait', '-n', first.namespace, 'etcduser/app', '--for=condition=Ready');
+    await kubectl('wait', '-n', first.namespace, 'etcduser', '--all', '--for=condition=Ready');
     for (const file of ['ca.crt', 'tls.crt', 'tls.key', 'username', 'password'])
       writeFileSync(join(folder, file), await first.secret('main-app-connection', file));
     writeFileSync(join(folder, 'endpoints'), `https://${door.endpoint}`);
     const flags = [`-secret=${folder}`, '-pause=20ms', '-timeout=20s', '-lease-seconds=30'];
     journal = new Journal('app', peerProgram('client-application'), flags);
     await journal.works();
+  },
+  skip,
+);
+
+step(
+  'a kube-controller-manager leads on a kube-apiserver that uses the first site',
+  async () => {
+    const own = join(folder, 'apiserver');
+    mkdirSync(own);
+    for (const file of ['ca.crt', 'tls.crt', 'tls.key'])
+      writeFileSync(join(own, file), await first.secret('main-apiserver-connection', file));
+    controlPlane = await startControlPlane(`https://${door.endpoint}`, own);
+    await controlPlane.stillLeads();
   },
   skip,
 );
@@ -105,32 +123,18 @@ step(
 );
 
 step(
-  'a promotion is refused while the application writes, and harms nothing',
+  'a promotion is refused while the application writes, also by force, and harms nothing',
   async () => {
-    await assert.rejects(kubectlEtcd(second, 'promote'), /a client still writes/);
+    await assert.rejects(kubectlEtcd(second, 'promote'), /\(SourceWrites\)/);
+    await assert.rejects(kubectlEtcd(second, 'promote', '--force'), /\(SourceAhead\)/);
     await following(second, 3);
   },
   skip,
 );
 
 step(
-  'a switchover loses no write, keeps the lock and the watch, and pauses for at most 15 s',
-  async (t) => {
-    const fromMs = Date.now();
-    door.cut();
-    await kubectlEtcd(second, 'promote');
-    door.pointAt(second);
-    await journal.works();
-    const pauseMs = journal.longestStallMs(fromMs - 1_000, Date.now());
-    t.diagnostic(`writes paused for ${pauseMs} ms`);
-    assert.ok(pauseMs <= 15_000);
-    const { locksLost, watchEnds, eventsOutOfStep, failedCalls } = journal.harm();
-    t.diagnostic(`failed calls: ${JSON.stringify(failedCalls)}`);
-    assert.deepEqual([locksLost, watchEnds, eventsOutOfStep], [0, [], 0]);
-    const acknowledged = journal.timesOf('wrote', 0).length;
-    assert.ok((await versionAt(second)) >= acknowledged);
-    await saying(second, 'SourceStillRuns');
-  },
+  'a switchover loses no write, and keeps the lock, the watch and the leader',
+  (t) => switchTo(t, second),
   skip,
 );
 
@@ -144,7 +148,28 @@ step(
     await second.statusWith('no warning', ({ warnings }) => warnings.length === 0);
     await second.patch({ replica: null });
     await until('its follower is gone', async () => (await followerPods(second)) === '');
-    assert.deepEqual(journal.harm().locksLost, 0);
+  },
+  skip,
+);
+
+step(
+  'so does the way back',
+  async (t) => {
+    await switchTo(t, first);
+    await controlPlane[Symbol.asyncDispose]();
+  },
+  skip,
+);
+
+step(
+  'the site that was promoted first becomes the standby again',
+  async () => {
+    const { clusterID } = await second.settled(3);
+    await second.patch({ replica: { source: await sourceAt(second, first) } });
+    await typeRemedy(await saying(second, 'PromotionNotInSpec'), /new copy/);
+    await second.statusWith('a new cluster', (now) => now.clusterID !== clusterID, longPatienceMs);
+    await following(second, 3);
+    await first.patch({ replica: null });
   },
   skip,
 );
@@ -154,21 +179,21 @@ step(
   async (t) => {
     door.cut();
     // Open connections outlast a new policy, so the members restart too.
-    await second.patch({ networkPolicy: { clients: [{ podSelector: {} }] } });
-    await second.settled(3);
-    await kubectl('delete', 'pods', '-n', second.namespace, '-l=etcd-ts.dev/member');
-    await saying(first, 'FollowerFailing', /cannot read the source/);
+    await first.patch({ networkPolicy: { clients: [{ podSelector: {} }] } });
+    await first.settled(3);
+    await kubectl('delete', 'pods', '-n', first.namespace, '-l=etcd-ts.dev/member');
+    await saying(second, 'FollowerFailing', /cannot read the source/);
     const acknowledged = journal.timesOf('wrote', 0).length;
     const fromMs = Date.now();
-    await kubectlEtcd(first, 'promote', '--force');
-    door.pointAt(first);
+    await kubectlEtcd(second, 'promote', '--force');
+    door.pointAt(second);
     await journal.shows(['wrote'], fromMs);
     const tookMs = (journal.timesOf('wrote', fromMs)[0] ?? Infinity) - fromMs;
     t.diagnostic(`the application wrote after ${tookMs} ms`);
     assert.ok(tookMs <= 30_000);
     await journal.works();
     assert.match(journal.harm(fromMs).watchEnds.join(), /compacted/);
-    assert.ok((await versionAt(first)) > acknowledged);
+    assert.ok((await versionAt(second)) > acknowledged);
   },
   skip,
 );
@@ -176,10 +201,10 @@ step(
 step(
   'when the lost site returns and takes a put, the promoted one says so',
   async () => {
-    await second.patch({ networkPolicy });
-    await second.settled(3);
-    await kubectlEtcd(second, 'ctl', 'put', '/app/late', '1');
-    await saying(first, 'SourceTakesPuts');
+    await first.patch({ networkPolicy });
+    await first.settled(3);
+    await kubectlEtcd(first, 'ctl', 'put', '/app/late', '1');
+    await saying(second, 'SourceTakesPuts');
   },
   skip,
 );
@@ -187,19 +212,41 @@ step(
 step(
   'rebuilt from its manifest, the promoted cluster waits and copies nothing',
   async () => {
-    const here = ['-n', first.namespace];
+    const here = ['-n', second.namespace];
     const spec = JSON.parse(
       await kubectl('get', ...here, 'etcdcluster/main', '-o=jsonpath={.spec}'),
     );
-    await kubectl('delete', 'namespace', first.namespace);
-    await prepare(first);
-    await sourceAt(first, second);
-    await first.apply(spec as object);
-    await saying(first, 'SourceIsStale');
+    await kubectl('delete', 'namespace', second.namespace);
+    await prepare(second);
+    await sourceAt(second, first);
+    await second.apply(spec as object);
+    await saying(second, 'SourceIsStale');
     assert.equal(await kubectl('get', ...here, 'pods,pvc', '-o=name'), '');
   },
   skip,
 );
+
+/** The guide's steps. kube-controller-manager gives up after ten seconds without a renewal. */
+async function switchTo(t: TestContext, site: Site): Promise<void> {
+  await kubectlEtcd(site, 'promote', '--check');
+  const fromMs = Date.now();
+  door.cut();
+  await kubectlEtcd(site, 'promote');
+  door.pointAt(site);
+  t.diagnostic(`clients were cut off for ${Date.now() - fromMs} ms`);
+  await journal.works();
+  // Go's client pauses ever longer between its attempts to connect.
+  const pauseMs = journal.longestStallMs(fromMs - 1_000, Date.now());
+  t.diagnostic(`the application's writes paused for ${pauseMs} ms`);
+  assert.ok(pauseMs <= 10_000);
+  await controlPlane.stillLeads();
+  const { locksLost, watchEnds, eventsOutOfStep, failedCalls } = journal.harm();
+  t.diagnostic(`failed calls: ${JSON.stringify(failedCalls)}`);
+  assert.deepEqual([locksLost, watchEnds, eventsOutOfStep], [0, [], 0]);
+  const acknowledged = journal.timesOf('wrote', 0).length;
+  assert.ok((await versionAt(site)) >= acknowledged);
+  await saying(site, 'SourceStillRuns');
+}
 
 /** What both sites have alike: the clients' CA, and the users with their passwords. */
 async function prepare(site: Site): Promise<void> {
@@ -210,6 +257,7 @@ async function prepare(site: Site): Promise<void> {
   await putSecret(site, 'app-login', { password: 'two words' });
   const permissions = [{ prefix: '/app/', access: 'ReadWrite' }];
   await site.declare('EtcdRole', 'app', { permissions });
+  await site.declare('EtcdUser', 'apiserver', { roles: ['root'] });
   await site.declare('EtcdUser', 'app', {
     roles: ['app'],
     passwordSecretRef: { name: 'app-login' },

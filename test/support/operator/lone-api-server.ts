@@ -24,6 +24,11 @@ export type LoneApiServer = AsyncDisposable & {
   shell(script: string): string;
 };
 
+export function labProgram(name: string): string {
+  const script = '. test/e2e/lab/env.sh && printf %s "$BIN"';
+  return join(execFileSync('bash', ['-c', script], { cwd: repositoryRoot }).toString(), name);
+}
+
 /** `flags` come last, so they override the usual ones. With `storeUrl` it starts no etcd. */
 export async function startLoneApiServer(
   flags: readonly string[] = [],
@@ -46,8 +51,7 @@ export async function startLoneApiServer(
         ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
       ]),
     );
-  const script = '. test/e2e/lab/env.sh && printf %s "$BIN/kube-apiserver"';
-  const program = execFileSync('bash', ['-c', script], { cwd: repositoryRoot }).toString();
+  const program = labProgram('kube-apiserver');
   const server = stack.use(
     new RunningCommand(program, [
       ...[`--etcd-servers=${client}`, `--cert-dir=${folder}`, `--token-auth-file=${tokens}`],
