@@ -9,6 +9,7 @@ import type { Session } from '../ctl/session/session.ts';
 import type { ClusterView, MemberView } from '../ctl/status/cluster-view.ts';
 import { inspectCluster } from '../ctl/status/inspect-cluster.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
+import type { ResponseHeader } from '../etcd/proto/generated/etcdserverpb.ts';
 import type { OriginResponse } from '../etcd/proto/generated/etcdtspb.ts';
 import { formatId } from '../etcd/proto/ids.ts';
 import type { BackupMetadata } from './destination/metadata.ts';
@@ -22,6 +23,7 @@ export type Source = {
 
 /** What one member reports about its cluster. */
 export type MemberProbe = {
+  readonly memberId: bigint;
   readonly clusterId: string;
   readonly revision: number;
   readonly term: number;
@@ -40,6 +42,9 @@ export type MemberProbe = {
 
 /** Other members are useful, but not worth a wait. */
 export const otherMemberMs = 2_000;
+
+/** A proxy that draws one of five members for each call misses one this often once in 1,000 times. */
+const triesPerAnswerMax = 32;
 
 export function sourceOf({ session, flags }: Call): Source {
   const timeouts = ['dial-timeout', 'command-timeout'].map((name) => flags.number(name));
@@ -90,20 +95,40 @@ async function askOnce<T>(
   return await ask(connection).finally(() => connection.close());
 }
 
+/**
+ * Repeats a call until `memberId` answers it, since a proxy may choose a member for each call. The
+ * figures of a member that lags, beside another's word that they are current, look like a restore.
+ */
+async function answerOf<T extends Answer | undefined>(memberId: bigint, ask: () => Promise<T>) {
+  for (let tries = 0; tries < triesPerAnswerMax; tries += 1) {
+    const answer = await ask();
+    if (answer === undefined || (answer.header?.memberId ?? 0n) === memberId) return answer;
+  }
+  throw new Error('the connection changed members while one was asked');
+}
+
+type Answer = { readonly header?: ResponseHeader | undefined };
+
 /** Asks the member at `connection`, and `others` for their origins. */
 export async function probeMember(
   source: Source,
   connection: Connection,
   others: readonly MemberView[] = [],
 ): Promise<MemberProbe> {
-  const status = () => connection.call(methods.Maintenance.Status, {}, deadlineOf(source));
-  const own = await originAt(connection, deadlineOf(source));
-  const hasLeader = (await status()).leader !== 0n;
-  const confirmed =
-    hasLeader && (await currentRevision(connection, source.answerMs).catch(() => 0));
+  const anyStatus = () => connection.call(methods.Maintenance.Status, {}, deadlineOf(source));
+  const origin = () => originAt(connection, deadlineOf(source));
+  const read = () =>
+    currentHeader(connection, source.answerMs).then(
+      (header) => ({ header }),
+      () => undefined,
+    );
+  const [own, first] = [await origin(), await anyStatus()];
+  const memberId = (own ?? first).header?.memberId ?? 0n;
+  const status = () => answerOf(memberId, anyStatus);
+  const confirmed = first.leader === 0n ? undefined : await answerOf(memberId, read);
   // An answer's revision and indexes are not of one moment, so two answers bound the difference.
   const [before, after] = [await status(), await status()];
-  const { clusterId = 0n, memberId, revision = 0 } = after.header ?? {};
+  const { clusterId = 0n, revision = 0 } = after.header ?? {};
   const asked = others
     .filter((one) => own !== undefined && one.status !== undefined && one.id !== memberId)
     .map(({ endpoint }) =>
@@ -115,16 +140,16 @@ export async function probeMember(
     others.some((one) => one.status === undefined && one.id !== memberId) ||
     settled.some((one) => one.status === 'rejected');
   // A connection outlives the process at its other end, and the next may have other data.
-  if (own !== undefined && own.id !== (await originAt(connection, deadlineOf(source)))?.id) {
+  if (own !== undefined && own.id !== (await answerOf(memberId, origin))?.id) {
     throw new Error('its data changed while it was asked');
   }
   const origins = [own, ...answers].flatMap((one) => {
     return one?.header?.clusterId === clusterId ? [one] : [];
   });
   const ids = origins.map(({ header, id }) => [formatId(header?.memberId ?? 0n), id] as const);
-  const isCurrent = Number(confirmed) > 0;
+  const isCurrent = (confirmed?.header?.revision ?? 0) > 0;
   return {
-    ...{ clusterId: formatId(clusterId), revision, isCurrent, origins },
+    ...{ memberId, clusterId: formatId(clusterId), revision, isCurrent, origins },
     lacksOrigins: own !== undefined && isAnySilent,
     term: after.raftTerm,
     mark: {

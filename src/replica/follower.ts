@@ -15,6 +15,7 @@ import { inBatches } from '../backup/stream/in-batches.ts';
 import { MemberChoice } from '../backup/stream/member-choice.ts';
 import { messageOf } from '../base/text/error-text.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
+import { hasEtcdError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
 import { limits } from '../etcd/config/limits.ts';
 import { mentions } from '../etcd/errors.ts';
@@ -50,6 +51,8 @@ export class Follower {
   readonly #upkeep: Upkeep;
   /** The connection that the feed reads from, once its history is known to be the replica's. */
   #source: Connection | undefined;
+  /** The refusal of the next revision, while the replica has no room for it. */
+  #noSpace: Error | undefined;
   readonly #seen = { completeMs: 0, sourceRevision: 0, sourceBytes: 0, mark: '' };
   /** By job. A cause comes before its effects: the upkeep also fails while a side is down. */
   readonly #problems = new Map<string, Problem | undefined>([
@@ -100,6 +103,8 @@ export class Follower {
   }
 
   #troubled(job: string, error: unknown): void {
+    if (job === jobs.replay)
+      this.#noSpace = hasEtcdError(error, 'NoSpace') ? (error as Error) : undefined;
     const found = error === undefined ? undefined : problemOf(job, error);
     if (found && found.problem !== this.#problems.get(job)?.problem && !this.#over.aborted)
       this.#sides.say(`${found.problem}; trying again`);
@@ -121,6 +126,7 @@ export class Follower {
     const source = this.#source;
     while (replica.revision < revision) {
       if (this.#source !== source) throw new Error('the follower has changed members');
+      if (this.#noSpace !== undefined) throw this.#noSpace;
       await clock.after(reachStepMs, this.#over);
     }
   }

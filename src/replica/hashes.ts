@@ -4,8 +4,9 @@ import { hasEtcdError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
 import type { HashKVResponse } from '../etcd/proto/generated/etcdserverpb.ts';
+import { formatId } from '../etcd/proto/ids.ts';
 import type { Reach } from './leases.ts';
-import type { Sides } from './sides.ts';
+import { requireSource, type Sides } from './sides.ts';
 
 export type Verdict = {
   readonly kind: 'equal' | 'different' | 'unverified';
@@ -32,7 +33,10 @@ export async function compareKept(
   return { kind: 'unverified', revision, why };
 }
 
-/** Hashes all keys on both sides. A Go member applies no writes meanwhile. */
+/**
+ * Hashes all keys on both sides, and a Go member applies no writes meanwhile. `different` is a
+ * proof, also while the source takes writes and compacts.
+ */
 export async function compareAll(
   { source, replica }: Sides,
   connection: Connection,
@@ -40,6 +44,8 @@ export async function compareAll(
 ): Promise<Verdict> {
   const deadline = hashDeadlineOf(source, replica.storeBytes);
   const theirs = await connection.call(methods.Maintenance.HashKV, { revision: 0 }, deadline);
+  // The connection may have been made again, with whatever has taken over the address.
+  requireSource(replica.record, formatId(theirs.header?.clusterId ?? 0n));
   const { compactRevision } = theirs;
   const revision = revisionOf(theirs);
   await reach(revision);
@@ -47,12 +53,24 @@ export async function compareAll(
     await replica.replay([{ compaction: { revision: compactRevision } }]);
   // Asked for the compacted revision by its number, a member gives the hash of that compaction.
   const ours = await replica.hash(revision === compactRevision ? 0 : revision).catch(refusedOnly);
-  if (ours !== undefined && revisionOf(ours) === revision) return judge(revision, theirs, ours);
-  return {
-    kind: 'unverified',
-    revision,
-    why: `the replica has moved on from revision ${revision}`,
-  };
+  const unverified = (why: string): Verdict => ({ kind: 'unverified', revision, why });
+  if (ours === undefined || revisionOf(ours) !== revision)
+    return unverified(`the replica has moved on from revision ${revision}`);
+  const verdict = judge(revision, theirs, ours);
+  if (verdict.kind !== 'different') return verdict;
+  // Without a live key, Go etcd also hashes the records that a compaction has yet to delete.
+  for (const side of [replica.connection, connection])
+    if (await showsKey(side, revision, hashDeadlineOf(source, replica.storeBytes))) return verdict;
+  return unverified(
+    `neither side shows a key at revision ${revision}, and the hash of an empty source changes while it compacts`,
+  );
+}
+
+/** False also if that revision has been compacted. */
+async function showsKey(side: Connection, revision: number, deadline: number): Promise<boolean> {
+  const all = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0), countOnly: true };
+  const asking = side.call(methods.KV.Range, { ...all, revision, serializable: true }, deadline);
+  return ((await asking.catch(refusedOnly))?.count ?? 0) > 0;
 }
 
 /** Before 3.6, only the header tells it. */

@@ -6,7 +6,13 @@ import { isNoSpace } from '../backup/restore/no-space.ts';
 import { membersToAsk } from '../backup/save/choose-member.ts';
 import { openBare } from '../backup/save/member-snapshot.ts';
 import { DiskScratch } from '../backup/scratch.ts';
-import { currentRevision, deadlineOf, findMembers, probeMember } from '../backup/source.ts';
+import {
+  currentRevision,
+  deadlineOf,
+  findMembers,
+  probeMember,
+  type Source,
+} from '../backup/source.ts';
 import { type Log, silentLog } from '../base/log.ts';
 import type { Progress } from '../base/progress.ts';
 import { messageOf } from '../base/text/error-text.ts';
@@ -20,6 +26,7 @@ import { QuotaTooSmall, restoreSnapshot, type Seed } from '../etcd/db/restore/re
 import { methods } from '../etcd/proto/generated/descriptors.ts';
 import { formatId } from '../etcd/proto/ids.ts';
 import { failAtSource, Refusal, type Sides } from './sides.ts';
+import { requireOneMember } from './source-endpoint.ts';
 import { usersFingerprint } from './users.ts';
 
 export type WantedMember = {
@@ -43,6 +50,7 @@ export type Seeding = Omit<Sides, 'replica'> & { readonly progress: Progress };
 export async function seed(work: Seeding, wanted: WantedMember): Promise<Result> {
   const { source, say } = work;
   const view = await findMembers(source).catch((error: unknown) => failAtSource(source, error));
+  await requireFitEndpoints(source, view);
   const [member] = membersToAsk(view);
   if (member === undefined)
     throw new Refusal('NoSource', 'no healthy member of the source answers');
@@ -68,6 +76,19 @@ export async function seed(work: Seeding, wanted: WantedMember): Promise<Result>
     work.progress.hide();
     scratch.clear();
   }
+}
+
+/** A follower may use any of them, whichever member the snapshot comes from. */
+async function requireFitEndpoints(source: Source, { members }: ClusterView): Promise<void> {
+  const { endpoints } = await source.session.settings();
+  const check = async ({ endpoint }: MemberView): Promise<void> => {
+    const connection = await source.session.connect([endpoint]);
+    await requireOneMember(source, connection).finally(() => connection.close());
+  };
+  const given = members.filter(({ endpoint, status }) => status && endpoints.includes(endpoint));
+  // A member that has just failed is no reason to refuse the others.
+  for (const result of await Promise.allSettled(given.map(check)))
+    if (result.status === 'rejected' && result.reason instanceof Refusal) throw result.reason;
 }
 
 function freeBytes(path: string): number {

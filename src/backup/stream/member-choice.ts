@@ -65,6 +65,9 @@ export class MemberChoice {
     const seen = await probeMember(this.#source, connection, this.#view.members);
     if (seen.clusterId !== this.clusterId)
       throw new Error(`another cluster answers at ${this.#left}`);
+    // Behind a balancer, a new connection may reach another member than the one that was chosen.
+    const reached = this.#view.members.find(({ id }) => id === seen.memberId);
+    if (reached !== undefined) this.name = nameOf(reached);
     if (!seen.isCurrent) throw new Error(`${this.name} has no quorum`);
     return seen;
   }

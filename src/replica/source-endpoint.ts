@@ -1,0 +1,45 @@
+/**
+ * A replica needs each connection to end at one member of etcd: a lease list or a hash means
+ * something only beside that member's other answers. A balancer of connections gives that.
+ */
+import { deadlineOf, type Source } from '../backup/source.ts';
+import type { Connection } from '../client/connection.ts';
+import { methods } from '../etcd/proto/generated/descriptors.ts';
+import { Refusal } from './sides.ts';
+
+/** A balancer that draws one of two members at random passes once in 32,768 times. */
+const callsAtOnce = 16;
+const advice = "Use the members' own client URLs, or a balancer of TCP connections";
+
+/** Throws a Refusal if a replica cannot work through this connection. */
+export async function requireOneMember(source: Source, connection: Connection): Promise<void> {
+  const memberIds = async (): Promise<ReadonlySet<bigint>> => {
+    const ask = () => connection.call(methods.Maintenance.Status, {}, deadlineOf(source));
+    const answers = await Promise.all(Array.from({ length: callsAtOnce }, ask));
+    return new Set(answers.map(({ header }) => header?.memberId ?? 0n));
+  };
+  const [ids, { members }] = await Promise.all([
+    memberIds(),
+    connection.call(methods.Cluster.MemberList, { linearizable: false }, deadlineOf(source)),
+  ]);
+  if (ids.has(0n))
+    throw new Refusal(
+      'UnfitSource',
+      "the source is not etcd, because it has no member ID. kine, as in k3s, has neither etcd's " +
+        'snapshots nor its hashes, so it cannot have a replica',
+    );
+  // It lists itself as the only member, without an ID.
+  if (members.some(({ ID }) => ID === 0n))
+    throw new Refusal(
+      'UnfitSource',
+      "the source's endpoint is etcd's grpc-proxy, which answers reads from a cache and hides a " +
+        `watch's progress, so a replica would miss compactions. ${advice}`,
+    );
+  // A connection that broke during the first calls may have reached another member since.
+  if (ids.size > 1 && (await memberIds()).size > 1)
+    throw new Refusal(
+      'UnfitSource',
+      "the source's endpoint is a proxy that sends each call to another member, so a replica " +
+        `could not copy leases or compare hashes. ${advice}`,
+    );
+}

@@ -1,0 +1,75 @@
+/** Decides when a follower compares hashes, and records the result on the replica. */
+import { deadlineOf } from '../backup/source.ts';
+import type { Connection } from '../client/connection.ts';
+import { methods } from '../etcd/proto/generated/descriptors.ts';
+import { compareAll, compareKept, type Verdict } from './hashes.ts';
+import type { Reach } from './leases.ts';
+import type { Sides } from './sides.ts';
+
+const hourMs = 3_600_000;
+/** Hashing a store of this size takes no longer than a slow write. */
+const smallStoreBytes = 16 * 1024 * 1024;
+/** A small store that could not be compared is tried again after this time. */
+const retryMs = 5_000;
+
+export class Verification {
+  readonly #sides: Sides;
+  readonly #reach: Reach;
+  /** The compaction before the replica's latest, until its hashes have been compared. */
+  #uncompared: number | undefined;
+  readonly #dueMs = { daily: 0, retry: 0 };
+
+  constructor(sides: Sides, reach: Reach) {
+    this.#sides = sides;
+    this.#reach = reach;
+  }
+
+  /** The replica has repeated a compaction. `previous` is 0 if it was the first. */
+  compacted(previous: number): void {
+    this.#uncompared = previous;
+  }
+
+  async turn(source: Connection): Promise<void> {
+    const previous = this.#uncompared;
+    const kept = previous === undefined ? undefined : await this.#compareKept(source, previous);
+    if (this.#uncompared === previous) this.#uncompared = undefined;
+    const verdict = kept?.kind === 'equal' ? kept : ((await this.#hashIfDue(source, kept)) ?? kept);
+    if (verdict !== undefined) await this.#record(verdict);
+  }
+
+  async #compareKept(source: Connection, revision: number): Promise<Verdict> {
+    if (revision > 0) return await compareKept(this.#sides, source, revision);
+    return { kind: 'unverified', revision, why: 'the source has compacted only once' };
+  }
+
+  /** A large store is hashed daily if compactions prove nothing, and never on the source's leader. */
+  async #hashIfDue(source: Connection, kept: Verdict | undefined): Promise<Verdict | undefined> {
+    const sides = this.#sides;
+    const { replica, clock } = sides;
+    const { verified, unverified, seededMs } = replica.record;
+    // A time in the future is that of a wrong clock, and must not put the next comparison off.
+    const isOld = Math.abs(clock.wallMs() - (verified?.atMs ?? seededMs)) >= 24 * hourMs;
+    const [nowMs, due] = [clock.monotonicMs(), this.#dueMs];
+    const isOpen = (isOld || verified === undefined || unverified !== '') && nowMs >= due.retry;
+    if (kept === undefined && !isOpen) return undefined;
+    const { Status } = methods.Maintenance;
+    const { dbSize, leader, header } = await source.call(Status, {}, deadlineOf(sides.source));
+    const isDaily = isOld && nowMs >= due.daily && leader !== header?.memberId;
+    // Old versions of etcd hash a compaction differently in rare cases, so only all keys can prove
+    // a difference.
+    if (kept?.kind !== 'different' && dbSize > smallStoreBytes && !isDaily) return undefined;
+    // The hash stalls the source's member, and is of no use to a replica that cannot catch up.
+    await this.#reach(header?.revision ?? 0);
+    due.daily = nowMs + hourMs; // Also if it fails.
+    const verdict = await compareAll(sides, source, this.#reach);
+    due.retry = nowMs + retryMs;
+    return verdict;
+  }
+
+  async #record({ kind, revision, why }: Verdict): Promise<void> {
+    const { replica, clock } = this.#sides;
+    const check = { revision, atMs: clock.wallMs(), unverified: why };
+    const stop = { reason: 'WrongHash', message: why };
+    await replica.replay([kind === 'different' ? { stop } : { check }]);
+  }
+}
