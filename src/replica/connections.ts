@@ -83,15 +83,12 @@ function assumeTlsFiles(flags: Call['flags']): void {
       if (flag.name === name && !flags.isGiven(name)) flags.assume(flag, join(folder, file));
 }
 
-export async function openReplica(
-  call: Call,
-  { serializable = false, passwordFile = call.flags.text('replica-password-file') } = {},
-): Promise<Replica> {
+export async function openReplica(call: Call, { serializable = false } = {}): Promise<Replica> {
   const { flags, session } = call;
   const settings = await sourceSettings(call);
   const endpoints = flags.list('replica-endpoints').filter((one) => one.trim() !== '');
   if (endpoints.length === 0) throw badArguments('--replica-endpoints is empty');
-  const login = replicaLogin(flags.text('replica-user'), passwordFile);
+  const login = replicaLogin(flags.text('replica-user'), flags.text('replica-password-file'));
   try {
     const connection = await session.open({
       ...settings,

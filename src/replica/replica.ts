@@ -50,7 +50,8 @@ const trial: Command = {
   etcd-ts replica try --endpoints=https://etcd.example:2379 --cacert=ca.crt --user=root
 
 It writes nothing to the source. The replica listens at --replica-endpoints, and for peers at the
-next port. Run again, it goes on with the same data.`,
+next port. With --cert, it serves https there, and demands the certificate that it makes in --dir.
+Run again, it goes on with the same data.`,
   flags: [
     textFlag('dir', "Folder for the replica's data and log", 'etcd-ts-replica'),
     quotaFlag(8, "The replica's quota"),
@@ -226,13 +227,14 @@ async function runFollower(sides: Sides, { session }: Call, everyMs: number): Pr
 async function runTrial(call: Call, work: Seeding): Promise<void> {
   await removeAbandonedScratch();
   const started = await startTrial(call, work);
-  const { replica, failed } = started;
-  const [url = ''] = call.flags.list('replica-endpoints');
+  const { replica, url, failed } = started;
   const follow = async (): Promise<void> => {
     if (!replica.hasEnded) {
-      const flags = started.flags.map((flag) => ` ${inShell(flag)}`).join('');
+      const [flags, tls] = [started.flags, started.tlsFlags].map((some) =>
+        some.map((flag) => ` ${inShell(flag)}`).join(''),
+      );
       work.say(`a replica of ${sourceName(replica.record)} serves at ${url}`);
-      work.say(`  to read:   etcdctl --endpoints=${url} get --consistency=s --prefix ''`);
+      work.say(`  to read:   etcdctl --endpoints=${url}${tls} get --consistency=s --prefix ''`);
       work.say(`  to check:  etcd-ts replica status${flags}, with the source's credentials`);
     }
     // Its data stays readable after a stop, and it serves after a promotion.

@@ -1,28 +1,22 @@
 /** `etcd-ts replica try`: a seed, one local member and a follower, as one command. */
 import { spawn } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../base/clock.ts';
 import { CallError } from '../client/call-error.ts';
 import { badArguments, exitCodes, Failure } from '../ctl/failure.ts';
 import type { Call } from '../ctl/session/command.ts';
-import { openReplica } from './connections.ts';
+import { openReplica, replicaFlags } from './connections.ts';
 import { type Seeding, seed } from './seed.ts';
 import type { Replica } from './sides.ts';
+import { secure } from './trial-security.ts';
 
 export type Trial = {
   readonly replica: Replica;
-  /** The flags with which other commands reach it. */
+  readonly url: string;
+  /** etcdctl's flags for its certificate, if it has one. */
+  readonly tlsFlags: readonly string[];
+  /** The flags with which other commands of `etcd-ts replica` reach it. */
   readonly flags: readonly string[];
   /** Rejects when the member ends by itself. */
   readonly failed: Promise<never>;
@@ -36,55 +30,59 @@ const startStepMs = 100;
 export async function startTrial(call: Call, work: Seeding): Promise<Trial> {
   const { flags } = call;
   const dir = flags.text('dir');
-  const { clientUrl, peerUrl } = urlsOf(flags.list('replica-endpoints'));
-  const [dataDir, ownFile] = [join(dir, 'data'), join(dir, 'root-password')];
+  const given = urlOf(flags.list('replica-endpoints'));
+  const dataDir = join(dir, 'data');
   const quotaBytes = flags.number('quota-backend-bytes');
   if (dir === '') throw badArguments('--dir is empty');
+  mkdirSync(dir, { recursive: true, mode: 0o700 });
+  const { login, token } = await work.source.session.settings();
+  const serverFlags = call.behindDashes ?? [];
+  const { clientUrl, peerUrl, certificate, ...secured } = secure({
+    ...{ dir, clientUrl: given, serverFlags },
+    ...{ hasCertificate: flags.text('cert') !== '', hasLogin: (login ?? token) !== undefined },
+  });
   if (existsSync(join(dataDir, 'member'))) work.say(`going on with the replica in ${dir}`);
   else {
-    mkdirSync(dir, { recursive: true, mode: 0o700 });
-    const { login, tls } = await work.source.session.settings();
-    // A client certificate names no user on a port without TLS.
-    const needsPassword = login === undefined && tls !== undefined && clientUrl.startsWith('http:');
-    if (needsPassword) writeFileSync(ownFile, randomBytes(18).toString('hex'), { mode: 0o600 });
-    else rmSync(ownFile, { force: true }); // A failed seed may have left it.
-    const rootPasswordFile = needsPassword ? ownFile : '';
     const member = { dataDir, walDir: '', name, peerUrls: peerUrl, token: '' };
-    await seed(work, { ...member, quotaBytes, rootPasswordFile });
+    await seed(work, { ...member, quotaBytes, rootPasswordFile: '' });
   }
   const member = startMember(join(dir, 'server.log'), [
     ...[`--name=${name}`, `--data-dir=${dataDir}`, `--quota-backend-bytes=${quotaBytes}`],
     ...[`--listen-client-urls=${clientUrl}`, `--advertise-client-urls=${clientUrl}`],
     ...[`--listen-peer-urls=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`],
-    ...(call.behindDashes ?? []),
+    ...secured.flags,
+    ...serverFlags,
   ]);
-  const passwordFile = flags.text('replica-password-file') || (existsSync(ownFile) ? ownFile : '');
+  const tls = Object.entries(certificate ? { cacert: certificate.cert, ...certificate } : {});
+  const isUsual = !flags.isGiven('replica-endpoints') && certificate === undefined;
+  const reaching = isUsual ? [] : [['endpoints', clientUrl] as const, ...tls];
+  for (const [own, value] of reaching)
+    for (const flag of replicaFlags) if (flag.name === `replica-${own}`) flags.assume(flag, value);
   try {
     await Promise.race([member.serving(work.stop), member.failed]);
-    const replica = await openWhenLed(call, passwordFile, work.stop);
-    const reaching = [
-      ...(flags.isGiven('replica-endpoints') ? [`--replica-endpoints=${clientUrl}`] : []),
-      ...(passwordFile === '' ? [] : [`--replica-password-file=${passwordFile}`]),
-    ];
-    return { ...member, replica, flags: reaching };
+    return {
+      ...{ ...member, url: clientUrl, replica: await openWhenLed(call, work.stop) },
+      tlsFlags: tls.map(([own, value]) => `--${own}=${value}`),
+      flags: reaching.map(([own, value]) => `--replica-${own}=${value}`),
+    };
   } catch (error) {
     await member.stop();
     throw error;
   }
 }
 
-function urlsOf(endpoints: readonly string[]): { clientUrl: string; peerUrl: string } {
+function urlOf(endpoints: readonly string[]): URL {
   const [given = ''] = endpoints;
   const url = URL.parse(given.includes('://') ? given : `http://${given}`);
   if (endpoints.length !== 1 || !url?.port || !url.protocol.startsWith('http'))
     throw badArguments('--replica-endpoints must be one URL with a port, to listen at');
-  return { clientUrl: url.origin, peerUrl: `http://127.0.0.1:${Number(url.port) + 1}` };
+  return url;
 }
 
-async function openWhenLed(call: Call, passwordFile: string, stop: AbortSignal): Promise<Replica> {
+async function openWhenLed(call: Call, stop: AbortSignal): Promise<Replica> {
   for (let triesLeft = 5; ; triesLeft -= 1) {
     try {
-      return await openReplica(call, { passwordFile });
+      return await openReplica(call);
     } catch (error) {
       const { cause } = error as Error;
       if (triesLeft === 0 || !(cause instanceof CallError && cause.isUnanswered)) throw error;

@@ -83,9 +83,9 @@ test('a trial works with only a client certificate for a source with users', {
   const certificate = etcdctlTls(caFile, client);
   const running = start(trial, ...certificate);
   await running.waitFor('verified at');
-  const password = /--replica-password-file=[^\s,']+/.exec(running.output)?.[0] ?? assert.fail();
-  await run(status, ...certificate, password);
-  await assert.rejects(run(read), /user name is empty/);
+  const own = running.output.match(/--replica-(cacert|cert|key|endpoints)=[^\s,']+/g) ?? [];
+  await run('etcd-ts replica', 'status', ...certificate, ...own);
+  await assert.rejects(run(read));
   assert.equal(await running.stop(), 0);
 });
 
