@@ -21,7 +21,7 @@ import { limits } from '../etcd/config/limits.ts';
 import { mentions } from '../etcd/errors.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
 import type { RevisionInit, StopInit } from '../etcd/proto/generated/replicapb.ts';
-import { hasSameEnd, mayBeShort, shortStep, wholeBytes, wholeStep } from './revision-step.ts';
+import { hasSameEnd, mayBeShort, shortestStep, wholeBytes, wholeStep } from './revision-step.ts';
 import { Refusal, requireSource, type Sides } from './sides.ts';
 import { Upkeep } from './upkeep.ts';
 
@@ -53,7 +53,9 @@ export class Follower {
   #source: Connection | undefined;
   /** The refusal of the next revision, while the replica has no room for it. */
   #noSpace: Error | undefined;
-  readonly #seen = { completeMs: 0, sourceRevision: 0, sourceBytes: 0, mark: '' };
+  /** When the replica last had every change, by both clocks. */
+  #complete: { readonly wallMs: number; readonly monotonicMs: number } | undefined;
+  readonly #seen = { sourceRevision: 0, sourceBytes: 0, mark: '' };
   /** By job. A cause comes before its effects: the upkeep also fails while a side is down. */
   readonly #problems = new Map<string, Problem | undefined>([
     [jobs.source, undefined],
@@ -112,13 +114,22 @@ export class Follower {
   }
 
   async #report(): Promise<void> {
-    const { source, replica, clock } = this.#sides;
+    const { source, replica } = this.#sides;
     const asking = this.#source?.call(methods.Maintenance.Status, {}, deadlineOf(source));
     const { header, dbSize = 0 } = (await asking?.catch(() => undefined)) ?? {};
     if (header) Object.assign(this.#seen, { sourceRevision: header.revision, sourceBytes: dbSize });
     const { users } = this.#upkeep;
     const [, problem] = [...this.#problems].find(([job, one]) => one && job !== jobs.report) ?? [];
-    await replica.replay([{ report: { ...this.#seen, atMs: clock.wallMs(), users, ...problem } }]);
+    await replica.replay([{ report: { ...this.#seen, ...this.#times(), users, ...problem } }]);
+  }
+
+  /** The wall clock may be set back, and the monotonic one stands still while a machine sleeps. */
+  #times(): { readonly atMs: number; readonly completeMs: number } {
+    const { clock } = this.#sides;
+    const atMs = clock.wallMs();
+    if (this.#complete === undefined) return { atMs, completeMs: 0 };
+    const sinceMs = Math.floor(clock.monotonicMs() - this.#complete.monotonicMs);
+    return { atMs, completeMs: Math.min(this.#complete.wallMs, atMs - sinceMs) };
   }
 
   async #reach(revision: number): Promise<void> {
@@ -191,12 +202,14 @@ export class Follower {
 
   /** The feed begins with the revision `overlap`, which the replica already has. */
   async #replayAll(batch: readonly FeedNews[], overlap: number): Promise<void> {
-    const { replica } = this.#sides;
+    const { replica, clock } = this.#sides;
     let small: RevisionInit[] = [];
-    let completeMs = this.#seen.completeMs;
+    let complete = this.#complete;
     for (const news of batch) {
-      if (news.kind === 'complete') completeMs = news.atMs;
-      else if (news.revision === overlap) {
+      if (news.kind === 'complete') {
+        const sinceMs = Math.max(0, clock.wallMs() - news.atMs);
+        complete = { wallMs: news.atMs, monotonicMs: clock.monotonicMs() - sinceMs };
+      } else if (news.revision === overlap) {
         if (!(await hasSameEnd(replica, news)))
           throw new SeriesEnded(`its revision ${overlap} is another one`, { hasDiverged: true });
       } else if (mayBeShort(news) || wholeBytes(news) > batchBytesMax) {
@@ -206,19 +219,18 @@ export class Follower {
       } else small.push(wholeStep(news));
     }
     await this.#send(small);
-    this.#seen.completeMs = completeMs;
+    this.#complete = complete;
     for (const job of [jobs.source, jobs.replay]) this.#troubled(job, undefined);
   }
 
   async #largeStep(next: Revision): Promise<RevisionInit> {
     const { replica } = this.#sides;
-    const short = mayBeShort(next) ? await shortStep(replica, next) : undefined;
-    if (short !== undefined || wholeBytes(next) <= limits.replay.bytesMax)
-      return short ?? wholeStep(next);
+    const step = await shortestStep(replica, next);
+    if (wholeBytes(step) <= limits.replay.bytesMax) return step;
     // Another follower may have replayed it while its keys were counted.
     await replica.refresh();
     if (replica.revision >= next.revision) return { revision: next.revision };
-    const sizes = `${humanBytes(wholeBytes(next))}, more than ${humanBytes(limits.replay.bytesMax)}`;
+    const sizes = `${humanBytes(wholeBytes(step))}, more than ${humanBytes(limits.replay.bytesMax)}`;
     throw new TooLarge(`revision ${next.revision} of the source has ${sizes}`);
   }
 
@@ -236,6 +248,8 @@ export class Follower {
         return;
       } catch (error) {
         this.#troubled(jobs.replay, error);
+        // During an upgrade, another member may accept a step that one of 0.8 refuses.
+        if (isLarge && this.#noSpace === undefined) await replica.connection.leave();
         await clock.after(retryMs * Math.min(failures, 8), this.#over);
         await replica.refresh().catch(() => {});
         // A replica that has recovered from a lost quorum may be further back than this batch.

@@ -271,6 +271,8 @@ async function runCheck(call: Call, work: Seeding): Promise<void> {
   call.session.output.lines([
     `the replica equals its source at revision ${revision}, with ${plural(leases, 'lease')}`,
   ]);
+  await sides.replica.refresh();
+  for (const advice of sides.replica.record.flagAdvice) work.say(`Warning: ${advice}`);
   work.say('Within an hour, cut all clients off from the source, and promote.');
 }
 

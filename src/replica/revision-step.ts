@@ -1,6 +1,6 @@
 /** Turns a revision of the source into the step that replays it. */
 import type { Revision } from '../backup/stream/change-feed.ts';
-import { afterKey, compareBytes, equalBytes } from '../base/bytes.ts';
+import { afterKey, compareBytes, equalBytes, latin1Text } from '../base/bytes.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
 import type { RevisionInit } from '../etcd/proto/generated/replicapb.ts';
 import type { Replica } from './sides.ts';
@@ -9,13 +9,15 @@ import type { Replica } from './sides.ts';
 const manyDeletions = 1_000;
 /** The tags, lengths and numbers of an encoded change are at most this. */
 const changeOverheadBytes = 48;
+/** A member of 0.8 takes a list of this size from a follower, but no range beside a list. */
+const listBytesUsualMax = 16 * 1024 * 1024;
 
 export function wholeStep({ revision, atMs, changes }: Revision): RevisionInit {
   return { revision, atMs, changes };
 }
 
-/** At least the size of `wholeStep`. */
-export function wholeBytes({ changes }: Revision): number {
+/** At least the size of the changes in a step. */
+export function wholeBytes({ changes }: Pick<Revision, 'changes'>): number {
   let bytes = 0;
   for (const { key, value, isDeleted } of changes)
     bytes += key.length + (isDeleted ? 12 : value.length + changeOverheadBytes);
@@ -26,37 +28,69 @@ export function mayBeShort({ changes }: Revision): boolean {
   return changes.length >= manyDeletions && changes.every(({ isDeleted }) => isDeleted);
 }
 
+type Step = RevisionInit & Pick<Revision, 'changes'>;
+
 /**
  * Names many deletions as a range or a lease, if that has exactly their keys in their order. The
  * replica must be at the revision before. Listing every key would hold up its log for seconds.
  */
-export async function shortStep(
-  replica: Replica,
-  next: Revision,
-): Promise<RevisionInit | undefined> {
-  const { connection } = replica;
-  const { revision, atMs } = next;
-  const keys = next.changes.map(({ key }) => key);
-  const [first, last] = [keys[0] as Uint8Array, keys.at(-1) as Uint8Array];
-  if (keys.some((key, at) => at > 0 && compareBytes(keys[at - 1] as Uint8Array, key) >= 0))
-    return undefined;
-  const deletedRange = { key: first, rangeEnd: afterKey(last) };
-  const before = { serializable: true, revision: revision - 1, limit: 1 };
-  const { count, kvs } = await connection.call(
-    methods.KV.Range,
-    { ...deletedRange, ...before },
-    replica.deadline,
-  );
-  if (count === keys.length) return { revision, atMs, deletedRange };
-  const ID = kvs[0]?.lease ?? 0n;
-  if (ID === 0n) return undefined;
-  const { LeaseTimeToLive } = methods.Lease;
-  const lease = await connection.call(LeaseTimeToLive, { ID, keys: true }, replica.deadline);
+export async function shortestStep(replica: Replica, next: Revision): Promise<Step> {
+  const { revision, atMs, changes } = next;
+  const isLong = wholeBytes(next) > listBytesUsualMax;
+  const keys = isLong || mayBeShort(next) ? leadingDeletions(next) : [];
+  if (keys.length === 0 || (!isLong && keys.length < changes.length))
+    return { revision, atMs, changes };
+  const rangeOf = (count: number) => {
+    return { key: keys[0] as Uint8Array, rangeEnd: afterKey(keys[count - 1] as Uint8Array) };
+  };
+  const read = (count: number) => {
+    const request = { ...rangeOf(count), serializable: true, revision: revision - 1, limit: 1 };
+    return replica.connection.call(methods.KV.Range, request, replica.deadline);
+  };
+  const withRange = (count: number): Step => {
+    return { revision, atMs, deletedRange: rangeOf(count), changes: changes.slice(count) };
+  };
+  const { count, kvs } = await read(keys.length);
+  if (count === keys.length) return withRange(count);
+  const lease = kvs[0]?.lease ?? 0n;
+  if (keys.length === changes.length && lease !== 0n && (await hasExactly(replica, lease, keys)))
+    return { revision, atMs, revokedLease: lease, changes: [] };
+  // Keys that stay lie between two of the deleted ranges, so this finds the end of the first one.
+  let [exact, tooWide] = [0, isLong ? keys.length : 0];
+  while (tooWide - exact > 1) {
+    const middle = Math.floor((exact + tooWide) / 2);
+    if ((await read(middle)).count === middle) exact = middle;
+    else tooWide = middle;
+  }
+  return exact === 0 ? { revision, atMs, changes } : withRange(exact);
+}
+
+/**
+ * The keys that the revision deletes first, in ascending order. A range can stand only for those,
+ * because members apply it before the listed changes, and the order is part of the hash. They
+ * check those changes against the keys as they were, so none of these keys may be put again.
+ */
+function leadingDeletions({ changes }: Revision): readonly Uint8Array[] {
+  const puts = changes.filter(({ isDeleted }) => !isDeleted);
+  const putKeys = new Set(puts.map(({ key }) => latin1Text(key)));
+  const keys: Uint8Array[] = [];
+  for (const { key, isDeleted } of changes) {
+    const last = keys.at(-1);
+    if (!isDeleted || (last !== undefined && compareBytes(last, key) >= 0)) break;
+    if (putKeys.size > 0 && putKeys.has(latin1Text(key))) break;
+    keys.push(key);
+  }
+  return keys;
+}
+
+async function hasExactly(replica: Replica, ID: bigint, keys: readonly Uint8Array[]) {
+  const { connection, deadline } = replica;
+  const lease = await connection.call(methods.Lease.LeaseTimeToLive, { ID, keys: true }, deadline);
   const attached = lease.keys.toSorted(compareBytes);
-  const isRevoked =
+  return (
     attached.length === keys.length &&
-    attached.every((key, at) => equalBytes(key, keys[at] as Uint8Array));
-  return isRevoked ? { revision, atMs, revokedLease: ID } : undefined;
+    attached.every((key, at) => equalBytes(key, keys[at] as Uint8Array))
+  );
 }
 
 /** Whether the replica has the last change of a revision that it has already replayed. */

@@ -6,7 +6,7 @@ import { plural } from '../base/text/plural.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
 import type { ReplicaRecord } from '../etcd/proto/generated/replicapb.ts';
 import { formatId } from '../etcd/proto/ids.ts';
-import { sourceName, whyNotFollowing } from '../etcd/proto/replica-text.ts';
+import { lagMsOf, sourceName, whyNotFollowing } from '../etcd/proto/replica-text.ts';
 import { promotionText } from './promote.ts';
 import { isRefusedBySource, Refusal, type Replica, reachSource, type Sides } from './sides.ts';
 import { findWrites, lateWritesText } from './source-writes.ts';
@@ -56,6 +56,7 @@ async function replicaStatus(sides: Sides): Promise<Status> {
     ],
     problems: problem === undefined ? [] : [problem],
     notes: [
+      ...record.flagAdvice,
       ...(hasOtherUsers ? [changedUsersText(users)] : []),
       ...(seen instanceof Error ? [refusal ? reported : `${reported}: ${messageOf(seen)}`] : []),
     ],
@@ -116,7 +117,7 @@ export function summaryLine(replica: Replica, nowMs: number): string {
 }
 
 function lagText({ record, revision }: Replica, sourceRevision: number, nowMs: number): string {
-  const lagMs = nowMs - (record.report?.completeMs || record.seededMs);
+  const lagMs = lagMsOf(record, nowMs);
   const behind = `${plural(Math.max(0, sourceRevision - revision), 'revision')} behind`;
   return lagMs < shownLagMsMin
     ? behind

@@ -12,9 +12,10 @@ export const limits = Object.freeze({
   requestBytesRecommended: 10 * 1024 * 1024,
   /**
    * One call of a replica's follower. Its steps stay well below `commitApplyGapMax`. A revision of
-   * the source is one entry, so it may exceed `--max-request-bytes` up to this size.
+   * the source is one entry, so it may exceed `--max-request-bytes` up to this size. With
+   * `raftInflightBytesMax`, that stays within `peerStreamUnsentBytesMax`.
    */
-  replay: Object.freeze({ stepsMax: 1_000, bytesMax: 16 * 1024 * 1024, holdMsMax: 10_000 }),
+  replay: Object.freeze({ stepsMax: 1_000, bytesMax: 48 * 1024 * 1024, holdMsMax: 10_000 }),
   /** etcd's `--max-txn-ops`. */
   txnOpsDefault: 128,
   /**

@@ -49,7 +49,8 @@ export function sampleBeforeScrapes(
     sampleProcess(metrics);
     sampleStore(metrics, state, hub);
     const { replica, store } = state.current;
-    sampleReplica(metrics.replica, replica.record, store.currentRevision, clock.wallMs());
+    const record = replica.recordAt(clock.monotonicMs());
+    sampleReplica(metrics.replica, record, store.currentRevision, clock.wallMs());
   });
 }
 

@@ -15,6 +15,7 @@ import { CostlyWrites } from '../api/service/costly-writes.ts';
 import { DowngradeService } from '../api/service/downgrade.ts';
 import { Drain } from '../api/service/drain.ts';
 import { FailoverService } from '../api/service/failover.ts';
+import { flagAdvice } from '../api/service/flag-advice.ts';
 import { KvService, type KvServiceOptions } from '../api/service/kv.ts';
 import { LeaseService } from '../api/service/lease.ts';
 import { MaintenanceService, type SnapshotSource } from '../api/service/maintenance.ts';
@@ -255,7 +256,7 @@ function createDowngradeService({ consensus, state, log }: ServiceParts): Downgr
 }
 
 function createReplicaService(
-  { consensus, state, clock }: ServiceParts,
+  { config, consensus, state, clock }: ServiceParts,
   { access, space }: KvServiceOptions,
 ): ReplicaService {
   return new ReplicaService({
@@ -265,6 +266,7 @@ function createReplicaService(
     clock,
     role: () => state.current.replica,
     unsureLeases: () => state.current.lessor.unsure(),
+    flagAdvice: (record) => flagAdvice(record, config, state.current.store),
     store: () => state.current.store,
     storeBytes: () => state.current.backend.sizeBytes(),
   });

@@ -17,13 +17,18 @@ export function stopText({ message }: Stop): string {
   );
 }
 
+/** The time since the replica was last known to have every change of its source. */
+export function lagMsOf({ report, seededMs, reportClockMs }: ReplicaRecord, nowMs: number): number {
+  return Math.max(0, Math.max(nowMs, reportClockMs) - (report?.completeMs || seededMs));
+}
+
 /** Why no changes arrive; undefined while they do. */
 export function whyNotFollowing(
-  { stop, report }: ReplicaRecord,
+  { stop, report, reportClockMs }: ReplicaRecord,
   nowMs: number,
 ): string | undefined {
   if (stop !== undefined) return stopText(stop);
-  if (report !== undefined && nowMs - report.atMs <= silentMsMax)
+  if (report !== undefined && Math.max(nowMs, reportClockMs) - report.atMs <= silentMsMax)
     return report.problem || undefined;
   const since = report?.atMs ? ` since ${new Date(report.atMs).toISOString()}` : '';
   return `no follower has reported${since}: start "etcd-ts replica follow"`;

@@ -93,9 +93,9 @@ test('100,000 deletions are replayed as a range or a lease, and other shapes who
   await assertEqualSites(sites);
 });
 
-test('a revision of more than 16 MiB stops the replica', { skip }, async (t) => {
-  const sites = await seeded(t);
-  const keys = Array.from({ length: 13 }, (_, i) => `big${i}`);
+test('a revision of more than 48 MiB stops the replica', { skip }, async (t) => {
+  const sites = await seeded(t, { without: { link: '100 MB would take most of a minute' } });
+  const keys = Array.from({ length: 37 }, (_, i) => `big${i}`);
   for (const key of keys) await sites.source.client().put(key, 'x'.repeat(1_400_000));
   const success = keys.map((key) => ({ requestPut: { key: b(key), ignoreValue: true } }));
   await sites.source.client().ask(KV.Txn, { success });

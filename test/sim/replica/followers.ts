@@ -73,7 +73,8 @@ export class Followers {
   #start(around?: Around): void {
     const { world } = this.#pair;
     const name = `f${this.#started++}`;
-    const process = new Process(world, world.between(-5_000, 5_000));
+    const skewMsMax = world.chance(0.2) ? 7_200_000 : 5_000;
+    const process = new Process(world, world.between(-skewMsMax, skewMsMax));
     this.#running.add(process);
     const follow = async (): Promise<void> => {
       const sides = await openSides(this.#pair, name, { process, around });

@@ -52,7 +52,7 @@ export class Load {
     if (dice < 9) return await this.put(lease % 2n === 0n ? 0n : lease);
     if (dice < 12) return this.#told(await client.call(node, KV.Txn, this.#transaction()));
     if (dice < 14) {
-      const range = world.chance(0.5) ? { key: this.#key() } : rangeOf('a', 'b');
+      const range = world.chance(0.5) ? { key: this.#key() } : rangeOf('a', world.pick(['b', 'z']));
       return this.#told(await client.call(node, KV.DeleteRange, range));
     }
     if (dice < 17) return await this.#grant(node);

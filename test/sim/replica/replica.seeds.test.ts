@@ -4,7 +4,7 @@ import { sim } from '../sim-process.ts';
 import { plannedSteps, stepFaults } from './steps.ts';
 
 /** Together they reach all that is asserted. After a change, other seeds may be needed for that. */
-const seeds = [1, 12, 16, 28, 35];
+const seeds = [1, 4, 13, 21, 28];
 
 const rare = [
   'planned promotion',

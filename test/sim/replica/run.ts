@@ -4,6 +4,7 @@
  *
  * A run checks that:
  * - the replica has the source's keys at every revision, and stops only after a real gap,
+ * - no follower's clock hides that reports stay out,
  * - it serves no write, renewal or linearizable read before the promotion, and refuses none after,
  * - a planned promotion succeeds, with every write and lease acknowledged before its last look at
  *   the source, and later puts are reported,

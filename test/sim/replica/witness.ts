@@ -5,6 +5,7 @@ import { revisionBump } from '../../../src/base/revision-bump.ts';
 import { ReplicaError } from '../../../src/etcd/errors.ts';
 import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
 import type { Promotion, Stop } from '../../../src/etcd/proto/generated/replicapb.ts';
+import { lagMsOf } from '../../../src/etcd/proto/replica-text.ts';
 import type { OpenState } from '../../../src/etcd/state/open-state.ts';
 import { Client } from '../client.ts';
 import type { Node } from '../cluster.ts';
@@ -35,6 +36,8 @@ export class Witness {
   isPromotionKnown = false;
   isProbing = true;
   readonly #pair: Pair;
+  /** When each report was first seen at its member. */
+  readonly #reportsSeenMs = new WeakMap<object, number>();
 
   constructor(pair: Pair) {
     this.#pair = pair;
@@ -60,6 +63,7 @@ export class Witness {
       if (store === undefined || role === undefined) continue;
       if (role.record === undefined) world.violate(`${node.name} has lost the replica's record`);
       if (role.isActive && !hasFormatFile(node)) world.violate(`${node.name} has no format file`);
+      this.#checkLag(node);
       const revision = role.record?.promotion?.revision ?? store.currentRevision;
       this.revision = Math.max(this.revision, revision);
       if (this.stop !== undefined || role.record?.stop === undefined) continue;
@@ -70,6 +74,17 @@ export class Witness {
       const where = `at revision ${revision}, with the source compacted at ${compacted}`;
       world.violate(`the replica has stopped ${where}: ${this.stop.message}`);
     }
+  }
+
+  /** Whatever the clocks say, a member shows at least the time since the last report as its lag. */
+  #checkLag({ name, life }: Node): void {
+    const { world } = this.#pair;
+    const record = life?.state?.current.replica.recordAt(world.nowMs);
+    if (life === undefined || record?.report === undefined) return;
+    const seenMs = this.#reportsSeenMs.get(record.report) ?? world.nowMs;
+    this.#reportsSeenMs.set(record.report, seenMs);
+    const [lagMs, silentMs] = [lagMsOf(record, life.process.clock.wallMs()), world.nowMs - seenMs];
+    if (lagMs < silentMs - 1) world.violate(`${name} shows a lag of ${lagMs} ms after ${silentMs}`);
   }
 
   /** The oracle reads an entry while a member that has applied it still runs. */

@@ -158,8 +158,9 @@ export class MemberPage implements PageSource {
   }
 
   #role(): readonly Trouble[] {
-    const { isActive, record } = this.#parts.state.current.replica;
-    if (!isActive || record === undefined) return [];
+    const { replica } = this.#parts.state.current;
+    const record = replica.recordAt(this.#parts.clock.monotonicMs());
+    if (!replica.isActive || record === undefined) return [];
     const { title, text, isFollowing } = describeReplica(record, this.#parts.clock.wallMs());
     const tone = isFollowing ? 'look' : 'broken';
     return [{ tone, title, text, commands: ['etcd-ts replica status'] }];

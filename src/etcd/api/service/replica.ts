@@ -23,6 +23,7 @@ type ReplicaServiceOptions = {
   readonly clock: Clock;
   readonly role: () => ReplicaRole;
   readonly unsureLeases: () => readonly bigint[];
+  readonly flagAdvice: (record: ReplicaRecord) => string[];
   readonly store: () => { readonly currentRevision: number; readonly compactRevision: number };
   readonly storeBytes: () => number;
 };
@@ -42,7 +43,10 @@ export class ReplicaService {
 
   async state(request: ReplicaStateRequest, { signal }: ServiceCall): Promise<Answer> {
     if (!request.serializable) await this.#options.consensus.readBarrier(signal);
-    return this.#answer(request.unsureLeases ? { ids: this.#options.unsureLeases() } : undefined);
+    const { role, unsureLeases, flagAdvice } = this.#options;
+    const { record, isActive } = role();
+    const advice = record !== undefined && isActive ? flagAdvice(record) : [];
+    return this.#answer(request.unsureLeases ? { ids: unsureLeases() } : undefined, advice);
   }
 
   async replay({ sourceId, steps }: ReplayRequest, call: ServiceCall): Promise<Answer> {
@@ -82,11 +86,12 @@ export class ReplicaService {
     throw new StatusError(Code.failedPrecondition, 'etcdserver: this cluster is not a replica');
   }
 
-  #answer(unsureLeases?: UnsureLeases): Answer {
-    const { role, store, storeBytes } = this.#options;
+  #answer(unsureLeases?: UnsureLeases, flagAdvice: readonly string[] = []): Answer {
+    const { role, store, storeBytes, clock } = this.#options;
+    const record = role().recordAt(clock.monotonicMs());
     const { currentRevision: revision, compactRevision } = store();
     const fields = {
-      record: role().record,
+      record: record && { ...record, flagAdvice },
       compactRevision,
       storeBytes: storeBytes(),
       unsureLeases,
@@ -100,9 +105,9 @@ function checkStep({ revision, leases, hold }: Step): void {
   if (hold !== undefined && hold.ms > limits.replay.holdMsMax)
     throw invalid('the hold is too long');
   const { changes = [], deletedRange, revokedLease = 0n } = revision ?? {};
-  const forms = [changes.length > 0, deletedRange !== undefined, revokedLease !== 0n];
+  const forms = [changes.length > 0 || deletedRange !== undefined, revokedLease !== 0n];
   if (revision !== undefined && forms.filter(Boolean).length !== 1)
-    throw invalid('a revision has either changes, a range or a lease');
+    throw invalid('a revision has either changes and a range, or a lease');
   if (changes.some(({ key }) => key.length === 0)) throw new EtcdError('EmptyKey');
   for (const { ID, TTL } of leases?.granted ?? []) {
     if (ID === 0n) throw new EtcdError('LeaseNotFound');

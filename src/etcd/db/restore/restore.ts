@@ -11,6 +11,7 @@ import { parseInitialCluster, parseUrls } from '../../config/urls.ts';
 import type { ConfState } from '../../proto/generated/raftpb.ts';
 import { encodeReplicaRecord, type ReplicaRecordInit } from '../../proto/generated/replicapb.ts';
 import { quotaWithHeadroom } from '../../state/alarm/quota.ts';
+import { sizesInHistory } from '../../state/apply/request-sizes.ts';
 import type { BucketImport } from '../../state/apply/state-import.ts';
 import { fillState, writePosition } from '../../state/fill-state.ts';
 import { newLogMetadata, recordLogIdentity } from '../../state/log-identity.ts';
@@ -256,9 +257,10 @@ function setRole(backend: LmdbBackend, seed: Seed | undefined): void {
   if (seed === undefined) return backend.write((txn) => txn.delete('meta', replicaKey));
   if (backend.sizeBytes() > seededShareMax * seed.quotaBytes)
     throw new QuotaTooSmall(backend.sizeBytes());
+  const sizes = backend.read(sizesInHistory);
   backend.write((txn) => {
     for (const [key] of [...txn.range('alarm', emptyBytes, undefined)]) txn.delete('alarm', key);
-    txn.put('meta', replicaKey, encodeReplicaRecord(seed.record));
+    txn.put('meta', replicaKey, encodeReplicaRecord({ ...seed.record, ...sizes }));
   });
 }
 

@@ -802,6 +802,10 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'promotion', jsonName: 'promotion', number: 10, type: 'message', repeated: false, typeName: 'replica.v1.Promotion' },
     { name: 'promoted_index', jsonName: 'promotedIndex', number: 11, type: 'uint64', repeated: false },
     { name: 'request', jsonName: 'request', number: 12, type: 'message', repeated: false, typeName: 'replica.v1.PromotionRequest' },
+    { name: 'request_bytes', jsonName: 'requestBytes', number: 20, type: 'int64', repeated: false },
+    { name: 'txn_ops', jsonName: 'txnOps', number: 21, type: 'int64', repeated: false },
+    { name: 'report_clock_ms', jsonName: 'reportClockMs', number: 22, type: 'int64', repeated: false },
+    { name: 'flag_advice', jsonName: 'flagAdvice', number: 23, type: 'string', repeated: true },
   ],
   'replica.v1.Step': [
     { name: 'revision', jsonName: 'revision', number: 1, type: 'message', repeated: false, typeName: 'replica.v1.Revision' },

@@ -22,6 +22,13 @@ export interface ReplicaRecord {
   readonly promotedIndex: number;
   /** The last planned promotion that the operator has asked for. */
   readonly request: PromotionRequest | undefined;
+  /** Some request to the source had at least this size, and some transaction this many operations. A member of 0.8 does not count them. */
+  readonly requestBytes: number;
+  readonly txnOps: number;
+  /** The present by the clock of the last report: its time, plus the time since the member applied it. A reader takes the later of this and its own clock, so that no wrong clock hides a lag. */
+  readonly reportClockMs: number;
+  /** The flags that the member needs before a promotion, each as a sentence. ReplicaState has them. */
+  readonly flagAdvice: readonly string[];
 }
 export type ReplicaRecordInit = {
   readonly sourceId?: bigint | undefined;
@@ -36,6 +43,10 @@ export type ReplicaRecordInit = {
   readonly promotion?: PromotionInit | undefined;
   readonly promotedIndex?: number | undefined;
   readonly request?: PromotionRequestInit | undefined;
+  readonly requestBytes?: number | undefined;
+  readonly txnOps?: number | undefined;
+  readonly reportClockMs?: number | undefined;
+  readonly flagAdvice?: readonly string[] | undefined;
 };
 
 export function encodeReplicaRecord(m: ReplicaRecordInit): Uint8Array {
@@ -59,6 +70,10 @@ function newReplicaRecord(): Draft<ReplicaRecord> {
     promotion: undefined,
     promotedIndex: 0,
     request: undefined,
+    requestBytes: 0,
+    txnOps: 0,
+    reportClockMs: 0,
+    flagAdvice: [],
   };
 }
 
@@ -125,6 +140,22 @@ export function readReplicaRecord(r: Reader, into: ReplicaRecord | undefined): R
         r.leave(outer);
         break;
       }
+      case 160: {
+        m.requestBytes = r.int64Clamped();
+        break;
+      }
+      case 168: {
+        m.txnOps = r.int64Clamped();
+        break;
+      }
+      case 176: {
+        m.reportClockMs = r.int64Clamped();
+        break;
+      }
+      case 186: {
+        m.flagAdvice.push(r.string());
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -133,6 +164,20 @@ export function readReplicaRecord(r: Reader, into: ReplicaRecord | undefined): R
 }
 
 export function writeReplicaRecord(w: Writer, m: ReplicaRecordInit): void {
+  if (m.flagAdvice !== undefined) {
+    for (let i = m.flagAdvice.length - 1; i >= 0; i--) {
+      w.string(m.flagAdvice[i] as string); w.byte(1); w.byte(186);
+    }
+  }
+  if (m.reportClockMs !== undefined && m.reportClockMs !== 0) {
+    w.int(m.reportClockMs); w.byte(1); w.byte(176);
+  }
+  if (m.txnOps !== undefined && m.txnOps !== 0) {
+    w.int(m.txnOps); w.byte(1); w.byte(168);
+  }
+  if (m.requestBytes !== undefined && m.requestBytes !== 0) {
+    w.int(m.requestBytes); w.byte(1); w.byte(160);
+  }
   if (m.request !== undefined) {
     const end = w.size();
     writePromotionRequest(w, m.request);
@@ -402,7 +447,7 @@ export function writeHold(w: Writer, m: HoldInit): void {
   }
 }
 
-/** One revision of the source. It has `changes`, or one of the short forms for many deletions. */
+/** One revision of the source. Either it revokes a lease, or it deletes a range and then has changes. One of those two may be missing, and no change may be to a key that the range deletes. */
 export interface Revision {
   readonly revision: number;
   readonly atMs: number;

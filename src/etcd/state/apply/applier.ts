@@ -452,9 +452,8 @@ function isLong(batch: Batch, request: InternalRaftRequest, { requestId }: Appli
   const replayed = request.replay?.revision;
   const write = replayed === undefined ? request : deletionOf(replayed);
   const keys =
-    write === undefined
-      ? (replayed?.changes.length ?? 0)
-      : context.write.estimateKeyVisits(write, entryKeysMax, requestId !== 0n);
+    (replayed?.changes.length ?? 0) +
+    (write ? context.write.estimateKeyVisits(write, entryKeysMax, requestId !== 0n) : 0);
   batch.keys += keys;
   return keys > entryKeysMax;
 }

@@ -23,6 +23,7 @@ import type { Write } from '../mvcc/key-visit-estimator.ts';
 import type { ApplyContext } from './context.ts';
 import { applyDeleteRange } from './kv.ts';
 import { applyLeaseRevoke } from './lease.ts';
+import { withRevision } from './request-sizes.ts';
 
 /** A lease has this TTL from its first key until the follower has asked the source. */
 const provisionalTtlSeconds = 60;
@@ -47,6 +48,7 @@ export function* applyRevision(context: ApplyContext, next: Revision): Steps<Uin
     });
     return emptyBytes;
   }
+  const sizes = yield* withRevision(record, next.changes, write);
   const { deleteRange, leaseRevoke } = deletionOf(next) ?? {};
   if (deleteRange !== undefined) yield* applyDeleteRange(context, deleteRange);
   if (leaseRevoke !== undefined) yield* applyLeaseRevoke(context, leaseRevoke);
@@ -54,7 +56,7 @@ export function* applyRevision(context: ApplyContext, next: Revision): Steps<Uin
     if (write.budget.isSpent) yield;
     applyChange(context, change, next.revision);
   }
-  state.replica.store(write.txn, { ...record, receivedMs: next.atMs });
+  state.replica.store(write.txn, { ...record, ...sizes, receivedMs: next.atMs });
   return emptyBytes;
 }
 
@@ -104,8 +106,9 @@ export function applyStep(context: ApplyContext, step: Step): CompactionJob | un
   if (record === undefined) return undefined;
   const update = (fields: Partial<ReplicaRecord>): void =>
     state.replica.store(write.txn, { ...record, ...fields });
+  if (report !== undefined) state.replica.noteReport(context.nowMs);
   if (leases !== undefined) applyLeases(context, leases);
-  else if (report !== undefined) update({ report: merged(record.report, report) });
+  else if (report !== undefined) update({ report: merged(record, report) });
   else if (request !== undefined && request.id !== record.request?.id) update({ request });
   else if (refused !== undefined && isOpen(record, refused.id)) update({ request: refused });
   else if (check?.unverified === '') update({ verified: check, unverified: '' });
@@ -130,11 +133,15 @@ function isEmpty(txn: ReadTxn, lease: bigint): boolean {
   return attachedKeys(txn, lease, emptyBytes, 1).length === 0;
 }
 
-function merged(before: Report | undefined, report: Report): Report {
-  if (before === undefined) return report;
+function merged({ report: last, seededMs }: ReplicaRecord, report: Report): Report {
+  const before = last ?? report;
+  // A time after this report's is from a clock that was ahead. Only the lag by that clock is kept.
+  const knownMs = before.completeMs || seededMs;
+  const lagMs = Math.max(0, before.atMs - knownMs);
+  const completeMs = knownMs > report.atMs ? report.atMs - lagMs : before.completeMs;
   return {
     ...report,
-    completeMs: Math.max(before.completeMs, report.completeMs),
+    completeMs: Math.max(completeMs, report.completeMs),
     sourceRevision: report.sourceRevision || before.sourceRevision,
     sourceBytes: report.sourceBytes || before.sourceBytes,
     users: report.users || before.users,

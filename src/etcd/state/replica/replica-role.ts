@@ -18,6 +18,8 @@ export class ReplicaRole {
   heldUntilMs = 0;
   #record: ReplicaRecord | undefined;
   #isActive = false;
+  /** When this process applied the last report, or was first asked for it. */
+  #reportedMs: number | undefined;
 
   static load(txn: ReadTxn): ReplicaRole {
     const role = new ReplicaRole();
@@ -34,6 +36,19 @@ export class ReplicaRole {
   /** True from the seed until the promotion. */
   get isActive(): boolean {
     return this.#isActive;
+  }
+
+  /** The record with `reportClockMs`, for all that judges the lag. */
+  recordAt(monotonicMs: number): ReplicaRecord | undefined {
+    const record = this.#record;
+    if (record === undefined) return undefined;
+    this.#reportedMs ??= monotonicMs;
+    const sinceMs = Math.floor(monotonicMs - this.#reportedMs);
+    return { ...record, reportClockMs: (record.report?.atMs || record.seededMs) + sinceMs };
+  }
+
+  noteReport(monotonicMs: number): void {
+    this.#reportedMs = monotonicMs;
   }
 
   store(txn: WriteTxn, record: ReplicaRecord): void {

@@ -1,4 +1,5 @@
 import type { ReplicaRecord } from '../../proto/generated/replicapb.ts';
+import { lagMsOf } from '../../proto/replica-text.ts';
 import type { Instruments } from './instruments.ts';
 
 export type ReplicaMetrics = ReturnType<typeof replicaMetrics>;
@@ -41,10 +42,9 @@ export function sampleReplica(
 ): void {
   // The record keeps its last report and its stop after a promotion, when they mean nothing.
   const active = record?.promotion === undefined ? record : undefined;
-  const { completeMs = 0, sourceRevision = 0 } = active?.report ?? {};
+  const { sourceRevision = 0 } = active?.report ?? {};
   metrics.active.set(record && (active ? 1 : 0));
-  // The time is by the follower's clock, which may be ahead.
-  metrics.lagSeconds.set(active && Math.max(0, nowMs - (completeMs || active.seededMs)) / 1_000);
+  metrics.lagSeconds.set(active && lagMsOf(active, nowMs) / 1_000);
   metrics.lagRevisions.set(active && Math.max(0, sourceRevision - revision));
   metrics.verifiedRevision.set(record?.verified?.revision);
   metrics.verifiedSeconds.set(record?.verified && record.verified.atMs / 1_000);

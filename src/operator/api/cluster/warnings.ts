@@ -63,6 +63,8 @@ export const warningSections = {
     RevisionWentBack: 'The revision is below one that the cluster had reached: writes are lost.',
   },
   Replicas: {
+    FlagsUnlikeSource:
+      'After a promotion, the standby would refuse requests that its source has taken, or stop compacting.',
     SourceTakesPuts:
       'The former source has taken writes after the promotion, which this cluster lacks.',
     SourceStillRuns:

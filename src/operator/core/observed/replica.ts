@@ -21,6 +21,9 @@ export type ReplicaRecord = {
   readonly completeMs: number;
   /** When a follower last reported; 0 if none has. */
   readonly reportMs: number;
+  /** The present is at least this, whatever the operator's clock says. */
+  readonly reportClockMs?: number | undefined;
+  readonly flagAdvice?: readonly string[] | undefined;
   readonly problem: string;
   readonly problemReason?: string;
   /** The fingerprint of the source's users: '' while unchanged, undefined while unknown. */

@@ -54,7 +54,8 @@ function stopped(input: PlanInput, reason: string, why: string): Cause {
 
 /** A follower that restarts or changes members has trouble for a moment, so only a lag counts. */
 function troubleOf(input: PlanInput, record: ReplicaRecord): Cause | undefined {
-  const { observed, nowMs } = input;
+  const { observed } = input;
+  const nowMs = Math.max(input.nowMs, record.reportClockMs ?? 0);
   const { follower, refusedWrites = [] } = observed;
   const isLate = nowMs - record.completeMs > lagMsMax;
   if (record.reportMs > 0 && !isLate) return undefined;

@@ -286,3 +286,28 @@ test('members may reach the source only until they have formed, and other cluste
   );
   assert.deepEqual([reaches({}, '', 'members'), reaches({}, 'c1', 'backups')], [false, false]);
 });
+
+test("a follower's clock that is ahead of the operator's hides no lag", () => {
+  const replica = new ReplicaPasses().settled();
+  const aheadMs = replica.nowMs + 7_200_000;
+  const passAfter = (silentMs: number) => {
+    replica.record = { completeMs: aheadMs, reportMs: aheadMs, reportClockMs: aheadMs + silentMs };
+    const result = replica.pass();
+    return [verdictOf(result, 'Ready').split(' ')[0], result.status.replica?.lagSeconds];
+  };
+  assert.deepEqual(passAfter(1_000), ['True', 0]);
+  assert.deepEqual(passAfter(600_000), ['False', 600]);
+});
+
+test('a standby warns of the flags that it lacks, also while no member answers', () => {
+  const replica = new ReplicaPasses().settled();
+  const warning = () =>
+    replica.pass().status.warningDetails?.find(({ reason }) => reason === 'FlagsUnlikeSource');
+  assert.equal(warning(), undefined);
+  replica.record = { flagAdvice: ['raise one', 'raise another'] };
+  assert.equal(warning()?.message, 'raise one; raise another');
+  replica.members = { report: false };
+  assert.equal(warning()?.message, 'raise one; raise another');
+  [replica.members, replica.record] = [{}, { flagAdvice: [] }];
+  assert.equal(warning(), undefined);
+});

@@ -62,9 +62,9 @@ function statusOf(input: PlanInput): ReplicaStatus | undefined {
 }
 
 function figuresOf({ nowMs }: PlanInput, { revision }: ObservedRole, record: ReplicaRecord) {
-  const { sourceRevision, completeMs, verified, stop } = record;
+  const { sourceRevision, completeMs, reportClockMs = 0, verified, stop } = record;
   // The follower confirms the time about once a second, so less than three is no lag.
-  const seconds = Math.floor((nowMs - completeMs) / 1_000);
+  const seconds = Math.floor((Math.max(nowMs, reportClockMs) - completeMs) / 1_000);
   return {
     revision,
     sourceRevision: Math.max(sourceRevision, revision),
@@ -100,6 +100,7 @@ function warningsOf(input: PlanInput, status: ReplicaStatus) {
     refuses: ", and refuses the follower's credentials, so its writes go unseen",
   }[formerSource as string];
   const warnings: Partial<Record<WarningReason, Problem>> = {
+    FlagsUnlikeSource: role === 'Promoted' ? undefined : flagsProblem(input),
     SourceTakesPuts: latePutRevision
       ? {
           message:
@@ -141,6 +142,20 @@ function warningsOf(input: PlanInput, status: ReplicaStatus) {
         : undefined,
   };
   return warnings;
+}
+
+/** It stays as it is while no member answers. */
+function flagsProblem(input: PlanInput): Problem {
+  const { cluster, settings } = input;
+  const before = cluster.status?.warningDetails?.find(
+    ({ reason }) => reason === 'FlagsUnlikeSource',
+  );
+  const record = observedRole(input)?.record;
+  const message = record ? record.flagAdvice?.join('; ') : before?.message;
+  const action = 'Set them in spec.etcdOptions, and a compaction in spec.maintenance.compaction';
+  return message
+    ? { message, remedies: [{ action, command: settings.advice.edit(cluster) }] }
+    : undefined;
 }
 
 function notices({ cluster }: PlanInput, { role, promotion }: ReplicaStatus): readonly Action[] {

@@ -50,6 +50,8 @@ function recordOf(stored: StoredRecord): ReplicaRecord {
     sourceRevision: report?.sourceRevision ?? 0,
     completeMs: report?.completeMs || seededMs,
     reportMs: report?.atMs ?? 0,
+    reportClockMs: stored.reportClockMs,
+    flagAdvice: stored.flagAdvice.map(short),
     problem: short(report?.problem),
     problemReason: short(report?.problemReason),
     changedUsers: users === seededUsers ? '' : users && short(users),
