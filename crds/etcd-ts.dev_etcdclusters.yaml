@@ -3698,7 +3698,7 @@ spec:
                             lacks."
                         acknowledgeUsers:
                           type: string
-                          description: The fingerprint of the source's changed users, from the status.
+                          description: The fingerprint of the users' differences, from the status.
                           maxLength: 8
                           pattern: ^[0-9a-f]{8}$
                         attempt:

@@ -101,7 +101,10 @@ const clients = rules('src', 'base version.ts command-line client etcd/proto etc
   [inCloud('s3-transport')]: ['backup', 'node:* @smithy/node-http-handler', 'ctl'],
   [inCloud('azure-service azure-failure azure-client')]: ['backup', 'node:* @azure/*', 'ctl'],
   [inCloud('gcs-service gcs-client gcs-upload')]: ['backup', `node:* ${google} ${crc}`, 'ctl'],
-  replica: [`backup ctl ${offline} etcd/config/limits.ts etcd/storage/file-system`, 'node:*'],
+  replica: [
+    `backup ctl ${offline} etcd/config/limits.ts etcd/storage/file-system etcd/state/auth/user-permissions.ts`,
+    'node:*',
+  ],
   kubectl: [
     'ctl operator/api operator/core operator/features operator/resources operator/kubernetes-client',
     `node:* ${kubernetes} tar-stream ws yaml`,

@@ -99,10 +99,14 @@ export async function openReplica(call: Call, { serializable = false } = {}): Pr
       tls: readOtherTls(flags, 'replica-') ?? settings.tls,
       sendBytesMax: limits.replay.bytesMax + limits.requestOverheadBytes,
     });
-    return await Replica.open(connection, sourceOf(call), serializable).catch((error: unknown) => {
-      connection.close();
-      throw error;
-    });
+    const replica = await Replica.open(connection, sourceOf(call), serializable).catch(
+      (error: unknown) => {
+        connection.close();
+        throw error;
+      },
+    );
+    replica.hasOwnLogin = login !== undefined;
+    return replica;
   } catch (error) {
     throw failureAt('replica', endpoints, error);
   }

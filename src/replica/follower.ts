@@ -118,9 +118,9 @@ export class Follower {
     const asking = this.#source?.call(methods.Maintenance.Status, {}, deadlineOf(source));
     const { header, dbSize = 0 } = (await asking?.catch(() => undefined)) ?? {};
     if (header) Object.assign(this.#seen, { sourceRevision: header.revision, sourceBytes: dbSize });
-    const { users } = this.#upkeep;
+    const { report: users } = this.#upkeep.users;
     const [, problem] = [...this.#problems].find(([job, one]) => one && job !== jobs.report) ?? [];
-    await replica.replay([{ report: { ...this.#seen, ...this.#times(), users, ...problem } }]);
+    await replica.replay([{ report: { ...this.#seen, ...this.#times(), ...users, ...problem } }]);
   }
 
   /** The wall clock may be set back, and the monotonic one stands still while a machine sleeps. */

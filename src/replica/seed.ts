@@ -27,7 +27,8 @@ import { methods } from '../etcd/proto/generated/descriptors.ts';
 import { formatId } from '../etcd/proto/ids.ts';
 import { failAtSource, Refusal, type Sides } from './sides.ts';
 import { requireOneMember } from './source-endpoint.ts';
-import { usersFingerprint } from './users.ts';
+import { seededAccess } from './users/source-record.ts';
+import { usersFingerprint } from './users/source-users.ts';
 
 export type WantedMember = {
   readonly dataDir: string;
@@ -64,7 +65,11 @@ export async function seed(work: Seeding, wanted: WantedMember): Promise<Result>
     const { path, record } = await download(work, view, member, scratch);
     let result: Result | undefined;
     const call = restoreCall(work, wanted, path, (printed) => (result = printed));
-    await restoreSnapshot(call, undefined, { record, quotaBytes: wanted.quotaBytes });
+    await restoreSnapshot(call, undefined, {
+      record,
+      quotaBytes: wanted.quotaBytes,
+      access: seededAccess,
+    });
     return result as Result;
   } catch (error) {
     if (error instanceof QuotaTooSmall) throw noRoom(wanted, error);

@@ -97,6 +97,8 @@ export class Replica {
   revision = 0;
   compactRevision = 0;
   storeBytes = 0;
+  /** Whether the replica's password is given apart from the source's. */
+  hasOwnLogin = false;
 
   /** `serializable` works without the replica's quorum. */
   static async open(connection: Connection, times: Source, serializable = false): Promise<Replica> {

@@ -1,5 +1,6 @@
 /** `etcd-ts replica status`, and the line that a follower prints. */
 import { deadlineOf } from '../backup/source.ts';
+import { changedUsersText } from '../base/reports/different-users.ts';
 import { messageOf } from '../base/text/error-text.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
 import { plural } from '../base/text/plural.ts';
@@ -10,7 +11,8 @@ import { lagMsOf, sourceName, whyNotFollowing } from '../etcd/proto/replica-text
 import { promotionText } from './promote.ts';
 import { isRefusedBySource, Refusal, type Replica, reachSource, type Sides } from './sides.ts';
 import { findWrites, lateWritesText } from './source-writes.ts';
-import { changedUsersText, usersFingerprint, usersLeftText } from './users.ts';
+import { UserCopy } from './users/user-copy.ts';
+import { usersLeftText } from './users.ts';
 
 export type Status = {
   readonly rows: readonly (readonly [title: string, text: string])[];
@@ -42,7 +44,7 @@ async function replicaStatus(sides: Sides): Promise<Status> {
   const { record, revision, storeBytes } = replica;
   const { report, verified, unverified, stop } = record;
   const now = seen instanceof Error ? report : { ...report, ...seen };
-  const { sourceRevision = 0, sourceBytes = 0, users = '' } = now ?? {};
+  const { sourceRevision = 0, sourceBytes = 0, users = '', usersLeft = '' } = now ?? {};
   const hasOtherUsers = users !== '' && users !== record.seededUsers;
   const refusal = seen instanceof Refusal && stop === undefined ? seen.message : undefined;
   const problem = refusal ?? whyNotFollowing(record, clock.wallMs());
@@ -57,7 +59,7 @@ async function replicaStatus(sides: Sides): Promise<Status> {
     problems: problem === undefined ? [] : [problem],
     notes: [
       ...record.flagAdvice,
-      ...(hasOtherUsers ? [changedUsersText(users)] : []),
+      ...(hasOtherUsers ? [changedUsersText(users, usersLeft)] : []),
       ...(seen instanceof Error ? [refusal ? reported : `${reported}: ${messageOf(seen)}`] : []),
     ],
     fields: {
@@ -74,7 +76,9 @@ async function askSource(sides: Sides) {
   const { source } = sides;
   const { connection, revision: sourceRevision } = await reachSource(sides);
   const { dbSize } = await connection.call(methods.Maintenance.Status, {}, deadlineOf(source));
-  return { sourceRevision, sourceBytes: dbSize, users: await usersFingerprint(source, connection) };
+  // Without the replica's quorum, or without the role root there, the follower's report counts.
+  const users = await new UserCopy(sides).look(connection, 'read').catch(() => undefined);
+  return { sourceRevision, sourceBytes: dbSize, ...users };
 }
 
 async function promotedStatus(sides: Sides): Promise<Status> {

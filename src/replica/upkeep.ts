@@ -7,11 +7,9 @@ import { laterCompaction } from './hashes.ts';
 import { LeaseCopy, type Reach } from './leases.ts';
 import type { Sides } from './sides.ts';
 import { requireOneMember } from './source-endpoint.ts';
-import { usersFingerprint } from './users.ts';
+import { UserCopy } from './users/user-copy.ts';
 import { Verification } from './verification.ts';
 
-/** The question is an entry in the source's log. */
-const usersEveryMs = 30_000;
 /** Listing leases sorts them all, so a source with many is asked less often. */
 const restMsPerLease = 0.2;
 
@@ -23,24 +21,25 @@ export type UpkeepStep = {
 };
 
 export class Upkeep {
-  /** The fingerprint of the source's users; empty until it is known. */
-  users = '';
+  readonly users: UserCopy;
   readonly steps: readonly UpkeepStep[] = [
     { job: "check the source's endpoint", turn: (source) => this.#checkEndpoint(source) },
     { job: "copy the source's leases", turn: (source) => this.#copyLeases(source) },
     { job: "repeat the source's compactions", turn: (source) => this.#compact(source) },
     { job: 'compare the hashes', turn: (source) => this.#verification.turn(source) },
-    { job: "read the source's users", turn: (source) => this.#readUsers(source) },
+    { job: "copy the source's users", turn: (source) => this.users.turn(source) },
+    { job: "read the source's passwords", turn: () => this.users.fetchPasswords() },
   ];
   readonly #sides: Sides;
   readonly #reach: Reach;
   readonly #leases: LeaseCopy;
   readonly #verification: Verification;
   #checked: Connection | undefined;
-  readonly #dueMs = { users: 0, leases: 0 };
+  readonly #dueMs = { leases: 0 };
 
   constructor(sides: Sides, reach: Reach) {
     this.#sides = sides;
+    this.users = new UserCopy(sides);
     this.#reach = reach;
     this.#leases = new LeaseCopy(sides);
     this.#verification = new Verification(sides, reach);
@@ -50,13 +49,6 @@ export class Upkeep {
   async #checkEndpoint(source: Connection): Promise<void> {
     if (this.#checked !== source) await requireOneMember(this.#sides.source, source);
     this.#checked = source;
-  }
-
-  async #readUsers(source: Connection): Promise<void> {
-    const nowMs = this.#sides.clock.monotonicMs();
-    if (nowMs < this.#dueMs.users) return;
-    this.users = await usersFingerprint(this.#sides.source, source);
-    this.#dueMs.users = nowMs + usersEveryMs;
   }
 
   async #copyLeases(source: Connection): Promise<void> {

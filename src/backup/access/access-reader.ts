@@ -18,7 +18,7 @@ import type { Work } from '../work.ts';
 
 const { AuthStatus, UserList, UserGet, RoleList, RoleGet } = methods.Auth;
 /** Each of these calls is an entry of the log, and concurrent ones share a sync. */
-const callsAtOnce = 16;
+const callsAtOnceDefault = 16;
 const listingsMax = 3;
 
 export type AccessStatus = AccessVersion & {
@@ -38,10 +38,12 @@ export function isAccessRefusal(error: unknown): boolean {
 
 export class AccessReader {
   readonly #source: Source;
+  readonly #callsAtOnce: number;
   /** While the member's log ends at `index`, nothing has followed the last AuthStatus. */
   #last: { connection: Connection; index: number; version: AccessVersion } | undefined;
 
-  constructor(source: Source) {
+  constructor(source: Source, callsAtOnce = callsAtOnceDefault) {
+    this.#callsAtOnce = callsAtOnce;
     this.#source = source;
   }
 
@@ -74,7 +76,7 @@ export class AccessReader {
     const status = () => connection.call(AuthStatus, {}, deadlineOf(this.#source));
     for (let listings = 1; ; listings += 1) {
       const version = versionOf(await status());
-      const state = { ...version, ...(await this.#list(connection)) };
+      const state = { ...version, ...(await this.list(connection)) };
       const after = await status();
       if (compareVersions(version, versionOf(after)) === 0 || listings === listingsMax) {
         return { state, revision: after.header?.revision ?? 0 };
@@ -113,15 +115,23 @@ export class AccessReader {
       });
   }
 
-  async #list(connection: Connection): Promise<Pick<AccessState, 'users' | 'roles'>> {
+  async names(connection: Connection) {
+    const [{ users }, { roles }] = await Promise.all([
+      connection.call(UserList, {}, deadlineOf(this.#source)),
+      connection.call(RoleList, {}, deadlineOf(this.#source)),
+    ]);
+    return { users, roles };
+  }
+
+  /** All that etcd 3.4 tells. It costs two entries of the log, and one for each name. */
+  async list(connection: Connection): Promise<Pick<AccessState, 'users' | 'roles'>> {
     const deadline = (): number => deadlineOf(this.#source);
-    const { users: userNames } = await connection.call(UserList, {}, deadline());
-    const users = await getEach(userNames, async (name) => {
+    const names = await this.names(connection);
+    const users = await getEach(names.users, this.#callsAtOnce, async (name) => {
       const { roles } = await connection.call(UserGet, { name }, deadline());
       return { name: utf8Bytes(name), roles, login: undefined };
     });
-    const { roles: roleNames } = await connection.call(RoleList, {}, deadline());
-    const roles = await getEach(roleNames, async (role) => {
+    const roles = await getEach(names.roles, this.#callsAtOnce, async (role) => {
       const { perm } = await connection.call(RoleGet, { role }, deadline());
       // etcd makes up the answer for root, which needs no permission.
       return { name: utf8Bytes(role), keyPermission: role === 'root' ? [] : perm };
@@ -131,7 +141,11 @@ export class AccessReader {
 }
 
 /** Leaves out what was deleted since it was listed. */
-async function getEach<T>(names: readonly string[], get: (name: string) => Promise<T>) {
+async function getEach<T>(
+  names: readonly string[],
+  callsAtOnce: number,
+  get: (name: string) => Promise<T>,
+) {
   const unlessDeleted = (error: unknown): readonly T[] => {
     if (hasEtcdError(error, 'UserNotFound') || hasEtcdError(error, 'RoleNotFound')) return [];
     throw error;
@@ -145,10 +159,10 @@ async function getEach<T>(names: readonly string[], get: (name: string) => Promi
   return found;
 }
 
-function versionOf(told: { enabled: boolean; authRevision: number }): AccessVersion {
+export function versionOf(told: { enabled: boolean; authRevision: number }): AccessVersion {
   return { authRevision: told.authRevision, isEnabled: told.enabled };
 }
 
-function isUnimplemented(error: unknown): boolean {
+export function isUnimplemented(error: unknown): boolean {
   return error instanceof CallError && error.code === Code.unimplemented;
 }

@@ -264,6 +264,7 @@ function createReplicaService(
     access,
     space,
     clock,
+    auth: () => state.current.auth,
     role: () => state.current.replica,
     unsureLeases: () => state.current.lessor.unsure(),
     flagAdvice: (record) => flagAdvice(record, config, state.current.store),

@@ -306,11 +306,13 @@ const verified = {
 } as const;
 
 const usersMatch = {
-  True: { UsersUnchanged: "The source's users and roles are as they were at the seed." },
+  True: {
+    UsersUnchanged: "The replica has followed every change of the source's users and roles.",
+  },
   False: {
     UsersChanged: [
-      'They have changed, and are not copied. A planned promotion is refused.',
-      'Make the same changes on the replica, and promote with the fingerprint in the message.',
+      'A change is not copied, and the message names it. A planned promotion is refused.',
+      'Do what the message says for each name, or promote with the fingerprint in it.',
     ],
   },
   Unknown: { UsersUnread: 'The follower has not read them yet.' },

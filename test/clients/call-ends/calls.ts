@@ -33,7 +33,7 @@ const others = [
   /^KV\.(Put|DeleteRange|Compact)$/,
   /^Lease\.Lease(Grant|Revoke|TimeToLive|Leases)$/,
   /^Maintenance\.(Alarm|Status|Defragment|MoveLeader|Downgrade)$/,
-  /^Replica\.(ReplicaState|Replay|Promote)$/,
+  /^Replica\.(ReplicaState|Replay|ChangeUsers|Promote)$/,
   /^(Lock\.Unlock|Election\.(Proclaim|Leader|Resign))$/,
   /^(Health\.(Check|List)|Failover\.(ForgetLeader|ReportServing|Drain))$/,
 ];

@@ -250,7 +250,7 @@ test('another cluster at the endpoints is named, and does not stop the replica',
   await assertEqualSites(sites);
 });
 
-test('changed users block a promotion until exactly that change is acknowledged', {
+test('changes of root block a promotion until exactly that change is acknowledged', {
   skip,
 }, async (t) => {
   const sites = await seeded(t);
@@ -262,10 +262,11 @@ test('changed users block a promotion until exactly that change is acknowledged'
   };
   await replica.etcdctl('role', 'add', 'only-here');
   assert.equal((await replicaStatus(sites)).usersMatch, true);
-  await source.etcdctl('role', 'add', 'first');
+  await source.etcdctl('user', 'grant-role', 'root', 'app');
   assert.equal((await replicaStatus(sites)).usersMatch, false);
   const first = await refusedWith();
   await source.etcdctl('role', 'add', 'second');
+  await source.etcdctl('user', 'grant-role', 'root', 'second');
   outputOf(await runReplica(sites, 'promote', await refusedWith(first)));
   const asApp = [...replica.flags({ login: appLogin }), 'put', 'app/k', 'v'];
   outputOf(await replica.cluster.run('etcdctl', asApp));
@@ -286,7 +287,7 @@ test('a lease or a role that appears during the quiet period is noticed', { skip
     await change();
     return await promoting;
   };
-  const { stderr } = await promoteWith(() => source.etcdctl('role', 'add', 'late'));
+  const { stderr } = await promoteWith(() => source.etcdctl('user', 'grant-role', 'root', 'app'));
   const acknowledged = /--acknowledge-users=\w+/.exec(stderr)?.[0] ?? assert.fail(stderr);
   outputOf(await promoteWith(() => source.etcdctl('lease', 'grant', '3600'), acknowledged));
   assert.deepEqual(await replica.leases(), await source.leases());

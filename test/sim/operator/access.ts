@@ -1,6 +1,8 @@
 /** What people do to a cluster's users, and what must hold once they stop. */
 
 import assert from 'node:assert/strict';
+import { utf8Bytes } from '../../../src/base/bytes.ts';
+import { userRecordRole } from '../../../src/base/reports/reserved-users.ts';
 import { readEtcdBackup } from '../../../src/operator/api/backup/etcd-backup.ts';
 import { rootSecret } from '../../../src/operator/api/cluster/users.ts';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
@@ -8,6 +10,7 @@ import { backupJob } from '../../../src/operator/features/backup/backup-job.ts';
 import { sourceOf } from '../../../src/operator/features/backup/io/backup-reconciler.ts';
 import { operatorSecret } from '../../../src/operator/features/users/desired-access.ts';
 import type { Declared } from '../../../src/operator/features/users/parse-declared.ts';
+import { OwnUsers } from '../../../src/replica/users/plan.ts';
 import type { World } from './cluster-model.ts';
 
 const clusterRef = 'main';
@@ -81,8 +84,10 @@ export function checkBackupLogin({ api, auth, cluster }: World): void {
   assert.ok(isLetIn, 'a backup cannot log in');
 }
 
-export function checkAccess({ api, auth, cluster }: World): void {
+export function checkAccess(world: World): void {
+  const { api, auth, cluster } = world;
   const { users, roles } = api.declared();
+  checkStandbyNames(world);
   assert.equal(auth.isEnabled, cluster.spec.auth?.enabled ?? auth.isEnabled, 'authentication');
   const told = conditionIn(cluster.status, 'AuthReady');
   if (cluster.spec.auth) assert.equal(told?.status, 'True', 'AuthReady');
@@ -119,5 +124,22 @@ export function checkAccess({ api, auth, cluster }: World): void {
       permissions.map(({ prefix }) => prefix),
       `the keys of ${roleName}`,
     );
+  }
+}
+
+/** The follower's own code must find a standby's names declared, and no role after a promotion. */
+function checkStandbyNames({ api, auth, replica }: World): void {
+  if (replica.stored === undefined) return;
+  const { users, roles } = api.declared();
+  const list = {
+    name: utf8Bytes(userRecordRole),
+    keyPermission: auth.roles.get(userRecordRole) ?? [],
+  };
+  const own = new OwnUsers({ authRevision: 1, isEnabled: false, users: [], roles: [list] });
+  for (const { userName } of replica.isActive ? users : [])
+    assert.equal(own.ownerOf(['user', userName]), 'declared', `the follower copies ${userName}`);
+  for (const { roleName } of roles) {
+    const isListed = own.ownerOf(['role', roleName]) === 'declared';
+    assert.equal(isListed, replica.isActive, `whether ${roleName} is listed`);
   }
 }

@@ -5,7 +5,7 @@ import { encodeReplicaRecord } from '../../../src/etcd/proto/generated/replicapb
 import { replicaKey } from '../../../src/etcd/state/replica/replica-role.ts';
 import { markAsReplica } from '../../../src/etcd/storage/data-dir/format-file.ts';
 import { Replica, type Sides } from '../../../src/replica/sides.ts';
-import { usersFingerprint } from '../../../src/replica/users.ts';
+import { usersFingerprint } from '../../../src/replica/users/source-users.ts';
 import { Cluster, dataDir, type Node } from '../cluster.ts';
 import { Process, type World } from '../event-queue.ts';
 import { drawPlan } from '../plan.ts';

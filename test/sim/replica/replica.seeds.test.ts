@@ -15,6 +15,7 @@ const rare = [
   'expiry after the promotion',
   'snapshot of a replica',
   'replay between slices',
+  'right withdrawn on the replica',
 ];
 
 async function run(seed: number): Promise<string> {

@@ -10,10 +10,11 @@
  *   the source, and later puts are reported,
  * - no lease expires on a replica, and after the promotion each lives its full TTL and then ends,
  * - a forced promotion passes the source's revisions, and watches at those end as compacted,
+ * - no deleted user or revoked role comes back, and a planned promotion has the source's users,
  * - `member/format` is there for as long as the role, and is gone at the end,
  * - no member ends by itself, and all end with equal hashes.
  *
- * Seeding, users, Go etcd and revisions of a thousand deletions are left to other tests.
+ * Seeding, passwords, Go etcd and revisions of a thousand deletions are left to other tests.
  */
 import { Client } from '../client.ts';
 import type { Cluster, Node } from '../cluster.ts';
@@ -32,6 +33,7 @@ import {
 import { type Pair, startPair } from './pair.ts';
 import { Promoter } from './promoter.ts';
 import { heldSteps } from './steps.ts';
+import { Administrator } from './users.ts';
 import { Witness } from './witness.ts';
 
 export async function simulate(seed: number): Promise<World> {
@@ -50,7 +52,8 @@ async function play(pair: Pair): Promise<void> {
   const followers = new Followers(pair);
   const mayOvertake = world.chance(0.1);
   const load = new Load(pair, () => (mayOvertake ? Number.POSITIVE_INFINITY : witness.revision));
-  const [working, probing] = [load.run(), witness.probe()];
+  const administrator = new Administrator(pair);
+  const [working, probing] = [Promise.all([load.run(), administrator.run(load)]), witness.probe()];
   const faultsMs = Math.max(source.plan.faultsMs, replica.plan.faultsMs);
   const faults = Promise.all([...disturb(pair, witness), followers.injectFaults(faultsMs)]);
   await world.sleep(world.between(0.1, 0.5) * faultsMs);
@@ -86,6 +89,7 @@ async function play(pair: Pair): Promise<void> {
   witness.isProbing = false;
   await probing;
   await checkRest(pair, promoted);
+  await administrator.check(!promoted.isForced);
   if (replica.nodes.some((node) => node.snapshotsLoaded > 0)) world.count('snapshot of a replica');
 }
 

@@ -7,6 +7,9 @@ export const plannedSteps = {
   'source Status': 1,
   'source Range': 4,
   'source AuthStatus': 1,
+  'source Access': 1,
+  'replica ChangeUsers': 1,
+  'replica Access': 1,
   'source HashKV': 1,
   'replica HashKV': 1,
   'source LeaseLeases': 1,
@@ -26,6 +29,7 @@ export const heldSteps = [
   'source HashKV',
   'replica LeaseLeases',
   'replica ReplicaState',
+  'source Access',
 ];
 
 export const stepFaults = [

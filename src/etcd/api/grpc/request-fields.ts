@@ -118,11 +118,16 @@ type HandledOrRefused = {
     | 'sourceRevision'
     | 'sourceBytes'
     | 'users'
+    | 'usersLeft'
     | 'mark'
     | 'problem'
     | 'problemReason';
   Check: 'revision' | 'atMs' | 'unverified';
   Stop: 'reason' | 'message' | 'revision';
+  ChangeUsersRequest: 'authRevision' | 'changes';
+  UserChange:
+    | `authUser${'Add' | 'Delete' | 'ChangePassword' | 'GrantRole' | 'RevokeRole'}`
+    | `authRole${'Add' | 'Delete' | 'GrantPermission' | 'RevokePermission'}`;
   PromoteRequest: 'promotion';
   Promotion: 'revision' | 'leaseSum' | 'atMs' | 'isForced' | 'requestId';
 };
@@ -131,7 +136,7 @@ type HandledOrRefused = {
 type Ignored = {
   /** The applier overwrites it. */
   Promotion: 'bumpedRevision';
-  /** The member overwrites it with the hash of `password`. */
+  /** UserAdd overwrites it with the hash of `password`. */
   AuthUserAddRequest: 'hashedPassword';
   /** The key alone identifies a candidate. */
   LeaderKey: 'name';

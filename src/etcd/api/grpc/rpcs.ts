@@ -370,6 +370,7 @@ function replicaRows({ replica }: RpcServices): Rows['Replica'] {
       serve: (request, call) => replica.state(request, call),
     },
     Replay: { rights: 'root', serve: (request, call) => replica.replay(request, call) },
+    ChangeUsers: { rights: 'root', serve: (request, call) => replica.changeUsers(request, call) },
     Promote: { rights: 'root', serve: (request, call) => replica.promote(request, call) },
   };
 }

@@ -323,7 +323,10 @@ function isForwarded(call: ServiceCall): boolean {
   return gatewayMarks.some((mark) => call.metadata(mark) !== undefined);
 }
 
-function inNameOf(info: Identified, request: InternalRaftRequestInit): InternalRaftRequestInit {
+export function inNameOf(
+  info: Identified,
+  request: InternalRaftRequestInit,
+): InternalRaftRequestInit {
   if (info === undefined) return request;
   return { ...request, header: { username: info.username, authRevision: info.revision } };
 }

@@ -139,3 +139,31 @@ for (const ending of ['release', 'promotion'] as const) {
     assert.equal((await held).header?.revision, ending === 'release' ? 2 : 1);
   });
 }
+
+test('users change by ordinary entries, only at the given revision of a replica that follows', async () => {
+  const changes = [{ authRoleAdd: { name: 'r' } }, { authRoleAdd: { name: 'r' } }];
+  const change = (member: RpcMember, authRevision: number) =>
+    member.ask(Replica.ChangeUsers, { authRevision, changes });
+  await assert.rejects(change(new RpcMember(), 1), /not a replica/);
+  const member = becomeReplica(new RpcMember());
+  assert.equal((await change(member, 2)).isMade, false);
+  const withPassword = [{ authUserAdd: { name: 'ann', password: 'plain' } }];
+  for (const bad of [withPassword, [{}]])
+    await assert.rejects(member.ask(Replica.ChangeUsers, { authRevision: 1, changes: bad }), /3 /);
+  assert.equal(member.consensus.proposed.length, 0);
+  const { isMade, authRevision } = await change(member, 1);
+  assert.deepEqual([isMade, authRevision], [true, 2]);
+  await member.ask(Replica.Promote, { promotion: { isForced: true } });
+  assert.equal((await change(member, 2)).isMade, false);
+});
+
+test('only a user with the role root may change users, and is told its name', async () => {
+  const member = becomeReplica(new RpcMember());
+  await member.enableUsers('pw');
+  const askAs = async (name: string) => {
+    const { token } = await member.ask(Auth.Authenticate, { name, password: 'pw' });
+    return await member.ask(Replica.ChangeUsers, {}, { token });
+  };
+  await assert.rejects(askAs('ann'), /permission denied/);
+  assert.equal((await askAs('root')).caller, 'root');
+});

@@ -3,17 +3,21 @@ import { limits } from '../../config/limits.ts';
 import type { Answer, Consensus } from '../../consensus/consensus.ts';
 import { Code, EtcdError, StatusError } from '../../errors.ts';
 import {
+  type ChangeUsersRequest,
+  encodeChangeUsersResponse,
   encodeReplicaStateResponse,
   type PromoteRequest,
   type ReplayRequest,
   type ReplicaStateRequest,
   type UnsureLeases,
+  type UserChange,
 } from '../../proto/generated/etcdtspb.ts';
 import type { ReplicaRecord, Step } from '../../proto/generated/replicapb.ts';
 import { formatId } from '../../proto/ids.ts';
 import { replayCost } from '../../state/alarm/quota.ts';
+import type { AuthStore } from '../../state/auth/auth-store.ts';
 import type { ReplicaRole } from '../../state/replica/replica-role.ts';
-import type { Access, ServiceCall } from './access.ts';
+import { type Access, inNameOf, type ServiceCall } from './access.ts';
 import type { SpaceGuard } from './space-guard.ts';
 
 type ReplicaServiceOptions = {
@@ -21,6 +25,7 @@ type ReplicaServiceOptions = {
   readonly access: Access;
   readonly space: SpaceGuard;
   readonly clock: Clock;
+  readonly auth: () => AuthStore;
   readonly role: () => ReplicaRole;
   readonly unsureLeases: () => readonly bigint[];
   readonly flagAdvice: (record: ReplicaRecord) => string[];
@@ -63,6 +68,26 @@ export class ReplicaService {
     await space.ensureSpace(steps.reduce((sum, step) => sum + replayCost(step), 0));
     await Promise.all(steps.map((replay) => access.propose({ replay }, call)));
     return this.#answer();
+  }
+
+  /** Nothing is awaited between the check and the proposals, so they enter the log together. */
+  async changeUsers({ authRevision, changes }: ChangeUsersRequest, call: ServiceCall) {
+    const { access, auth, consensus, store } = this.#options;
+    if (changes.length > limits.replay.stepsMax) throw new EtcdError('TooManyOps');
+    for (const change of changes) checkUserChange(change);
+    const caller = await access.identify(call);
+    await consensus.readBarrier(call.signal);
+    const { stop, promotion } = this.#record();
+    const isMade = (stop ?? promotion) === undefined && authRevision === auth().revision;
+    const propose = (change: UserChange) =>
+      consensus.propose(inNameOf(caller, change), call.signal).catch((error: unknown) => {
+        // Another follower has made the same change.
+        if (!(error instanceof EtcdError && error.code === Code.failedPrecondition)) throw error;
+      });
+    if (isMade) await Promise.all(changes.map(propose));
+    const { isEnabled: enabled, revision } = auth();
+    const fields = { isMade, enabled, authRevision: revision, caller: caller?.username };
+    return { body: encodeChangeUsersResponse(fields), revision: store().currentRevision };
   }
 
   async promote({ promotion }: PromoteRequest, call: ServiceCall): Promise<Answer> {
@@ -113,6 +138,12 @@ function checkStep({ revision, leases, hold }: Step): void {
     if (ID === 0n) throw new EtcdError('LeaseNotFound');
     if (TTL > limits.leaseTtlSecondsMax) throw new EtcdError('LeaseTTLTooLarge');
   }
+}
+
+function checkUserChange(change: UserChange): void {
+  if (Object.values(change).filter(Boolean).length !== 1) throw invalid('a change has one request');
+  const { password = '' } = change.authUserAdd ?? change.authUserChangePassword ?? {};
+  if (password !== '') throw invalid('only the hash of a password may enter the log');
 }
 
 function invalid(message: string): StatusError {

@@ -12,7 +12,7 @@ import {
   writeRole,
   writeUser,
 } from '../../state/auth/auth-record.ts';
-import type { WriteTxn } from '../../storage/backend/backend.ts';
+import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 import type { BboltFile } from '../../storage/snap/bbolt-reader.ts';
 
 /** Within one history, this identifies the users and roles. */
@@ -57,6 +57,12 @@ export function accessInSnapshot(file: Pick<BboltFile, 'entries'>): AccessState 
     users: entries('authUsers').map(([, value]) => accessUserOf(decodeUser(value))),
     roles: entries('authRoles').map(([, value]) => decodeRole(value)),
   };
+}
+
+export function accessInStore(txn: ReadTxn): AccessState {
+  const { enabled: isEnabled, revision } = readAuth(txn);
+  const users = readUsers(txn).map(accessUserOf);
+  return { authRevision: Math.max(revision, 1), isEnabled, users, roles: readRoles(txn) };
 }
 
 /**

@@ -29,7 +29,12 @@ import { type DbCall, type DbCommand, operand, skipHashCheckFlag, textFlag } fro
 import { assertFile } from '../database.ts';
 import { memberResult } from '../output.ts';
 import { givenRootPassword, rootPasswordFlag, setRootPassword } from '../root-password.ts';
-import { type AccessState, restoreAccess } from './access-state.ts';
+import {
+  type AccessState,
+  accessInSnapshot,
+  accessInStore,
+  restoreAccess,
+} from './access-state.ts';
 import { withHashCheck } from './hash-check.ts';
 import { grantLeases, type LaterHistory, withLaterHistory } from './later-history.ts';
 import { NewDataDir } from './new-data-dir.ts';
@@ -84,7 +89,12 @@ export type FromBackup = {
 };
 
 /** Makes the new cluster a replica. */
-export type Seed = { readonly record: ReplicaRecordInit; readonly quotaBytes: number };
+export type Seed = {
+  readonly record: ReplicaRecordInit;
+  readonly quotaBytes: number;
+  /** The replica's users, from the snapshot's and the restored ones. Undefined keeps the latter. */
+  readonly access?: (snapshot: AccessState, restored: AccessState) => AccessState | undefined;
+};
 
 /** A seed would leave too little of its quota. */
 export class QuotaTooSmall extends DbRefusal {
@@ -243,6 +253,11 @@ async function fill(
         }
         writePosition(txn, { index, term: 1 }, confStateOf(members));
       });
+      const { access } = changes.seed ?? {};
+      if (access !== undefined) {
+        const snapshot = accessInSnapshot(file);
+        backend.write((txn) => restoreAccess(txn, access(snapshot, accessInStore(txn)), 0));
+      }
       setRole(backend, changes.seed);
       recordLogIdentity(backend, changes.metadata);
       return source.latest;

@@ -1,7 +1,7 @@
 // Made by tools/gen-proto.ts from proto/. Do not edit.
 import type { EnumDescriptor, MessageDescriptor, ServiceDescriptor } from '../descriptor.ts';
 import { decodeAlarmRequest, decodeAlarmResponse, decodeAuthDisableRequest, decodeAuthDisableResponse, decodeAuthEnableRequest, decodeAuthEnableResponse, decodeAuthRoleAddRequest, decodeAuthRoleAddResponse, decodeAuthRoleDeleteRequest, decodeAuthRoleDeleteResponse, decodeAuthRoleGetRequest, decodeAuthRoleGetResponse, decodeAuthRoleGrantPermissionRequest, decodeAuthRoleGrantPermissionResponse, decodeAuthRoleListRequest, decodeAuthRoleListResponse, decodeAuthRoleRevokePermissionRequest, decodeAuthRoleRevokePermissionResponse, decodeAuthStatusRequest, decodeAuthStatusResponse, decodeAuthUserAddRequest, decodeAuthUserAddResponse, decodeAuthUserChangePasswordRequest, decodeAuthUserChangePasswordResponse, decodeAuthUserDeleteRequest, decodeAuthUserDeleteResponse, decodeAuthUserGetRequest, decodeAuthUserGetResponse, decodeAuthUserGrantRoleRequest, decodeAuthUserGrantRoleResponse, decodeAuthUserListRequest, decodeAuthUserListResponse, decodeAuthUserRevokeRoleRequest, decodeAuthUserRevokeRoleResponse, decodeAuthenticateRequest, decodeAuthenticateResponse, decodeCompactionRequest, decodeCompactionResponse, decodeDefragmentRequest, decodeDefragmentResponse, decodeDeleteRangeRequest, decodeDeleteRangeResponse, decodeDowngradeRequest, decodeDowngradeResponse, decodeHashKVRequest, decodeHashKVResponse, decodeHashRequest, decodeHashResponse, decodeLeaseGrantRequest, decodeLeaseGrantResponse, decodeLeaseKeepAliveRequest, decodeLeaseKeepAliveResponse, decodeLeaseLeasesRequest, decodeLeaseLeasesResponse, decodeLeaseRevokeRequest, decodeLeaseRevokeResponse, decodeLeaseTimeToLiveRequest, decodeLeaseTimeToLiveResponse, decodeMemberAddRequest, decodeMemberAddResponse, decodeMemberListRequest, decodeMemberListResponse, decodeMemberPromoteRequest, decodeMemberPromoteResponse, decodeMemberRemoveRequest, decodeMemberRemoveResponse, decodeMemberUpdateRequest, decodeMemberUpdateResponse, decodeMoveLeaderRequest, decodeMoveLeaderResponse, decodePutRequest, decodePutResponse, decodeRangeRequest, decodeRangeResponse, decodeRangeStreamResponse, decodeSnapshotRequest, decodeSnapshotResponse, decodeStatusRequest, decodeStatusResponse, decodeTxnRequest, decodeTxnResponse, decodeWatchRequest, decodeWatchResponse, encodeAlarmRequest, encodeAuthDisableRequest, encodeAuthEnableRequest, encodeAuthRoleAddRequest, encodeAuthRoleDeleteRequest, encodeAuthRoleGetRequest, encodeAuthRoleGrantPermissionRequest, encodeAuthRoleListRequest, encodeAuthRoleRevokePermissionRequest, encodeAuthStatusRequest, encodeAuthUserAddRequest, encodeAuthUserChangePasswordRequest, encodeAuthUserDeleteRequest, encodeAuthUserGetRequest, encodeAuthUserGrantRoleRequest, encodeAuthUserListRequest, encodeAuthUserRevokeRoleRequest, encodeAuthenticateRequest, encodeCompactionRequest, encodeDefragmentRequest, encodeDeleteRangeRequest, encodeDowngradeRequest, encodeHashKVRequest, encodeHashRequest, encodeLeaseGrantRequest, encodeLeaseKeepAliveRequest, encodeLeaseLeasesRequest, encodeLeaseRevokeRequest, encodeLeaseTimeToLiveRequest, encodeMemberAddRequest, encodeMemberListRequest, encodeMemberPromoteRequest, encodeMemberRemoveRequest, encodeMemberUpdateRequest, encodeMoveLeaderRequest, encodePutRequest, encodeRangeRequest, encodeSnapshotRequest, encodeStatusRequest, encodeTxnRequest, encodeWatchRequest } from './etcdserverpb.ts';
-import { decodeAccessRequest, decodeAccessResponse, decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, decodePromoteRequest, decodeReplayRequest, decodeReplicaStateRequest, decodeReplicaStateResponse, decodeReportServingRequest, decodeReportServingResponse, decodeSpaceRequest, decodeSpaceResponse, decodeTrafficRequest, decodeTrafficResponse, encodeAccessRequest, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest, encodePromoteRequest, encodeReplayRequest, encodeReplicaStateRequest, encodeReportServingRequest, encodeSpaceRequest, encodeTrafficRequest } from './etcdtspb.ts';
+import { decodeAccessRequest, decodeAccessResponse, decodeChangeUsersRequest, decodeChangeUsersResponse, decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, decodePromoteRequest, decodeReplayRequest, decodeReplicaStateRequest, decodeReplicaStateResponse, decodeReportServingRequest, decodeReportServingResponse, decodeSpaceRequest, decodeSpaceResponse, decodeTrafficRequest, decodeTrafficResponse, encodeAccessRequest, encodeChangeUsersRequest, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest, encodePromoteRequest, encodeReplayRequest, encodeReplicaStateRequest, encodeReportServingRequest, encodeSpaceRequest, encodeTrafficRequest } from './etcdtspb.ts';
 import { decodeHealthCheckRequest, decodeHealthCheckResponse, decodeHealthListRequest, decodeHealthListResponse, encodeHealthCheckRequest, encodeHealthListRequest } from './healthpb.ts';
 import { decodeCampaignRequest, decodeCampaignResponse, decodeLeaderRequest, decodeLeaderResponse, decodeProclaimRequest, decodeProclaimResponse, decodeResignRequest, decodeResignResponse, encodeCampaignRequest, encodeLeaderRequest, encodeProclaimRequest, encodeResignRequest } from './v3electionpb.ts';
 import { decodeLockRequest, decodeLockResponse, decodeUnlockRequest, decodeUnlockResponse, encodeLockRequest, encodeUnlockRequest } from './v3lockpb.ts';
@@ -586,6 +586,28 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'source_id', jsonName: 'sourceId', number: 1, type: 'uint64', repeated: false, big: true },
     { name: 'steps', jsonName: 'steps', number: 2, type: 'message', repeated: true, typeName: 'replica.v1.Step' },
   ],
+  'etcdts.v1.ChangeUsersRequest': [
+    { name: 'auth_revision', jsonName: 'authRevision', number: 1, type: 'uint64', repeated: false },
+    { name: 'changes', jsonName: 'changes', number: 2, type: 'message', repeated: true, typeName: 'etcdts.v1.UserChange' },
+  ],
+  'etcdts.v1.UserChange': [
+    { name: 'auth_user_add', jsonName: 'authUserAdd', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.AuthUserAddRequest' },
+    { name: 'auth_user_delete', jsonName: 'authUserDelete', number: 2, type: 'message', repeated: false, typeName: 'etcdserverpb.AuthUserDeleteRequest' },
+    { name: 'auth_user_change_password', jsonName: 'authUserChangePassword', number: 3, type: 'message', repeated: false, typeName: 'etcdserverpb.AuthUserChangePasswordRequest' },
+    { name: 'auth_user_grant_role', jsonName: 'authUserGrantRole', number: 4, type: 'message', repeated: false, typeName: 'etcdserverpb.AuthUserGrantRoleRequest' },
+    { name: 'auth_user_revoke_role', jsonName: 'authUserRevokeRole', number: 5, type: 'message', repeated: false, typeName: 'etcdserverpb.AuthUserRevokeRoleRequest' },
+    { name: 'auth_role_add', jsonName: 'authRoleAdd', number: 6, type: 'message', repeated: false, typeName: 'etcdserverpb.AuthRoleAddRequest' },
+    { name: 'auth_role_delete', jsonName: 'authRoleDelete', number: 7, type: 'message', repeated: false, typeName: 'etcdserverpb.AuthRoleDeleteRequest' },
+    { name: 'auth_role_grant_permission', jsonName: 'authRoleGrantPermission', number: 8, type: 'message', repeated: false, typeName: 'etcdserverpb.AuthRoleGrantPermissionRequest' },
+    { name: 'auth_role_revoke_permission', jsonName: 'authRoleRevokePermission', number: 9, type: 'message', repeated: false, typeName: 'etcdserverpb.AuthRoleRevokePermissionRequest' },
+  ],
+  'etcdts.v1.ChangeUsersResponse': [
+    { name: 'header', jsonName: 'header', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.ResponseHeader' },
+    { name: 'is_made', jsonName: 'isMade', number: 2, type: 'bool', repeated: false },
+    { name: 'enabled', jsonName: 'enabled', number: 3, type: 'bool', repeated: false },
+    { name: 'auth_revision', jsonName: 'authRevision', number: 4, type: 'uint64', repeated: false },
+    { name: 'caller', jsonName: 'caller', number: 5, type: 'string', repeated: false },
+  ],
   'etcdts.v1.PromoteRequest': [
     { name: 'promotion', jsonName: 'promotion', number: 1, type: 'message', repeated: false, typeName: 'replica.v1.Promotion' },
   ],
@@ -861,6 +883,7 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'mark', jsonName: 'mark', number: 6, type: 'string', repeated: false },
     { name: 'problem', jsonName: 'problem', number: 7, type: 'string', repeated: false },
     { name: 'problem_reason', jsonName: 'problemReason', number: 8, type: 'string', repeated: false },
+    { name: 'users_left', jsonName: 'usersLeft', number: 30, type: 'string', repeated: false },
   ],
   'replica.v1.Check': [
     { name: 'revision', jsonName: 'revision', number: 1, type: 'int64', repeated: false },
@@ -1539,6 +1562,17 @@ export const methods = {
       encodeRequest: encodeReplayRequest,
       decodeRequest: decodeReplayRequest,
       decodeResponse: decodeReplicaStateResponse,
+    },
+    ChangeUsers: {
+      name: 'ChangeUsers',
+      path: '/etcdts.v1.Replica/ChangeUsers',
+      kind: 'unary',
+      request: 'etcdts.v1.ChangeUsersRequest',
+      response: 'etcdts.v1.ChangeUsersResponse',
+      routes: [],
+      encodeRequest: encodeChangeUsersRequest,
+      decodeRequest: decodeChangeUsersRequest,
+      decodeResponse: decodeChangeUsersResponse,
     },
     Promote: {
       name: 'Promote',

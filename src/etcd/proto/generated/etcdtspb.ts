@@ -2,7 +2,7 @@
 import { emptyBytes } from '../../../base/bytes.ts';
 import { type Draft, encodeWith, Reader, type Writer } from '../wire.ts';
 import { readRole, readUser, type Role, type RoleInit, type User, type UserInit, writeRole, writeUser } from './authpb.ts';
-import { readResponseHeader, type ResponseHeader, type ResponseHeaderInit, writeResponseHeader } from './etcdserverpb.ts';
+import { readAuthRoleAddRequest, readAuthRoleDeleteRequest, readAuthRoleGrantPermissionRequest, readAuthRoleRevokePermissionRequest, readAuthUserAddRequest, readAuthUserChangePasswordRequest, readAuthUserDeleteRequest, readAuthUserGrantRoleRequest, readAuthUserRevokeRoleRequest, readResponseHeader, type AuthRoleAddRequest, type AuthRoleAddRequestInit, type AuthRoleDeleteRequest, type AuthRoleDeleteRequestInit, type AuthRoleGrantPermissionRequest, type AuthRoleGrantPermissionRequestInit, type AuthRoleRevokePermissionRequest, type AuthRoleRevokePermissionRequestInit, type AuthUserAddRequest, type AuthUserAddRequestInit, type AuthUserChangePasswordRequest, type AuthUserChangePasswordRequestInit, type AuthUserDeleteRequest, type AuthUserDeleteRequestInit, type AuthUserGrantRoleRequest, type AuthUserGrantRoleRequestInit, type AuthUserRevokeRoleRequest, type AuthUserRevokeRoleRequestInit, type ResponseHeader, type ResponseHeaderInit, writeAuthRoleAddRequest, writeAuthRoleDeleteRequest, writeAuthRoleGrantPermissionRequest, writeAuthRoleRevokePermissionRequest, writeAuthUserAddRequest, writeAuthUserChangePasswordRequest, writeAuthUserDeleteRequest, writeAuthUserGrantRoleRequest, writeAuthUserRevokeRoleRequest, writeResponseHeader } from './etcdserverpb.ts';
 import { readPromotion, readReplicaRecord, readStep, type Promotion, type PromotionInit, type ReplicaRecord, type ReplicaRecordInit, type Step, type StepInit, writePromotion, writeReplicaRecord, writeStep } from './replicapb.ts';
 
 export const ForgetLeaderResponse_Outcome = {
@@ -1377,6 +1377,326 @@ export function writeReplayRequest(w: Writer, m: ReplayRequestInit): void {
   }
   if (m.sourceId !== undefined && m.sourceId !== 0n) {
     w.big(m.sourceId); w.byte(8);
+  }
+}
+
+export interface ChangeUsersRequest {
+  /** The changes are made only at this auth revision, and only while the replica follows. */
+  readonly authRevision: number;
+  /** They are proposed in order. One that etcd refuses is left out. */
+  readonly changes: readonly UserChange[];
+}
+export type ChangeUsersRequestInit = {
+  readonly authRevision?: number | undefined;
+  readonly changes?: readonly UserChangeInit[] | undefined;
+};
+
+export function encodeChangeUsersRequest(m: ChangeUsersRequestInit): Uint8Array {
+  return encodeWith(writeChangeUsersRequest, m);
+}
+export function decodeChangeUsersRequest(bytes: Uint8Array): ChangeUsersRequest {
+  return readChangeUsersRequest(new Reader(bytes), undefined);
+}
+
+function newChangeUsersRequest(): Draft<ChangeUsersRequest> {
+  return {
+    authRevision: 0,
+    changes: [],
+  };
+}
+
+export function readChangeUsersRequest(r: Reader, into: ChangeUsersRequest | undefined): ChangeUsersRequest {
+  const m = (into as Draft<ChangeUsersRequest> | undefined) ?? newChangeUsersRequest();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 8: {
+        m.authRevision = r.uint64Clamped();
+        break;
+      }
+      case 18: {
+        const outer = r.enter();
+        m.changes.push(readUserChange(r, undefined));
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeChangeUsersRequest(w: Writer, m: ChangeUsersRequestInit): void {
+  if (m.changes !== undefined) {
+    for (let i = m.changes.length - 1; i >= 0; i--) {
+      const item = m.changes[i] as UserChangeInit;
+      const end = w.size();
+      writeUserChange(w, item);
+      w.uint(w.size() - end);
+      w.byte(18);
+    }
+  }
+  if (m.authRevision !== undefined && m.authRevision !== 0) {
+    w.uint(m.authRevision); w.byte(8);
+  }
+}
+
+/** Exactly one field is set. A password is given as its hash. */
+export interface UserChange {
+  readonly authUserAdd: AuthUserAddRequest | undefined;
+  readonly authUserDelete: AuthUserDeleteRequest | undefined;
+  readonly authUserChangePassword: AuthUserChangePasswordRequest | undefined;
+  readonly authUserGrantRole: AuthUserGrantRoleRequest | undefined;
+  readonly authUserRevokeRole: AuthUserRevokeRoleRequest | undefined;
+  readonly authRoleAdd: AuthRoleAddRequest | undefined;
+  readonly authRoleDelete: AuthRoleDeleteRequest | undefined;
+  readonly authRoleGrantPermission: AuthRoleGrantPermissionRequest | undefined;
+  readonly authRoleRevokePermission: AuthRoleRevokePermissionRequest | undefined;
+}
+export type UserChangeInit = {
+  readonly authUserAdd?: AuthUserAddRequestInit | undefined;
+  readonly authUserDelete?: AuthUserDeleteRequestInit | undefined;
+  readonly authUserChangePassword?: AuthUserChangePasswordRequestInit | undefined;
+  readonly authUserGrantRole?: AuthUserGrantRoleRequestInit | undefined;
+  readonly authUserRevokeRole?: AuthUserRevokeRoleRequestInit | undefined;
+  readonly authRoleAdd?: AuthRoleAddRequestInit | undefined;
+  readonly authRoleDelete?: AuthRoleDeleteRequestInit | undefined;
+  readonly authRoleGrantPermission?: AuthRoleGrantPermissionRequestInit | undefined;
+  readonly authRoleRevokePermission?: AuthRoleRevokePermissionRequestInit | undefined;
+};
+
+export function encodeUserChange(m: UserChangeInit): Uint8Array {
+  return encodeWith(writeUserChange, m);
+}
+export function decodeUserChange(bytes: Uint8Array): UserChange {
+  return readUserChange(new Reader(bytes), undefined);
+}
+
+function newUserChange(): Draft<UserChange> {
+  return {
+    authUserAdd: undefined,
+    authUserDelete: undefined,
+    authUserChangePassword: undefined,
+    authUserGrantRole: undefined,
+    authUserRevokeRole: undefined,
+    authRoleAdd: undefined,
+    authRoleDelete: undefined,
+    authRoleGrantPermission: undefined,
+    authRoleRevokePermission: undefined,
+  };
+}
+
+export function readUserChange(r: Reader, into: UserChange | undefined): UserChange {
+  const m = (into as Draft<UserChange> | undefined) ?? newUserChange();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.authUserAdd = readAuthUserAddRequest(r, m.authUserAdd);
+        r.leave(outer);
+        break;
+      }
+      case 18: {
+        const outer = r.enter();
+        m.authUserDelete = readAuthUserDeleteRequest(r, m.authUserDelete);
+        r.leave(outer);
+        break;
+      }
+      case 26: {
+        const outer = r.enter();
+        m.authUserChangePassword = readAuthUserChangePasswordRequest(r, m.authUserChangePassword);
+        r.leave(outer);
+        break;
+      }
+      case 34: {
+        const outer = r.enter();
+        m.authUserGrantRole = readAuthUserGrantRoleRequest(r, m.authUserGrantRole);
+        r.leave(outer);
+        break;
+      }
+      case 42: {
+        const outer = r.enter();
+        m.authUserRevokeRole = readAuthUserRevokeRoleRequest(r, m.authUserRevokeRole);
+        r.leave(outer);
+        break;
+      }
+      case 50: {
+        const outer = r.enter();
+        m.authRoleAdd = readAuthRoleAddRequest(r, m.authRoleAdd);
+        r.leave(outer);
+        break;
+      }
+      case 58: {
+        const outer = r.enter();
+        m.authRoleDelete = readAuthRoleDeleteRequest(r, m.authRoleDelete);
+        r.leave(outer);
+        break;
+      }
+      case 66: {
+        const outer = r.enter();
+        m.authRoleGrantPermission = readAuthRoleGrantPermissionRequest(r, m.authRoleGrantPermission);
+        r.leave(outer);
+        break;
+      }
+      case 74: {
+        const outer = r.enter();
+        m.authRoleRevokePermission = readAuthRoleRevokePermissionRequest(r, m.authRoleRevokePermission);
+        r.leave(outer);
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeUserChange(w: Writer, m: UserChangeInit): void {
+  if (m.authRoleRevokePermission !== undefined) {
+    const end = w.size();
+    writeAuthRoleRevokePermissionRequest(w, m.authRoleRevokePermission);
+    w.uint(w.size() - end);
+    w.byte(74);
+  }
+  if (m.authRoleGrantPermission !== undefined) {
+    const end = w.size();
+    writeAuthRoleGrantPermissionRequest(w, m.authRoleGrantPermission);
+    w.uint(w.size() - end);
+    w.byte(66);
+  }
+  if (m.authRoleDelete !== undefined) {
+    const end = w.size();
+    writeAuthRoleDeleteRequest(w, m.authRoleDelete);
+    w.uint(w.size() - end);
+    w.byte(58);
+  }
+  if (m.authRoleAdd !== undefined) {
+    const end = w.size();
+    writeAuthRoleAddRequest(w, m.authRoleAdd);
+    w.uint(w.size() - end);
+    w.byte(50);
+  }
+  if (m.authUserRevokeRole !== undefined) {
+    const end = w.size();
+    writeAuthUserRevokeRoleRequest(w, m.authUserRevokeRole);
+    w.uint(w.size() - end);
+    w.byte(42);
+  }
+  if (m.authUserGrantRole !== undefined) {
+    const end = w.size();
+    writeAuthUserGrantRoleRequest(w, m.authUserGrantRole);
+    w.uint(w.size() - end);
+    w.byte(34);
+  }
+  if (m.authUserChangePassword !== undefined) {
+    const end = w.size();
+    writeAuthUserChangePasswordRequest(w, m.authUserChangePassword);
+    w.uint(w.size() - end);
+    w.byte(26);
+  }
+  if (m.authUserDelete !== undefined) {
+    const end = w.size();
+    writeAuthUserDeleteRequest(w, m.authUserDelete);
+    w.uint(w.size() - end);
+    w.byte(18);
+  }
+  if (m.authUserAdd !== undefined) {
+    const end = w.size();
+    writeAuthUserAddRequest(w, m.authUserAdd);
+    w.uint(w.size() - end);
+    w.byte(10);
+  }
+}
+
+export interface ChangeUsersResponse {
+  readonly header: ResponseHeader | undefined;
+  /** Whether the changes were proposed. */
+  readonly isMade: boolean;
+  /** These two are linearizable, and from after the changes. */
+  readonly enabled: boolean;
+  readonly authRevision: number;
+  /** The caller's user; empty without authentication. */
+  readonly caller: string;
+}
+export type ChangeUsersResponseInit = {
+  readonly header?: ResponseHeaderInit | undefined;
+  readonly isMade?: boolean | undefined;
+  readonly enabled?: boolean | undefined;
+  readonly authRevision?: number | undefined;
+  readonly caller?: string | undefined;
+};
+
+export function encodeChangeUsersResponse(m: ChangeUsersResponseInit): Uint8Array {
+  return encodeWith(writeChangeUsersResponse, m);
+}
+export function decodeChangeUsersResponse(bytes: Uint8Array): ChangeUsersResponse {
+  return readChangeUsersResponse(new Reader(bytes), undefined);
+}
+
+function newChangeUsersResponse(): Draft<ChangeUsersResponse> {
+  return {
+    header: undefined,
+    isMade: false,
+    enabled: false,
+    authRevision: 0,
+    caller: '',
+  };
+}
+
+export function readChangeUsersResponse(r: Reader, into: ChangeUsersResponse | undefined): ChangeUsersResponse {
+  const m = (into as Draft<ChangeUsersResponse> | undefined) ?? newChangeUsersResponse();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.header = readResponseHeader(r, m.header);
+        r.leave(outer);
+        break;
+      }
+      case 16: {
+        m.isMade = r.bool();
+        break;
+      }
+      case 24: {
+        m.enabled = r.bool();
+        break;
+      }
+      case 32: {
+        m.authRevision = r.uint64Clamped();
+        break;
+      }
+      case 42: {
+        m.caller = r.string();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeChangeUsersResponse(w: Writer, m: ChangeUsersResponseInit): void {
+  if (m.caller !== undefined && m.caller !== '') {
+    w.string(m.caller); w.byte(42);
+  }
+  if (m.authRevision !== undefined && m.authRevision !== 0) {
+    w.uint(m.authRevision); w.byte(32);
+  }
+  if (m.enabled !== undefined && m.enabled !== false) {
+    w.bool(m.enabled); w.byte(24);
+  }
+  if (m.isMade !== undefined && m.isMade !== false) {
+    w.bool(m.isMade); w.byte(16);
+  }
+  if (m.header !== undefined) {
+    const end = w.size();
+    writeResponseHeader(w, m.header);
+    w.uint(w.size() - end);
+    w.byte(10);
   }
 }
 

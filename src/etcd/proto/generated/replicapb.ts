@@ -873,7 +873,7 @@ export interface Report {
   readonly completeMs: number;
   readonly sourceRevision: number;
   readonly sourceBytes: number;
-  /** The fingerprint of the source's users and roles. */
+  /** The record's `seeded_users` while the users match, and else the fingerprint of the differences. */
   readonly users: string;
   /** JSON by which the next follower recognises the source's history. */
   readonly mark: string;
@@ -881,6 +881,8 @@ export interface Report {
   readonly problem: string;
   /** Its code, such as OtherCluster or LoginRefused; empty if waiting may end it. */
   readonly problemReason: string;
+  /** Those differences in words. It goes with `users`. */
+  readonly usersLeft: string;
 }
 export type ReportInit = {
   readonly atMs?: number | undefined;
@@ -891,6 +893,7 @@ export type ReportInit = {
   readonly mark?: string | undefined;
   readonly problem?: string | undefined;
   readonly problemReason?: string | undefined;
+  readonly usersLeft?: string | undefined;
 };
 
 export function encodeReport(m: ReportInit): Uint8Array {
@@ -910,6 +913,7 @@ function newReport(): Draft<Report> {
     mark: '',
     problem: '',
     problemReason: '',
+    usersLeft: '',
   };
 }
 
@@ -950,6 +954,10 @@ export function readReport(r: Reader, into: Report | undefined): Report {
         m.problemReason = r.string();
         break;
       }
+      case 242: {
+        m.usersLeft = r.string();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -958,6 +966,9 @@ export function readReport(r: Reader, into: Report | undefined): Report {
 }
 
 export function writeReport(w: Writer, m: ReportInit): void {
+  if (m.usersLeft !== undefined && m.usersLeft !== '') {
+    w.string(m.usersLeft); w.byte(1); w.byte(242);
+  }
   if (m.problemReason !== undefined && m.problemReason !== '') {
     w.string(m.problemReason); w.byte(66);
   }
@@ -1116,7 +1127,7 @@ export function writeStop(w: Writer, m: StopInit): void {
 /** The operator cannot reach the source, so it asks the follower to promote. Each request gets one attempt: a later one could take a quiet second for a source without clients. */
 export interface PromotionRequest {
   readonly id: string;
-  /** The fingerprint of the source's changed users that a person has accepted. */
+  /** The fingerprint of the users' differences that a person has accepted. */
   readonly acknowledgedUsers: string;
   /** It promotes nothing after this time. */
   readonly untilMs: number;

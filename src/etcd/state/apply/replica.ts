@@ -145,6 +145,7 @@ function merged({ report: last, seededMs }: ReplicaRecord, report: Report): Repo
     sourceRevision: report.sourceRevision || before.sourceRevision,
     sourceBytes: report.sourceBytes || before.sourceBytes,
     users: report.users || before.users,
+    usersLeft: report.users ? report.usersLeft : before.usersLeft,
     mark: report.mark || before.mark,
   };
 }

@@ -116,6 +116,7 @@ const targets: {
   ReplicaState: 'read',
   // The source's own log says who made these changes.
   Replay: 'read',
+  ChangeUsers: 'read',
   Promote: ({ promotion }) => ({ forced: promotion?.isForced === true }),
 };
 

@@ -71,7 +71,7 @@ const promoteFields = object(
     acceptLoss: flag(
       'With force: promote even if the source still answers and has changes that the replica lacks.',
     ).optional(),
-    acknowledgeUsers: text("The fingerprint of the source's changed users, from the status.", {
+    acknowledgeUsers: text("The fingerprint of the users' differences, from the status.", {
       pattern: /^[0-9a-f]{8}$/,
       maxLength: 8,
       expected: 'eight hexadecimal digits, in quotes',

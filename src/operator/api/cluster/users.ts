@@ -21,9 +21,7 @@ export const usersFields = {
 /** The reserved etcd users, and the role with all permissions. */
 export const rootUser = 'root';
 export const rootRole = 'root';
-export const operatorUser = 'etcd-ts-operator';
-/** The role in which the operator lists the users that it manages. */
-export const userRecordRole = 'etcd-ts-managed-users';
+export { operatorUser, userRecordRole } from '../../../base/reports/reserved-users.ts';
 
 type WithAuth = {
   readonly metadata: { readonly name: string };

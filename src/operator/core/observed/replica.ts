@@ -26,8 +26,10 @@ export type ReplicaRecord = {
   readonly flagAdvice?: readonly string[] | undefined;
   readonly problem: string;
   readonly problemReason?: string;
-  /** The fingerprint of the source's users: '' while unchanged, undefined while unknown. */
+  /** The fingerprint of the users' differences: '' without any, undefined while unknown. */
   readonly changedUsers: string | undefined;
+  /** Those differences in words; a follower of 0.8 has none. */
+  readonly usersLeft?: string;
   readonly verified?: { readonly revision: number; readonly atMs: number } | undefined;
   readonly unverified: string;
   readonly stop?: { readonly reason: string; readonly message: string } | undefined;

@@ -1,4 +1,5 @@
 /** `Following`, `Verified` and `UsersMatch`. Their messages have no figure that keeps changing. */
+import { changedUsersText } from '../../../base/reports/different-users.ts';
 import { type BareCondition, type Cause, conditionIn, withRemedies } from '../../api/conditions.ts';
 import { actionDescriptions } from '../../core/action.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
@@ -93,18 +94,16 @@ function verified({ stop, verified: last, unverified }: ReplicaRecord): BareCond
   return { type, status: 'Unknown', reason: 'NotCompared', message: unverified };
 }
 
-function usersMatch({ changedUsers }: ReplicaRecord): BareCondition {
+function usersMatch({ changedUsers, usersLeft = '' }: ReplicaRecord): BareCondition {
   const type = 'UsersMatch';
   if (changedUsers === undefined) {
     const message = "the follower has not read the source's users yet";
     return { type, status: 'Unknown', reason: 'UsersUnread', message };
   }
   if (changedUsers === '') {
-    const message = "the source's users and roles are as they were at the seed";
+    const message = "the replica has followed every change of the source's users and roles";
     return { type, status: 'True', reason: 'UsersUnchanged', message };
   }
-  const message =
-    "the source's users or roles have changed since the seed, and are not copied: make the same " +
-    `changes here, and promote with --acknowledge-users=${changedUsers}`;
+  const message = changedUsersText(changedUsers, usersLeft);
   return { type, status: 'False', reason: 'UsersChanged', message };
 }

@@ -1,13 +1,13 @@
 import { userRecordRole } from '../../api/cluster/users.ts';
 import type { AccessChange } from '../../core/observed/users.ts';
 import { describePermission } from './permissions.ts';
-import { recordedUsers } from './user-record.ts';
+import { describeEntry } from './user-record.ts';
 
 /** Describes a change for a status or an event. */
 export function describeChange(change: AccessChange): string {
   if ('permission' in change && change.role === userRecordRole) {
     const how = change.do === 'grant-permission' ? 'list' : 'no longer list';
-    return `${how} user ${recordedUsers([change.permission]).join()} in role ${change.role}`;
+    return `${how} ${describeEntry(change.permission)} in role ${change.role}`;
   }
   switch (change.do) {
     case 'make-secret':

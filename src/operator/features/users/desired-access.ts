@@ -1,3 +1,4 @@
+import { sourceRecordRole } from '../../../base/reports/reserved-users.ts';
 import {
   operatorUser,
   rootRole,
@@ -53,7 +54,7 @@ export function desiredAccess(
   const countingRoles = chosen(roles, ({ roleName }) => roleName, idle).filter(
     (role) =>
       isFree(role, role.roleName, [rootRole], 'etcd') &&
-      isFree(role, role.roleName, [userRecordRole], 'the operator'),
+      isFree(role, role.roleName, [userRecordRole, sourceRecordRole], 'the operator'),
   );
   const countingUsers = chosen(users, ({ userName }) => userName, idle).filter((user) =>
     isFree(user, user.userName, [rootUser, operatorUser], `EtcdCluster ${cluster.metadata.name}`),

@@ -50,7 +50,8 @@ export function planAccess(
     problem: undefined,
   };
   const own = joined([removed, ...wanted.users.filter(({ by }) => by === undefined).map(gapOf)]);
-  const entries: AccessChange[] = [];
+  const { additions = [], removals = [] } = record?.standbyChanges(cluster, wanted) ?? {};
+  const entries: AccessChange[] = [...additions];
   const declared = new Map<string, AccessDiff>();
   for (const [uid, problem] of wanted.idle) declared.set(uid, { changes: [], problem });
   for (const role of wanted.roles) {
@@ -73,7 +74,7 @@ export function planAccess(
   const isOpen = (change: AccessChange): boolean => !refused.has(changeId(change));
   const first = toSwitch?.do === 'disable' ? [toSwitch] : own.changes;
   const others = grantsFirst([...declared.values()], found);
-  const next = [...first, ...entries, ...others].find(isOpen);
+  const next = [...first, ...entries, ...others, ...removals].find(isOpen);
   const mayEnable = own.changes.length === 0 && whole.problem === undefined;
   const last = toSwitch !== undefined && mayEnable && isOpen(toSwitch) ? toSwitch : undefined;
   return { change: next ?? last, own: whole, declared };

@@ -2,56 +2,94 @@
  * Records in etcd which users must go with their EtcdUser. A finalizer cannot reach a backup or the
  * volumes of a deleted cluster, but this record is in every copy of the data that has the user. It
  * is a role that no user has, with one permission for each name, so it takes no key and no revision
- * from applications.
+ * from applications. A standby records every name that it declares, and its follower copies none.
  */
+import { entryPrefixes } from '../../../base/reports/reserved-users.ts';
+import { isReplica, replicaStatusOf } from '../../api/cluster/replica.ts';
 import { userRecordRole as role } from '../../api/cluster/users.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { AccessChange, FoundAccess, Permission } from '../../core/observed/users.ts';
-import type { DesiredUser } from './desired-access.ts';
+import type { DesiredAccess, DesiredUser } from './desired-access.ts';
 
-const prefix = `${role}/`;
+const { deleted: prefix } = entryPrefixes;
 
 export function recordedUsers(permissions: readonly Permission[] = []): readonly string[] {
+  return entriesIn(permissions)
+    .filter((entry) => entry.startsWith(prefix))
+    .map((entry) => entry.slice(prefix.length));
+}
+
+/** Such as `user app`. */
+export function describeEntry(permission: Permission): string {
+  const [entry = ''] = entriesIn([permission]);
+  const kind = entry.startsWith(entryPrefixes.role) ? 'role' : 'user';
+  return `${kind} ${entry.slice(entry.indexOf('/') + 1)}`;
+}
+
+function entriesIn(permissions: readonly Permission[] = []): readonly string[] {
   return permissions
-    .filter(({ key, rangeEnd }) => key.startsWith(prefix) && rangeEnd === '')
-    .map(({ key }) => Buffer.from(key.slice(prefix.length), 'latin1').toString());
+    .filter(({ rangeEnd }) => rangeEnd === '')
+    .map(({ key }) => Buffer.from(key, 'latin1').toString())
+    .filter((entry) => Object.values(entryPrefixes).some((one) => entry.startsWith(one)));
 }
 
 /** An entry is made before its user and removed after it, so a crash leaves no user unrecorded. */
 export class UserRecord {
   readonly #found: FoundAccess;
-  readonly #names: ReadonlySet<string>;
+  readonly #entries: ReadonlySet<string>;
 
   constructor(found: FoundAccess) {
     this.#found = found;
-    this.#names = new Set(recordedUsers(found.roles.get(role)));
+    this.#entries = new Set(entriesIn(found.roles.get(role)));
   }
 
   /** Brings the entry of a declared user in line with its reclaim policy. */
   changesFor({ name, by }: DesiredUser): readonly AccessChange[] {
     if (by === undefined) return [];
+    const entry = prefix + name;
     const isGone = by.metadata.isBeingDeleted && !this.#found.users.has(name);
     if (by.reclaimPolicy === 'Retain' || isGone)
-      return this.#names.has(name) ? [this.#removal(name)] : [];
-    if (this.#names.has(name) || by.metadata.isBeingDeleted) return [];
-    if (!this.#found.roles.has(role)) return [{ do: 'add-role', role }];
-    return [{ do: 'grant-permission', role, permission: entryOf(name) }];
+      return this.#entries.has(entry) ? [this.#removal(entry)] : [];
+    return this.#entries.has(entry) || by.metadata.isBeingDeleted ? [] : [this.#addition(entry)];
+  }
+
+  /** The entries of a standby's other names: those that it lacks, and those that are left over. */
+  standbyChanges(cluster: EtcdCluster, { users, roles }: DesiredAccess) {
+    const isUnknown = cluster.spec.replica !== undefined && !replicaStatusOf(cluster);
+    const retained = users.filter(({ by }) => by?.reclaimPolicy === 'Retain');
+    const declared = [
+      ...retained.map(({ name }) => entryPrefixes.retained + name),
+      ...roles.map(({ name }) => entryPrefixes.role + name),
+    ];
+    const wanted = new Set(isReplica(cluster) || isUnknown ? declared : []);
+    const lacking = [...wanted].filter((entry) => !this.#entries.has(entry));
+    const left = [...this.#entries].filter((one) => !one.startsWith(prefix) && !wanted.has(one));
+    return {
+      additions: lacking.map((entry) => this.#addition(entry)),
+      removals: left.map((entry) => this.#removal(entry)),
+    };
   }
 
   /** Deletes the recorded users that are no longer declared. */
   deletions(wanted: readonly DesiredUser[]): readonly AccessChange[] {
     const declared = new Set(wanted.map(({ name }) => name));
-    const left = [...this.#names].filter((name) => !declared.has(name));
+    const left = recordedUsers(this.#found.roles.get(role)).filter((name) => !declared.has(name));
     return left.map((user) =>
-      this.#found.users.has(user) ? { do: 'delete-user', user } : this.#removal(user),
+      this.#found.users.has(user) ? { do: 'delete-user', user } : this.#removal(prefix + user),
     );
   }
 
-  #removal(name: string): AccessChange {
-    if (this.#names.size === 1) return { do: 'delete-role', role };
-    return { do: 'revoke-permission', role, permission: entryOf(name) };
+  #addition(entry: string): AccessChange {
+    if (!this.#found.roles.has(role)) return { do: 'add-role', role };
+    return { do: 'grant-permission', role, permission: permissionOf(entry) };
+  }
+
+  #removal(entry: string): AccessChange {
+    if (this.#entries.size === 1) return { do: 'delete-role', role };
+    return { do: 'revoke-permission', role, permission: permissionOf(entry) };
   }
 }
 
-function entryOf(name: string): Permission {
-  return { key: Buffer.from(prefix + name).toString('latin1'), rangeEnd: '', access: 'Read' };
+function permissionOf(entry: string): Permission {
+  return { key: Buffer.from(entry).toString('latin1'), rangeEnd: '', access: 'Read' };
 }

@@ -55,6 +55,7 @@ function recordOf(stored: StoredRecord): ReplicaRecord {
     problem: short(report?.problem),
     problemReason: short(report?.problemReason),
     changedUsers: users === seededUsers ? '' : users && short(users),
+    usersLeft: short(report?.usersLeft),
     unverified: short(stored.unverified),
     stop: stop && { reason: short(stop.reason), message: short(stop.message) },
     request: request && {

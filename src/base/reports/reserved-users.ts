@@ -1,0 +1,18 @@
+/** The users and roles that etcd-ts keeps for itself in a cluster, and the operator's list. */
+
+export const operatorUser = 'etcd-ts-operator';
+/** The role in which the operator lists the users that it manages. */
+export const userRecordRole = 'etcd-ts-managed-users';
+/** The role in which a replica lists what it knows of its source's users and roles. */
+export const sourceRecordRole = 'etcd-ts-source-users';
+
+/**
+ * Each entry of the operator's list is a permission, whose key is one of these and a name. A user
+ * under `deleted` goes with its EtcdUser. A standby also lists the other names that it declares,
+ * so that its follower leaves them alone.
+ */
+export const entryPrefixes = {
+  deleted: `${userRecordRole}/`,
+  retained: `${userRecordRole}:retained/`,
+  role: `${userRecordRole}:role/`,
+} as const;

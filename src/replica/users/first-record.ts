@@ -1,0 +1,53 @@
+/** Begins the record of a replica that has none: 0.8 has seeded it, or the role was deleted. */
+import type { UserChangeInit } from '../../etcd/proto/generated/etcdtspb.ts';
+import { type Facts, isSame, slotOf } from './facts.ts';
+import type { OwnUsers, Wanted } from './plan.ts';
+import { addRecord, type Mark, mark, settledMarks, unsure } from './source-record.ts';
+
+/** The side whose users are still those of the seed. */
+export type Unchanged = 'source' | 'replica' | 'neither';
+
+/** It changes no user. The version comes last, so an interrupted beginning is taken up again. */
+export function beginRecord(
+  own: OwnUsers,
+  wanted: Wanted,
+  unchanged: Unchanged,
+): readonly UserChangeInit[] {
+  const { record, facts, state } = own;
+  const marks = {
+    source: () => settledMarks(withOwnPasswords(wanted, facts, false), facts),
+    replica: () => settledMarks(facts, facts),
+    neither: () => disputedMarks(own, withOwnPasswords(wanted, facts, true)),
+  }[unchanged]();
+  const isMarked = ({ fact }: Mark): boolean =>
+    fact[0] === 'own' ? record.ownPasswords(fact[1]).length > 0 : record.marks.has(slotOf(fact));
+  const version = unchanged === 'replica' ? state.authRevision : wanted.authRevision;
+  return [
+    ...(record.exists ? [] : [addRecord]),
+    ...(unchanged === 'neither' && !record.isUnsure ? [mark(unsure)] : []),
+    ...marks.filter((one) => !isMarked(one)).map((one) => mark(one.fact, one.state)),
+    mark(['version', `${version}`]),
+  ];
+}
+
+/** The source had the replica's passwords at the seed, as far as anything tells. */
+function withOwnPasswords({ facts, logins }: Wanted, own: Facts, hasChanged: boolean): Facts {
+  return new Map(
+    Array.from(facts, ([slot, fact]) => {
+      const isAssumed = fact[0] === 'password' && (hasChanged || !logins.has(fact[1]));
+      return [slot, (isAssumed && own.get(slot)) || fact];
+    }),
+  );
+}
+
+function disputedMarks(own: OwnUsers, source: Facts): readonly Mark[] {
+  const surplus = [...own.facts].filter(
+    ([slot, fact]) => !source.has(slot) && fact[0] !== 'password' && !own.ownerOf(fact),
+  );
+  return [
+    ...surplus.map(([, fact]): Mark => ({ fact, state: 'surplus' })),
+    ...Array.from(source, ([slot, fact]): Mark => {
+      return { fact, state: isSame(own.facts.get(slot), fact) ? 'settled' : 'missing' };
+    }),
+  ];
+}

@@ -1,0 +1,280 @@
+/**
+ * One round of copying users. A change is marked before it is made, and settled in a later round
+ * that sees it. So any part of a round may be lost, and one that arrives late brings its marks
+ * along, by which the next round takes it back.
+ */
+import { base64, emptyBytes, utf8Text } from '../../base/bytes.ts';
+import { entryPrefixes, userRecordRole } from '../../base/reports/reserved-users.ts';
+import type { AccessState, AccessUser } from '../../etcd/db/restore/access-state.ts';
+import type { UserChangeInit } from '../../etcd/proto/generated/etcdtspb.ts';
+import { isValidPermissionRange } from '../../etcd/state/auth/user-permissions.ts';
+import type { Cause, Difference } from './differences.ts';
+import {
+  digestOf,
+  emptyDigest,
+  type Fact,
+  type Facts,
+  factsOf,
+  isSame,
+  permissionOf,
+  roleSlot,
+  root,
+  slotOf,
+  unknownDigest,
+  userSlot,
+} from './facts.ts';
+import {
+  addRecord,
+  type Mark,
+  mark,
+  type Note,
+  SourceRecord,
+  type State,
+  unmark,
+  unsure,
+} from './source-record.ts';
+
+/** The user as whom this program acts on the replica; empty without authentication. */
+export type Caller = {
+  readonly name: string;
+  /** False if it logs in with the source's password, which must then be copied. */
+  readonly hasOwnPassword: boolean;
+};
+
+export type Login = NonNullable<AccessUser['login']>;
+
+export type Wanted = {
+  readonly facts: Facts;
+  /** 0 for etcd 3.4. */
+  readonly authRevision: number;
+  /** The hashes that the source has told, by user. */
+  readonly logins: ReadonlyMap<string, Login>;
+  /** A password may have changed unseen. */
+  readonly isUnsure: boolean;
+};
+
+export type Plan = {
+  /** In order. Any beginning of them may be made alone. */
+  readonly changes: readonly UserChangeInit[];
+  readonly differences: readonly Difference[];
+};
+
+/** The replica's users at one auth revision. */
+export class OwnUsers {
+  readonly state: AccessState;
+  readonly facts: Facts;
+  readonly record: SourceRecord;
+  readonly #entries: ReadonlySet<string>;
+
+  constructor(state: AccessState) {
+    this.state = state;
+    this.facts = factsOf(state);
+    this.record = new SourceRecord(state);
+    const list = state.roles.find(({ name }) => utf8Text(name) === userRecordRole);
+    this.#entries = new Set(list?.keyPermission.map(({ key }) => utf8Text(key)));
+  }
+
+  /** Why facts of this name are never copied. */
+  ownerOf([kind, name]: Fact): Cause | undefined {
+    if (kind === 'authentication') return 'switch';
+    const { deleted, retained, role } = entryPrefixes;
+    const isRole = kind === 'role' || kind === 'permission';
+    if (!isRole && name === root) return 'root';
+    const prefixes = isRole ? [role] : [deleted, retained];
+    return prefixes.some((prefix) => this.#entries.has(prefix + name)) ? 'declared' : undefined;
+  }
+}
+
+/** Users and roles come before what refers to them. */
+const kinds = ['user', 'role', 'password', 'grant', 'permission', 'authentication'];
+
+export function planCopy(own: OwnUsers, wanted: Wanted, caller: Caller): Plan {
+  const { record } = own;
+  const round = new Round(own, wanted, caller);
+  const byKind = (a: Fact, b: Fact): number => kinds.indexOf(a[0]) - kinds.indexOf(b[0]);
+  const lost = [...record.marks].flatMap(([slot, [first]]) =>
+    first === undefined || wanted.facts.has(slot) ? [] : [first.fact],
+  );
+  // What takes rights away goes first, so that a long list of additions does not hold it up.
+  for (const fact of lost.sort(byKind)) round.remove(fact);
+  for (const fact of [...wanted.facts.values()].sort(byKind)) round.add(fact);
+  if (!record.exists && round.changes.length === 0) return { changes: [], differences: [] };
+  const version: Note = ['version', `${wanted.authRevision}`];
+  const others = record.versions.filter((one) => !isSame(one, version));
+  const changes = [
+    ...(record.exists ? [] : [addRecord]),
+    ...(wanted.isUnsure && !record.isUnsure ? [mark(unsure)] : []),
+    ...round.changes,
+    ...(others.length === record.versions.length ? [mark(version)] : []),
+    ...others.map(unmark),
+    ...(!wanted.isUnsure && record.isUnsure ? [unmark(unsure)] : []),
+  ];
+  const doubt: Difference[] = wanted.isUnsure ? [{ cause: 'unsure', fact: version }] : [];
+  return { changes, differences: [...round.differences, ...doubt] };
+}
+
+type PasswordFact = Fact & { 0: 'password' };
+
+class Round {
+  readonly changes: UserChangeInit[] = [];
+  readonly differences: Difference[] = [];
+  readonly #own: OwnUsers;
+  readonly #wanted: Wanted;
+  readonly #caller: Caller;
+  /** The slots of the users and roles that this round deletes. Their facts wait for the next. */
+  readonly #deleted = new Set<string>();
+
+  constructor(own: OwnUsers, wanted: Wanted, caller: Caller) {
+    this.#own = own;
+    this.#wanted = wanted;
+    this.#caller = caller;
+  }
+
+  /** For a marked fact that the source has lost. */
+  remove(fact: Fact): void {
+    if (fact[0] === 'password') this.#noteOwn(fact[1], undefined);
+    if (fact[0] === 'password' || !this.#own.facts.has(slotOf(fact))) {
+      this.changes.push(...this.#marksOf(fact).map((one) => unmark(one.fact)));
+      return;
+    }
+    const state = this.#stateOf(fact) === 'surplus' ? 'surplus' : 'removed';
+    const isRootRole = fact[0] === 'grant' && fact[2] === root;
+    const locksOut = fact[1] === this.#caller.name && (fact[0] === 'user' || isRootRole);
+    const cause = this.#own.ownerOf(fact) ?? (locksOut ? 'login' : undefined);
+    if (cause !== undefined || state === 'surplus') this.#report(fact, state, cause ?? 'earlier');
+    else if (partsOf(fact).some((slot) => this.#deleted.has(slot))) this.#mark(fact, state);
+    else {
+      this.#deleted.add(slotOf(fact));
+      this.#make(fact, state, [removalOf(fact)]);
+    }
+  }
+
+  /** For each fact of the source. */
+  add(fact: Fact): void {
+    const before = this.#stateOf(fact);
+    const own = this.#own.facts.get(slotOf(fact));
+    const owner = this.#own.ownerOf(fact);
+    if (before === 'settled') {
+      // The replica's operator or administrator decides these, and clients would miss them.
+      if (owner !== undefined && fact[0] !== 'password' && !isSame(own, fact))
+        this.differences.push({ fact, cause: owner });
+      return;
+    }
+    if (fact[0] === 'password') return this.#addPassword(fact, own?.[2], owner);
+    const state = before === 'missing' ? before : 'added';
+    const parts = partsOf(fact);
+    if (parts.some((slot) => this.#deleted.has(slot))) this.#mark(fact, state);
+    else if (isSame(own, fact)) this.#mark(fact, 'settled');
+    else if (owner || state === 'missing') this.#report(fact, state, owner ?? 'earlier');
+    else if (parts.some((slot) => !this.#own.facts.has(slot))) this.#report(fact, state, 'lacking');
+    else if (fact[0] === 'permission' && !isValidPermissionRange(permissionOf(fact)))
+      this.#report(fact, state, 'invalid');
+    else {
+      const addition = additionOf(fact, this.#wanted.logins.get(fact[1]));
+      // A grant would not replace every permission for the same range.
+      this.#make(fact, state, own === undefined ? [addition] : [removalOf(own), addition]);
+    }
+  }
+
+  #addPassword(fact: PasswordFact, own: string | undefined, owner: Cause | undefined): void {
+    const [, name, digest] = fact;
+    const isCaller = name === this.#caller.name;
+    const cause = owner ?? (isCaller && this.#caller.hasOwnPassword ? 'login' : undefined);
+    if (cause !== undefined) return this.#comparePassword(fact, own, cause);
+    if (own === undefined) return this.#report(fact, 'added', 'lacking');
+    if (own === digest || (digest === unknownDigest && own !== emptyDigest)) {
+      this.#noteOwn(name, undefined);
+      return this.#mark(fact, 'settled');
+    }
+    const hash = this.#wanted.logins.get(name)?.password;
+    if (hash === undefined || digestOf(hash) !== digest) return this.#report(fact, 'added', 'hash');
+    const user = this.#own.state.users.find((one) => utf8Text(one.name) === name);
+    if (user?.login?.options?.noPassword !== true) {
+      const authUserChangePassword = { name, hashedPassword: base64(hash) };
+      return this.#make(fact, 'added', [{ authUserChangePassword }]);
+    }
+    if (isCaller) return this.#report(fact, 'added', 'login');
+    // Such a user cannot get a password, so the source has deleted it and added another.
+    const again = [...this.#wanted.facts.values()].filter(
+      (one) => one[1] === name && (one[0] === 'user' || one[0] === 'grant'),
+    );
+    this.#deleted.add(userSlot(name));
+    const marks = again.map((one) => mark(one, 'added'));
+    this.#make(fact, 'added', [...marks, removalOf(['user', name])]);
+  }
+
+  /** Hashes have salt. So two passwords count as equal once each side has changed its own. */
+  #comparePassword(fact: PasswordFact, own: string | undefined, cause: Cause): void {
+    const [, name, digest] = fact;
+    const replaced = this.#marksOf(fact).find(({ state }) => state === 'settled')?.fact[2];
+    const earlier = this.#own.record.ownPasswords(name)[0]?.[2] ?? replaced;
+    const isNew = replaced === unknownDigest || digest === unknownDigest;
+    const isInStep = own !== undefined && (own === digest || own !== earlier || isNew);
+    const noted = isInStep ? own : earlier;
+    this.#noteOwn(name, noted === digest ? undefined : noted);
+    if (isInStep) this.#mark(fact, 'settled');
+    else this.#report(fact, 'added', cause);
+  }
+
+  #noteOwn(name: string, digest: string | undefined): void {
+    const notes = this.#own.record.ownPasswords(name);
+    if (digest !== undefined && !notes.some((note) => note[2] === digest))
+      this.changes.push(mark(['own', name, digest]));
+    this.changes.push(...notes.filter((note) => note[2] !== digest).map(unmark));
+  }
+
+  #make(fact: Fact, state: State, changes: readonly UserChangeInit[]): void {
+    if (this.#stateOf(fact) === state) this.changes.push(mark(fact, state));
+    this.#report(fact, state, 'waiting');
+    this.changes.push(...changes);
+  }
+
+  #report(fact: Fact, state: State, cause: Cause): void {
+    this.#mark(fact, state);
+    this.differences.push({ fact, cause, isLost: state === 'removed' || state === 'surplus' });
+  }
+
+  #mark(fact: Fact, state: State): void {
+    if (this.#stateOf(fact) === state) return;
+    const others = this.#marksOf(fact).filter((one) => !isSame(one.fact, fact));
+    this.changes.push(mark(fact, state), ...others.map((one) => unmark(one.fact)));
+  }
+
+  #marksOf(fact: Fact): readonly Mark<Fact>[] {
+    return this.#own.record.marks.get(slotOf(fact)) ?? [];
+  }
+
+  /** Undefined unless the slot has exactly this fact. */
+  #stateOf(fact: Fact): State | undefined {
+    const [only, other] = this.#marksOf(fact);
+    return other === undefined && isSame(only?.fact, fact) ? only?.state : undefined;
+  }
+}
+
+/** The slots of the user and the role that a fact needs. */
+function partsOf(fact: Fact): readonly string[] {
+  if (fact[0] === 'permission') return [roleSlot(fact[1])];
+  if (fact[0] !== 'grant') return [];
+  return [userSlot(fact[1]), ...(fact[2] === root ? [] : [roleSlot(fact[2])])];
+}
+
+/** No password matches the empty hash that a user has until the source tells its own. */
+function additionOf(fact: Fact, login: Login | undefined): UserChangeInit {
+  const [, name] = fact;
+  if (fact[0] === 'grant') return { authUserGrantRole: { user: name, role: fact[2] } };
+  if (fact[0] === 'permission')
+    return { authRoleGrantPermission: { name, perm: permissionOf(fact) } };
+  if (fact[0] === 'role') return { authRoleAdd: { name } };
+  const hashedPassword = base64(login?.password ?? emptyBytes);
+  return { authUserAdd: { name, hashedPassword, options: login?.options } };
+}
+
+function removalOf(fact: Fact): UserChangeInit {
+  const [kind, name] = fact;
+  if (fact[0] === 'grant') return { authUserRevokeRole: { name, role: fact[2] } };
+  if (fact[0] === 'permission') {
+    const { key, rangeEnd } = permissionOf(fact);
+    return { authRoleRevokePermission: { role: name, key, rangeEnd } };
+  }
+  return kind === 'role' ? { authRoleDelete: { role: name } } : { authUserDelete: { name } };
+}

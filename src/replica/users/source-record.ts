@@ -1,0 +1,151 @@
+/**
+ * What a replica knows of its source's users, and how far it has followed them. Like the operator's
+ * list it is a role that no user has, with one permission for each mark. So it changes in the same
+ * order as the users, and members of every release keep it.
+ */
+import { compareBytes, emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
+import {
+  operatorUser,
+  sourceRecordRole as role,
+  userRecordRole,
+} from '../../base/reports/reserved-users.ts';
+import { type AccessState, isUntouched } from '../../etcd/db/restore/access-state.ts';
+import type { Permission } from '../../etcd/proto/generated/authpb.ts';
+import type { UserChangeInit } from '../../etcd/proto/generated/etcdtspb.ts';
+import { type Fact, type Facts, factsOf, isSame, slotOf } from './facts.ts';
+
+/**
+ * A mark's state is the type of its permission, which a grant changes in place.
+ * - settled: the source has the fact, and the replica has had it. It is not copied again.
+ * - added, removed: the source has made this change, and the replica was not yet seen with it.
+ * - missing, surplus: the sides differed when the record began. Either may have changed, so the
+ *   difference is only reported.
+ */
+const states = ['settled', 'added', 'removed', 'missing', 'surplus'] as const;
+export type State = (typeof states)[number];
+
+export type Note =
+  /** The source's auth revision, written after all its facts. 0 for etcd 3.4. */
+  | readonly [kind: 'version', authRevision: string]
+  /** The source may have passwords that the record lacks. */
+  | readonly [kind: 'unsure', nothing: '']
+  /** The replica's password when it was last in step with another one at the source. */
+  | readonly [kind: 'own', user: string, digest: string];
+
+export type Mark<T = Fact | Note> = { readonly fact: T; readonly state: State };
+
+export const unsure: Note = ['unsure', ''];
+
+const prefix = `${role}/`;
+const lengths: Readonly<Record<string, number>> = {
+  ...{ authentication: 2, user: 2, role: 2, password: 3, grant: 3, permission: 5 },
+  ...{ version: 2, unsure: 2, own: 3 },
+};
+
+export class SourceRecord {
+  readonly exists: boolean;
+  /** By slot. A slot has two while one replaces the other. */
+  readonly marks = new Map<string, Mark<Fact>[]>();
+  readonly #notes = new Map<string, Note[]>();
+
+  constructor({ roles }: AccessState) {
+    const found = roles.find(({ name }) => utf8Text(name) === role);
+    this.exists = found !== undefined;
+    for (const { fact, state } of (found?.keyPermission ?? []).flatMap(markOf)) {
+      if (fact[0] === 'version' || fact[0] === 'unsure' || fact[0] === 'own') {
+        const key = fact[0] === 'own' ? `own ${fact[1]}` : fact[0];
+        this.#notes.set(key, [...(this.#notes.get(key) ?? []), fact]);
+      } else {
+        const slot = slotOf(fact);
+        this.marks.set(slot, [...(this.marks.get(slot) ?? []), { fact, state }]);
+      }
+    }
+  }
+
+  get versions(): readonly Note[] {
+    return this.#notes.get('version') ?? [];
+  }
+
+  /** Undefined unless the record is that of one version. */
+  get version(): number | undefined {
+    return this.versions.length === 1 ? Number(this.versions[0]?.[1]) : undefined;
+  }
+
+  get isUnsure(): boolean {
+    return this.#notes.has('unsure');
+  }
+
+  ownPasswords(user: string): readonly Note[] {
+    return this.#notes.get(`own ${user}`) ?? [];
+  }
+
+  /** The source's facts at the last look. */
+  sourceFacts(): Map<string, Fact> {
+    const facts = new Map<string, Fact>();
+    for (const [slot, marks] of this.marks) {
+      const kept = marks.filter(({ state }) => state !== 'removed' && state !== 'surplus');
+      const newest = kept.find(({ state }) => state !== 'settled') ?? kept[0];
+      if (newest !== undefined) facts.set(slot, newest.fact);
+    }
+    return facts;
+  }
+}
+
+export const addRecord: UserChangeInit = { authRoleAdd: { name: role } };
+
+export function mark(fact: Fact | Note, state: State = 'settled'): UserChangeInit {
+  return { authRoleGrantPermission: { name: role, perm: permissionFor({ fact, state }) } };
+}
+
+export function unmark(fact: Fact | Note): UserChangeInit {
+  return { authRoleRevokePermission: { role, key: keyOf(fact) } };
+}
+
+/** The marks of a replica that has followed all of `source`, and whose facts are `own`. */
+export function settledMarks(source: Facts, own: Facts): readonly Mark[] {
+  return [...source].flatMap(([slot, fact]): Mark[] => {
+    const mine = own.get(slot);
+    const isOwn = mine?.[0] === 'password' && !isSame(mine, fact);
+    const notes: Note[] = isOwn ? [['own', mine[1], mine[2]]] : [];
+    return [...notes, fact].map((one) => ({ fact: one, state: 'settled' }));
+  });
+}
+
+/**
+ * The users that a seed begins with. `own` is the snapshot's state with root's new password. The
+ * auth revision stays, because clients may bring JSON web tokens that name it.
+ */
+export function seededAccess(snapshot: AccessState, own: AccessState): AccessState | undefined {
+  if (isUntouched(snapshot)) return undefined;
+  const version: Mark = { fact: ['version', `${snapshot.authRevision}`], state: 'settled' };
+  const keyPermission = [...settledMarks(factsOf(snapshot), factsOf(own)), version]
+    .map(permissionFor)
+    .sort((a, b) => compareBytes(a.key, b.key));
+  const isCopied = (name: string): boolean => name !== role && name !== userRecordRole;
+  const roles = own.roles.filter(({ name }) => isCopied(utf8Text(name)));
+  const users = own.users
+    .filter(({ name }) => utf8Text(name) !== operatorUser)
+    .map((user) => ({ ...user, roles: user.roles.filter(isCopied) }));
+  return { ...own, users, roles: [...roles, { name: utf8Bytes(role), keyPermission }] };
+}
+
+function keyOf(fact: Fact | Note): Uint8Array {
+  return utf8Bytes(prefix + JSON.stringify(fact));
+}
+
+function permissionFor({ fact, state }: Mark): Permission {
+  return { key: keyOf(fact), rangeEnd: emptyBytes, permType: states.indexOf(state) };
+}
+
+/** Anything else in the role is ignored. */
+function markOf({ key, rangeEnd, permType }: Permission): readonly Mark[] {
+  const state = states[permType];
+  try {
+    const fact = JSON.parse(utf8Text(key).slice(prefix.length)) as Fact | Note;
+    const isWhole = fact.length === lengths[fact[0]] && fact.every((one) => one === `${one}`);
+    const isOurs = rangeEnd.length === 0 && compareBytes(keyOf(fact), key) === 0;
+    return state !== undefined && isWhole && isOurs ? [{ fact, state }] : [];
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,133 @@
+/** Reads the source's users, and no more often than they change. */
+import { AccessReader, isUnimplemented, versionOf } from '../../backup/access/access-reader.ts';
+import { membersToAsk } from '../../backup/save/choose-member.ts';
+import { DiskScratch } from '../../backup/scratch.ts';
+import { currentHeader, deadlineOf, findMembers, type Source } from '../../backup/source.ts';
+import { utf8Text } from '../../base/bytes.ts';
+import type { Connection } from '../../client/connection.ts';
+import {
+  type AccessState,
+  type AccessVersion,
+  compareVersions,
+} from '../../etcd/db/restore/access-state.ts';
+import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { formatId } from '../../etcd/proto/ids.ts';
+import { requireSource, type Sides } from '../sides.ts';
+import { shortDigest } from './differences.ts';
+
+const { AuthStatus, UserList, UserGet, RoleList, RoleGet } = methods.Auth;
+
+/** A thousand users are then listed in a few round trips. */
+const callsAtOnce = 256;
+/** Each name costs etcd 3.4 a log entry, so a busy one gets about ten a second. */
+const restMsPerName = 100;
+
+export class SourceUsers {
+  readonly #sides: Sides;
+  readonly #reader: AccessReader;
+  #last: AccessState | undefined;
+  /** Of etcd 3.4. While its log ends at `index`, nothing has followed the last listing. */
+  #listed = { index: 0, dueMs: 0 };
+  #scratch: DiskScratch | undefined;
+
+  constructor(sides: Sides) {
+    this.#sides = sides;
+    this.#reader = new AccessReader(sides.source, callsAtOnce);
+  }
+
+  /** Since the last reading. It writes nothing to the log of an idle source. */
+  async mayHaveChanged(connection: Connection): Promise<boolean> {
+    const last = this.#last;
+    if (last === undefined) return true;
+    const status = await this.#reader.status(connection).catch(unlessUnimplemented);
+    if (status !== undefined) return compareVersions(status, last) !== 0;
+    if ((await this.#raftIndex(connection)) === this.#listed.index) return false;
+    if (this.#sides.clock.monotonicMs() >= this.#listed.dueMs) return true;
+    const { users, roles } = await this.#reader.names(connection);
+    const known = [...last.users, ...last.roles].map(({ name }) => utf8Text(name));
+    return JSON.stringify([...users, ...roles]) !== JSON.stringify(known);
+  }
+
+  /** One round trip. Undefined for etcd 3.4. */
+  version(connection: Connection): Promise<AccessVersion | undefined> {
+    return versionAt(this.#sides.source, connection);
+  }
+
+  /** The users at `version` or later. Those of etcd 3.4 have the auth revision 0, and no switch. */
+  async read(connection: Connection, version: AccessVersion | undefined): Promise<AccessState> {
+    const { source, replica } = this.#sides;
+    if (version && this.#last && compareVersions(version, this.#last) === 0) return this.#last;
+    const state = version
+      ? (await this.#reader.read(connection)).state
+      : await this.#list(connection);
+    // An emptied cluster may answer on the same connection, and the replica may be the last copy.
+    const replayed = replica.revision;
+    const { clusterId = 0n, revision = 0 } =
+      (await currentHeader(connection, source.answerMs)) ?? {};
+    requireSource(replica.record, formatId(clusterId));
+    if (revision < replayed) throw new Error('the source is behind the replica');
+    this.#last = state;
+    return state;
+  }
+
+  /** With the hashes that Go etcd tells in no other way. */
+  async readSnapshot(stop: AbortSignal): Promise<AccessState> {
+    const { source, replica } = this.#sides;
+    const view = await findMembers(source);
+    requireSource(replica.record, formatId(view.clusterId));
+    const [member] = membersToAsk(view);
+    if (member === undefined) throw new Error('no healthy member of the source answers');
+    this.#scratch ??= new DiskScratch();
+    return await this.#reader.readSnapshot({ scratch: this.#scratch, stop }, member);
+  }
+
+  async #list(connection: Connection): Promise<AccessState> {
+    const index = await this.#raftIndex(connection);
+    const listed = await this.#reader.list(connection);
+    const names = listed.users.length + listed.roles.length;
+    const dueMs = this.#sides.clock.monotonicMs() + restMsPerName * names;
+    this.#listed = { index: index + 2 + names, dueMs };
+    return { ...listed, authRevision: 0, isEnabled: false };
+  }
+
+  async #raftIndex(connection: Connection): Promise<number> {
+    const deadline = deadlineOf(this.#sides.source);
+    return (await connection.call(methods.Maintenance.Status, {}, deadline)).raftIndex;
+  }
+}
+
+export function unlessUnimplemented(error: unknown): undefined {
+  if (!isUnimplemented(error)) throw error;
+  return undefined;
+}
+
+function versionAt(source: Source, connection: Connection): Promise<AccessVersion | undefined> {
+  return connection.call(AuthStatus, {}, deadlineOf(source)).then(versionOf, unlessUnimplemented);
+}
+
+export function versionFingerprint({ isEnabled, authRevision }: AccessVersion): string {
+  return shortDigest([isEnabled, authRevision]);
+}
+
+/** The fingerprints of a source that has never had a user, and of etcd 3.4 without any. */
+export const emptyFingerprints: readonly string[] = [
+  versionFingerprint({ isEnabled: false, authRevision: 1 }),
+  shortDigest([]),
+];
+
+/** The record's `seededUsers`, by which a follower of 0.8 tells a change too. */
+export async function usersFingerprint(source: Source, connection: Connection): Promise<string> {
+  const version = await versionAt(source, connection);
+  if (version !== undefined) return versionFingerprint(version);
+  const facts: unknown[] = [];
+  for (const name of (await connection.call(UserList, {}, deadlineOf(source))).users) {
+    const { roles } = await connection.call(UserGet, { name }, deadlineOf(source));
+    facts.push({ name, roles });
+  }
+  for (const role of (await connection.call(RoleList, {}, deadlineOf(source))).roles) {
+    const { perm } = await connection.call(RoleGet, { role }, deadlineOf(source));
+    const rights = perm.map(({ permType, key, rangeEnd }) => [permType, [...key], [...rangeEnd]]);
+    facts.push({ role, rights });
+  }
+  return shortDigest(facts);
+}

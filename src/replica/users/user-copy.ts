@@ -1,0 +1,188 @@
+/**
+ * Applies each change of the source's users and roles to the replica once. Every round reads the
+ * replica before the source, and the member makes its changes only at the auth revision that was
+ * read. So a follower that was paused cannot undo what another one has copied meanwhile.
+ */
+import { AccessReader, versionOf } from '../../backup/access/access-reader.ts';
+import { messageOf } from '../../base/text/error-text.ts';
+import type { Connection } from '../../client/connection.ts';
+import { limits } from '../../etcd/config/limits.ts';
+import {
+  type AccessState,
+  type AccessVersion,
+  compareVersions,
+} from '../../etcd/db/restore/access-state.ts';
+import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import type { ChangeUsersRequestInit } from '../../etcd/proto/generated/etcdtspb.ts';
+import type { Sides } from '../sides.ts';
+import { changesText, type Difference, differencesText, fingerprintOf } from './differences.ts';
+import { slotOf, unknownDigest } from './facts.ts';
+import { beginRecord, type Unchanged } from './first-record.ts';
+import { type Caller, OwnUsers, type Plan, planCopy, type Wanted } from './plan.ts';
+import {
+  emptyFingerprints,
+  SourceUsers,
+  unlessUnimplemented,
+  usersFingerprint,
+  versionFingerprint,
+} from './source-users.ts';
+import { wantedAsRecorded, wantedFrom } from './wanted.ts';
+
+/** As in the follower's report: `users` is the record's `seededUsers` if nothing differs. */
+export type UsersReport = { readonly users: string; readonly usersLeft: string };
+
+const lookEveryMs = 2_000;
+/** For a replica whose members cannot copy. */
+const compareEveryMs = 30_000;
+/** A change takes three or four rounds. After this many, the next look goes on. */
+const roundsMax = 50;
+/** A snapshot costs the source a read of all its data, so a larger one is taken less often. */
+const snapshotRest = { msPerMib: 10_000, msMin: 10_000, msMax: 3_600_000 };
+
+export class UserCopy {
+  /** Of the last look; empty before the first. */
+  report: UsersReport = { users: '', usersLeft: '' };
+  readonly #sides: Sides;
+  readonly #source: SourceUsers;
+  /** The replica's version when the last look found nothing to do. */
+  #seen: AccessVersion | undefined;
+  #snapshot: AccessState | undefined;
+  /** These are by the monotonic clock. */
+  readonly #dueMs = { look: 0, comparison: 0, snapshot: 0 };
+  #lacksPasswordsMs = Infinity;
+
+  constructor(sides: Sides) {
+    this.#sides = sides;
+    this.#source = new SourceUsers(sides);
+  }
+
+  /** A follower's step. */
+  async turn(source: Connection): Promise<void> {
+    const { replica, clock, say } = this.#sides;
+    const nowMs = clock.monotonicMs();
+    if (nowMs < this.#dueMs.look) return;
+    this.#dueMs.look = nowMs + lookEveryMs;
+    const own = await this.#ask({}).catch(unlessUnimplemented);
+    if (own === undefined) {
+      await replica.connection.leave();
+      if (nowMs < this.#dueMs.comparison) return;
+      this.#dueMs.comparison = nowMs + compareEveryMs;
+    }
+    const isSame = own && this.#seen && compareVersions(versionOf(own), this.#seen) === 0;
+    if (isSame && !(await this.#source.mayHaveChanged(source))) return;
+    const { usersLeft: before } = this.report;
+    const { usersLeft } = await this.look(source, 'follow');
+    if (usersLeft !== before) say(usersLeft ? `Warning: ${usersLeft}` : 'the users match again');
+  }
+
+  /**
+   * Says what differs, and first copies what it can unless `how` is `read`. Only a follower reads
+   * users that the record has already: it corrects the record, and has the time.
+   */
+  async look(source: Connection, how: 'follow' | 'copy' | 'read'): Promise<UsersReport> {
+    this.#seen = undefined;
+    const differences = await this.#copy(source, how);
+    const { seededUsers } = this.#sides.replica.record;
+    const users = differences.length === 0 ? seededUsers : fingerprintOf(differences);
+    this.report = { users, usersLeft: differencesText(differences) };
+    return this.report;
+  }
+
+  /** A follower's step of its own, because a download must hold up no deletion. */
+  async fetchPasswords(): Promise<void> {
+    const { replica, clock, stop, say } = this.#sides;
+    const { msPerMib, msMin, msMax } = snapshotRest;
+    const mib = (replica.record.report?.sourceBytes ?? 0) / 2 ** 20;
+    const restMs = Math.min(Math.max(msPerMib * mib, msMin), msMax);
+    // The next commands of a script share this snapshot.
+    const dueMs = Math.max(this.#lacksPasswordsMs + restMs / 60, this.#dueMs.snapshot);
+    if (clock.monotonicMs() < dueMs) return;
+    const ended = new AbortController();
+    const over = AbortSignal.any([stop, ended.signal]);
+    const stopLooking = clock.every(lookEveryMs, () => replica.hasEnded && ended.abort());
+    say("reading the source's passwords from a snapshot");
+    try {
+      this.#snapshot = await this.#source.readSnapshot(over);
+      this.#seen = undefined;
+      this.#dueMs.look = 0;
+    } catch (error) {
+      const again = `trying again in ${Math.round(restMs / 1_000)} s`;
+      if (!over.aborted) say(`Warning: cannot read passwords: ${messageOf(error)}; ${again}`);
+    } finally {
+      stopLooking();
+      this.#dueMs.snapshot = clock.monotonicMs() + restMs;
+    }
+  }
+
+  async #copy(source: Connection, how: string): Promise<readonly Difference[]> {
+    const { replica, say } = this.#sides;
+    const status = await this.#ask({}).catch(unlessUnimplemented);
+    if (status === undefined) return await this.#compareWithSeed(source);
+    const caller = { name: status.caller, hasOwnPassword: replica.hasOwnLogin };
+    const reader = new AccessReader(this.#sides.source);
+    for (let [round, sent] = [1, '']; ; round += 1) {
+      const snapshot = this.#snapshot;
+      const own = new OwnUsers((await reader.read(replica.connection)).state);
+      const { changes: all, differences } = await this.#plan(source, own, caller, how === 'follow');
+      // The record has the snapshot's passwords by now.
+      if (all.length === 0 && snapshot === this.#snapshot)
+        [this.#seen, this.#snapshot] = [own.state, undefined];
+      const changes = all.slice(0, limits.replay.stepsMax);
+      const isStuck = round === roundsMax || sent === JSON.stringify(changes);
+      if (changes.length === 0 || how === 'read' || isStuck) return differences;
+      const { isMade } = await this.#ask({ authRevision: own.state.authRevision, changes });
+      sent = isMade || replica.hasEnded ? JSON.stringify(changes) : '';
+      const made = differences.filter(({ cause }) => cause === 'waiting');
+      if (isMade && made.length > 0) say(`copying: ${changesText(made)}`);
+    }
+  }
+
+  async #plan(source: Connection, own: OwnUsers, caller: Caller, rereads: boolean): Promise<Plan> {
+    const { record } = own;
+    const version = await this.#source.version(source);
+    if (!rereads && version !== undefined && version.authRevision === record.version) {
+      const recorded = wantedAsRecorded(record);
+      const plan = planCopy(own, recorded, caller);
+      const isEnabled = recorded.facts.has(slotOf(['authentication', '']));
+      if (plan.changes.length === 0 && isEnabled === version.isEnabled) return plan;
+    }
+    const reading = await this.#source.read(source, version);
+    const { authRevision } = reading;
+    if (version !== undefined && record.versions.some(([, one]) => Number(one) > authRevision))
+      return {
+        changes: [],
+        differences: [{ cause: 'restored', fact: ['version', `${authRevision}`] }],
+      };
+    const wanted = wantedFrom(reading, record, this.#snapshot);
+    const { seededUsers } = this.#sides.replica.record;
+    if (record.versions.length === 0 && !emptyFingerprints.includes(seededUsers))
+      return await this.#begin(source, own, wanted);
+    const plan = planCopy(own, wanted, caller);
+    const isUnknown = [...wanted.facts.values()].some(
+      (fact) => fact[0] === 'password' && fact[2] === unknownDigest,
+    );
+    const lacks = isUnknown || plan.differences.some(({ cause }) => cause === 'hash');
+    const sinceMs = Math.min(this.#lacksPasswordsMs, this.#sides.clock.monotonicMs());
+    this.#lacksPasswordsMs = lacks || wanted.isUnsure ? sinceMs : Infinity;
+    return plan;
+  }
+
+  async #begin(source: Connection, own: OwnUsers, wanted: Wanted): Promise<Plan> {
+    const { seededUsers } = this.#sides.replica.record;
+    const differences = await this.#compareWithSeed(source, 'waiting');
+    const mine: Unchanged = versionFingerprint(own.state) === seededUsers ? 'replica' : 'neither';
+    const changes = beginRecord(own, wanted, differences.length === 0 ? 'source' : mine);
+    return { changes, differences };
+  }
+
+  async #compareWithSeed(source: Connection, cause: Difference['cause'] = 'release') {
+    const users = await usersFingerprint(this.#sides.source, source);
+    const differences: Difference[] = [{ cause, fact: ['version', users] }];
+    return users === this.#sides.replica.record.seededUsers ? [] : differences;
+  }
+
+  #ask(request: ChangeUsersRequestInit) {
+    const { connection, deadline } = this.#sides.replica;
+    return connection.call(methods.Replica.ChangeUsers, request, deadline);
+  }
+}

@@ -1,0 +1,46 @@
+/** Completes a reading of the source with what the record and a snapshot know of its passwords. */
+import { utf8Text } from '../../base/bytes.ts';
+import { type AccessState, withLoginsOf } from '../../etcd/db/restore/access-state.ts';
+import { type Facts, factsOf, passwordSlot, stepsBetween, unknownDigest } from './facts.ts';
+import type { Login, Wanted } from './plan.ts';
+import type { SourceRecord } from './source-record.ts';
+
+export function wantedFrom(
+  reading: AccessState,
+  record: SourceRecord,
+  snapshot: AccessState | undefined,
+): Wanted {
+  const { authRevision } = reading;
+  const [known, listed] = [record.sourceFacts(), factsOf(reading)];
+  const hasSamePasswords = (facts: Facts, version: number): boolean =>
+    stepsBetween(facts, listed) === authRevision - version;
+  const isOld = authRevision === 0;
+  const isTold = reading.users.every(({ login }) => login !== undefined);
+  // A snapshot from before a new password would bring the old one back.
+  const isFresh = snapshot && (isOld || hasSamePasswords(factsOf(snapshot), snapshot.authRevision));
+  const isSettled = (name: Uint8Array): boolean => {
+    const [first] = record.marks.get(passwordSlot(utf8Text(name))) ?? [];
+    return first?.state === 'settled' && first.fact[2] !== unknownDigest;
+  };
+  // Nothing tells the age of a snapshot of etcd 3.4, so it only gives new users their password.
+  const users = (snapshot?.users ?? []).filter(({ name }) => !isOld || !isSettled(name));
+  const state = isFresh ? withLoginsOf({ ...snapshot, users }, reading) : reading;
+  const facts = factsOf(state);
+  const logins = new Map<string, Login>();
+  for (const { name, login } of state.users) if (login) logins.set(utf8Text(name), login);
+  for (const [kind, name] of listed.values()) {
+    const slot = passwordSlot(name);
+    if (kind === 'user' && !facts.has(slot))
+      facts.set(slot, known.get(slot) ?? ['password', name, unknownDigest]);
+  }
+  for (const [slot, fact] of known)
+    if (isOld && fact[0] === 'authentication') facts.set(slot, fact);
+  const isKnown = !record.isUnsure && hasSamePasswords(known, record.version ?? 1);
+  return { facts, authRevision, logins, isUnsure: !(isOld || isTold || isFresh || isKnown) };
+}
+
+/** The source as the record has it, without asking for more than its version. */
+export function wantedAsRecorded(record: SourceRecord): Wanted {
+  const { version: authRevision = 0, isUnsure } = record;
+  return { facts: record.sourceFacts(), authRevision, logins: new Map(), isUnsure };
+}
