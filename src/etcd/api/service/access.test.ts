@@ -160,6 +160,17 @@ test('requests of a watch stream are answered in their order while a token is lo
   ]);
 });
 
+test('a token that cannot be checked for now ends the stream, and refuses no watch', async (t) => {
+  const member = await enabled();
+  t.mock.method(member.consensus, 'readBarrier', () =>
+    Promise.reject(new EtcdError('LeaderChanged')),
+  );
+  const stream = member.open('/etcdserverpb.Watch/Watch', { token: 'abcdefghijklmnop.99999' });
+  stream.onMessage(encodeWatchRequest({ createRequest: { key: b('b') } }));
+  await turns();
+  assert.deepEqual([refusals(stream), stream.ending], [[], '14 etcdserver: leader changed']);
+});
+
 test('a watch without a user or with an invalid token is refused with etcd’s message', async () => {
   const member = await enabled();
   const reasonFor = async (metadata: Readonly<Record<string, string>>): Promise<string> => {

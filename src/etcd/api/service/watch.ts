@@ -1,4 +1,4 @@
-import { EtcdError } from '../../errors.ts';
+import { Code, EtcdError } from '../../errors.ts';
 import type { KeyRanges } from '../../state/auth/key-ranges.ts';
 import type { WatchHub } from '../../state/watch/watch-hub.ts';
 import type { WatchCreate, WatchSink, WatchStream } from '../../state/watch/watch-stream.ts';
@@ -38,7 +38,8 @@ export class WatchService {
       auth.checkPermitted(info, 'read', key, range.rangeEnd);
       return undefined;
     } catch (error) {
-      if (!(error instanceof EtcdError)) throw error;
+      // A token could not be checked without a leader. A client repeats a stream, but not a watch.
+      if (!(error instanceof EtcdError) || error.code === Code.unavailable) throw error;
       return error;
     }
   }
