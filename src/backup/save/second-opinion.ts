@@ -101,7 +101,7 @@ async function hashAt(
   };
   stop.throwIfAborted();
   const connection = await source.session.connect([other.endpoint], otherMemberMs);
-  // Closing the connection ends no call that is under way.
+  // Closing the connection would end a call that is under way only a second later.
   const stopped = Promise.withResolvers<undefined>();
   const onStop = (): void => stopped.resolve(undefined);
   stop.addEventListener('abort', onStop, { once: true });

@@ -1,3 +1,4 @@
+import { collector } from '../../base/system/collector.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import {
   decodeWatchResponse,
@@ -8,6 +9,11 @@ import { Reader } from '../../etcd/proto/wire.ts';
 /** Decoded events take several times their bytes, and up to ten times if they are deletions. */
 const sliceBytes = 64 * 1024;
 const eventsField = 11;
+/** V8 lets more than 100 MiB of dead buffers pile up before it collects them. */
+const collectionBytes = 8 * 1024 * 1024;
+/** By then the next message has begun, and only that makes grpc-js drop the last one's chunks. */
+const settleMs = 10;
+let uncollectedBytes = 0;
 
 /** A response, or the fragments into which the client has cut it. */
 export type SlicedResponse = WatchResponse | Iterable<WatchResponse>;
@@ -16,7 +22,7 @@ export type SlicedResponse = WatchResponse | Iterable<WatchResponse>;
 export const slicedWatch = {
   ...methods.Watch.Watch,
   decodeResponse: (bytes: Uint8Array): SlicedResponse =>
-    bytes.length > sliceBytes ? slicesOf(bytes) : decodeWatchResponse(bytes),
+    bytes.length > sliceBytes ? readOnce(slicesOf(bytes)) : decodeWatchResponse(bytes),
 };
 
 export async function* unsliced(
@@ -28,8 +34,14 @@ export async function* unsliced(
   }
 }
 
+/** A stream's reader keeps the last item until it has the next. This one is empty by then. */
+function readOnce<T>(items: Iterator<T>): Iterable<T> {
+  const unread = [items];
+  return { [Symbol.iterator]: () => unread.pop() ?? [].values() };
+}
+
 /** Each slice is a copy, so that a change that is kept does not keep the whole message. */
-function* slicesOf(bytes: Uint8Array): Iterable<WatchResponse> {
+function* slicesOf(bytes: Uint8Array): Generator<WatchResponse, void> {
   const cuts: number[] = [];
   const others: Uint8Array[] = [];
   for (const reader = new Reader(bytes); reader.pos < reader.end; ) {
@@ -45,5 +57,13 @@ function* slicesOf(bytes: Uint8Array): Iterable<WatchResponse> {
     const end = cuts[i + 1];
     const { events } = decodeWatchResponse(new Uint8Array(bytes.subarray(start, end)));
     yield { ...whole, events, fragment: whole.fragment || end !== undefined };
+    uncollectedBytes += (end ?? bytes.length) - start;
+    if (uncollectedBytes >= collectionBytes) collect();
   }
+  if (bytes.length >= collectionBytes) setTimeout(collect, settleMs).unref();
+}
+
+function collect(): void {
+  uncollectedBytes = 0;
+  collector()();
 }

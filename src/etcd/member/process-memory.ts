@@ -3,9 +3,10 @@
  * is here; bin/etcd-ts has the settings that must be in place before Node.js starts.
  */
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { measureMemory, runInNewContext } from 'node:vm';
+import { measureMemory } from 'node:vm';
 import { systemClock } from '../../base/clock.ts';
 import { cFunction, withoutWarnings } from '../../base/system/c-library.ts';
+import { collector } from '../../base/system/collector.ts';
 import { currentMemoryLimit } from '../../base/system/container-limits.ts';
 import { readIfThere } from '../../base/system/read-if-there.ts';
 import { processMappings, StoreUnmapper } from './mapped-pages.ts';
@@ -126,15 +127,4 @@ function bytesOf(kibField: RegExp, status: string): number {
 
 function setYoungGrowth(factor: number): void {
   if (isReviewed) setFlagsFromString(`${collectorFlags.youngGrowth}=${factor}`);
-}
-
-let gc: NodeJS.GCFunction | undefined;
-
-function collector(): NodeJS.GCFunction {
-  if (gc !== undefined) return gc;
-  // While this flag is set, V8 rejects all cached code; so it is set only for this moment.
-  setFlagsFromString('--expose-gc');
-  gc = runInNewContext('gc') as NodeJS.GCFunction;
-  setFlagsFromString('--no-expose-gc');
-  return gc;
 }
