@@ -2,7 +2,7 @@
 
 const counts = [
   ...['ROUNDS', 'FAULT_ROUNDS', 'CRASH_KILLS', 'POWER_LOSS_CUTS', 'OPS', 'STEPS', 'RUNS'],
-  ...['KEYS', 'KILLS', 'SUITE_MINUTES', 'CI_MINUTES'],
+  ...['KEYS', 'KILLS', 'REPLICA_MINUTES', 'SUITE_MINUTES', 'CI_MINUTES'],
 ];
 const others = [
   ...['SEED', 'CASES', 'SERVER', 'LAUNCHER', 'REWRITE', 'ETCD_PEERS_DIR', 'E2E_IMAGE'],

@@ -303,8 +303,21 @@ export const longSuites: readonly Suite[] = [
       linearizable, and etcdctl and a real kube-apiserver miss no event. A recording proxy sees
       only reads of the source. The source has TLS, users and 5,000 leases, behind a link of 100 ms
       and 20 Mbit/s. etcd 3.4 needs Debian 12 (test/peers/build.sh --3.4).`,
-    files: ['test/integration/replica/*.test.ts'],
+    files: [
+      'test/integration/replica/{hard-cases,sources}.test.ts',
+      'test/integration/replica/*.test.ts',
+    ],
     tools: [...withPeers, 'etcd-3.4', 'etcd-3.5', 'kube-apiserver'],
+    atOnce: halfAsMany,
+  },
+  {
+    name: 'replica-faults',
+    shows: `A follower that is never restarted meets random faults of the link, the passwords and
+      both quorums, and its replica ends equal. With an even SEED the source is Go etcd, and with an
+      odd one etcd-ts.`,
+    files: ['test/faults/replica/*.test.ts'],
+    env: { REPLICA_MINUTES: '30' },
+    tools: withPeers,
   },
   {
     name: 'round-trip',

@@ -11,6 +11,7 @@ import { utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
 import {
   decodeAuthenticateResponse,
   decodeHashKVResponse,
+  decodeLeaseKeepAliveResponse,
   decodeMemberListResponse,
   decodeMoveLeaderResponse,
   decodePutResponse,
@@ -20,6 +21,7 @@ import {
   decodeWatchResponse,
   encodeAuthenticateRequest,
   encodeHashKVRequest,
+  encodeLeaseKeepAliveRequest,
   encodeMemberListRequest,
   encodeMoveLeaderRequest,
   encodePutRequest,
@@ -27,6 +29,8 @@ import {
   encodeStatusRequest,
   encodeWatchRequest,
   type HashKVResponse,
+  type LeaseKeepAliveRequestInit,
+  type LeaseKeepAliveResponse,
   type MemberListResponse,
   type PutResponse,
   type RangeRequestInit,
@@ -125,6 +129,16 @@ export class EtcdClient {
       '/etcdserverpb.Watch/Watch',
       (message: WatchRequestInit) => Buffer.from(encodeWatchRequest(message)),
       decodeWatchResponse,
+      {},
+    );
+  }
+
+  /** A stream that renews leases. */
+  keepAlive(): ClientDuplexStream<LeaseKeepAliveRequestInit, LeaseKeepAliveResponse> {
+    return this.#client.makeBidiStreamRequest(
+      '/etcdserverpb.Lease/LeaseKeepAlive',
+      (message: LeaseKeepAliveRequestInit) => Buffer.from(encodeLeaseKeepAliveRequest(message)),
+      decodeLeaseKeepAliveResponse,
       {},
     );
   }

@@ -1,22 +1,26 @@
 /**
- * `npm run bench:replica`: the table of docs/reference/benchmarks.md#replicas. With `--print` it
- * only prints it. Every row starts its own source and replica.
+ * `npm run bench:replica`: the tables of docs/reference/benchmarks.md#replicas. With `--print` it
+ * only prints them, and so it does for the groups that are named: `npm run bench:replica -- pause`.
+ * Every row starts its own source and replica.
  */
-import { readFileSync } from 'node:fs';
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { utf8Bytes } from '../../../src/base/bytes.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { parseArgs } from 'node:util';
 import type { WatchResponse } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { catchUp } from '../../integration/replica/backlog.ts';
+import { switchWhileBusy } from '../../integration/replica/busy-switch.ts';
 import {
   caughtUp,
   outputOf,
-  runReplica,
+  replicaCommand,
   type Site,
   type Sites,
   startFollower,
   startReplica,
   startSource,
+  type Without,
 } from '../../integration/replica/sites.ts';
 import { percentile } from '../../support/percentile.ts';
 import { peerProgram } from '../../support/processes/peers.ts';
@@ -30,20 +34,26 @@ type Row = readonly [what: string, measured: string, must: string, goal: string]
 const value = 'v'.repeat(1_000);
 const allKeys = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 const isBare = 'these rows show the cost of the programs themselves';
-const without = { link: isBare, tls: isBare, users: isBare, leases: isBare };
+const bare = { link: isBare, tls: isBare, users: isBare, leases: isBare };
 const backlog = 100_000;
+const distantKeys = 50_000;
+/** More than a follower may hold. */
+const largeBacklog = { count: 400, valueBytes: 1_000_000 };
 const mirroredKeys = 10_000;
 const waitLong = { limitMs: 600_000 };
 
-async function withSites<T>(
-  use: (sites: Sites, t: TestContext) => Promise<T>,
-  prepare?: (source: Site) => Promise<void>,
-): Promise<T> {
+/** Everything that `use` starts ends with it. */
+async function asTest<T>(use: (t: TestContext) => Promise<T>): Promise<T> {
   await using stack = new AsyncDisposableStack();
-  const t = { passed: true, after: (end: () => Promise<void>) => stack.defer(end) } as TestContext;
-  const source = await startSource(t, { kind: 'etcd', without });
-  await prepare?.(source);
-  return await use({ source, replica: await startReplica(t, source) }, t);
+  const after = (end: () => Promise<void>) => stack.defer(end);
+  return await use({ passed: true, after } as TestContext);
+}
+
+function withSites<T>(use: (sites: Sites, t: TestContext) => Promise<T>, parts: Without = bare) {
+  return asTest(async (t) => {
+    const source = await startSource(t, { kind: 'etcd', without: parts });
+    return await use({ source, replica: await startReplica(t, source) }, t);
+  });
 }
 
 /** Puts at a steady rate, and returns when each revision was answered and how long that took. */
@@ -67,10 +77,23 @@ async function putSteadily(source: Site, perSecond: number, seconds: number) {
 }
 
 /** etcd's own tool is faster than a client in this process. */
-async function putMany(source: Site, count: number): Promise<void> {
-  const sizes = ['--val-size=1000', `--key-space-size=${count}`, '--sequential-keys'];
-  const load = [`--endpoints=${source.urls}`, 'put', `--total=${count}`, '--clients=200'];
+async function putMany(source: Site, count: number, valueBytes = value.length): Promise<void> {
+  const { tls, urls } = source;
+  const sizes = [`--val-size=${valueBytes}`, `--key-space-size=${count}`, '--sequential-keys'];
+  const files = tls && [
+    `--cacert=${tls.caFile}`,
+    `--cert=${tls.client.cert}`,
+    `--key=${tls.client.key}`,
+  ];
+  const clients = `--clients=${valueBytes > value.length ? 2 : 200}`;
+  const load = [`--endpoints=${urls}`, ...(files ?? []), 'put', `--total=${count}`, clients];
   outputOf(await source.cluster.run('benchmark', [...load, ...sizes]));
+}
+
+async function secondsOf(work: () => Promise<unknown>): Promise<number> {
+  const startMs = performance.now();
+  await work();
+  return (performance.now() - startMs) / 1_000;
 }
 
 function lagRow(perSecond: number, must: string, goal: string): Promise<Row> {
@@ -92,24 +115,60 @@ function lagRow(perSecond: number, must: string, goal: string): Promise<Row> {
   });
 }
 
-/** Returns the revisions a second, and the follower's peak memory. */
-function catchUp(count: number): Promise<{ rate: number; peakMib: number }> {
+/** Starts a follower behind a backlog, and returns the revisions a second and its peak memory. */
+function measureBacklog(count: number, parts: Without, valueBytes?: number) {
   return withSites(async (sites, t) => {
-    await putMany(sites.source, count);
-    const [revision, startMs] = [await sites.source.revision(), performance.now()];
-    const { pid } = startFollower(t, sites);
-    await until('the end', async () => (await sites.replica.revision()) >= revision, waitLong);
-    const rate = (1_000 * count) / (performance.now() - startMs);
-    const peakKib = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
-    return { rate, peakMib: Number(peakKib) / 1_024 };
+    await putMany(sites.source, count, valueBytes);
+    const { seconds, peakMib } = await catchUp(t, sites);
+    return { rate: count / seconds, peak: `${Math.round(peakMib)} MiB` };
+  }, parts);
+}
+
+/** Returns the bytes of the snapshot, and the seconds of both whole commands. */
+function downloadTwice() {
+  return asTest(async (t) => {
+    const source = await startSource(t, { kind: 'etcd' });
+    const { cluster } = source;
+    await putMany(source, distantKeys);
+    const file = join(cluster.folder, 'snapshot');
+    const save = [...source.flags(), 'snapshot', 'save', file];
+    const etcdctl = await secondsOf(async () => outputOf(await cluster.run('etcdctl', save)));
+    const flags = [...source.flags(), `--data-dir=${join(cluster.folder, 'seeded')}`];
+    const seed = await secondsOf(async () => outputOf(await replicaCommand('seed', ...flags)));
+    return { bytes: statSync(file).size, etcdctl, seed };
   });
+}
+
+async function transferRows(): Promise<readonly Row[]> {
+  const { bytes, etcdctl, seed } = await downloadTwice();
+  const small = await measureBacklog(distantKeys, {});
+  const large = await measureBacklog(largeBacklog.count, {}, largeBacklog.valueBytes);
+  const against = (what: string, bytesPerSecond: number): Row => {
+    const [ours, theirs] = [bytesPerSecond / 1e6, bytes / etcdctl / 1e6];
+    const rates = `${ours.toFixed(2)} against ${theirs.toFixed(2)} MB/s`;
+    return [what, `${(ours / theirs).toFixed(2)} times (${rates})`, '0.8 times', 'level'];
+  };
+  return [
+    against(
+      `seed of ${Math.round(bytes / 1e6)} MB, against \`etcdctl snapshot save\``,
+      bytes / seed,
+    ),
+    against('catching up 50,000 revisions, likewise', small.rate * value.length),
+    against('catching up 400 revisions of 1 MB, likewise', large.rate * largeBacklog.valueBytes),
+    memoryRow('50,000 revisions', small),
+    memoryRow('400 revisions of 1 MB', large),
+  ];
+}
+
+function memoryRow(behind: string, { peak }: { readonly peak: string }): Row {
+  return [`the follower's peak memory, ${behind} behind`, peak, '300 MiB', '200 MiB'];
 }
 
 /** It replays the same history into Go etcd. */
 function mirrorRate(): Promise<number> {
   return withSites(async ({ source }, t) => {
     await putMany(source, mirroredKeys);
-    const target = await startSource(t, { kind: 'etcd', without });
+    const target = await startSource(t, { kind: 'etcd', without: bare });
     const [revision, startMs] = [await source.revision(), performance.now()];
     const mirror = [...source.flags(), 'make-mirror', '--rev=2', target.urls];
     await using _ = new RunningCommand(peerProgram('etcdctl'), mirror);
@@ -143,49 +202,60 @@ function latencyRow(): Promise<Row> {
   });
 }
 
-function pauseRow(): Promise<Row> {
-  const switchOver = async (sites: Sites, t: TestContext): Promise<Row> => {
-    await startFollower(t, sites).waitFor('following');
-    await putSteadily(sites.source, 300, 3);
-    const lastMs = performance.now();
-    outputOf(await runReplica(sites, 'promote'));
-    await sites.replica.client().ask(methods.KV.Put, { key: utf8Bytes('first') });
-    const seconds = ((performance.now() - lastMs) / 1_000).toFixed(1);
-    return ['pause of writes in a switch, with 100 MB of values', `${seconds} s`, '', '3 s'];
-  };
-  return withSites(switchOver, (source) => putMany(source, 100_000));
+async function pauseRow(leaseCount: number): Promise<Row> {
+  const { pauseMs } = await asTest((t) => switchWhileBusy(t, leaseCount));
+  const what = `pause of writes in a switch, with ${leaseCount.toLocaleString('en')} leases`;
+  return [what, `${(pauseMs / 1_000).toFixed(1)} s`, '5 s', '3 s'];
 }
 
-const rows: Row[] = [await lagRow(300, 'keeps up', ''), await lagRow(1_000, '', 'median 10 ms')];
-const [far, near, mirror] = [
-  await catchUp(backlog),
-  await catchUp(mirroredKeys),
-  await mirrorRate(),
-];
-const rates = `${Math.round(near.rate)} against ${Math.round(mirror)} a second`;
-rows.push(
-  [
-    "the follower's peak memory, 100,000 revisions behind",
-    `${Math.round(far.peakMib)} MiB`,
-    '200 MiB',
-    '',
-  ],
-  ['catching up those', `${Math.round(far.rate)} revisions a second`, '', ''],
-  [
-    'catching up 10,000, against `etcdctl make-mirror` into Go etcd',
-    `${(near.rate / mirror).toFixed(1)} times (${rates})`,
-    '',
-    '3 times',
-  ],
-  await latencyRow(),
-  await pauseRow(),
-);
-const table = formatTable(
-  ['', 'measured', 'must', 'goal'],
-  rows.map((row) => [...row]),
-);
-console.log(table);
-if (!process.argv.includes('--print')) {
-  const section = `${measuredBy('npm run bench:replica')}\n\n${table}\n`;
+async function loopbackRows(): Promise<readonly Row[]> {
+  const lags = [await lagRow(300, 'keeps up', ''), await lagRow(1_000, '', 'median 10 ms')];
+  const far = await measureBacklog(backlog, bare);
+  const large = await measureBacklog(largeBacklog.count, bare, largeBacklog.valueBytes);
+  const [near, mirror] = [await measureBacklog(mirroredKeys, bare), await mirrorRate()];
+  const rates = `${Math.round(near.rate)} against ${Math.round(mirror)} a second`;
+  return [
+    ...lags,
+    memoryRow('400 revisions of 1 MB', large),
+    memoryRow('100,000 revisions', far),
+    ['catching up those', `${Math.round(far.rate)} revisions a second`, '', ''],
+    [
+      'catching up 10,000, against `etcdctl make-mirror` into Go etcd',
+      `${(near.rate / mirror).toFixed(1)} times (${rates})`,
+      '',
+      '3 times',
+    ],
+    await latencyRow(),
+  ];
+}
+
+const groups = {
+  transfer: transferRows,
+  pause: async () => [await pauseRow(5_000), await pauseRow(50_000)],
+  loopback: loopbackRows,
+};
+const { values, positionals: named } = parseArgs({
+  options: { print: { type: 'boolean' } },
+  allowPositionals: true,
+});
+if (!named.every((name) => name in groups))
+  throw new Error(`the groups are ${Object.keys(groups).join(', ')}`);
+
+async function tableOf(title: string, ...names: readonly (keyof typeof groups)[]): Promise<string> {
+  const rows: Row[] = [];
+  for (const name of names)
+    if (named.length === 0 || named.includes(name)) rows.push(...(await groups[name]()));
+  const table = formatTable(
+    [title, 'measured', 'must', 'goal'],
+    rows.map((row) => [...row]),
+  );
+  if (rows.length > 0) console.log(table);
+  return table;
+}
+
+const distant = await tableOf('between distant sites', 'transfer', 'pause');
+const close = await tableOf('on loopback', 'loopback');
+if (!values.print && named.length === 0) {
+  const section = `${measuredBy('npm run bench:replica')}\n\n${distant}\n\n${close}\n`;
   writeMarkedSection('docs/reference/benchmarks.md', 'replica', section);
 }

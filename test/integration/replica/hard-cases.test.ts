@@ -308,11 +308,10 @@ test('a promotion gives a new cluster id, and later puts on the source are repor
   assert.equal(new Set((await Promise.all(ids)).map(({ header }) => header?.clusterId)).size, 3);
   // A quiet watch ends as compacted, as it would at the source.
   assert.equal((await (await watchFrom(fresh.replica, 'quiet', 3)).next).compactRevision, 4);
-  await source.client().ask(KV.DeleteRange, { key: b('quiet') });
   assert.deepEqual((await replicaStatus(fresh)).problems, []);
   await source.client().put('left-behind', '1');
   await source.client().ask(KV.DeleteRange, { key: b('left-behind') });
-  assert.deepEqual((await replicaStatus(fresh)).latePuts, [{ revision: 6, key: 'left-behind' }]);
+  assert.deepEqual((await replicaStatus(fresh)).latePuts, [{ revision: 5, key: 'left-behind' }]);
   assert.equal((await runReplica(fresh, 'status')).code, 1);
 });
 

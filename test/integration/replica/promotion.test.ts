@@ -13,6 +13,7 @@ import {
   assertEqualSites,
   caughtUp,
   promote,
+  renewed,
   replicaStatus,
   runReplica,
   type Site,
@@ -92,7 +93,7 @@ test('etcdctl keeps its watch, its lease and its lock through the switch', { ski
   await watcher.waitFor(await write(source));
   await renewer.waitFor('keepalived');
   await holder.waitFor('app/lock/');
-  const held = await lockKeys(source);
+  const held = await source.keysUnder('app/lock');
   await caughtUp(sites);
 
   door.cut();
@@ -109,9 +110,9 @@ test('etcdctl keeps its watch, its lease and its lock through the switch', { ski
   assert.deepEqual(watcher.output.match(/^app\/event\/\d+$/gm), written);
   await Promise.all([ID, held[0]?.lease ?? 0n].map((lease) => renewed(replica, lease)));
   await until('etcdctl reports the renewal', () => renewals() > renewedBefore);
-  assert.deepEqual(await lockKeys(replica), held);
+  assert.deepEqual(await replica.keysUnder('app/lock'), held);
   await using rival = etcdctl('lock', 'app/lock');
-  await until('the rival waits', async () => (await lockKeys(replica)).length === 2);
+  await until('the rival waits', async () => (await replica.keysUnder('app/lock')).length === 2);
   assert.doesNotMatch(rival.output, /app\/lock\//);
   assert.equal(await holder.stop(), 0, holder.output);
   await rival.waitFor('app/lock/');
@@ -132,20 +133,4 @@ function startLoad(
 async function moreWrites(load: RegisterLoad): Promise<void> {
   const wanted = load.acknowledgedWrites + 100;
   await until(`${wanted} writes`, () => load.acknowledgedWrites >= wanted);
-}
-
-async function lockKeys(site: Site) {
-  const range = { key: Buffer.from('app/lock/'), rangeEnd: Buffer.from('app/lock0') };
-  return (await site.client().range(range)).kvs;
-}
-
-/** Waits until the lease's remaining time rises, which only a renewal makes it do. */
-async function renewed(site: Site, ID: bigint): Promise<void> {
-  let least = Number.POSITIVE_INFINITY;
-  const hasRisen = async (): Promise<boolean> => {
-    const left = (await site.client().ask(methods.Lease.LeaseTimeToLive, { ID })).TTL;
-    least = Math.min(least, left);
-    return left > least;
-  };
-  await until(`a renewal of lease ${ID.toString(16)}`, hasRisen, { pauseMs: 200 });
 }

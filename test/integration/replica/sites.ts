@@ -90,12 +90,12 @@ type Method<Request, Response> = {
   decodeResponse(bytes: Uint8Array): Response;
 };
 
-const rootPassword = 'root-secret';
+export const rootPassword = 'root-secret';
 export const rootLogin = `root:${rootPassword}`;
 /** This user may read and write the keys under `app/`. */
 export const appLogin = 'app:app-secret';
 
-export const standingLeaseCount = 5_000;
+const standingLeaseCount = 5_000;
 const standingTtlSeconds = 7_200;
 const callsAtOnce = 250;
 
@@ -178,6 +178,13 @@ export class Site {
     return await text(response);
   }
 
+  /** How many calls of each gRPC method a member has begun. */
+  async calls(member?: MemberProcess): Promise<ReadonlyMap<string, number>> {
+    const series = /^grpc_server_started_total\{.*grpc_method="(\w+)".*\} (\S+)$/gm;
+    const lines = (await this.metrics(member)).matchAll(series);
+    return new Map(Array.from(lines, ([, method = '', count]) => [method, Number(count)]));
+  }
+
   /** Root's certificate, for a client in this process. */
   get security(): ChannelCredentials | undefined {
     const files = this.#rootFiles();
@@ -226,6 +233,12 @@ export class Site {
       }
       return undefined;
     });
+  }
+
+  /** The keys that begin with `folder` and a slash. */
+  async keysUnder(folder: string) {
+    const range = { key: Buffer.from(`${folder}/`), rangeEnd: Buffer.from(`${folder}0`) };
+    return (await this.client().range(range)).kvs;
   }
 
   /** Each lease's id and granted TTL, sorted. */
@@ -384,6 +397,17 @@ export async function assertEqualSites({ source, replica }: Sites): Promise<void
     return true;
   };
   await until('the replica equals its source', compare, { pauseMs: 250 });
+}
+
+/** Waits until the lease's remaining time rises, which only a renewal makes it do. */
+export async function renewed(site: Site, ID: bigint): Promise<void> {
+  let least = Number.POSITIVE_INFINITY;
+  const hasRisen = async (): Promise<boolean> => {
+    const left = (await site.client().ask(methods.Lease.LeaseTimeToLive, { ID })).TTL;
+    least = Math.min(least, left);
+    return left > least;
+  };
+  await until(`a renewal of lease ${ID.toString(16)}`, hasRisen, { pauseMs: 200 });
 }
 
 /** Throws with the command's output unless it ended with code 0. */
