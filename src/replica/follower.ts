@@ -1,6 +1,6 @@
 /**
  * Replays the source's changes on the replica. It keeps nothing: its position is the replica's
- * revision, so it may be killed at any line, and two may run at once. It only reads the source.
+ * revision, so it may be killed at any line, and two may run at once.
  */
 import { contradicts } from '../backup/history/identify.ts';
 import type { Mark } from '../backup/history/record.ts';

@@ -37,7 +37,7 @@ export const promote: Command = {
   about: 'Makes a replica an ordinary cluster, which takes writes',
   details: `Makes a replica an ordinary cluster, which takes writes. First run it with --check,
 while clients still use the source. Then cut them all off, and run it without: the follower checks
-that the source stands still, and that the replica has all of its changes.
+that the source takes no writes, and that the replica has all of its changes.
 After a refusal the request is withdrawn, and without --force also after a timeout or Ctrl-C.`,
   flags: [
     {

@@ -64,7 +64,7 @@ export class Effects {
     if (action.kind === 'stop-follower') this.notes.add('the follower stops');
     if (isPlannedPromotion(action))
       this.notes.add(
-        'the replica is promoted if its source stands still and both are equal: cut all clients off from the source first',
+        'the replica is promoted if its source takes no writes and both are equal: cut all clients off from the source first',
       );
     if (action.kind === 'request-promotion' && action.request.isForced)
       this.notes.add('the promotion is refused if the source answers and is ahead');

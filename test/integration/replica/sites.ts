@@ -364,7 +364,7 @@ export async function replicaStatus(sites: NamedSites): Promise<ReplicaStatus> {
 
 /** A planned promotion. A write that was on its way at the cut may make it refuse, so it repeats. */
 export async function promote(sites: NamedSites): Promise<string> {
-  const result = await until('the source stands still', async () => {
+  const result = await until('the source takes no writes', async () => {
     const tried = await runReplica(sites, 'promote');
     if (tried.code !== 0 && tried.stderr.includes('still writes')) throw new Error(tried.stderr);
     return tried;

@@ -14,16 +14,27 @@ const recoversWithinMs = 60_000;
 const lateWritesMax = 10;
 
 export function checkNothingLost({ world }: Pair, load: Load, promoted: Promoted, look: Look) {
-  const { revision, ttls } = promoted;
+  const { revision, ttls, endedLeases } = promoted;
   if (revision < look.revision)
     world.violate(`the promotion at revision ${revision} lost the acknowledged ${look.revision}`);
   for (const id of look.liveLeases)
     if (!ttls.has(id)) world.violate(`the promotion lost lease ${id}`);
   for (const [id, ttl] of ttls) {
-    if (look.endedLeases.has(id)) world.violate(`the promotion brought back lease ${id}`);
+    if (look.endedLeases.has(id) || endedLeases.has(id))
+      world.violate(`the promotion brought back lease ${id}`);
     if (ttl !== load.ttls.get(id))
       world.violate(`lease ${id} has a TTL of ${ttl} s, and had ${load.ttls.get(id)} s`);
   }
+}
+
+/** The source's puts, and its deletions of keys without a lease. */
+export function writesAfter({ source }: Pair, revision: number) {
+  const { versions } = source.oracle.catchUp();
+  const leaseBefore = (index: number, key: string): bigint | undefined =>
+    versions.slice(0, index).findLast((one) => one.key === key)?.lease;
+  return versions.filter(({ isDelete, main, key }, index) => {
+    return main > revision && (!isDelete || leaseBefore(index, key) === 0n);
+  });
 }
 
 export async function checkLatePuts(pair: Pair, load: Load, from: number): Promise<void> {
@@ -37,11 +48,7 @@ export async function checkLatePuts(pair: Pair, load: Load, from: number): Promi
     const model = source.oracle.catchUp();
     if (late.isUnknown && model.compacted > from) return undefined;
     const readTo = Math.max(late.revision, load.acknowledged);
-    const leaseBefore = (index: number, key: string): bigint | undefined =>
-      model.versions.slice(0, index).findLast((one) => one.key === key)?.lease;
-    const writes = model.versions.filter(({ isDelete, main, key }, index) => {
-      return main > from && main <= readTo && (!isDelete || leaseBefore(index, key) === 0n);
-    });
+    const writes = writesAfter(pair, from).filter(({ main }) => main <= readTo);
     const expected = writes.slice(0, lateWritesMax).map(({ key, main }) => `${key}@${main}`);
     const found = late.writes.map(({ key, revision }) => `${key}@${revision}`);
     if (late.isUnknown || found.join() !== expected.join())

@@ -2,13 +2,14 @@
 import { CallError } from '../../../src/client/call-error.ts';
 import { Code } from '../../../src/etcd/errors.ts';
 import type { PromoteRequest } from '../../../src/etcd/proto/generated/etcdtspb.ts';
-import { promoteForced, promotePlanned } from '../../../src/replica/promote.ts';
-import { Refusal } from '../../../src/replica/sides.ts';
+import { promoteForced, promotePlanned, requireNoLoss } from '../../../src/replica/promote.ts';
+import { Refusal, type Sides } from '../../../src/replica/sides.ts';
 import { Process } from '../event-queue.ts';
 import { cut, inject } from '../faults.ts';
 import type { Followers } from './followers.ts';
 import type { Around } from './link.ts';
 import type { Load } from './load.ts';
+import { writesAfter } from './outcome.ts';
 import { openSides, type Pair, tellFailure, within } from './pair.ts';
 import { type Aim, drawAims, plannedSteps } from './steps.ts';
 import type { Witness } from './witness.ts';
@@ -40,6 +41,7 @@ export class Promoter {
   readonly #parts: Parts;
   readonly #faults: Promise<void>[] = [];
   #aims: Aim[] = [];
+  #acceptsLoss = false;
 
   constructor(pair: Pair, parts: Parts) {
     this.#pair = pair;
@@ -69,7 +71,7 @@ export class Promoter {
     const quietMs = world.pick([0, 200, 1_000]);
     const promote = async (): Promise<undefined> => {
       const sides = await openSides(this.#pair, 'promote', { process, around });
-      if (isForced) await promoteForced(sides);
+      if (isForced) await this.#force(sides);
       else await promotePlanned(sides, { quietMs, acknowledgedUsers: '' });
     };
     promote().then(ended.resolve, (error: Error) => {
@@ -78,6 +80,20 @@ export class Promoter {
       ended.resolve(`the promotion fails: ${error.message}`);
     });
     return ended.promise;
+  }
+
+  /** After a refusal, the person gives the source's changes up. */
+  async #force(sides: Sides): Promise<void> {
+    const { revision } = sides.replica;
+    if (!this.#acceptsLoss) {
+      await requireNoLoss(sides).catch((error: unknown) => {
+        if (writesAfter(this.#pair, revision).length === 0)
+          this.#pair.world.violate(`a forced promotion that loses nothing is refused: ${error}`);
+        this.#acceptsLoss = true;
+        throw error;
+      });
+    }
+    await promoteForced(sides);
   }
 
   #around(process: Process, killed: () => void): Around {

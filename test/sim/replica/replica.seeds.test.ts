@@ -30,7 +30,3 @@ test('a replica keeps every promise, with faults at every method of a promotion'
   for (const fault of stepFaults) assert.ok(said.includes(`: ${fault}\n`), fault);
   for (const what of rare) assert.ok(said.includes(`\t${what}\n`), what);
 });
-
-test('a follower does not stop a replica that another has taken past a compaction', async () => {
-  await run(24);
-});

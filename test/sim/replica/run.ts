@@ -9,7 +9,8 @@
  * - a planned promotion succeeds, with every write and lease acknowledged before its last look at
  *   the source, and later puts are reported,
  * - no lease expires on a replica, and after the promotion each lives its full TTL and then ends,
- * - a forced promotion passes the source's revisions, and watches at those end as compacted,
+ * - a forced promotion is refused only for a write that the replica lacks. It passes the source's
+ *   revisions, and watches at those end as compacted,
  * - no deleted user or revoked role comes back, and a planned promotion has the source's users,
  * - `member/format` is there for as long as the role, and is gone at the end,
  * - no member ends by itself, and all end with equal hashes.

@@ -21,6 +21,8 @@ export type Promoted = Promotion & {
   readonly heardMs: number;
   /** The replica's leases, with their TTLs in seconds. */
   readonly ttls: Map<bigint, number>;
+  /** The leases that the source had ended by that revision. */
+  readonly endedLeases: ReadonlySet<bigint>;
 };
 
 export function hasFormatFile({ volume }: Node): boolean {
@@ -36,12 +38,19 @@ export class Witness {
   isPromotionKnown = false;
   isProbing = true;
   readonly #pair: Pair;
+  /** The source's revision just before each of its leases ended. */
+  readonly #leaseEnds = new Map<bigint, number>();
   /** When each report was first seen at its member. */
   readonly #reportsSeenMs = new WeakMap<object, number>();
 
   constructor(pair: Pair) {
     this.#pair = pair;
-    const { world, replica } = pair;
+    const { world, source, replica } = pair;
+    const model = source.oracle.catchUp();
+    source.oracle.onCommitted = ({ leaseRevoke }) => {
+      if (leaseRevoke !== undefined && model.leases.has(leaseRevoke.ID))
+        this.#leaseEnds.set(leaseRevoke.ID, model.current);
+    };
     replica.oracle.onCommitted = ({ promotion, leaseGrant, leaseRevoke }, heardMs) => {
       if (promotion !== undefined) this.#notePromotion(heardMs);
       // The member that showed the leases may have applied later entries in the same batch.
@@ -89,7 +98,7 @@ export class Witness {
 
   /** The oracle reads an entry while a member that has applied it still runs. */
   #notePromotion(heardMs: number): void {
-    const { world, replica } = this.#pair;
+    const { world, source, replica } = this.#pair;
     const hasIt = (state?: OpenState) =>
       state?.replica.record?.promotedIndex === replica.oracle.index;
     const state = replica.nodes.map(({ life }) => life?.state?.current).find(hasIt);
@@ -97,7 +106,9 @@ export class Witness {
     if (state === undefined || promotion === undefined) return;
     const ttlOf = (id: bigint) => [id, state.lessor.status(id, 0)?.ttlSeconds ?? 0] as const;
     const ttls = new Map(state.lessor.list(0).map(({ id }) => ttlOf(id)));
-    this.promoted = { ...promotion, heardMs, ttls };
+    source.oracle.catchUp();
+    const ended = [...this.#leaseEnds].flatMap(([id, at]) => (at < promotion.revision ? id : []));
+    this.promoted = { ...promotion, heardMs, ttls, endedLeases: new Set(ended) };
     world.tell('run', 'the replica is promoted', promotion);
   }
 

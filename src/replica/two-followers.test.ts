@@ -1,10 +1,10 @@
-/** How a follower that starts compares the source with the mark that another one has reported. */
+/** A follower that starts while another one runs. */
 import assert from 'node:assert/strict';
 import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../test/support/manual-clock.ts';
 import type { Mark } from '../backup/history/record.ts';
-import type { StepInit } from '../etcd/proto/generated/replicapb.ts';
+import type { StepInit, StopInit } from '../etcd/proto/generated/replicapb.ts';
 import { Follower } from './follower.ts';
 import type { Sides } from './sides.ts';
 
@@ -13,7 +13,7 @@ const revision = 5;
 const header = { clusterId: 1n, memberId: 2n, revision, raftTerm: 3 };
 
 /** One member. `indexAhead` counts its entries that made no revision, such as grants of leases. */
-function sourceWith(indexAhead: () => number, answered: () => void) {
+function sourceWith(indexAhead: () => number, answered: () => void, compactRevision: number) {
   const answerTo = (method: string | undefined): object => {
     const index = revision + indexAhead();
     const raft = { leader: 2n, raftTerm: 3, raftIndex: index, raftAppliedIndex: index };
@@ -29,6 +29,8 @@ function sourceWith(indexAhead: () => number, answered: () => void) {
   const stream = (): Promise<object> => {
     const responses = new PassThrough({ objectMode: true });
     responses.push({ header, created: true, events: [], compactRevision: 0 });
+    if (compactRevision > 0)
+      responses.push({ header, canceled: true, events: [], compactRevision });
     return Promise.resolve(
       Object.assign(responses, { write() {}, cancel: () => responses.push(null) }),
     );
@@ -42,16 +44,23 @@ function sourceWith(indexAhead: () => number, answered: () => void) {
 
 /**
  * Starts a follower. The other follower reports a mark after each answer of the source, before this
- * one has read the answer. The clock stands still, so only the follower's first turn runs.
+ * one has read the answer. Only the follower's first second passes.
  */
-async function startBeside(sourceIndexAhead: () => number, reportedIndexAhead: () => number) {
-  const [said, stops] = [[] as string[], [] as unknown[]];
+async function startBeside(
+  sourceIndexAhead: () => number,
+  reportedIndexAhead: () => number,
+  compactRevision = 0,
+) {
+  const [said, stops] = [[] as string[], [] as StopInit[]];
   const replica = {
     revision,
     record: {},
+    get hasEnded() {
+      return stops.length > 0;
+    },
     refresh: () => Promise.resolve(),
     replay: (steps: readonly StepInit[]) => {
-      stops.push(...steps.flatMap(({ stop }) => stop?.reason ?? []));
+      stops.push(...steps.flatMap(({ stop }) => stop ?? []));
       return Promise.resolve();
     },
   };
@@ -60,11 +69,13 @@ async function startBeside(sourceIndexAhead: () => number, reportedIndexAhead: (
     replica.record = { sourceId: header.clusterId, report: { mark: JSON.stringify(mark) } };
   };
   report();
-  const ending = new AbortController();
+  const [ending, clock] = [new AbortController(), new ManualClock()];
   const running = new Follower({
-    ...{ source: sourceWith(sourceIndexAhead, report), replica, clock: new ManualClock() },
+    ...{ source: sourceWith(sourceIndexAhead, report, compactRevision), replica, clock },
     ...{ stop: ending.signal, say: (line: string) => said.push(line) },
   } as unknown as Sides).run();
+  await turns();
+  clock.advance(1_000);
   await turns();
   ending.abort();
   await running;
@@ -86,5 +97,20 @@ test('a source that is behind an earlier mark has another history', async () => 
     () => 10,
     () => 11,
   );
-  assert.deepEqual(stops, ['OtherHistory']);
+  assert.deepEqual(
+    stops.map(({ reason }) => reason),
+    ['OtherHistory'],
+  );
+});
+
+test('a stop for a gap names the compaction, which another follower may have passed', async () => {
+  const { stops } = await startBeside(
+    () => 10,
+    () => 10,
+    9,
+  );
+  assert.deepEqual(
+    stops.map(({ reason, revision }) => [reason, revision]),
+    [['Gap', 9]],
+  );
 });
