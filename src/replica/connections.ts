@@ -4,14 +4,18 @@ import { join } from 'node:path';
 import { type Source, sourceOf } from '../backup/source.ts';
 import { ownUserAgent } from '../base/reports/client-summary.ts';
 import { decodeText } from '../base/text/decode-text.ts';
+import { messageOf } from '../base/text/error-text.ts';
+import { CallError } from '../client/call-error.ts';
 import type { ConnectionSettings } from '../client/connection.ts';
 import type { Flag } from '../command-line/flag-values.ts';
-import { badArguments } from '../ctl/failure.ts';
+import { badArguments, Failure } from '../ctl/failure.ts';
 import type { Call } from '../ctl/session/command.ts';
 import { globalFlags } from '../ctl/session/global-flags.ts';
 import { fileErrorText, readOtherTls } from '../ctl/session/tls.ts';
 import { limits } from '../etcd/config/limits.ts';
-import { failureAt, Replica } from './sides.ts';
+import { failureAt, Replica, type Sides } from './sides.ts';
+
+const retryMs = 1_000;
 
 export function textFlag(name: string, about: string, initial = ''): Flag {
   return { name, type: 'text', initial, about };
@@ -110,6 +114,21 @@ export async function openReplica(call: Call, { serializable = false } = {}): Pr
   } catch (error) {
     throw failureAt('replica', endpoints, error);
   }
+}
+
+/** A follower may start before its replica, or while that has no quorum, which a login needs. */
+export async function waitForReplica(call: Call, { clock, stop, say }: Omit<Sides, 'replica'>) {
+  for (let said = ''; !stop.aborted; await clock.after(retryMs, stop).catch(() => {})) {
+    try {
+      return await openReplica(call, { serializable: true });
+    } catch (error) {
+      const cause = error instanceof Failure ? error.cause : error;
+      if (!(cause instanceof CallError && cause.isUnanswered)) throw error;
+      if (said !== messageOf(error)) say(`${messageOf(error)}; trying again`);
+      said = messageOf(error);
+    }
+  }
+  return undefined;
 }
 
 function replicaLogin(user: string, passwordFile: string): ConnectionSettings['login'] {

@@ -19,7 +19,14 @@ import { rootPasswordFlag } from '../etcd/db/root-password.ts';
 import { sourceName, stopText } from '../etcd/proto/replica-text.ts';
 import { removeAbandonedScratch } from '../etcd/storage/file-system/scratch-folder.ts';
 import { check } from './check.ts';
-import { openReplica, replicaFlags, sourceFlags, sourceFor, textFlag } from './connections.ts';
+import {
+  openReplica,
+  replicaFlags,
+  sourceFlags,
+  sourceFor,
+  textFlag,
+  waitForReplica,
+} from './connections.ts';
 import { Follower } from './follower.ts';
 import { serveOperator } from './operator-follower.ts';
 import {
@@ -49,7 +56,7 @@ const trial: Command = {
 
   etcd-ts replica try --endpoints=https://etcd.example:2379 --cacert=ca.crt --user=root
 
-It writes nothing to the source. The replica listens at --replica-endpoints, and for peers at the
+It changes no data of the source. The replica listens at --replica-endpoints, and for peers at the
 next port. With --cert, it serves https there, and demands the certificate that it makes in --dir.
 Run again, it goes on with the same data.`,
   flags: [
@@ -108,9 +115,8 @@ carries out planned promotions, and afterwards watches the source for writes.`,
     working(call, async (work) => {
       if (call.flags.isGiven('listen-status') || call.flags.isGiven('status-file'))
         return await serveOperator(call, work);
-      // The follower waits for the replica's quorum by itself.
-      const replica = await openReplica(call, { serializable: true });
-      await runFollower(await sidesOf(call, work, replica), call, 60_000);
+      const replica = await waitForReplica(call, work);
+      if (replica) await runFollower(await sidesOf(call, work, replica), call, 60_000);
     }),
 };
 

@@ -315,7 +315,7 @@ export const longSuites: readonly Suite[] = [
     shows: `A follower that is never restarted meets random faults of the link, the passwords and
       both quorums, and its replica ends equal. With an even SEED the source is Go etcd, and with an
       odd one etcd-ts.`,
-    files: ['test/faults/replica/*.test.ts'],
+    files: ['test/faults/replica-faults/*.test.ts'],
     env: { REPLICA_MINUTES: '30' },
     tools: withPeers,
   },

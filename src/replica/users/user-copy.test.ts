@@ -88,7 +88,7 @@ test('declared names are left alone, and are quiet once both sides agree, in eit
     const sites = await following();
     const { source, replica } = sites;
     replica.declare('/ann', ':retained/bob', ':role/r');
-    const [first = source, second = source] = order === 1 ? [source, replica] : [replica, source];
+    const [first, second] = order === 1 ? [source, replica] : [replica, source];
     for (const [change, named] of [
       ['passwd ann SALT1', /new password for "ann"/],
       ['passwd ann SALT2', /new password for "ann"/],

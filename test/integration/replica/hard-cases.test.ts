@@ -190,6 +190,22 @@ test('a follower that starts while the replica has no quorum waits for it', { sk
   await assertEqualSites(sites);
 });
 
+test('a follower that starts before its replica waits, but not with a wrong password', {
+  skip,
+}, async (t) => {
+  const sites = await seeded(t);
+  const { cluster } = sites.replica;
+  await cluster.member(0).kill('SIGKILL');
+  const wrong = startFollower(t, sites, '--replica-user=root:wrong');
+  const [right, stopped] = [startFollower(t, sites), startFollower(t, sites)];
+  for (const follower of [wrong, right, stopped]) await follower.waitFor('trying again');
+  assert.equal(await stopped.stop(), 0, stopped.output);
+  await cluster.restart(cluster.member(0));
+  await right.waitFor('following');
+  assert.equal(await wrong.ended(), 2);
+  assert.match(wrong.output, /authentication failed/);
+});
+
 test('a value that differs is found at the compactions, and stops the replica', {
   skip,
 }, async (t) => {
