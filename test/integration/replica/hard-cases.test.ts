@@ -389,7 +389,9 @@ test('too small a quota is refused at the seed, and later only holds the replica
   assert.match(seed.stderr, /too much for a quota.*--quota-backend-bytes=\d+ or more/);
   const { cluster } = replica;
   await cluster.member(0).stop();
-  cluster.members[0] = new MemberProcess({ ...cluster.member(0).config, flags: [] });
+  const { config } = cluster.member(0);
+  const flags = config.flags.filter((flag) => !flag.startsWith('--quota-backend-bytes'));
+  cluster.members[0] = new MemberProcess({ ...config, flags });
   await cluster.restart(cluster.member(0));
   await replica.etcdctl('alarm', 'disarm');
   await assertEqualSites(sites);
