@@ -29,7 +29,7 @@ function started(changes: Partial<MemberPageParts> = {}) {
         store,
         backend: { sizeBytes: () => 4_096, sizeInUseBytes: () => 2_048 },
         lessor: { size: 0 },
-        replica: { isActive: false },
+        replica: { isActive: false, recordAt: () => undefined },
         alarms: { list: () => alarms },
       },
     },
