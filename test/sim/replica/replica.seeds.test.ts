@@ -4,11 +4,12 @@ import { sim } from '../sim-process.ts';
 import { plannedSteps, stepFaults } from './steps.ts';
 
 /** Together they reach all that is asserted. After a change, other seeds may be needed for that. */
-const seeds = [1, 4, 13, 21, 28];
+const seeds = [14, 21, 24, 34, 46];
 
 const rare = [
   'planned promotion',
   'forced promotion',
+  'promotion refused: SourceAhead',
   'stop after a gap',
   'late put reported',
   'waiting watch compacted',
