@@ -189,7 +189,8 @@ export class ReplicaModel {
     const volume = world.volumeOf(ownId);
     const stored = serializable ? this.#storedOn(volume) : this.stored;
     const header = { clusterId: world.clusterId, revision: this.revisionOf(volume) };
-    return { header, record: stored && { sourceId, unverified: '', ...stored } };
+    const defaults = { sourceId, unverified: '', reportClockMs: 0, flagAdvice: [] };
+    return { header, record: stored && { ...defaults, ...stored } };
   }
 }
 

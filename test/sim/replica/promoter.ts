@@ -88,7 +88,9 @@ export class Promoter {
     if (!this.#acceptsLoss) {
       await requireNoLoss(sides).catch((error: unknown) => {
         if (writesAfter(this.#pair, revision).length === 0)
-          this.#pair.world.violate(`a forced promotion that loses nothing is refused: ${error}`);
+          this.#pair.world.violate(
+            `a forced promotion that loses nothing is refused: ${String(error)}`,
+          );
         this.#acceptsLoss = true;
         throw error;
       });

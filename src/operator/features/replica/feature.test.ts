@@ -259,7 +259,7 @@ test('a put at the former source is reported until the field is removed', () => 
   cluster.follower &&= { ...cluster.follower, obstacle: '' };
   assert.deepEqual(reasons({ formerSource: 'runs' }), ['SourceStillRuns']);
   assert.deepEqual(reasons({ formerSource: 'refuses' }), ['SourceStillRuns']);
-  assert.match(`${cluster.pass().status.warnings}`, /refuses the follower's credentials/);
+  assert.match(cluster.pass().status.warnings.join(), /refuses the follower's credentials/);
   assert.deepEqual(reasons({ formerSource: 'runs', latePutRevision: 10 }), ['SourceTakesPuts']);
   assert.deepEqual(reasons({ formerSource: 'gone' }), ['SourceTakesPuts']);
   cluster.spec = {};
