@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, globSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { parse, parseAllDocuments } from 'yaml';
+import { parse, parseAllDocuments, stringify } from 'yaml';
 import { operatorRoles, permissionsOf, takeoverRules } from '../../../tools/chart-rights.ts';
 import { repositoryRoot } from '../../support/processes/peers.ts';
 import { assertGolden } from '../../support/text/golden.ts';
+import { manifestProblems } from '../../support/text/shown-manifests.ts';
 
 const chart = join(repositoryRoot, 'charts/etcd-operator');
 const helm = helmProgram();
@@ -141,6 +142,21 @@ test('the chart and the program have one version', () => {
     version: string;
   };
   assert.deepEqual([version, appVersion], [program.version, `v${program.version}`]);
+});
+
+test('Artifact Hub’s annotations list the CRDs, and a valid example', () => {
+  const read = (...path: string[]) => parse(readFileSync(join(...path), 'utf8'));
+  const { annotations } = read(chart, 'Chart.yaml');
+  const listed = parse(annotations['artifacthub.io/crds']) as Record<string, string>[];
+  const crds = globSync(join(repositoryRoot, 'crds/etcd-ts.dev_*.yaml')).map((path) => read(path));
+  assert.deepEqual(
+    listed.map(({ kind, version, name }) => [kind, version, name].join()).sort(),
+    crds
+      .map(({ spec, metadata }) => [spec.names.kind, spec.versions[0].name, metadata.name].join())
+      .sort(),
+  );
+  const [example] = parse(annotations['artifacthub.io/crdsExamples']);
+  assert.deepEqual(manifestProblems(stringify(example)), []);
 });
 
 function render(more: readonly string[]): string {
