@@ -62,7 +62,16 @@ export function dashboard(cluster: EtcdCluster, { interval, runbookUrl }: Monito
       { type: 'link', title: 'Runbook', url: runbookUrl, targetBlank: true },
     ],
     templating: {
-      list: [{ name: 'datasource', label: 'Data source', type: 'datasource', query: 'prometheus' }],
+      list: [
+        {
+          name: 'datasource',
+          label: 'Data source',
+          type: 'datasource',
+          query: 'prometheus',
+          // Without a choice, Grafana takes the first data source by name.
+          current: { text: 'default', value: 'default' },
+        },
+      ],
     },
     panels: panels.map((one, at) => ({ id: at + 1, ...one })),
   };
