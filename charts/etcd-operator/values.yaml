@@ -22,7 +22,7 @@ defaultMemberRequests:
 # this limits the network load after a zone failure.
 maxConcurrentCopies: 20
 
-# Operator replicas. One is the elected leader, and the others are standbys.
+# The operator's pods. One is elected to be active, and the others wait to take over.
 replicas: 2
 
 # Namespaces to watch. If empty, the operator watches all of them and gets a ClusterRole. Otherwise it
