@@ -19,39 +19,21 @@ for (const [saved, bytes, read] of readable) {
   test(`a text file is decoded correctly: ${saved}`, () => assert.equal(decodeText(bytes), read));
 }
 
-const otherEncoding =
-  'is not UTF-8; the file was saved in another encoding such as Latin-1: save it as UTF-8';
+const notUtf8 = 'it is not UTF-8 text: save the file as UTF-8';
 const refused: readonly (readonly [what: string, bytes: Buffer, reason: string])[] = [
-  [
-    'Latin-1',
-    Buffer.from('name: m\ndir: /donn\u00e9es\n', 'latin1'),
-    `line 2, byte 11: 0xe9 ${otherEncoding}`,
-  ],
-  [
-    'Latin-1 behind other letters, a mark and a typed replacement',
-    Buffer.concat([Buffer.from('\ufeffa: é\ufffd😀'), Buffer.of(0xfc)]),
-    `line 1, byte 16: 0xfc ${otherEncoding}`,
-  ],
-  ['a letter cut off', Buffer.of(0x61, 0xc3), `line 1, byte 2: 0xc3 ${otherEncoding}`],
+  ['Latin-1', Buffer.from('name: m\ndir: /donn\u00e9es\n', 'latin1'), notUtf8],
+  ['a letter cut off', Buffer.of(0x61, 0xc3), notUtf8],
   [
     'UTF-16 without a mark',
     Buffer.from('name: m', 'utf16le'),
     'line 1: control character U+0000; if the file was saved as UTF-16, save it as UTF-8',
   ],
-  [
-    'UTF-16 without a mark and with other letters',
-    Buffer.from('name: \u00e9', 'utf16le'),
-    `line 1, byte 13: 0xe9 ${otherEncoding.replace('Latin-1', 'UTF-16')}`,
-  ],
+  ['UTF-16 without a mark and with other letters', Buffer.from('name: \u00e9', 'utf16le'), notUtf8],
   ['a control character', Buffer.from('a: b\nc: \u0001'), 'line 2: control character U+0001'],
-  [
-    'half of UTF-16',
-    utf16le.subarray(0, -1),
-    'the file begins as UTF-16 and is cut off or damaged; save it as UTF-8',
-  ],
+  ['half of UTF-16', utf16le.subarray(0, -1), 'it is not UTF-16LE text: save the file as UTF-8'],
 ];
 for (const [what, bytes, message] of refused) {
-  test(`invalid text is refused with its position: ${what}`, () => {
+  test(`invalid text is refused with the cause: ${what}`, () => {
     assert.throws(() => decodeText(bytes), { message });
   });
 }

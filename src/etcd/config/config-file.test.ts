@@ -110,7 +110,7 @@ test('a file that was not saved as UTF-8 is refused: its paths would name other 
   const file = Buffer.from('name: a\ndata-dir: /donn\u00e9es\n', 'latin1');
   const [exitCode, message] = refusalOf(['--config-file=f'], {}, file);
   assert.equal(exitCode, 1);
-  assert.match(message, /^f: line 2, byte 16: 0xe9 is not UTF-8; .* save it as UTF-8$/);
+  assert.equal(message, 'f: it is not UTF-8 text: save the file as UTF-8');
 });
 
 test('settings overridden by a configuration file are listed in a warning', () => {

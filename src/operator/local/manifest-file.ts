@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs';
-import { type Document, isScalar, LineCounter, parseAllDocuments, visit } from 'yaml';
+import { parseAllDocuments } from 'yaml';
 import { decodeText } from '../../base/text/decode-text.ts';
 import { messageOf } from '../../base/text/error-text.ts';
 import { printable } from '../../base/text/printable.ts';
@@ -78,37 +78,10 @@ function textOf(value: unknown): string {
 }
 
 function documentsOf(text: string): readonly unknown[] {
-  const lineCounter = new LineCounter();
-  // The parser's own duplicate key check is quadratic.
-  const options = { lineCounter, uniqueKeys: false, merge: true, logLevel: 'error' } as const;
-  try {
-    return [...parseAllDocuments(text, options)].map((document) => {
-      const [error] = document.errors;
-      if (error !== undefined) throw error;
-      refuseRepeatedKeys(document, lineCounter);
-      return document.toJS() as unknown;
-    });
-  } catch (error) {
-    // The parser is recursive, and may wrap a stack overflow in its own error.
-    const isTooDeep = error instanceof Error && error.message.includes('call stack');
-    throw isTooDeep ? new Error('it is nested too deeply', { cause: error }) : error;
-  }
-}
-
-/** A duplicate key would silently lose one of its values. */
-function refuseRepeatedKeys(document: Document, lines: LineCounter): void {
-  visit(document, {
-    Map: (_, { items }) => {
-      const seen = new Set<unknown>();
-      for (const { key } of items) {
-        if (!isScalar(key) || key.value === '<<') continue;
-        if (seen.has(key.value)) {
-          const { line } = lines.linePos(key.range?.[0] ?? 0);
-          throw new Error(`line ${line}: ${JSON.stringify(key.value)} is there twice`);
-        }
-        seen.add(key.value);
-      }
-    },
+  return [...parseAllDocuments(text, { merge: true, logLevel: 'error' })].map((document) => {
+    const [error] = document.errors;
+    if (error !== undefined) throw error;
+    return document.toJS() as unknown;
   });
 }
 
