@@ -42,7 +42,10 @@ test('default requests are quantities', () => {
   const variables = { ETCD_TS_OPERATOR_DEFAULT_MEMORY_REQUEST: '192Mi' };
   assert.deepEqual(configOf([], variables).defaultRequests, { memory: '192Mi' });
   const parsed = parseOperatorConfig(['--default-memory-request=1GB'], {});
-  assert.match(JSON.stringify(parsed), /--default-memory-request is not a .*quantity: write 1G/);
+  assert.match(
+    JSON.stringify(parsed),
+    /--default-memory-request is not a .*quantity: write a number/,
+  );
 });
 
 test('a boolean flag may stand alone', () => {

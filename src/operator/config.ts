@@ -30,7 +30,7 @@ const level = z.enum(['debug', 'info', 'warn', 'error'], 'must be debug, info, w
 const image = text.min(1, 'is required: it names the default image of members');
 const quantity = text
   .refine((one) => one === '' || quantityValue(one) !== undefined, {
-    error: ({ input }) => quantityComplaint(String(input)),
+    error: quantityComplaint,
   })
   .transform((one) => one || undefined);
 /** undefined: not served. */

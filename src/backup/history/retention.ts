@@ -1,5 +1,6 @@
 /** Decides which backups and changes are no longer needed, and removes them. */
 
+import { durationMs } from '../../base/text/duration.ts';
 import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../../ctl/failure.ts';
 import { prunableAccess } from '../access/access-points.ts';
@@ -29,15 +30,10 @@ export function maybeKeep(flags: FlagValues): Keep | undefined {
   return { keep, keepWithinMs };
 }
 
-const unitMs = { m: 60_000, h: 3_600_000, d: 24 * 3_600_000, w: 7 * 24 * 3_600_000 } as const;
-
-/** Parses `90m`, `12h`, `30d` or `8w`. */
 function parseAge(text: string): number {
-  const [, count, unit] = /^(\d{1,6})([mhdw])$/.exec(text) ?? [];
-  if (count === undefined) {
-    throw badArguments(`--keep-within ${text || '""'} is not an age such as 30d or 12h`);
-  }
-  return Number(count) * unitMs[unit as keyof typeof unitMs];
+  const ms = durationMs(text);
+  if (ms !== undefined) return ms;
+  throw badArguments(`--keep-within ${text || '""'} is not an age such as 30d or 12h`);
 }
 
 export type KeepRules = Keep & {

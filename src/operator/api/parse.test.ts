@@ -94,7 +94,7 @@ const refused: readonly [string, object, RegExp][] = [
   [
     'a size with a unit of people',
     manifest({ storageSpec: { volumeSizeRequest: '8000000K' } }),
-    /write 8000000k/,
+    /volumeSizeRequest is not a Kubernetes quantity: .* k \(small\)/,
   ],
   ['a volume of nothing', manifest({ storageSpec: { volumeSizeRequest: '0Gi' } }), /quantity/],
   [
@@ -106,7 +106,7 @@ const refused: readonly [string, object, RegExp][] = [
   [
     'memory with a unit of people',
     manifest({ podTemplate: { spec: { resources: { limits: { memory: '1GB' } } } } }),
-    /limits\.memory .*: write 1G$/,
+    /limits\.memory .*: write a number/,
   ],
   [
     'a value that no label can have',

@@ -82,7 +82,7 @@ function reviewAmounts(amounts: unknown, at: string, { problem, doubt }: Report)
   if (!isMap(amounts)) problem(`${at} must be a map`);
   for (const [name, amount] of fieldsOf(amounts)) {
     const text = typeof amount === 'string' || typeof amount === 'number' ? `${amount}` : '';
-    if (quantityValue(text) === undefined) doubt(`${at}.${name} ${quantityComplaint(text)}`);
+    if (quantityValue(text) === undefined) doubt(`${at}.${name} ${quantityComplaint}`);
     if (resourceNames.includes(name) || /^hugepages-|\//.test(name)) continue;
     const meant = resourceNames.find((one) => isTypoOf(one, name)) ?? resourceNames.join(' or ');
     doubt(`${at}.${name} is not a resource of a container: write ${meant}`);

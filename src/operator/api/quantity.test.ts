@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { quantityComplaint, quantityValue } from './quantity.ts';
+import { quantityValue } from './quantity.ts';
 
 test('quantities follow the Kubernetes syntax', () => {
   const sizes: Record<string, number> = {
@@ -18,21 +18,4 @@ test('quantities follow the Kubernetes syntax', () => {
   for (const text of ['8K', '8GB', '8gi', '8 Gi', '-1Gi', '', 'Gi', '1,5Gi', '8Gii', 'e3']) {
     assert.equal(quantityValue(text), undefined, text);
   }
-});
-
-test('the error for an invalid quantity suggests the right spelling', () => {
-  const meant: Record<string, string> = {
-    '8000000K': '8000000k',
-    '10GB': '10G',
-    '10gb': '10G',
-    '10GiB': '10Gi',
-    '10 Gi': '10Gi',
-    '512m': '512M',
-    '4kib': '4Ki',
-    '1,5Gi': '1.5Gi',
-  };
-  for (const [text, right] of Object.entries(meant)) {
-    assert.match(quantityComplaint(text), new RegExp(`: write ${right}$`), text);
-  }
-  assert.match(quantityComplaint('big'), /as in 8Gi$/);
 });

@@ -21,32 +21,9 @@ export function quantityValue(text: string): number | undefined {
   return factor && Number(digits) * factor;
 }
 
-/**
- * Replacements that turn common spellings (`10GB`, `10 gb`, `8000000K`, `4gib`) into Kubernetes
- * units. They apply in order, after lowercasing.
- */
-const unitSpellings: readonly (readonly [string, string])[] = [
-  [' ', ''],
-  [',', '.'],
-  ['b', ''],
-  ['m', 'M'],
-  ['g', 'G'],
-  ['t', 'T'],
-  ['p', 'P'],
-  ['e', 'E'],
-  ['ki', 'Ki'],
-];
-
-/** The error text that follows the field's name; suggests the right spelling if possible. */
-export function quantityComplaint(text: string): string {
-  let meant = text.toLowerCase();
-  for (const [from, to] of unitSpellings) meant = meant.replaceAll(from, to);
-  const isClear = (quantityValue(meant) ?? 0) > 0;
-  return `is not a Kubernetes quantity: ${isClear ? `write ${meant}` : quantityAdvice}`;
-}
-
-export const quantityAdvice =
-  'write a number and one of the units k (small), M, G, T, P, E or Ki, Mi, Gi, Ti, Pi, Ei, as in 8Gi';
+/** The error text that follows the field's name. */
+export const quantityComplaint =
+  'is not a Kubernetes quantity: write a number and one of the units k (small), M, G, T, P, E or Ki, Mi, Gi, Ti, Pi, Ei, as in 8Gi';
 
 /** Like `quantityValue`, but NaN for an invalid quantity, so that every comparison is false. */
 export function bytesOf(quantity: string): number {

@@ -3,7 +3,7 @@
  * (crd.ts); its output is the type that the operator works with (validate.ts).
  */
 import * as z from 'zod';
-import { durationMs, durationPattern } from './duration.ts';
+import { durationMs, durationPattern } from '../../base/text/duration.ts';
 import {
   isFileName,
   nameAdvice,

@@ -91,7 +91,7 @@ function defragComplaint({ schedule, freeSpaceAbove }: Parsed<typeof defragField
     return `.schedule ${JSON.stringify(schedule)} never comes: write "0 3 * * *"`;
   }
   if (freeSpaceAbove === undefined || quantityValue(freeSpaceAbove) !== undefined) return undefined;
-  return `.freeSpaceAbove ${quantityComplaint(freeSpaceAbove)}`;
+  return `.freeSpaceAbove ${quantityComplaint}`;
 }
 
 /** A stored cluster ignores a policy that it cannot follow, with a warning. */

@@ -1,4 +1,4 @@
-import { durationPattern } from '../duration.ts';
+import { durationPattern } from '../../../base/text/duration.ts';
 import { flag, integer, object, operatorDefault, reported, text, time, toMs } from '../schema.ts';
 
 const placement = object('Where members run, and what happens when their nodes fail.', {

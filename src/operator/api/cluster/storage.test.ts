@@ -18,7 +18,7 @@ test('autoGrow requires a maximum and defaults the other fields', () => {
 test('an invalid percentage or size is refused with its field name', () => {
   const rows: readonly (readonly [object, RegExp])[] = [
     [{}, /autoGrow\.max is required/],
-    [{ max: '100GB' }, /autoGrow\.max is not a Kubernetes quantity: write 100G/],
+    [{ max: '100GB' }, /autoGrow\.max is not a Kubernetes quantity: write a number/],
     [{ max: '1Gi', step: '0%' }, /autoGrow\.step must be a percentage from 1% to 100%/],
     [{ max: '1Gi', step: 25 }, /autoGrow\.step/],
     [{ max: '1Gi', whenUsedAbove: '100%' }, /autoGrow\.whenUsedAbove .* to 99%/],

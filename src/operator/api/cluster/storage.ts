@@ -1,6 +1,6 @@
 import { nameAdvice, nameLengthMax, namePattern } from '../name-rules.ts';
 import { metadataFields } from '../pod-fields.ts';
-import { quantityAdvice, quantityComplaint, quantityValue } from '../quantity.ts';
+import { quantityComplaint, quantityValue } from '../quantity.ts';
 import { checked, choice, flag, object, reported, text, texts, unquoted } from '../schema.ts';
 
 function percentage(description: string, pattern: RegExp, most: string, standard: string) {
@@ -38,7 +38,7 @@ const autoGrow = checked(
       },
     ],
     review({ max }, { problem }) {
-      if ((quantityValue(max) ?? 0) < 1) problem(`.max ${quantityComplaint(max)}`);
+      if ((quantityValue(max) ?? 0) < 1) problem(`.max ${quantityComplaint}`);
     },
   },
 );
@@ -93,13 +93,13 @@ const storageSpec = checked(
         rule:
           'isQuantity(self.volumeSizeRequest) && quantity(self.volumeSizeRequest)' +
           ".compareTo(quantity(self.medium == 'Memory' ? '0' : '1')) >= 0",
-        message: `volumeSizeRequest is not a Kubernetes quantity: ${quantityAdvice}`,
+        message: `volumeSizeRequest ${quantityComplaint}`,
       },
     ],
     review({ medium, volumeSizeRequest: size }, { problem }) {
       // A tmpfs of size zero is unlimited; a volume smaller than a byte is a typo.
       const isValid = (quantityValue(size) ?? -1) >= (medium === 'Memory' ? 0 : 1);
-      if (!isValid) problem(`.volumeSizeRequest ${quantityComplaint(size)}`);
+      if (!isValid) problem(`.volumeSizeRequest ${quantityComplaint}`);
     },
   },
 );

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { durationMs } from '../duration.ts';
+import { durationMs } from '../../../base/text/duration.ts';
 import { clusterSpec } from '../etcd-cluster.ts';
 import { textsOf, validate } from '../validate.ts';
 
