@@ -153,8 +153,7 @@ const server = rules('src/etcd', serverBasics, {
   bootstrap: [`${stored} config consensus/raft consensus/peer`, '*', 'consensus/boot-state.ts'],
   'bootstrap/discovery/discovery-client.ts': [
     '../client bootstrap config',
-    'node:fs',
-    '@grpc/grpc-js',
+    'node:fs @grpc/grpc-js',
   ],
 
   'consensus/*': [

@@ -14,6 +14,7 @@ import {
   type GrpcServerAddress,
   grpcClient,
   lookupFailureOf,
+  proxyAdviceOf,
   targetOf,
   withoutReadAhead,
 } from '../base/net/grpc-client.ts';
@@ -96,6 +97,10 @@ export class Channel {
   /** Why there is no address to dial, if there is none. */
   get lookupFailure(): string | undefined {
     return lookupFailureOf(this.#client);
+  }
+
+  get proxyAdvice(): string | undefined {
+    return proxyAdviceOf(this.#client);
   }
 
   /** Rejects with gRPC's `ServiceError`. */

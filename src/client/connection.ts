@@ -381,12 +381,15 @@ async function lastErrorOf(channel: Channel): Promise<string | undefined> {
       (error: unknown) => (error as ServiceError).details,
     );
   const found = /No connection established\. Last error: (.*?)\.?(?: Resolution note: .*)?$/s;
-  const reason = found.exec(details)?.[1] ?? channel.lookupFailure;
+  const { lookupFailure, proxyAdvice, receivedBytes } = channel;
+  // A proxy that cannot reach the server may stay silent.
+  const silence = proxyAdvice && receivedBytes === 0 ? 'no answer' : undefined;
+  const reason = found.exec(details)?.[1] ?? lookupFailure ?? silence;
   if (reason === undefined) return undefined;
   // Strip the error's class name and the timestamp that gRPC adds.
   const line = reason.trim().replace(/\s*\n\s*/g, ' ');
   const message = line.replace(/^(?:\w*Error(?: \[\w+\])?: )+| \(\d{4}-[^)]*\)$/g, '');
-  return `${channel.target}: ${withAdvice(message)}`;
+  return `${channel.target}: ${withAdvice(message)}${proxyAdvice ? `; ${proxyAdvice}` : ''}`;
 }
 
 function hintOf(details: readonly (string | undefined)[]): string | undefined {

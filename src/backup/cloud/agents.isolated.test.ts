@@ -19,6 +19,12 @@ test('requests to Azure and Google take HTTPS_PROXY', async () => {
   assert.equal(cloud.asked.length, 2);
 });
 
+test('the error of a proxy that is down names NO_PROXY', async () => {
+  const stores = await storesAt('https://cloud.test', { HTTPS_PROXY: '127.0.0.1:1' });
+  const advice = /ECONNREFUSED.*to reach cloud\.test without the proxy .* NO_PROXY/;
+  await Promise.all(stores.map((store) => assert.rejects(store.list(), advice)));
+});
+
 test('a web page with the status 200 is no empty bucket', async () => {
   const headers = { 'content-type': 'text/html' };
   for (const body of ['<html><body>Sign in</body></html>', '<!doctype html><meta a=b><p>Hi', '']) {

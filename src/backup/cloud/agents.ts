@@ -4,8 +4,9 @@ import { Agent as SecureAgent } from 'node:https';
 import { connect, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ConnectionOptions, connect as connectTls, createSecureContext } from 'node:tls';
-import { type HostPort, type Proxy, proxyFor, tunnel } from '../../base/net/proxy.ts';
+import { type HostPort, type Proxy, proxyAdvice, proxyFor, tunnel } from '../../base/net/proxy.ts';
 import type { Environment } from '../../ctl/session/global-flags.ts';
+import { errorText } from './requests.ts';
 import { withDefaultCas } from './sdk-logins.ts';
 
 export const connectMs = 10_000;
@@ -21,6 +22,12 @@ export function httpProxyFor(
   return proxy?.scheme === 'http' ? proxy : undefined;
 }
 
+/** Changes the error itself, because the SDKs decide by its other fields whether to retry. */
+export function addProxyAdvice(error: Error, proxy: Proxy, to: HostPort): void {
+  const advice = ` (${proxyAdvice(proxy, to)})`;
+  if (!error.message.endsWith(advice)) error.message = errorText(error) + advice;
+}
+
 /** Opens a TLS connection, through `HTTPS_PROXY` if that applies. */
 export async function dialTls(to: ConnectionOptions, environment: Environment): Promise<Socket> {
   const place = { host: to.host ?? '', port: Number(to.port) };
@@ -29,6 +36,7 @@ export async function dialTls(to: ConnectionOptions, environment: Environment): 
   const socket = connect({ host: proxy.host, port: proxy.port, timeout: connectMs });
   socket.once('timeout', () => socket.destroy(new Error('no answer in time')));
   await tunnel(socket, proxy, place).catch((error: Error) => {
+    addProxyAdvice(error, proxy, place);
     // The first mark asks Amazon's SDK for another attempt, the second `withAttempts`.
     throw Object.assign(error, { $retryable: {}, code: 'ECONNABORTED' });
   });

@@ -77,13 +77,16 @@ for (const scheme of ['http', 'https']) {
     assert.equal(seen[0], scheme === 'https' ? place : `http://${place}/b/a%20b`);
   });
 
-  test(`a server that ${variable} does not lead to is dialled directly`, async (t) => {
-    const { s3, seen, storeAt, address } = await start(t, scheme);
-    const store = storeAt(remote, { [variable]: address });
-    assert.equal(await store.create('f', 'text'), true);
-    assert.equal(seen.length, 1);
-    s3.script = () => 'no answer';
-    await assert.rejects(storeAt(remote, { [variable]: address }).list(), /proxy.* 407/);
+  test(`a ${variable} that fails is not bypassed, and the error names NO_PROXY`, async (t) => {
+    const { storeAt, address } = await start(t, scheme);
+    for (const [proxy, cause] of [
+      [address, '407'],
+      ['127.0.0.1:1', 'ECONNREFUSED'],
+    ]) {
+      const advice = `to reach ${remote} without the proxy ${proxy}, add it to NO_PROXY`;
+      const message = new RegExp(`${cause}[^(]*\\(${advice}\\)$`);
+      await assert.rejects(storeAt(remote, { [variable]: proxy }).list(), { message });
+    }
   });
 }
 

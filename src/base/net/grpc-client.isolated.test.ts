@@ -62,9 +62,10 @@ test('behind a proxy the certificate must still be the member’s', async (t) =>
   assert.match(await call(grpcClient({ target, tls }, {})), /certificate is valid for x+, not yx+/);
 });
 
-test('a proxy’s refusal is named', async (t) => {
+test('a proxy’s refusal is named, and not bypassed', async (t) => {
   await proxyIn(t, 'https_proxy', 'me:wrong');
-  const client = grpcClient({ target: `${behindProxy}:1`, tls }, {});
+  const target = `${notLoopback}:${await serve(t, false)}`;
+  const client = grpcClient({ target, tls: undefined }, {});
   assert.match(await call(client), /proxyconnect 127\.0\.0\.1:\d+: 407 Who/);
 });
 
@@ -89,19 +90,13 @@ test('a library’s own channel follows grpc_proxy', async (t) => {
 });
 
 for (const variable of ['grpc_proxy', 'http_proxy']) {
-  test(`${variable} reaches a server that only the proxy can reach`, async (t) => {
+  test(`${variable} is ignored, as by etcd’s client`, async (t) => {
     const seen = await proxyIn(t, variable);
-    const target = `${behindProxy}:${await serve(t, true)}`;
-    assert.match(await call(grpcClient({ target, tls }, {})), reached);
-    assert.deepEqual(seen, [`CONNECT ${target}`]);
+    const target = `${notLoopback}:${await serve(t, false)}`;
+    assert.match(await call(grpcClient({ target, tls: undefined }, {})), reached);
+    assert.deepEqual(seen, []);
   });
 }
-
-test('an HTTPS_PROXY that refuses keeps no client from a server in direct reach', async (t) => {
-  await proxyIn(t, 'HTTPS_PROXY', 'me:wrong');
-  const target = `${notLoopback}:${await serve(t, false)}`;
-  assert.match(await call(grpcClient({ target, tls: undefined }, {})), reached);
-});
 
 test('gRPC’s variable for authorities counts, but never beside a CA file', async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'grpc-roots-'));

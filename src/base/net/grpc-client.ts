@@ -14,7 +14,15 @@ import { systemClock } from '../clock.ts';
 import { messageOf } from '../text/error-text.ts';
 import { ChannelSockets } from './channel-sockets.ts';
 import { nameLookup } from './name-lookup.ts';
-import { grpcRoute, type HostPort, hostPortText, isLoopback, type Proxy, tunnel } from './proxy.ts';
+import {
+  type HostPort,
+  hostPortText,
+  isLoopback,
+  type Proxy,
+  proxyAdvice,
+  proxyFor,
+  tunnel,
+} from './proxy.ts';
 import { TlsContext, type TlsContextOptions } from './tls-context.ts';
 
 export type GrpcServerAddress = {
@@ -40,11 +48,10 @@ export type ClientTls = {
 const lookupPauseMs = 500;
 
 const scheme = 'etcd-host';
-/** The places that a channel connects to: the server, its proxy or both. */
+/** What a channel connects to: the server's proxy if it has one, or else the server. */
 type FirstHop = {
-  readonly places: readonly HostPort[];
-  /** The addresses that were last found for each. */
-  readonly addresses: Map<HostPort, readonly string[]>;
+  readonly place: HostPort;
+  readonly proxyAdvice: string | undefined;
   /** Why there is no address to dial. */
   failure: string | undefined;
 };
@@ -61,20 +68,16 @@ export function grpcClient(
   const isSocket = target.startsWith('unix:');
   // etcd's client expects the name of a socket's file in the certificate.
   const place = placeOf(isSocket ? target.replace(/^unix:(.*\/)?/s, '') : target);
-  const { proxy, isDirectToo } = isSocket || isDirect ? {} : grpcRoute(place);
+  // etcd's client takes HTTPS_PROXY, with and without TLS.
+  const proxy = isSocket || isDirect ? undefined : proxyFor('https', place);
   const firstHop: FirstHop = {
-    places: proxy === undefined ? [place] : isDirectToo ? [place, proxy] : [proxy],
-    addresses: new Map(),
+    place: proxy ?? place,
+    proxyAdvice: proxy && proxyAdvice(proxy, place),
     failure: `lookup ${(proxy ?? place).host}: no answer yet`,
-  };
-  const proxyAt: ProxyAt = ({ remoteAddress = '', remotePort }) => {
-    const isServer = firstHop.addresses.get(place)?.includes(remoteAddress);
-    const isAtProxy = remotePort === proxy?.port && !(isServer && remotePort === place.port);
-    return isAtProxy ? proxy : undefined;
   };
   const client = new Client(
     isSocket ? target : `${scheme}:${hostPortText(place)}`,
-    new Handshake(place, proxyAt, tls, sockets),
+    new Handshake(place, proxy, tls, sockets),
     { ...options, 'grpc.enable_http_proxy': 0, [firstHopOption]: firstHop },
   );
   if (!isSocket) lookups.set(client, firstHop);
@@ -102,6 +105,11 @@ export function lookupFailureOf(client: Client): string | undefined {
   return lookups.get(client)?.failure;
 }
 
+/** How to do without the client's proxy, if it has one. */
+export function proxyAdviceOf(client: Client): string | undefined {
+  return lookups.get(client)?.proxyAdvice;
+}
+
 /** Adds a loopback target to `no_grpc_proxy`, for channels that another library opens. */
 export function bypassProxyForLoopback(target: string, env = process.env): void {
   const place = placeOf(target);
@@ -120,26 +128,23 @@ function placeOf(target: string): HostPort {
   return { host: host || 'localhost', port };
 }
 
-/** The proxy at the other end of a connection, unless that is the server itself. */
-type ProxyAt = (socket: Socket) => Proxy | undefined;
-
 /** What happens between the TCP connection and HTTP/2: a proxy's tunnel, then TLS. */
 class Handshake extends ChannelCredentials {
   readonly #place: HostPort;
-  readonly #proxyAt: ProxyAt;
+  readonly #proxy: Proxy | undefined;
   readonly #tls: ClientTls | undefined;
   readonly #sockets: ChannelSockets;
 
   constructor(
     place: HostPort,
-    proxyAt: ProxyAt,
+    proxy: Proxy | undefined,
     tls: ClientTls | undefined,
     sockets: ChannelSockets,
   ) {
     super();
     this.#sockets = sockets;
     this.#place = place;
-    this.#proxyAt = proxyAt;
+    this.#proxy = proxy;
     this.#tls = tls;
   }
 
@@ -165,8 +170,7 @@ class Handshake extends ChannelCredentials {
 
   async #run(connected: Socket): Promise<Socket> {
     let socket = connected;
-    const proxy = this.#proxyAt(socket);
-    if (proxy !== undefined) await tunnel(socket, proxy, this.#place);
+    if (this.#proxy !== undefined) await tunnel(socket, this.#proxy, this.#place);
     if (this.#tls === undefined) return socket;
     const context = (await this.#tls.reload?.()) ?? this.#tls.context;
     if (socket.destroyed) throw socket.errored ?? new Error('the connection was closed');
@@ -212,31 +216,25 @@ class HostResolver implements experimental.Resolver {
   }
 
   async #run(stopped: AbortSignal): Promise<void> {
-    const { places } = this.#hop;
     while (this.#isWanted) {
-      await Promise.all(places.map((place) => this.#lookUp(place, stopped)));
-      if (stopped.aborted || places.every(({ host }) => isIP(host) !== 0)) return;
+      await this.#lookUp(stopped);
+      if (stopped.aborted || isIP(this.#hop.place.host) !== 0) return;
       await systemClock.after(lookupPauseMs, stopped).catch(() => {});
       if (stopped.aborted) return;
     }
     this.#running = undefined;
   }
 
-  /** Tells the channel all that is known by then, so that a slow name holds up no other. */
-  async #lookUp(place: HostPort, stopped: AbortSignal): Promise<void> {
-    const { places, addresses } = this.#hop;
+  async #lookUp(stopped: AbortSignal): Promise<void> {
+    const { place } = this.#hop;
     let details = '';
     const found = await nameLookup.addresses(place.host).catch((error: unknown) => {
       details = messageOf(error);
       return [];
     });
     if (stopped.aborted) return;
-    addresses.set(place, found);
-    const all = places.flatMap((one) =>
-      (addresses.get(one) ?? []).map((host) => ({ addresses: [{ host, port: one.port }] })),
-    );
+    const all = found.map((host) => ({ addresses: [{ host, port: place.port }] }));
     const isEmpty = all.length === 0;
-    if (isEmpty && addresses.size < places.length) return;
     this.#isWanted = isEmpty;
     this.#hop.failure = isEmpty ? details : undefined;
     const result = isEmpty

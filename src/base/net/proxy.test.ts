@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { grpcRoute, proxyFor } from './proxy.ts';
+import { proxyFor } from './proxy.ts';
 
 const member = { host: 'm1.example', port: 2379 };
 
@@ -36,26 +36,5 @@ test('loopback and what NO_PROXY names are dialed directly', () => {
       const isDirect = (host: string) => proxyFor('https', { host, port: 2379 }, env) === undefined;
       assert.deepEqual([...direct, ...proxied].filter(isDirect), direct, noProxy);
     }
-  }
-});
-
-test('a gRPC client keeps the way that it took in 0.2.0, and gains etcd’s', () => {
-  const [a, b] = ['http://a', 'http://b'];
-  const rows: readonly (readonly [NodeJS.ProcessEnv, string])[] = [
-    [{}, 'direct'],
-    [{ grpc_proxy: a, HTTPS_PROXY: b, NO_PROXY: '*' }, 'a'],
-    [{ grpc_proxy: a, no_grpc_proxy: 'ample' }, 'direct'],
-    [{ grpc_proxy: a, no_proxy: '.example' }, 'direct'],
-    [{ grpc_proxy: a, no_proxy: '.example', no_grpc_proxy: 'other' }, 'a'],
-    [{ https_proxy: a }, 'a'],
-    [{ https_proxy: a, no_grpc_proxy: 'example' }, 'direct a'],
-    [{ https_proxy: 'a' }, 'direct a'],
-    [{ HTTPS_PROXY: a }, 'direct a'],
-    [{ http_proxy: a }, 'direct a'],
-  ];
-  for (const [env, ways] of rows) {
-    const { proxy, isDirectToo } = grpcRoute(member, env);
-    const found = [isDirectToo && 'direct', proxy?.host].filter(Boolean).join(' ');
-    assert.equal(found, ways, JSON.stringify(env));
   }
 });

@@ -48,25 +48,9 @@ export function isLoopback(to: HostPort): boolean {
   return to.host === 'localhost' || ['127.0.0.0/8', '::1'].some((one) => covers(one, to));
 }
 
-/** The ways to a gRPC server. With a proxy and `isDirectToo`, both are tried. */
-type GrpcRoute = { readonly proxy?: Proxy | undefined; readonly isDirectToo?: boolean };
-
-/**
- * etcd's client takes `HTTPS_PROXY`, with and without TLS. Releases up to 0.2.0 followed grpc-js,
- * which has other variables. Where only one of the two would take a proxy, either way may be the
- * one that works.
- */
-export function grpcRoute(to: HostPort, env: NodeJS.ProcessEnv = process.env): GrpcRoute {
-  const text = env['grpc_proxy'] || env['https_proxy'] || env['http_proxy'] || '';
-  const list = env['no_grpc_proxy'] || env['no_proxy'];
-  const isExempt = list && list.split(',').some((suffix) => to.host.endsWith(suffix));
-  const ofGrpcJs =
-    isExempt || !/^http:\/\//i.test(text)
-      ? undefined
-      : proxyFor('https', to, { https_proxy: text, no_proxy: list });
-  const ofGo = proxyFor('https', to, env);
-  if (ofGrpcJs && (ofGo || env['grpc_proxy'])) return { proxy: ofGrpcJs };
-  return { proxy: ofGrpcJs ?? ofGo, isDirectToo: true };
+/** For the error of a connection that has failed on its way through a proxy. */
+export function proxyAdvice(proxy: Proxy, to: HostPort): string {
+  return `to reach ${to.host} without the proxy ${hostPortText(proxy)}, add it to NO_PROXY`;
 }
 
 /** An entry is `*`, a network, an address or a domain; the last two may have a port. */

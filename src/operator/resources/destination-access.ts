@@ -37,7 +37,11 @@ const azureIdentityLabels = { 'azure.workload.identity/use': 'true' };
 /** Where a node's identity comes from. The SDKs of Azure and Google would ask through the proxy. */
 const metadataServers = ['169.254.169.254', 'metadata.google.internal.'];
 
-export function destinationAccess(destination: BackupDestination): DestinationAccess {
+/** `endpoint` is the URL at which the pod reads etcd. */
+export function destinationAccess(
+  destination: BackupDestination,
+  endpoint = '',
+): DestinationAccess {
   const { place, prefix } = destination;
   if (place.kind === 'pvc') {
     return {
@@ -52,7 +56,10 @@ export function destinationAccess(destination: BackupDestination): DestinationAc
     ...nothing,
     location: destinationUrl(destination),
     ...cloudSettings(place),
-    env: [...(name === undefined ? [] : secretVariables(place, name)), ...proxyVariables(place)],
+    env: [
+      ...(name === undefined ? [] : secretVariables(place, name)),
+      ...proxyVariables(place, endpoint),
+    ],
     envFrom: name === undefined ? [] : [{ secretRef: { name } }],
   };
 }
@@ -123,10 +130,12 @@ function secretVariables({ kind }: CloudBucket, name: string): readonly V1EnvVar
   ];
 }
 
-/** The etcd client follows these variables too; every member's name ends in `.svc`. */
-function proxyVariables({ kind, proxy }: CloudBucket): readonly V1EnvVar[] {
+/** The etcd client follows these variables too. Names end in `.svc`, except in a takeover. */
+function proxyVariables({ kind, proxy }: CloudBucket, endpoint: string): readonly V1EnvVar[] {
   if (proxy === undefined) return [];
-  const direct = ['.svc', kind === 's3' ? [] : metadataServers, proxy.noProxy ?? []].flat();
+  const host = URL.parse(endpoint)?.hostname ?? '.svc';
+  const etcd = host.endsWith('.svc') ? ['.svc'] : ['.svc', host];
+  const direct = [etcd, kind === 's3' ? [] : metadataServers, proxy.noProxy ?? []].flat();
   return [
     { name: 'HTTPS_PROXY', value: proxy.url },
     { name: 'HTTP_PROXY', value: proxy.url },

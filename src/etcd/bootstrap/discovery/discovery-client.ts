@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import type { ServiceError } from '@grpc/grpc-js';
+import { type ServiceError, status } from '@grpc/grpc-js';
 import { prefixEnd, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { type ClientTls, grpcTlsContext } from '../../../base/net/grpc-client.ts';
@@ -12,6 +12,8 @@ import { methods } from '../../proto/generated/descriptors.ts';
 import type { WatchResponse } from '../../proto/generated/etcdserverpb.ts';
 import type { KeyValue } from '../../proto/generated/mvccpb.ts';
 import type { DiscoveryService, RegisteredMember } from './discovery.ts';
+
+const unreached = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED];
 
 /** A client of the discovery cluster. Tries its endpoints in turn until one answers. */
 export class DiscoveryClient implements DiscoveryService {
@@ -113,9 +115,12 @@ export class DiscoveryClient implements DiscoveryService {
       try {
         return await this.#channel.call(method, request, { deadline, token: this.#token });
       } catch (cause) {
+        const { code, details, message } = cause as ServiceError;
+        const { proxyAdvice } = this.#channel;
+        const advice = proxyAdvice && unreached.includes(code) ? ` (${proxyAdvice})` : '';
         this.#at = (this.#at + 1) % this.#channels.length;
-        const { details, message } = cause as ServiceError;
-        if (tries >= this.#channels.length) throw new Error(details || message, { cause });
+        if (tries >= this.#channels.length)
+          throw new Error((details || message) + advice, { cause });
       }
     }
   }

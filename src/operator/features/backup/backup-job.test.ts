@@ -47,6 +47,16 @@ test('a schedule for a secured cluster to S3 is this CronJob', () => {
   assert.equal(labels?.['etcd-ts.dev/cluster'], undefined);
 });
 
+test('a takeover’s backup reaches the old members without the destination’s proxy', () => {
+  const endpoints = { client: 'https://old.db.svc.cluster.local:2379', members };
+  const cluster = clusterOf({}, { status: { endpoints } });
+  const destination = { s3: { bucket: 'bb', proxy: { url: 'http://proxy:3128' } } };
+  const backup = readEtcdBackup({ metadata, ...{ spec: { clusterRef: 'main', destination } } });
+  const job = backupJob(backup, { cluster, image, password: undefined });
+  const env = job.spec?.template.spec?.containers[0]?.env ?? [];
+  assert.equal(env.find(({ name }) => name === 'NO_PROXY')?.value, '.svc,old.db.svc.cluster.local');
+});
+
 test('Job and stream get recipients in flags, one key of their Secret, labels and the proxy', () => {
   const serverSideEncryption = { algorithm: 'aws:kms', kmsKeyID: 'alias/k' };
   const s3 = { bucket: 'bb', serverSideEncryption, proxy: { url: 'http://proxy:3128' } };

@@ -165,7 +165,7 @@ function writerPod(
   source: BackupSource,
   work: Pick<BackupWork, 'command' | 'args' | 'env' | 'marks'>,
 ) {
-  const place = destinationAccess(destination);
+  const place = destinationAccess(destination, source.cluster.status?.endpoints?.client);
   const access = accessTo(source);
   const { recipients = [], secret: secretKeyRef } = encryption ?? {};
   // The pod gets only this key of the Secret. Without it kubelet starts nothing, and says why.
