@@ -1,14 +1,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import {
-  checkCycles,
-  checkFolderCycles,
-  checkSource,
-  codeOnly,
-  parseImports,
-  tidyRepository,
-} from './tidy.ts';
+import { checkFolderCycles, checkSource, codeOnly, parseImports, tidyRepository } from './tidy.ts';
 
 test('the repository follows its rules', () => {
   assert.deepEqual(tidyRepository(join(import.meta.dirname, '..')), []);
@@ -26,18 +19,6 @@ test('raft may not import consensus, node or a clock, except a type of base', ()
     'src/etcd/consensus/raft/raft.ts:1: src/etcd/consensus/raft/ must not import src/etcd/consensus/consensus.ts',
     'src/etcd/consensus/raft/raft.ts:2: src/etcd/consensus/raft/ must not import node:fs',
     'src/etcd/consensus/raft/raft.ts:3: src/etcd/consensus/raft/ must not import src/base/clock.ts',
-  ]);
-});
-
-test('a cycle of imports is found, also through a type; two ways to one file are none', () => {
-  const sources = new Map([
-    ['src/a.ts', "import { b } from './b.ts';\nimport { c } from './in/c.ts';"],
-    ['src/b.ts', "import { c } from './in/c.ts';"],
-  ]);
-  assert.deepEqual(checkCycles(sources), []);
-  sources.set('src/in/c.ts', "import type { B } from '../b.ts';");
-  assert.deepEqual(checkCycles(sources), [
-    'src/in/c.ts:1: a cycle of imports: src/b.ts, src/in/c.ts',
   ]);
 });
 

@@ -1,6 +1,6 @@
 /**
- * Checks what the other tools cannot: the import table, cycles, effects outside edge files, line
- * width, names, document titles and references. `npm run tidy`; tidy.test.ts runs it as a test.
+ * Checks what the other tools cannot: the import table, cycles of folders, effects outside edge
+ * files, line width, names, document titles and references. `npm run tidy`, or tidy.test.ts.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -41,45 +41,33 @@ export function tidyRepository(root: string): string[] {
   }
   return [
     ...complaints,
-    ...checkCycles(sources),
     ...checkFolderCycles(sources, 'src/etcd'),
     ...checkFolderCycles(sources, 'src/operator/features'),
     ...checkReferences(files),
   ];
 }
 
-/** `sources` maps paths to texts. Reports each import that closes a cycle. */
-export function checkCycles(sources: ReadonlyMap<string, string>): string[] {
-  const complaints: string[] = [];
-  const seen = new Set<string>();
-  const visit = (path: string, before: readonly string[]): void => {
-    if (seen.has(path)) return;
-    seen.add(path);
-    const chain = [...before, path];
-    for (const { line, specifier } of parseImports(sources.get(path) ?? '')) {
-      const target = join(dirname(path), specifier);
-      const at = chain.indexOf(target);
-      if (at === -1) visit(target, chain);
-      else complaints.push(`${path}:${line}: a cycle of imports: ${chain.slice(at).join(', ')}`);
-    }
-  };
-  for (const path of sources.keys()) visit(path, []);
-  return complaints;
-}
-
-/** The same rule for the folders in `parent`, each taken as one file. */
+/** `sources` maps paths to texts. oxlint finds cycles of files, but not of folders. */
 export function checkFolderCycles(sources: ReadonlyMap<string, string>, parent: string): string[] {
-  const folders = new Map<string, string>();
+  const imported = new Map<string, Set<string>>();
   for (const [path, text] of sources) {
     const own = folderIn(parent, path);
     if (own === undefined || isTest(path)) continue;
-    const others = parseImports(text).flatMap(
-      ({ specifier }) => folderIn(parent, join(dirname(path), specifier)) ?? [],
-    );
-    const lines = others.filter((one) => one !== own).map((one) => `import './${one}'\n`);
-    folders.set(own, (folders.get(own) ?? '') + lines.join(''));
+    for (const { specifier } of parseImports(text)) {
+      const other = folderIn(parent, join(dirname(path), specifier));
+      if (other === undefined || other === own) continue;
+      imported.set(own, (imported.get(own) ?? new Set<string>()).add(other));
+    }
   }
-  return checkCycles(folders).map((one) => one.replace(/^(\w+):\d+/, `${parent}/$1`));
+  const seen = new Set<string>();
+  const visit = (folder: string, chain: readonly string[]): string[] => {
+    const at = chain.indexOf(folder);
+    if (at !== -1) return [`${parent}: a cycle of imports: ${chain.slice(at).join(', ')}`];
+    if (seen.has(folder)) return [];
+    seen.add(folder);
+    return [...(imported.get(folder) ?? [])].flatMap((next) => visit(next, [...chain, folder]));
+  };
+  return [...imported.keys()].flatMap((folder) => visit(folder, []));
 }
 
 function folderIn(parent: string, path: string): string | undefined {
