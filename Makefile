@@ -33,8 +33,10 @@ check: $(installed) ## format, lint, types, import rules, unused code, generated
 e2e: $(installed) ## the operator on kind or in the lab: runs each story that can run here, and names the rest (hours)
 	test/e2e/run.sh
 
-coverage: $(installed) ## the lines and branches of each module that unit tests reach (ONLY=src/etcd/storage/wal)
-	@node_modules/.bin/node test/run/coverage.ts
+coverage: $(installed) ## the lines and branches that unit tests reach (ONLY=src/etcd/storage/wal)
+	@NODE_DISABLE_COMPILE_CACHE=1 node_modules/.bin/node node_modules/.bin/c8 \
+	  --include=$$(echo $${ONLY:-src} | sed 's/,/ --include=/g') \
+	  $(run) unit seeds $${ONLY:+"--only=$$ONLY"}
 
 format: $(installed) ## format everything
 	npm run format
