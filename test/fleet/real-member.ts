@@ -36,7 +36,7 @@ export class RealMember implements Container {
   }
 
   /** `folder` gets its log and its volumes. A new pod on the same node finds the same volumes. */
-  static async start(start: ContainerStart, folder: string): Promise<RealMember> {
+  static async start(start: ContainerStart, folder: string, program = etcdTs): Promise<RealMember> {
     const { pod, address } = start;
     const { namespace, name } = nameOf(pod);
     const own = join(folder, namespace, `${name}@${pod.spec?.nodeName}`);
@@ -56,7 +56,7 @@ export class RealMember implements Container {
     const env = { PATH: process.env['PATH'], ...Object.fromEntries(variables) };
     const log = openSync(join(own, 'log'), 'a');
     return new RealMember(start, () =>
-      spawn(etcdTs, start.args.map(here), { env, stdio: ['ignore', log, log] }),
+      spawn(program, start.args.map(here), { env, stdio: ['ignore', log, log] }),
     );
   }
 

@@ -1,10 +1,6 @@
-/**
- * Each release, built from the history, runs a cluster; this version takes them over under load.
- * The clusters run side by side, each with a Helm release that watches only its namespace. The
- * first release's chart refuses a CRD that is there, so this needs a Kubernetes without one.
- */
+/** The last release, built from the history, runs a cluster; this version takes it over under load. */
 import assert from 'node:assert/strict';
-import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, type TestContext } from 'node:test';
 import type { V1SecretList } from '@kubernetes/client-node';
@@ -35,19 +31,15 @@ const inTurn = 1;
 /** More clusters that start or restart at once would only wait for two cores. */
 const together = 4;
 
-const upgrades = releases.map(({ version, commit }) => {
+const upgrades = releases.slice(-1).map(({ version, commit }) => {
   const cluster = new TestedCluster(`e2e-from-${commit}`, 'quickstart');
-  // The first release has no TLS, users or backups.
-  const isSecured = version !== '0.1.0';
-  const application = isSecured ? applicationOf(cluster) : undefined;
+  const application = applicationOf(cluster);
   const writer = new ContinuousWriter(cluster, application);
-  // The load of all writers together does not grow with the releases.
-  writer.everyMs = 20 * releases.length;
   const tree = join(repositoryRoot, '.cache/released-trees', commit);
   const released = { image: `localhost/etcd-ts:${commit}`, tree };
   const seen = { pods: new Set() as ReadonlySet<string>, secrets: new Map<string, unknown>() };
   const step = story(writer);
-  return { version, commit, released, cluster, isSecured, application, writer, seen, step };
+  return { version, commit, released, cluster, application, writer, seen, step };
 });
 type Upgrade = (typeof upgrades)[number];
 const ownOperators = upgrades.map(({ cluster }) => cluster.namespace);
@@ -60,23 +52,21 @@ after(async () => {
 // In turn, because a manifest must be stored with the defaults of its own release's CRDs. Those
 // belong to a Helm release for all namespaces, which has no pods while the others act.
 stage('its operator accepts a manifest, and its chart is upgraded', inTurn, async (upgrade) => {
-  const { cluster, released, isSecured } = upgrade;
+  const { cluster, released } = upgrade;
   await buildRelease(upgrade);
   await makeNamespace(operatorNamespace);
   await installChart('etcd-operator', released, '--set=replicas=0');
   await makeNamespace(cluster.namespace);
   await installOwnOperator(cluster, released);
-  const quickstart = `${released.tree}/examples/quickstart.yaml`;
-  if (isSecured) await applySecured(cluster);
-  else await kubectl('apply', '-n', cluster.namespace, '-f', quickstart);
+  await applySecured(cluster);
   await cluster.statusWith('a status', () => true);
   await installChart('etcd-operator', current, '--set=replicas=0');
 });
 
 stage('its operator runs a cluster with all that it offers', together, async (upgrade) => {
-  const { cluster, released, isSecured, writer, seen } = upgrade;
+  const { cluster, released, writer, seen } = upgrade;
   await cluster.settled(3);
-  if (isSecured) await backUp(cluster, 'before');
+  await backUp(cluster, 'before');
   seen.secrets = await secretsOf(cluster);
   seen.pods = await cluster.podUids();
   for (const { spec } of await cluster.pods()) {
@@ -107,7 +97,7 @@ function stage(
   });
 }
 
-async function takeOver({ cluster, isSecured, seen }: Upgrade): Promise<void> {
+async function takeOver({ cluster, seen }: Upgrade): Promise<void> {
   const { namespace } = cluster;
   await installOwnOperator(cluster, current);
   await until('only new operators', async () => {
@@ -123,12 +113,8 @@ async function takeOver({ cluster, isSecured, seen }: Upgrade): Promise<void> {
     return found.trim() === 'OnDelete OnDelete OnDelete';
   });
   await cluster.settled(3);
-  if (isSecured) await backupsGoOn(cluster);
-  // Users of 0.2.0 gain a connection Secret; none of the others changes.
-  const kept = [...(await secretsOf(cluster))].filter(
-    ([name]) => seen.secrets.has(name) || !name.endsWith('-connection'),
-  );
-  assert.deepEqual(new Map(kept), seen.secrets);
+  await backupsGoOn(cluster);
+  assert.deepEqual(await secretsOf(cluster), seen.secrets);
   assert.deepEqual(await cluster.podUids(), seen.pods);
   await cluster.assertNoRestarts();
 }
@@ -214,8 +200,6 @@ async function buildRelease({ commit, released: { image: name, tree } }: Upgrade
     mkdirSync(join(tree, '.cache'), { recursive: true });
     await command('sh', '-c', 'git archive "$0" | tar -x -C "$1"', commit, tree);
     symlinkSync(join(repositoryRoot, 'node_modules'), join(tree, 'node_modules'));
-    // The Dockerfile of 0.1.0 copies this file, which its .dockerignore excludes.
-    appendFileSync(join(tree, '.dockerignore'), '\n!tools/bundle.ts\n');
     await command('test/e2e/build-image.sh', tree, name, archive);
   }
   await command('sh', '-c', `${loadArchive} "$0"`, archive);

@@ -1,4 +1,4 @@
-/** A server that fails says why by a code, and this operator and that of 0.7.0 both understand it. */
+/** A server that fails says why by a code, which the operator understands. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import {
@@ -16,11 +16,9 @@ import type { ExitReason } from '../../../src/base/reports/exit-reason.ts';
 import * as health from '../../../src/operator/core/member-health.ts';
 import { type MemberConfig, MemberProcess } from '../../support/processes/member-process.ts';
 import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
-import { missingRelease, releasedTree } from '../../support/processes/released.ts';
 import { changeStoredBytes } from '../../support/storage/damage.ts';
 import { until } from '../../support/until.ts';
 
-const skip = missingRelease();
 const kind = 'etcd-ts';
 
 type Exit = { readonly code: number; readonly output: string };
@@ -37,8 +35,8 @@ async function exitOf(member: MemberProcess, cluster: string, state: 'new' | 'ex
   return { code, output: member.logText().slice(before).slice(-2_048) } satisfies Exit;
 }
 
-/** What an operator concludes about a member that keeps exiting like this. */
-function verdictOf(operator: typeof health, { code, output }: Exit) {
+/** What the operator concludes about a member that keeps exiting like this. */
+function verdictOf({ code, output }: Exit) {
   const facts = {
     workload: { volumeId: 'v' },
     volume: { state: 'bound', id: 'v' },
@@ -49,7 +47,7 @@ function verdictOf(operator: typeof health, { code, output }: Exit) {
       lastEnd: `Error (exit code ${code})`,
     },
   } as health.MemberFacts;
-  return { loss: operator.dataLossOf(facts, ''), lacksData: operator.exitsWithoutData(facts, 0) };
+  return { loss: health.dataLossOf(facts, ''), lacksData: health.exitsWithoutData(facts, 0) };
 }
 
 const verdicts = {
@@ -64,23 +62,11 @@ function assertCode(exit: Exit, reason: ExitReason, words: RegExp, code = 1): vo
   assert.match(last, words);
   assert.match(last, new RegExp(`"exit-reason": ?"${reason}"`));
   assert.equal(exit.code, code);
-  assert.deepEqual(verdictOf(health, exit), verdicts[reason]);
+  assert.deepEqual(verdictOf(exit), verdicts[reason]);
 }
 
-async function releasedVerdict(exit: Exit) {
-  const path = join(releasedTree('0.7.0'), 'src/operator/core/member-health.ts');
-  return verdictOf((await import(path)) as typeof health, exit);
-}
-
-async function assertLoss(exit: Exit, reason: ExitReason, words: RegExp): Promise<void> {
-  assertCode(exit, reason, words);
-  assert.deepEqual(await releasedVerdict(exit), verdicts[reason], exit.output);
-}
-
-/** The text must mislead 0.7.0, or it would not show that only the code counts. */
-async function assertNoLoss(exit: Exit, words: RegExp, code = 1): Promise<void> {
+function assertNoLoss(exit: Exit, words: RegExp, code = 1): void {
   assertCode(exit, 'Other', words, code);
-  assert.notDeepEqual(await releasedVerdict(exit), verdicts.Other, exit.output);
 }
 
 const changed = ({ config }: MemberProcess, change: Partial<MemberConfig>): MemberProcess =>
@@ -102,7 +88,7 @@ async function fill(cluster: ProcessCluster, member: MemberProcess, count = 20):
   for (let i = 0; i < count; i += 1) await cluster.client(member).put(`k${i}`, `stored-${i}-value`);
 }
 
-test('a member on an empty volume says NoData, or NoPeer while it is alone', { skip }, (t) =>
+test('a member on an empty volume says NoData, or NoPeer while it is alone', (t) =>
   withCluster(t, { size: 3, kind }, async (cluster) => {
     const [one, two, member] = cluster.members as [MemberProcess, MemberProcess, MemberProcess];
     await fill(cluster, member);
@@ -115,20 +101,19 @@ test('a member on an empty volume says NoData, or NoPeer while it is alone', { s
       [`${all},more=http://127.0.0.1:1`, 'existing', /member count is unequal/],
       [all.replace(one.peerUrl, 'http://127.0.0.1:1'), 'existing', /no match found/],
     ] as const) {
-      await assertLoss(await exitOf(member, list, state), 'NoData', words);
+      assertCode(await exitOf(member, list, state), 'NoData', words);
     }
     const inConsole = changed(member, { flags: ['--log-format=console'] });
-    await assertLoss(await exitOf(inConsole, all), 'NoData', /\terror\t.*already been/);
+    assertCode(await exitOf(inConsole, all), 'NoData', /\terror\t.*already been/);
 
     await Promise.all([one.stop(), two.stop()]);
-    await assertLoss(await exitOf(member, all, 'existing'), 'NoPeer', /cannot fetch cluster info/);
+    assertCode(await exitOf(member, all, 'existing'), 'NoPeer', /cannot fetch cluster info/);
     // A founder waits for the others, and is refused only when they return.
     const late = exitOf(member, all);
     await member.logs(/founding a new cluster[^]*founding a new cluster/);
     for (const other of [one, two]) other.start(all, 'new');
-    await assertLoss(await late, 'NoData', /already been bootstrapped/);
-  }),
-);
+    assertCode(await late, 'NoData', /already been bootstrapped/);
+  }));
 
 type Damage = (member: MemberProcess, other: MemberProcess) => void;
 const store = 'state/*/state.lmdb';
@@ -176,18 +161,17 @@ const damages: readonly (readonly [string, Damage, RegExp])[] = [
 ];
 
 for (const [name, damage, words] of damages) {
-  test(`a member with ${name} says DamagedData`, { skip }, (t) =>
+  test(`a member with ${name} says DamagedData`, (t) =>
     withCluster(t, { size: 2, kind }, async (cluster) => {
       const [member, other] = cluster.members as [MemberProcess, MemberProcess];
       await fill(cluster, member);
       await Promise.all([member.stop(), other.stop()]);
       damage(member, other);
-      await assertLoss(await exitOf(member, cluster.initialCluster()), 'DamagedData', words);
-    }),
-  );
+      assertCode(await exitOf(member, cluster.initialCluster()), 'DamagedData', words);
+    }));
 }
 
-test('a member that goes back to an older copy says DamagedData', { skip }, (t) =>
+test('a member that goes back to an older copy says DamagedData', (t) =>
   withCluster(t, { size: 3, kind }, async (cluster) => {
     const leader = await cluster.leader();
     const member = cluster.members.find((one) => one !== leader) as MemberProcess;
@@ -199,11 +183,10 @@ test('a member that goes back to an older copy says DamagedData', { skip }, (t) 
     await member.kill('SIGKILL');
     replace(member.config.dataDir, older);
     const exit = await exitOf(member, cluster.initialCluster());
-    await assertLoss(exit, 'DamagedData', /the log has lost entries/);
-  }),
-);
+    assertCode(exit, 'DamagedData', /the log has lost entries/);
+  }));
 
-test('a member whose state is gone after a snapshot says DamagedData', { skip }, (t) => {
+test('a member whose state is gone after a snapshot says DamagedData', (t) => {
   const flags = ['--snapshot-count=20', '--snapshot-catchup-entries=5'];
   return withCluster(t, { size: 3, kind, flags }, async (cluster) => {
     const leader = await cluster.leader();
@@ -216,11 +199,11 @@ test('a member whose state is gone after a snapshot says DamagedData', { skip },
     await member.stop();
     remove(inside(member, 'state'));
     const exit = await exitOf(member, cluster.initialCluster());
-    await assertLoss(exit, 'DamagedData', /missing or older than the start of the log/);
+    assertCode(exit, 'DamagedData', /missing or older than the start of the log/);
   });
 });
 
-test('a member that fails the initial corruption check says DamagedData', { skip }, (t) =>
+test('a member that fails the initial corruption check says DamagedData', (t) =>
   withCluster(t, { size: 3, kind }, async (cluster) => {
     const member = cluster.member(0);
     await fill(cluster, member);
@@ -229,14 +212,13 @@ test('a member that fails the initial corruption check says DamagedData', { skip
     changeStoredBytes(member, 'stored-7-value', 'sTored-7-value');
     const checking = changed(member, { flags: ['--feature-gates=InitialCorruptCheck=true'] });
     const exit = await exitOf(checking, cluster.initialCluster());
-    await assertLoss(exit, 'DamagedData', /data inconsistency/);
-  }),
-);
+    assertCode(exit, 'DamagedData', /data inconsistency/);
+  }));
 
 /** A name that gets the phrase of a loss into any message about the folder. */
 const misleading = 'MDB_CORRUPTED';
 
-test('other failures say Other, although their text has the phrase of a loss', { skip }, (t) =>
+test('other failures say Other, although their text has the phrase of a loss', (t) =>
   withCluster(t, { size: 1, kind }, async (cluster) => {
     const all = cluster.initialCluster();
     await cluster.member(0).stop();
@@ -245,22 +227,21 @@ test('other failures say Other, although their text has the phrase of a loss', {
     t.after(() => member.stop());
     await cluster.restart(member);
     const logPath = join(cluster.folder, 'second.log');
-    await assertNoLoss(await exitOf(changed(member, { logPath }), all), /is locked|in use/);
+    assertNoLoss(await exitOf(changed(member, { logPath }), all), /is locked|in use/);
     await member.stop();
 
     const misspelled = changed(member, { flags: [`--auto-compaction-mode=${misleading}`] });
-    await assertNoLoss(await exitOf(misspelled, all), /auto-compaction-mode/);
+    assertNoLoss(await exitOf(misspelled, all), /auto-compaction-mode/);
 
     writeFileSync(join(dataDir, 'member/format'), '999\n');
-    await assertNoLoss(await exitOf(member, all), /format/, 65);
-  }),
-);
+    assertNoLoss(await exitOf(member, all), /format/, 65);
+  }));
 
 const cannotMount =
   spawnSync('unshare', ['-rm', 'mount', '-t', 'tmpfs', 'tmpfs', '/tmp']).status !== 0 &&
   'needs a mount namespace';
 
-test('a member on a full disk says Other', { skip: skip || cannotMount }, (t) =>
+test('a member on a full disk says Other', { skip: cannotMount }, (t) =>
   withCluster(t, { size: 1, kind }, async (cluster) => {
     await cluster.member(0).stop();
     const dataDir = join(cluster.folder, misleading);
@@ -268,18 +249,6 @@ test('a member on a full disk says Other', { skip: skip || cannotMount }, (t) =>
     const script = 'mount -t tmpfs -o size=4k,mode=0700 tmpfs "$0" && exec "$@"';
     const runBy = ['unshare', '-rm', 'sh', '-c', script, dataDir] as const;
     const member = changed(cluster.member(0), { dataDir, runBy });
-    await assertNoLoss(await exitOf(member, cluster.initialCluster()), /ENOSPC/);
-  }),
-);
-
-test('a member of 0.7.0 gives no code, and its phrase still counts', { skip }, (t) =>
-  withCluster(t, { size: 1, kind: 'etcd-ts-0.7.0' }, async (cluster) => {
-    const member = cluster.member(0);
-    await fill(cluster, member);
-    await member.stop();
-    remove(inside(member, 'wal'));
-    const exit = await exitOf(member, cluster.initialCluster());
-    assert.doesNotMatch(exit.output, /exit-reason/);
-    assert.deepEqual(verdictOf(health, exit), verdicts.DamagedData);
+    assertNoLoss(await exitOf(member, cluster.initialCluster()), /ENOSPC/);
   }),
 );

@@ -1,16 +1,14 @@
-/** Go etcd and earlier releases do not know the role, so they must never get a replica's data. */
+/** Go etcd does not know the role, so it must never get a replica's data. */
 import assert from 'node:assert/strict';
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
-import { newerFormatExitCode } from '../../../src/version.ts';
 import { freePort } from '../../support/network/ports.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { MemberProcess, type ServerKind } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { ProcessCluster } from '../../support/processes/process-cluster.ts';
-import { missingRelease } from '../../support/processes/released.ts';
 import { tryProgram } from '../../support/processes/run-program.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';
 import { until } from '../../support/until.ts';
@@ -24,8 +22,7 @@ import {
   startSource,
 } from './sites.ts';
 
-const skip = missingPeers('etcd', 'etcdctl', 'etcdutl') || missingRelease();
-const lastRelease = 'etcd-ts-0.7.0';
+const skip = missingPeers('etcd', 'etcdctl', 'etcdutl');
 const isBare = 'a learner or a restored member is started, and read, with no flags';
 const without = { tls: isBare, users: isBare };
 
@@ -44,34 +41,32 @@ async function newMember({ cluster }: Site, kind: ServerKind): Promise<MemberPro
   });
 }
 
-for (const kind of ['etcd', lastRelease] as const) {
-  test(`a learner of ${kind} gets nothing from a replica until it is promoted`, {
-    skip,
-  }, async (t) => {
-    const source = await startSource(t, { without });
-    await source.client().put('a', 'kept');
-    const replica = await startReplica(t, source);
-    const { cluster } = replica;
-    const old = await newMember(replica, kind);
-    const added = { peerURLs: [old.peerUrl], isLearner: true };
-    await replica.client().ask(methods.Cluster.MemberAdd, added);
-    cluster.members.push(old);
-    old.start(cluster.initialCluster(), 'existing');
-    // Each side has refused the other's requests.
-    await cluster.member(0).logs(/refused a peer that cannot be a replica/);
-    await old.logs(/failed version compatibility check|failed to check version compatibility/);
-    const metrics = await replica.metrics();
-    assert.doesNotMatch(metrics, /^etcd_network_peer_received_bytes_total\S* [1-9]/m);
-    assert.deepEqual(globSync(join(old.config.dataDir, 'member/snap/*.snap*')), []);
-    assert.doesNotMatch(old.logText(), /ready to serve client requests/);
-    const only = { urls: cluster.member(0).clientUrl, tlsFlags: [] };
-    outputOf(await runReplica({ source, replica: only }, 'promote'));
-    await old.ready();
-    assert.equal(await cluster.client(old).get('a', true), 'kept');
-  });
-}
+test('a learner of Go etcd gets nothing from a replica until it is promoted', {
+  skip,
+}, async (t) => {
+  const source = await startSource(t, { without });
+  await source.client().put('a', 'kept');
+  const replica = await startReplica(t, source);
+  const { cluster } = replica;
+  const old = await newMember(replica, 'etcd');
+  const added = { peerURLs: [old.peerUrl], isLearner: true };
+  await replica.client().ask(methods.Cluster.MemberAdd, added);
+  cluster.members.push(old);
+  old.start(cluster.initialCluster(), 'existing');
+  // Each side has refused the other's requests.
+  await cluster.member(0).logs(/refused a peer that cannot be a replica/);
+  await old.logs(/failed version compatibility check|failed to check version compatibility/);
+  const metrics = await replica.metrics();
+  assert.doesNotMatch(metrics, /^etcd_network_peer_received_bytes_total\S* [1-9]/m);
+  assert.deepEqual(globSync(join(old.config.dataDir, 'member/snap/*.snap*')), []);
+  assert.doesNotMatch(old.logText(), /ready to serve client requests/);
+  const only = { urls: cluster.member(0).clientUrl, tlsFlags: [] };
+  outputOf(await runReplica({ source, replica: only }, 'promote'));
+  await old.ready();
+  assert.equal(await cluster.client(old).get('a', true), 'kept');
+});
 
-test('the last release refuses the data of a replica, and opens it after the promotion', {
+test('the data of a replica has format 4 until its promotion', {
   skip,
 }, async (t) => {
   const source = await startSource(t);
@@ -81,25 +76,16 @@ test('the last release refuses the data of a replica, and opens it after the pro
   await source.client().put('a', 'replayed');
   await caughtUp(sites);
   assert.ok(!existsSync(formatFile(source.cluster.member(0))));
-  const rolledBack = (at: number) =>
-    new MemberProcess({ ...cluster.member(at).config, kind: lastRelease });
-  for (const [at, member] of cluster.members.entries()) {
+  for (const member of cluster.members)
     assert.equal(readFileSync(formatFile(member), 'utf8'), '4\n');
-    await member.stop();
-    const old = rolledBack(at);
-    old.start(cluster.initialCluster(), 'new');
-    assert.equal(await old.exited(), `code ${newerFormatExitCode}`);
-    await cluster.restart(member);
-  }
   outputOf(await runReplica(sites, 'promote'));
   await sites.replica.client().put('b', 'own');
   await until('format 3', () => !cluster.members.some((one) => existsSync(formatFile(one))));
-  for (const [at, member] of cluster.members.entries()) {
+  for (const member of cluster.members) {
     await member.kill('SIGKILL');
-    cluster.members[at] = rolledBack(at);
-    await cluster.restart(cluster.member(at));
+    await cluster.restart(member);
   }
-  await until('a put', () => cluster.client(cluster.member(0)).put('c', 'rolled back'));
+  await until('a put', () => cluster.client(cluster.member(0)).put('c', 'restarted'));
   await cluster.assertSameState();
   assert.equal(await cluster.client(cluster.member(2)).get('a'), 'replayed');
 });

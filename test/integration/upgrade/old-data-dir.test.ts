@@ -42,8 +42,8 @@ test('an inherited store is rewritten once, and again only after a rollback', { 
     };
     await cluster.client(cluster.member(0)).put('a', 'kept');
     await assertQuietStart();
-    for (const release of ['0.7.0', '0.8.0']) {
-      const old = await switchTo(cluster, 0, `etcd-ts-${release}`);
+    for (let rollbacks = 0; rollbacks < 2; rollbacks += 1) {
+      const old = await switchTo(cluster, 0, 'etcd-ts-0.8.0');
       const { hash } = await until('a hash', () => cluster.client(old).hashKv(0));
       await old.stop();
       // Whether a release leaks is a matter of chance, so this puts a secret into a page.

@@ -6,7 +6,7 @@ import { etcdTs } from './launcher.ts';
 import { peerProgram } from './peers.ts';
 import { releasedProgram } from './released.ts';
 
-/** `etcd-ts-0.1.0` is that release. */
+/** `etcd-ts-0.8.0` is that release. */
 export type ServerKind = 'etcd-ts' | `etcd-ts-${string}` | 'etcd' | `etcd-3.${4 | 5 | 6}`;
 
 /** What the suites test; `SERVER=etcd` runs them on Go etcd, which proves the suites themselves. */

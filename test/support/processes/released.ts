@@ -1,4 +1,4 @@
-/** The releases, run from their own sources. Every later version must open their data whole. */
+/** The releases. Tests run only the last from its sources, and open the fixtures of all. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -46,7 +46,7 @@ export function releasedProgram(version: string): string {
 function unpack(commit: string, root: string): void {
   mkdirSync(folder, { recursive: true });
   const filling = mkdtempSync(join(folder, 'filling-'));
-  const archive = git('archive', commit, 'bin', 'src', 'package.json');
+  const archive = git('archive', commit, 'bin', 'src', 'crds', 'package.json');
   execFileSync('tar', ['-x', '-C', filling], { input: archive });
   symlinkSync(join(repositoryRoot, 'node_modules'), join(filling, 'node_modules'));
   try {

@@ -1,6 +1,14 @@
 /** A cluster run by `etcd-ts up`: the controller's own processes, found through its status.json. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  cpSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { EtcdClient } from '../etcd-client.ts';
@@ -52,11 +60,17 @@ export class UpCluster {
     readonly spec?: readonly string[];
     /** The version of the release that makes the first run. */
     readonly release?: string;
+    readonly port?: number;
+    /** The folder of an earlier run, which is copied. */
+    readonly from?: string;
     /** Extra environment variables for every run. */
     readonly env?: Readonly<Record<string, string>>;
   }): Promise<UpCluster> {
     const cluster = new UpCluster(options.env ?? {});
     cluster.writeManifest(options.size, options.spec);
+    cluster.#port = options.port;
+    if (options.from)
+      cpSync(options.from, cluster.#dir, { recursive: true, verbatimSymlinks: true });
     const program = options.release === undefined ? etcdTs : releasedProgram(options.release);
     await cluster.run(options.args ?? [], program);
     try {
