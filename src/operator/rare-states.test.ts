@@ -185,7 +185,7 @@ const ended = (exitCode: number): Partial<ObservedInstance> => ({
 });
 
 test('the command for a rollback that newer data blocks also retries the update', () => {
-  const [from, to] = ['x:v0.1.0', 'x:v0.3.0'].map((image) => ({ size: 1, image }));
+  const [from, to] = ['x:v0.9.0', 'x:v0.99.0'].map((image) => ({ size: 1, image }));
   assert.ok(from && to);
   const passes = new Passes(from, byName(running(from)));
   passes.after(0);

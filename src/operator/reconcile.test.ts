@@ -29,7 +29,7 @@ const removal = { kind: 'Scale', cause: 'Size', member: 'main-3', memberID: '4' 
 const operation = { ...removal, phase: 'Leaving', startTime: '', message: '' } as const;
 const scalingDown = clusterOf({ size: 3 }, { status: { ...formed.status, operation } });
 const healthy3 = { 'main-0': {}, 'main-1': {}, 'main-2': {} };
-const newer = clusterOf({ size: 3, version: 'v0.2.0' }, formed);
+const newer = clusterOf({ size: 3, version: 'v0.9.1' }, formed);
 const updated: MemberOptions = {
   workload: { templateHash: hashOf(newer) },
   instance: { templateHash: hashOf(newer) },
@@ -380,7 +380,7 @@ const rows: readonly Row[] = [
   ],
   [
     'a single member is updated without a handover',
-    clusterOf({ size: 1, version: 'v0.2.0' }, formed),
+    clusterOf({ size: 1, version: 'v0.9.1' }, formed),
     { 'main-0': outdated },
     'ensure-member main-0',
   ],
@@ -401,7 +401,7 @@ const rows: readonly Row[] = [
   ],
   [
     'size comes before template',
-    clusterOf({ size: 5, version: 'v0.2.0' }, formed),
+    clusterOf({ size: 5, version: 'v0.9.1' }, formed),
     { 'main-0': outdated, 'main-1': outdated, 'main-2': outdated },
     'add-learner main-3',
   ],
@@ -440,20 +440,20 @@ const rows: readonly Row[] = [
   ],
   [
     'members in memory are exchanged, not restarted: one more comes first',
-    memory({ version: 'v0.2.0' }),
+    memory({ version: 'v0.9.1' }),
     { 'main-0': outdated, 'main-1': outdated, 'main-2': outdated },
     'add-learner main-3',
   ],
   [
     'an outdated member in memory is removed once its successor votes',
-    memory({ version: 'v0.2.0' }),
+    memory({ version: 'v0.9.1' }),
     {
       'main-0': outdated,
       'main-1': outdated,
       'main-2': outdated,
       'main-3': {
-        workload: { templateHash: hashOf(memory({ version: 'v0.2.0' })) },
-        instance: { templateHash: hashOf(memory({ version: 'v0.2.0' })) },
+        workload: { templateHash: hashOf(memory({ version: 'v0.9.1' })) },
+        instance: { templateHash: hashOf(memory({ version: 'v0.9.1' })) },
       },
     },
     'remove-member main-2',
@@ -510,7 +510,7 @@ test('a workload keeps the birth and the volume of its member when its template 
   assert.ok(action?.kind === 'ensure-member');
   assert.deepEqual(action.member.bootstrap, bootstrapOf(newer, ['main-0', 'main-1', 'main-2']));
   assert.equal(action.member.volumeId, 'disk-main-2');
-  assert.equal(action.member.image, 'registry.example/etcd-ts:v0.2.0');
+  assert.equal(action.member.image, 'registry.example/etcd-ts:v0.9.1');
 });
 
 test('a joining member gets the full member list and state existing', () => {

@@ -4,6 +4,7 @@ import type { Parts, ReconcileResult } from './core/pass.ts';
 import { planPass } from './core/pass.ts';
 import { readiness } from './core/readiness.ts';
 import type { StepInput } from './core/step.ts';
+import { refuseImage, unsupportedMembers } from './core/unsupported-members.ts';
 import { awaitHealth, haltReconcile } from './core/waits.ts';
 import { refusedPods, reportRefusals } from './features/admission/feature.ts';
 import { recreateUnprovisioned } from './features/admission/unprovisioned-volumes.ts';
@@ -107,7 +108,7 @@ export const operatorParts: Parts = {
       memoryLimits,
     ],
     ...[skippedRestore, laterHistory, sharedDestination, clients, replica],
-    defaultPeers,
+    ...[defaultPeers, unsupportedMembers],
     // This one sums up what the others have said.
     readiness,
   ],
@@ -146,6 +147,7 @@ export const operatorParts: Parts = {
       refuseWindows,
       awaitTakeover,
       refuseForReplica,
+      refuseImage,
     ],
   ],
   obstacles: [refusedDeletions, newerData, failedJoin, refusedPods, refusedRestore, failedSeed],

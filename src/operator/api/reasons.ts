@@ -202,6 +202,10 @@ const blocked = {
       '`spec.replica` was added to a cluster that has data, and has no effect.',
       'Remove it, or [replace the data](../guides/standby.md#going-back).',
     ],
+    UnsupportedMembers: [
+      'A member is not removed or rebuilt while members run a release [before 0.8](versions.md#members-before-08), or the spec names such an image in place of another.',
+      'Set an image of 0.8 or later.',
+    ],
     RefusedForReplica: [
       'A replica can be neither restored in place nor given an image before 0.8.',
       'Take the change back, or promote the replica first.',

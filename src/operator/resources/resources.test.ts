@@ -39,7 +39,7 @@ test('every field of the pod template reaches the pod, and claims may belong to 
   const cluster = clusterOf({
     size: 3,
     imageRegistry: 'registry.example/other',
-    version: 'v0.2.0',
+    version: 'v0.9.1',
     etcdOptions: ['--heartbeat-interval=50', '--election-timeout=500'],
     storageSpec: {
       storageClassName: 'fast',
@@ -123,7 +123,7 @@ test('the template hash changes with what members share and not with the size or
   assert.equal(hashOf(clusterOf({ fastFailover: { enabled: false } })), base);
   assert.equal(hashOf(clusterOf({ storageSpec: { volumeSizeRequest: '9Gi' } })), base);
   for (const spec of [
-    { version: 'v0.2.0' },
+    { version: 'v0.9.1' },
     { etcdOptions: ['--heartbeat-interval=50'] },
     { podTemplate: { spec: { resources: { limits: { memory: '1Gi' } } } } },
     { podTemplate: { metadata: { labels: { team: 'infra' } } } },

@@ -447,8 +447,7 @@ export class World {
     }
     if (instance.recovery !== undefined && volume.recovery !== instance.recovery) {
       this.#goOnAlone(name, volume, instance.recovery);
-      if (!this.replica.recover(volume))
-        this.revisions.recover(volume, instance, formatOf(instance) === 3);
+      if (!this.replica.recover(volume)) this.revisions.recover(volume, instance);
     }
     if (!this.members.some(({ id }) => id === volume.memberId))
       return endAsRemoved(instance, this.clock.wallMs());

@@ -82,7 +82,7 @@ export const commands: readonly Command[] = [
     name: 'set a working image',
     pattern: patchOf('image'),
     run: (world, words, { cause }) =>
-      cause === 'RefusedForReplica'
+      cause === 'RefusedForReplica' || cause === 'UnsupportedMembers' || cause === 'QuorumLost'
         ? patch(world, words)
         : cause === 'NewerData' && correctUpdate(world, 'newer data'),
   },

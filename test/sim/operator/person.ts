@@ -12,10 +12,10 @@ const meant = ['Hibernated', 'Fenced'];
 /** Taking a request back would reach any goal, so only withdrawals.test.ts does that. */
 export const isWithdrawal = ({ action }: RemedyStatus) => action.startsWith('To withdraw it');
 
-/** Of all warnings, a person follows the one that says that backups fail. */
-function backupRemedies(status: EtcdClusterStatus | undefined): readonly RemedyStatus[] {
+/** Of all warnings, a person follows those that say that backups fail, or that members are too old. */
+function warningRemedies(status: EtcdClusterStatus | undefined): readonly RemedyStatus[] {
   return (status?.warningDetails ?? [])
-    .filter(({ reason }) => reason === 'RootPasswordUnknown')
+    .filter(({ reason }) => reason === 'RootPasswordUnknown' || reason === 'UnsupportedMembers')
     .flatMap(({ reason: cause, message: problem, remedies = [] }) =>
       remedies.map((one) => ({ ...one, cause, problem, object: 'etcdcluster/main' })),
     );
@@ -45,7 +45,7 @@ export class Person {
     const { status } = world.cluster;
     const isStalled = conditionIn(status, 'Stalled')?.status === 'True';
     const isAsked = this.#when === 'always' || isStalled;
-    const remedies = [...(status?.remedies ?? []), ...backupRemedies(status)]
+    const remedies = [...(status?.remedies ?? []), ...warningRemedies(status)]
       .filter(({ cause }) => isAsked || meant.includes(cause))
       .filter(
         (one) => isChosenForReplica(one) ?? isWithdrawal(one) === (this.#when === 'to withdraw'),

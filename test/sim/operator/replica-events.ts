@@ -2,7 +2,7 @@
 import type { Random } from '../../../src/base/random.ts';
 import type { World } from './cluster-model.ts';
 import { chance, pick } from './draw.ts';
-import { oldImage } from './replica-judge.ts';
+import { oldImage } from './updates.ts';
 
 /** Returns false if it cannot happen now. `ms` is how long a fault lasts. */
 type ReplicaEvent = (world: World, ms: number) => unknown;

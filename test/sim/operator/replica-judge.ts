@@ -22,9 +22,7 @@ import {
 } from '../../../src/operator/features/replica/requests.ts';
 import type { World } from './cluster-model.ts';
 import type { Stored } from './replica-model.ts';
-
-/** The only image in the simulation that is from before replicas. */
-export const oldImage = 'registry.example/etcd-ts:v0.3.0';
+import { oldImage } from './updates.ts';
 
 export class ReplicaJudge {
   /** Every value that `reseeds` has had. */

@@ -22,12 +22,10 @@ export class Revisions {
       volume.bumps = valueOf(args, '--bump-from') + valueOf(args, '--bump-revision');
   }
 
-  recover(volume: Volume, { pod }: Instance, isOldImage: boolean): void {
+  recover(volume: Volume, { pod }: Instance): void {
     const args = pod.spec?.containers.flatMap((one) => one.args ?? []) ?? [];
     const from = Math.max(revisionOf(volume), valueOf(args, '--force-new-cluster-bump-from'));
-    // The manual names this exception, and the status tells a person to restart all clients.
-    if (isOldImage) this.#served = 0;
-    else if (this.areModelled) volume.bumps = from + revisionBump - volume.index;
+    if (this.areModelled) volume.bumps = from + revisionBump - volume.index;
   }
 
   /** A seed gives the cluster's own history up for that of its source. */

@@ -36,7 +36,7 @@ import { fieldsOf, revert } from './reverts.ts';
 import { storageClasses } from './scheduler.ts';
 import { hasSparingController } from './stateful-sets.ts';
 import { strike, troubles } from './troubles.ts';
-import { changeUpdate } from './updates.ts';
+import { changeUpdate, oldImage } from './updates.ts';
 
 /** What a seed may have, in per cent of all seeds. */
 const traits = {
@@ -159,6 +159,7 @@ class Run {
     });
     if (options.isReplica || isReplicaSeed(seed))
       this.#replica = new ReplicaDraws(this.world, seededRandom(seed + 2));
+    else if (seed >= 100_000 && seed % 7 === 3) this.world.set('image', oldImage);
     if (isPolicySeed(seed)) this.world.policies.begin(seededRandom(seed + 3));
     if (peers === 'new') this.world.peers.useDefault();
     this.world.isLoadUneven = this.#chance(50);

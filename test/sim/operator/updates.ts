@@ -16,8 +16,10 @@ import { largerQuotaOption } from './store-model.ts';
 
 /** No other image opens what this one has written. */
 const newer = 'registry.example/etcd-ts:v0.99.0';
-/** This one refuses newer data. The default image does not, and cannot open this one's either. */
-const guarding = 'registry.example/etcd-ts:v0.3.0';
+/** The last release, which has the formats of the default image. */
+const previous = 'registry.example/etcd-ts:v0.8.0';
+/** The operator does not support this one, and it does not know replicas. */
+export const oldImage = 'registry.example/etcd-ts:v0.7.0';
 const flawPattern = /mistyped|withdrawn|crashes|hangs/;
 export const windows = [{ schedule: '*/4 * * * *', duration: '1m' }];
 const destination = { s3: { bucket: 'backups' } };
@@ -28,10 +30,10 @@ const schedule = {
 
 export const schedules = [readEtcdBackupSchedule(schedule)];
 
-/** What a member reports; 0 for the default image. */
+/** The newest format that a member opens. */
 export function formatOf({ pod }: Instance): number {
   const { image = '' } = serverOf(pod);
-  return image.includes(newer) ? 4 : image.includes(guarding) ? 3 : 0;
+  return image.includes(newer) ? 5 : image === oldImage ? 3 : 4;
 }
 
 function serverOf(pod: Instance['pod']): Partial<V1Container> {
@@ -52,7 +54,7 @@ export function changeUpdate(world: World): void {
   };
   const changes = [
     { image: pick(random, [newer, podSettings.defaultImage]) },
-    { image: guarding },
+    { image: previous },
     { image: `${newer}-${pick(random, ['mistyped', 'withdrawn', 'withdrawn', 'crashes'])}` },
     { etcdOptions: [`--host-whitelist=${pick(random, ['crashes', 'hangs'])}`] },
     { etcdOptions: ['--host-whitelist=crashes'], image: newer },
@@ -64,7 +66,7 @@ export function changeUpdate(world: World): void {
 export function noteImage({ cluster }: World, volume: Volume | undefined, image: string): void {
   if (volume === undefined) return;
   if (image !== podSettings.defaultImage) volume.wasGivenNewer = true;
-  if (image === guarding && image === cluster.spec.image) volume.mayRefuse = true;
+  if (image === cluster.spec.image) volume.mayRefuse = true;
 }
 
 /** One attempt of kubelet. Returns whether the pod's own settings keep the server from serving. */
@@ -77,9 +79,11 @@ export function failsToStart(
   const { image = '', args } = serverOf(instance.pod);
   const flaw = flawOf([image, args]);
   const format = formatOf(instance);
+  // Format 4 is that of a replica alone.
+  const written = format === 4 ? 3 : format;
   if (flaw === 'mistyped' || flaw === 'withdrawn') {
     // A withdrawn image has run in a pod that nothing has seen, and cannot be pulled again.
-    if (flaw === 'withdrawn') Object.assign(volume, { format, mayRefuse: true });
+    if (flaw === 'withdrawn') Object.assign(volume, { format: written, mayRefuse: true });
     instance.symptoms = { container: { state: 'waiting', reason: 'ImagePullBackOff' } };
     return true;
   }
@@ -91,13 +95,12 @@ export function failsToStart(
     return true;
   }
   if ((volume.format ?? 0) > format && volume.memberId !== 0n) {
-    if (format === 0 || !volume.mayRefuse)
-      world.accuse(`starts ${image} on the newer data of ${name}`);
+    if (!volume.mayRefuse) world.accuse(`starts ${image} on the newer data of ${name}`);
     world.events.push('newer data refused');
     crash(instance, newerFormatExitCode);
     return true;
   }
-  volume.format = format;
+  volume.format = written;
   if (flaw === 'hangs') instance.symptoms = { container: { state: 'running', startedMs: 0 } };
   if (flaw === 'crashes') crash(instance, 1);
   if (flaw !== undefined || world.strains.endsAtStart(instance, serverOf(instance.pod), volume))

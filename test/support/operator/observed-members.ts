@@ -19,6 +19,8 @@ import {
   encodeObserveResponse,
 } from '../../../src/etcd/proto/generated/etcdtspb.ts';
 
+import { dataFormat } from '../../../src/version.ts';
+
 type Listed = { readonly name: string; readonly peerUrl: string };
 type Work = {
   readonly members: readonly Listed[];
@@ -101,7 +103,7 @@ if (!isMainThread && parentPort !== null) {
 function report({ memberId, call }: Observer, term: number): Promise<void> {
   const bytes = encodeObserveResponse({
     header: { clusterId, memberId },
-    ...{ leaderId, term, lastTerm: term, lastIndex: 9 },
+    ...{ leaderId, term, lastTerm: term, lastIndex: 9, dataFormat },
     heartbeatMillis: (workerData as Work).reportChanges ? 100 : 0,
   });
   return new Promise((resolve) => {

@@ -29,7 +29,7 @@ import { kubectlAdvice, podAddresses } from '../../../src/operator/resources/pod
 export const startMs = Date.UTC(2026, 10, 1);
 
 export const podSettings: ReconcileSettings = {
-  defaultImage: 'registry.example/etcd-ts:v0.1.0',
+  defaultImage: 'registry.example/etcd-ts:v0.9.0',
   fastFailover: true,
   addresses: podAddresses,
   advice: kubectlAdvice,
@@ -285,7 +285,7 @@ export function streamOf(
       lastIndex: more.lastIndex ?? 100,
       millisSinceLeaderHeard: more.silenceMs ?? 20,
       storageWarnings: more.storageWarnings ?? [],
-      dataFormat: more.dataFormat ?? 0,
+      dataFormat: more.dataFormat ?? 4,
       receivedMs: startMs - (more.ageMs ?? 10),
     },
   };

@@ -51,7 +51,7 @@ const declared = { clusterRef: 'main', reclaimPolicy: 'Retain' };
 /** Valid specs that together have every field. */
 export const samples: Readonly<Record<string, readonly object[]>> = {
   EtcdCluster: [
-    { size: 5, version: 'v0.2.0', imageRegistry: 'registry.example/etcd-ts' },
+    { size: 5, version: 'v0.9.1', imageRegistry: 'registry.example/etcd-ts' },
     {
       updateStrategy: {
         canaryDuration: '1m',

@@ -15,6 +15,8 @@ export const warningSections = {
   },
   'Members and nodes': {
     ForeignMember: 'The member list has a member that the operator did not add.',
+    UnsupportedMembers:
+      'Members run a release [before 0.8](versions.md#members-before-08), and need an upgrade.',
     MemberStranded: "A member's node has failed. The message says what becomes of the member.",
     NodeCordoned: "A member's volume cannot leave a cordoned node, so a drain would strand it.",
     CannotLeaveCordonedNodes: '`placement.moveOffCordonedNodes` has no effect on this cluster.',

@@ -19,6 +19,7 @@ import type { PlanInput, StepOutcome } from '../step.ts';
 import { act, blockedBy, fail, waitFor } from '../step.ts';
 import { isRestartDue } from '../template/data-format.ts';
 import { newVolumeSize } from '../template/volume-growth.ts';
+import { withheldRemoval } from '../unsupported-members.ts';
 import type { Change, Exemption } from './gate.ts';
 import { exempt, gate, isUnreadyBySidecar, requestPermit } from './gate.ts';
 import type { Turn } from './request.ts';
@@ -139,6 +140,8 @@ export function removal(
 }
 
 export function retire(input: PlanInput, member: MemberState, why: string): Turn {
+  const withheld = withheldRemoval(input, member);
+  if (withheld) return withheld;
   const plan = (permit: Permit) => removal(input, member, why, permit);
   return {
     phase: 'Leaving',

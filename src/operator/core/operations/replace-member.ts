@@ -10,6 +10,7 @@ import { hasAntiAffinityConflict, isEligible, matches } from '../scheduling.ts';
 import type { MemberState } from '../state.ts';
 import { ownMembers, voters } from '../state.ts';
 import type { PlanInput } from '../step.ts';
+import { withheldRemoval } from '../unsupported-members.ts';
 import { awaitEndpointSync } from './endpoint-sync.ts';
 import { gated, join, removal, retire } from './phases.ts';
 import type { OperationRequest, Turn } from './request.ts';
@@ -24,6 +25,8 @@ export function replaceMember(
   { why = 'another member has taken its place', ...wanted }: Exchange,
 ): OperationRequest {
   const { cluster, state } = input;
+  const withheld = withheldRemoval(input, member);
+  if (withheld) return { ...wanted, ...memberSubject(member), ...withheld };
   // A learner has no vote to hand on, and holds the place that a successor would need.
   if (member.isLearner)
     return { ...wanted, ...memberSubject(member), ...retire(input, member, why) };
@@ -82,7 +85,8 @@ export function rebuildMember(
     ...keepDamagedVolume(input, member, why),
     ...removal(input, member, `${why}; a new member replaces it`, permit),
   ]);
-  return { kind: 'Rebuild', cause, ...memberSubject(member), phase: 'Leaving', outcome };
+  const turn = withheldRemoval(input, member) ?? { phase: 'Leaving', outcome };
+  return { kind: 'Rebuild', cause, ...memberSubject(member), ...turn };
 }
 
 /** The last time that RFC 3339 can express. */

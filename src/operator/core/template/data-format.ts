@@ -11,24 +11,19 @@ import { hasTemplate, templateHash } from './template.ts';
 /**
  * Keeps an older image off data that it cannot open. An image that crashes cannot be asked for its
  * format, so the tags decide. A release opens the data of all earlier ones, and a patch release
- * keeps the format. From 0.3 on, a server also refuses a newer format by itself.
+ * keeps the format. A server also refuses a newer format by itself.
  */
 
 /** Undefined if the versions do not tell. */
-function opens(
-  reader: number | undefined,
-  writer: number | undefined,
-  mayBeLoading: boolean,
-): boolean | undefined {
+function opens(reader: number | undefined, writer: number | undefined): boolean | undefined {
   if (reader === undefined || writer === undefined) return undefined;
   if (reader >= writer) return true;
-  if (reader === release(0, 1)) return false;
-  // 0.3 to 0.9 write format 3.
-  if (writer > release(0, 9)) return undefined;
-  if (reader >= release(0, 3)) return true;
-  // 0.2 deletes a snapshot that they have acknowledged and not yet loaded.
-  return reader === release(0, 2) ? !mayBeLoading : undefined;
+  if (reader < firstOfFormat3) return false;
+  // Up to 0.9, only a replica has a later format, and image.ts guards that.
+  return writer <= release(0, 9) ? true : undefined;
 }
+
+const firstOfFormat3 = release(0, 3);
 
 function release(major: number, minor: number): number {
   return major * 1_000 + minor;
@@ -41,21 +36,11 @@ function releaseOf({ settings }: PlanInput, image: string): number | undefined {
   return found === null ? undefined : release(Number(found[1]), Number(found[2]));
 }
 
-/** Whether the tag shows a release whose quorum recovery uses revisions again. */
-export function recoversWithoutBump(input: PlanInput, image: string): boolean {
-  if (input.settings.ignoresImages || image === input.settings.defaultImage) return false;
-  return (releaseOf(input, image) ?? Infinity) < release(0, 7);
-}
-
-/**
- * Whether the image leaves data alone that it cannot open. 0.1 does not. 0.2 fails to only during
- * the load of a snapshot, which a single member never gets.
- */
+/** Whether the image leaves data alone that it cannot open, as each does that reports a format. */
 function guardsData(input: PlanInput, image: string): boolean {
   const good = input.cluster.status?.lastGoodTemplate;
   if (good?.image === image && good.dataFormat !== undefined) return true;
-  const oldest = input.state.members.length > 1 ? release(0, 3) : release(0, 2);
-  return (releaseOf(input, image) ?? 0) >= oldest;
+  return (releaseOf(input, image) ?? 0) >= firstOfFormat3;
 }
 
 /** Whether the member's own image has found a newer format on its volume. */
@@ -127,8 +112,7 @@ export function requiredImage(input: PlanInput, member: MemberState): string | u
   const { image: ran, givenImage = ran, isUnstarted } = dataImageOf(input, member);
   const image = isUnstarted && guardsData(input, wanted) ? ran : givenImage;
   if (image === undefined || image === wanted) return undefined;
-  const mayBeLoading = !member.health.isHealthy && state.members.length > 1;
-  const isSafe = opens(releaseOf(input, wanted), releaseOf(input, image), mayBeLoading);
+  const isSafe = opens(releaseOf(input, wanted), releaseOf(input, image));
   return (isSafe ?? (requestedUpdate?.isHeld !== true || refusesData(member))) ? undefined : image;
 }
 

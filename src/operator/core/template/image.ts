@@ -1,28 +1,33 @@
 import { isReplica, replicaStatusOf } from '../../api/cluster/replica.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 
-/** Chooses the members' image. A replica never gets one that does not know its role. */
+/**
+ * Chooses the members' image. An unsupported release stays where it runs, and a failed upgrade
+ * returns to it. It replaces no other image, and a replica never gets it.
+ */
 export function memberImage(
   cluster: EtcdCluster,
   defaultImage: string,
   present: string | undefined,
 ): string {
   const asked = askedImage(cluster, defaultImage, present);
-  if (!isBeforeReplicas(asked, defaultImage)) return asked;
+  if (!hasUnsupportedTag(asked, defaultImage)) return asked;
   // Until a member has told the role, only an old image that runs shows that this is no replica.
   const isUnknown = cluster.spec.replica !== undefined && replicaStatusOf(cluster) === undefined;
   const mayKnowRole =
     present === undefined
       ? Boolean(cluster.status?.clusterID)
-      : !isBeforeReplicas(present, defaultImage);
-  if (!isReplica(cluster) && !(isUnknown && mayKnowRole)) return asked;
+      : !hasUnsupportedTag(present, defaultImage);
   // No member runs during a new seed, and a refused image is no reason for an update.
-  const kept = present ?? cluster.status?.lastGoodTemplate?.image;
-  return kept === undefined || isBeforeReplicas(kept, defaultImage) ? defaultImage : kept;
+  const good = cluster.status?.lastGoodTemplate?.image;
+  const kept = present ?? good;
+  if (!isReplica(cluster) && !(isUnknown && mayKnowRole))
+    return asked === good ? asked : (kept ?? asked);
+  return kept === undefined || hasUnsupportedTag(kept, defaultImage) ? defaultImage : kept;
 }
 
 /** Whether the tag shows a release before 0.8. */
-export function isBeforeReplicas(image: string, defaultImage: string): boolean {
+export function hasUnsupportedTag(image: string, defaultImage: string): boolean {
   return image !== defaultImage && /^v?0\.[0-7]\.\d/.test(splitReference(image)[1]);
 }
 

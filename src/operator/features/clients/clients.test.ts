@@ -108,7 +108,7 @@ function running() {
   const spec = { size: 1, tls: { client: { clientCertAuth: true, awaitClients: true } } };
   const world = new CertificateWorld(clusterOf(spec));
   const tls = { peer: 'plain', client: 'tls', clientCertAuth: true } as const;
-  const templateHash = hashOf(world.cluster, { image: 'registry.example/etcd-ts:v0.1.0', tls });
+  const templateHash = hashOf(world.cluster, { image: 'registry.example/etcd-ts:v0.9.0', tls });
   const member = { workload: { templateHash, tls }, instance: { templateHash } };
   const passes = new Passes(spec, { 'main-0': member });
   /** Without `groups`, the member is of an older release. */

@@ -14,6 +14,7 @@ import {
 } from '../../core/state.ts';
 import type { PlanInput, StepInput } from '../../core/step.ts';
 import { blockedBy, meetsPreconditions } from '../../core/step.ts';
+import { upgradeRemedy, withheldRemoval } from '../../core/unsupported-members.ts';
 
 /** Decides when a member that its node keeps from serving is given up. */
 import { risksOf } from './spread.ts';
@@ -49,6 +50,8 @@ export function strandedOutcome(
   if (!mayRemove(input, member)) {
     return { text: 'removing it would lose quorum', remedy: trouble.remedy };
   }
+  if (withheldRemoval(input, member))
+    return { text: 'it is not replaced before an upgrade', remedy: upgradeRemedy(input) };
   const held = (why: string) => {
     const action = 'To replace it anyway';
     const claim = member.volume?.name;

@@ -7,6 +7,7 @@ import { isEligible } from '../../core/scheduling.ts';
 import { firstBy, type MemberState, ownMembers, quorumOf, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { meetsPreconditions } from '../../core/step.ts';
+import { withheldRemoval } from '../../core/unsupported-members.ts';
 
 /** Finds a node or zone whose failure would lose the quorum, and the member to move off it. */
 
@@ -100,7 +101,7 @@ export function movingMember(input: PlanInput): MemberState | undefined {
   if (!isSettled || state.isLoginRefused) return undefined;
   const crowded = risksOf(input).find(({ isAvoidable }) => isAvoidable)?.members ?? [];
   return firstBy(
-    crowded.filter(({ identity }) => identity),
+    crowded.filter((one) => one.identity && !withheldRemoval(input, one)),
     ({ isLeader }) => Number(!isLeader),
   );
 }

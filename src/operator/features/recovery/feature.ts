@@ -18,9 +18,10 @@ import { unhealthyReason } from '../../core/member-reason.ts';
 import { retainVolumeRemedy } from '../../core/operations/remedy.ts';
 import type { Requester } from '../../core/operations/request.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
+import { upgradeRemedy, withheldRecovery } from '../../core/unsupported-members.ts';
 import { awaitQuorum } from '../../core/waits.ts';
 import { unresponsiveMembers } from './lost-quorum.ts';
-import { clientNotice, oldImageNotice } from './recovered-revision.ts';
+import { clientNotice } from './recovered-revision.ts';
 import { mayRestart, recoveryOf } from './recovery.ts';
 
 export const recovery: Feature = {
@@ -120,12 +121,23 @@ function lossAdvice(input: PlanInput, loss: QuorumLossStatus): Cause {
       `. spec.recovery.quorumLoss.policy is Disabled: the cluster is not recovered from ${rest}`,
     );
   }
+  const problem = withheldRecovery(input);
+  if (problem !== undefined) {
+    const { updateStrategy, maintenance } = cluster.spec;
+    // An update that waits for a backup or a window would keep the survivor on its image.
+    const waits = updateStrategy?.backup !== undefined || maintenance?.windows !== undefined;
+    const atOnce = { updateStrategy: { backup: null }, maintenance: { windows: null } };
+    const remedy = waits
+      ? { ...upgradeRemedy(input, atOnce), action: 'To upgrade without a backup or a window' }
+      : upgradeRemedy(input);
+    return withRemedies(lost(`, and it is not recovered yet: ${problem}`), remedy);
+  }
   const stale =
     cluster.metadata.annotations[recoverAnnotation] === undefined
       ? ''
       : `. The code in the annotation does not match ${survivor}'s current log`;
   const command = settings.advice.annotate(cluster, recoverAnnotation, confirmation);
-  return withRemedies(lost(stale + oldImageNotice(input, loss)), {
+  return withRemedies(lost(stale), {
     action: `To recover from ${rest}`,
     command,
   });

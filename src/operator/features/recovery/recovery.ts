@@ -8,6 +8,7 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { activeRestore } from '../../core/active-restore.ts';
 import { type ClusterState, hasQuorum } from '../../core/state.ts';
 import type { PlanInput, StepInput } from '../../core/step.ts';
+import { withheldRecovery } from '../../core/unsupported-members.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import { type LostQuorum, lostQuorumOf } from './lost-quorum.ts';
 
@@ -31,7 +32,7 @@ export function recoveryOf(input: PlanInput): Recovery | undefined {
   const before = cluster.status?.recovery?.quorumLoss;
   const quorum = lostQuorumOf(state, cluster);
   if (quorum === undefined) {
-    const isUnderWay = before?.phase === 'Recovering' && isWanted(input, state, before);
+    const isUnderWay = before?.phase === 'Recovering' && isWanted(input, before);
     if (!isUnderWay || !hasSurvivor(state, before)) return undefined;
     return { loss: before, isCertain: isUnchangedWithoutList(state, before) };
   }
@@ -41,7 +42,7 @@ export function recoveryOf(input: PlanInput): Recovery | undefined {
     before?.confirmation === confirmation
       ? before
       : { ...remainsOf(quorum, state), confirmation, since, phase: 'WaitingForConfirmation' };
-  const phase = isWanted(input, state, loss) ? 'Recovering' : 'WaitingForConfirmation';
+  const phase = isWanted(input, loss) ? 'Recovering' : 'WaitingForConfirmation';
   return { loss: { ...loss, phase }, isCertain: true };
 }
 
@@ -72,11 +73,9 @@ export function mayRestart({ spec }: EtcdCluster, state: ClusterState, survivor:
   return spec.storageSpec.medium !== 'Memory' && volume?.state !== 'deleting';
 }
 
-function isWanted(
-  { cluster, nowMs }: StepInput,
-  state: ClusterState,
-  loss: QuorumLossStatus,
-): boolean {
+function isWanted(input: PlanInput, loss: QuorumLossStatus): boolean {
+  const { cluster, state, nowMs } = input;
+  if (withheldRecovery(input) !== undefined) return false;
   const { policy, graceWindowMs } = (cluster.spec.recovery ?? defaultRecovery).quorumLoss;
   if (policy === 'Disabled' || !mayRestart(cluster, state, loss.survivor)) return false;
   if (cluster.metadata.annotations[recoverAnnotation] === loss.confirmation) return true;

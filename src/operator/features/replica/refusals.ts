@@ -13,7 +13,7 @@ import { otherImagePatch, withdrawalRemedy } from '../../core/operations/remedy.
 import { type Requester, requested } from '../../core/operations/request.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
 import type { PlanInput, StepInput } from '../../core/step.ts';
-import { askedImage, isBeforeReplicas } from '../../core/template/image.ts';
+import { askedImage, hasUnsupportedTag } from '../../core/template/image.ts';
 import { roleOf } from './role.ts';
 
 /** These only tell a person what to do, and hold no other work up. */
@@ -66,7 +66,7 @@ function imageRefusal(
   { cluster, settings }: Pick<StepInput, 'cluster' | 'settings'>,
   image: string,
 ): Cause | undefined {
-  if (settings.ignoresImages || !isBeforeReplicas(image, settings.defaultImage)) return undefined;
+  if (settings.ignoresImages || !hasUnsupportedTag(image, settings.defaultImage)) return undefined;
   const command = settings.advice.patch(cluster, {
     ...otherImagePatch,
     image: settings.defaultImage,

@@ -23,7 +23,7 @@ import { secretNames } from './secret-names.ts';
 
 const plain = clusterOf({ size: 3 }, formed);
 const secured = clusterOf({ size: 3, tls: {} }, formed);
-const image = 'registry.example/etcd-ts:v0.1.0';
+const image = 'registry.example/etcd-ts:v0.9.0';
 
 const made = new CertificateWorld(secured);
 while (made.pass() !== '');

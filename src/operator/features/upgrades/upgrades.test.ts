@@ -18,7 +18,7 @@ import type { PlanInput } from '../../core/step.ts';
 import { dataImagesOf } from '../../core/template/data-format.ts';
 import { withRunningSettings } from '../../core/template/last-good.ts';
 
-const good = { image: 'etcd-ts:v0.3.0' };
+const good = { image: 'etcd-ts:v0.8.0' };
 const next = { ...good, etcdOptions: ['--snapshot-count=5'] };
 const noQuorum = { isConfirmed: false, leader: 0n };
 /** The fixtures' time is a Sunday's midnight in UTC, so this opens after an hour. */
@@ -256,20 +256,13 @@ test('without autoRollback a failure is reported until the member comes up', () 
 
 const rebuilt = 'retain-volume main-2, remove-member main-2';
 for (const [from, to, size, expected] of [
-  ['v0.3.0', 'v0.3.1', 3, 'ensure-member main-2'],
-  ['v0.3.0', 'v0.4.0', 3, 'ensure-member main-2'],
-  ['v0.3.0', 'v0.5.0', 3, 'ensure-member main-2'],
-  ['v0.4.0', 'v0.5.0', 3, 'ensure-member main-2'],
-  ['v0.5.0', 'v0.6.0', 3, 'ensure-member main-2'],
-  ['v0.6.0', 'v0.7.0', 3, 'ensure-member main-2'],
-  ['v0.7.0', 'v0.8.0', 3, 'ensure-member main-2'],
+  ['v0.9.0', 'v0.9.1', 3, 'ensure-member main-2'],
   ['v0.8.0', 'v0.9.0', 3, 'ensure-member main-2'],
-  ['v0.2.0', 'v0.4.0', 3, rebuilt],
-  ['v0.3.0', 'v0.99.0', 3, rebuilt],
-  ['v0.2.0', 'v0.3.0', 3, rebuilt],
-  ['v0.2.0', 'v0.3.0', 1, 'ensure-member main-0'],
+  ['v0.7.0', 'v0.9.0', 1, 'ensure-member main-0'],
+  ['v0.2.0', 'v0.9.0', 3, rebuilt],
+  ['v0.9.0', 'v0.99.0', 3, rebuilt],
   ['stable', 'latest', 3, rebuilt],
-  ['v0.1.0', 'v0.3.0', 1, 'RollbackBlocked'],
+  ['v0.9.0', 'v0.99.0', 1, 'RollbackBlocked'],
 ] as const) {
   test(`from a crashing ${to} back to ${from} in a cluster of ${size}: ${expected}`, () => {
     const result = failed({ image: `x:${to}` }, { image: `x:${from}` }, size).after(0);
@@ -278,7 +271,7 @@ for (const [from, to, size, expected] of [
 }
 
 test('a manifest that is reverted across a data format still says what to do', () => {
-  const passes = failed({ image: 'x:v0.3.0' }, { image: 'x:v0.1.0' }, 1);
+  const passes = failed({ image: 'x:v0.9.0' }, { image: 'x:v0.1.0' }, 1);
   passes.spec = { image: 'x:v0.1.0', size: 1 };
   const result = passes.after(1);
   assert.deepEqual([planned(result), stalled(result)], [undefined, 'RollbackBlocked']);
@@ -301,7 +294,7 @@ test('a founder keeps its newer image, although the operator has never learned t
   };
   const { spec, cluster } = failed({ ...next, ...newer }, good, 1);
   assert.equal(imageAfter(spec, crashed, { ...cluster.status }), newer.image);
-  assert.equal(imageAfter({ image: 'x:v0.1.0' }, crashed, {}), newer.image);
+  assert.equal(imageAfter({ image: 'x:v0.1.0' }, crashed, {}), undefined);
   // A new cluster's wrong image can still be corrected.
   assert.equal(imageAfter(good, crashed, {}), good.image);
   assert.equal(imageAfter(good, waiting('ImagePullBackOff'), {}), good.image);
@@ -367,12 +360,9 @@ for (const [what, seen, isTakenBack] of [
 }
 
 for (const [from, dataFormat, size, expected] of [
-  ['v0.3.0', 0, 3, 'ensure-member main-2'],
-  ['stable', 3, 1, 'ensure-member main-0'],
-  ['v0.2.0', 0, 1, 'ensure-member main-0'],
-  ['v0.2.0', 0, 3, rebuilt],
+  ['v0.8.0', 4, 3, 'ensure-member main-2'],
+  ['stable', 4, 1, 'ensure-member main-0'],
   ['stable', 0, 3, rebuilt],
-  ['v0.1.0', 0, 3, rebuilt],
   ['v0.1.0', 0, 1, 'RollbackBlocked'],
 ] as const) {
   test(`from an unpulled image to ${from} of format ${dataFormat}, size ${size}: ${expected}`, () => {
@@ -454,7 +444,7 @@ test('a canary whose pods are deleted before they come up still fails in time', 
 
 test('a rollback says what it puts back, in one event, and quotes no option', () => {
   const passes = failed(
-    { ...next, image: 'x:v0.3.1' },
+    { ...next, image: 'x:v0.8.1' },
     { ...good, etcdOptions: ['--host-whitelist=secret'] },
   );
   const { status, actions } = passes.after(1, {
@@ -462,7 +452,7 @@ test('a rollback says what it puts back, in one event, and quotes no option', ()
   });
   assert.match(
     status.update?.message ?? '',
-    /go back to image etcd-ts:v0.3.0 and the earlier etcdOptions \(/,
+    /go back to image etcd-ts:v0.8.0 and the earlier etcdOptions \(/,
   );
   assert.deepEqual(actions, []);
 });
@@ -485,11 +475,6 @@ test('a single member keeps the newer image, also in a new workload, until it is
     assert.deepEqual([plan?.image, plan?.etcdOptions], [newer.image, []]);
   }
   assert.equal(doing(passes.after(1, { 'main-0': on(newer) })), 'add-learner main-1');
-});
-
-test('a manifest that goes back to 0.1 gets new members, and to 0.2 restarts', () => {
-  assert.equal(doing(changed({ image: 'x:v0.1.0' }).after(0)), 'add-learner main-3');
-  assert.equal(doing(changed({ image: 'x:v0.2.0' }).after(0)), 'ensure-member main-2');
 });
 
 test('in memory the canary is a learner, which leaves when it fails', () => {

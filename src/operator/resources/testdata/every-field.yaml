@@ -41,8 +41,8 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: ace8ab013466c5bd
-    etcd-ts.dev/template: '{"image":"registry.example/other:v0.2.0","etcdOptions":["--heartbeat-interval=50","--election-timeout=500"],"podTemplate":{"metadata":{"labels":{"team":"infra"},"annotations":{"note":"x"}},"spec":{"affinity":{"podAntiAffinity":{}},"nodeSelector":{"disk":"nvme"},"tolerations":[{"key":"dedicated","operator":"Exists"}],"topologySpreadConstraints":[],"resources":{"limits":{"memory":"1Gi"}},"priorityClassName":"system-cluster-critical","schedulerName":"other","imagePullSecrets":[{"name":"pull"}],"imagePullPolicy":"Never","securityContext":{"runAsUser":1000,"fsGroup":1000}}}}'
+    etcd-ts.dev/template-hash: ac8b0c73419cdc9f
+    etcd-ts.dev/template: '{"image":"registry.example/other:v0.9.1","etcdOptions":["--heartbeat-interval=50","--election-timeout=500"],"podTemplate":{"metadata":{"labels":{"team":"infra"},"annotations":{"note":"x"}},"spec":{"affinity":{"podAntiAffinity":{}},"nodeSelector":{"disk":"nvme"},"tolerations":[{"key":"dedicated","operator":"Exists"}],"topologySpreadConstraints":[],"resources":{"limits":{"memory":"1Gi"}},"priorityClassName":"system-cluster-critical","schedulerName":"other","imagePullSecrets":[{"name":"pull"}],"imagePullPolicy":"Never","securityContext":{"runAsUser":1000,"fsGroup":1000}}}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
     etcd-ts.dev/ordinal: "0"
@@ -50,8 +50,8 @@ metadata:
     etcd-ts.dev/initial-cluster-state: new
     etcd-ts.dev/initial-cluster-token: uid-main
     etcd-ts.dev/volume-id: disk-main-0
-    etcd-ts.dev/image: registry.example/other:v0.2.0
-    etcd-ts.dev/command-hash: 7403ef94e1c414ef
+    etcd-ts.dev/image: registry.example/other:v0.9.1
+    etcd-ts.dev/command-hash: 8b349f96baad1e84
   ownerReferences:
     - apiVersion: etcd-ts.dev/v1alpha1
       kind: EtcdCluster
@@ -82,7 +82,7 @@ spec:
         etcd-ts.dev/member: main-0
       annotations:
         note: x
-        etcd-ts.dev/template-hash: ace8ab013466c5bd
+        etcd-ts.dev/template-hash: ac8b0c73419cdc9f
         etcd-ts.dev/initial-cluster-state: new
     spec:
       affinity:
@@ -110,7 +110,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: etcd
-          image: registry.example/other:v0.2.0
+          image: registry.example/other:v0.9.1
           imagePullPolicy: Never
           command:
             - etcd-ts

@@ -11,8 +11,8 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 48483e63988d10b8
-    etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"memorySize":"8Gi"}'
+    etcd-ts.dev/template-hash: 1617967b5984c698
+    etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.9.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"memorySize":"8Gi"}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
     etcd-ts.dev/ordinal: "0"
@@ -20,8 +20,8 @@ metadata:
     etcd-ts.dev/initial-cluster-state: new
     etcd-ts.dev/initial-cluster-token: uid-main
     etcd-ts.dev/volume-id: ""
-    etcd-ts.dev/image: registry.example/etcd-ts:v0.1.0
-    etcd-ts.dev/command-hash: a048aad819d212b2
+    etcd-ts.dev/image: registry.example/etcd-ts:v0.9.0
+    etcd-ts.dev/command-hash: 11963cb04ec08876
   ownerReferences:
     - apiVersion: etcd-ts.dev/v1alpha1
       kind: EtcdCluster
@@ -50,7 +50,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 48483e63988d10b8
+        etcd-ts.dev/template-hash: 1617967b5984c698
         etcd-ts.dev/initial-cluster-state: new
     spec:
       affinity:
@@ -108,7 +108,7 @@ spec:
         - name: etcd-ts.dev/fresh-volume
       containers:
         - name: etcd
-          image: registry.example/etcd-ts:v0.1.0
+          image: registry.example/etcd-ts:v0.9.0
           command:
             - etcd-ts
             - server

@@ -126,8 +126,8 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-1
   annotations:
-    etcd-ts.dev/template-hash: 9583b03984ef3aed
-    etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}}}'
+    etcd-ts.dev/template-hash: 0562286125c89328
+    etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.9.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}}}'
     etcd-ts.dev/peer-url: http://main-1-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-1-0.main-peer.db.svc:2379
     etcd-ts.dev/ordinal: "1"
@@ -135,8 +135,8 @@ metadata:
     etcd-ts.dev/initial-cluster-state: new
     etcd-ts.dev/initial-cluster-token: uid-main
     etcd-ts.dev/volume-id: disk-main-1
-    etcd-ts.dev/image: registry.example/etcd-ts:v0.1.0
-    etcd-ts.dev/command-hash: 272ed9fb6c587b8f
+    etcd-ts.dev/image: registry.example/etcd-ts:v0.9.0
+    etcd-ts.dev/command-hash: 6ff808b3d14de46f
   ownerReferences:
     - apiVersion: etcd-ts.dev/v1alpha1
       kind: EtcdCluster
@@ -165,7 +165,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-1
       annotations:
-        etcd-ts.dev/template-hash: 9583b03984ef3aed
+        etcd-ts.dev/template-hash: 0562286125c89328
         etcd-ts.dev/initial-cluster-state: new
     spec:
       affinity:
@@ -221,7 +221,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: etcd
-          image: registry.example/etcd-ts:v0.1.0
+          image: registry.example/etcd-ts:v0.9.0
           command:
             - etcd-ts
             - server

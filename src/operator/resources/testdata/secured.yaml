@@ -11,8 +11,8 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 9583b03984ef3aed
-    etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"both","client":"both","clientCertAuth":true}}'
+    etcd-ts.dev/template-hash: 0562286125c89328
+    etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.9.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"both","client":"both","clientCertAuth":true}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
     etcd-ts.dev/ordinal: "0"
@@ -20,8 +20,8 @@ metadata:
     etcd-ts.dev/initial-cluster-state: new
     etcd-ts.dev/initial-cluster-token: uid-main
     etcd-ts.dev/volume-id: disk-main-0
-    etcd-ts.dev/image: registry.example/etcd-ts:v0.1.0
-    etcd-ts.dev/command-hash: 0c8c63b27cd84648
+    etcd-ts.dev/image: registry.example/etcd-ts:v0.9.0
+    etcd-ts.dev/command-hash: 264dcc9a040756c1
     etcd-ts.dev/tls: peer=both,client=both,certificates
   ownerReferences:
     - apiVersion: etcd-ts.dev/v1alpha1
@@ -51,7 +51,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 9583b03984ef3aed
+        etcd-ts.dev/template-hash: 0562286125c89328
         etcd-ts.dev/initial-cluster-state: new
         etcd-ts.dev/tls: peer=both,client=both,certificates
     spec:
@@ -108,7 +108,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: etcd
-          image: registry.example/etcd-ts:v0.1.0
+          image: registry.example/etcd-ts:v0.9.0
           command:
             - etcd-ts
             - server
@@ -224,8 +224,8 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 9583b03984ef3aed
-    etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.1.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"tls","client":"tls","clientCertAuth":true}}'
+    etcd-ts.dev/template-hash: 0562286125c89328
+    etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.9.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"tls","client":"tls","clientCertAuth":true}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
     etcd-ts.dev/ordinal: "0"
@@ -233,8 +233,8 @@ metadata:
     etcd-ts.dev/initial-cluster-state: new
     etcd-ts.dev/initial-cluster-token: uid-main
     etcd-ts.dev/volume-id: disk-main-0
-    etcd-ts.dev/image: registry.example/etcd-ts:v0.1.0
-    etcd-ts.dev/command-hash: 72b50643f9bd4b3e
+    etcd-ts.dev/image: registry.example/etcd-ts:v0.9.0
+    etcd-ts.dev/command-hash: 2ae3d38b0c18c1ae
     etcd-ts.dev/tls: peer=tls,client=tls,certificates
   ownerReferences:
     - apiVersion: etcd-ts.dev/v1alpha1
@@ -264,7 +264,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 9583b03984ef3aed
+        etcd-ts.dev/template-hash: 0562286125c89328
         etcd-ts.dev/initial-cluster-state: new
         etcd-ts.dev/tls: peer=tls,client=tls,certificates
     spec:
@@ -321,7 +321,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: etcd
-          image: registry.example/etcd-ts:v0.1.0
+          image: registry.example/etcd-ts:v0.9.0
           command:
             - etcd-ts
             - server

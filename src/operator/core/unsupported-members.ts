@@ -1,0 +1,103 @@
+/**
+ * The operator supports members from 0.8 on. It may misjudge an earlier one, so it withholds the
+ * steps that give data up, and names the upgrade. All other work goes on.
+ */
+
+import type { Suggestion } from '../api/cluster/remedies.ts';
+import { withRemedies } from '../api/conditions.ts';
+import { oncePer } from '../resources/memoize.ts';
+import { otherImagePatch } from './operations/remedy.ts';
+import type { Requester, Turn } from './operations/request.ts';
+import type { MemberState } from './state.ts';
+import type { Feature, PlanInput } from './step.ts';
+import { askedImage, hasUnsupportedTag, memberImage } from './template/image.ts';
+import { persistentWarning } from './warnings.ts';
+
+/** The data format that 0.8 reports. */
+const formatMin = 4;
+const reason = 'UnsupportedMembers';
+
+/** An image whose age is unknown counts as supported. */
+export function isUnsupportedImage(input: PlanInput, image: string): boolean {
+  const { cluster, observed, settings, state } = input;
+  if (settings.ignoresImages) return false;
+  if (hasUnsupportedTag(image, settings.defaultImage)) return true;
+  const reported = state.members.flatMap(({ workload, instance }) => {
+    if (workload?.image !== image || instance?.templateHash !== workload.templateHash) return [];
+    const stream = observed.streams.find(({ instanceUid }) => instanceUid === instance.uid);
+    return stream?.last?.dataFormat ?? [];
+  });
+  // The status has an earlier report, for the times when no stream is open.
+  const good = cluster.status?.lastGoodTemplate;
+  const recorded = (good?.image === image && good.dataFormat) || formatMin;
+  return (reported.length > 0 ? Math.min(...reported) : recorded) < formatMin;
+}
+
+/** A volume without a workload has no image, and neither has a Go member of a takeover. */
+const problemOf = oncePer((input: PlanInput): string | undefined => {
+  const images = input.state.members.flatMap(({ workload, isRemoved }) =>
+    workload && !isRemoved && isUnsupportedImage(input, workload.image) ? workload.image : [],
+  );
+  if (images.length === 0) return undefined;
+  const named = [...new Set(images)].join(' and ');
+  return `members run ${named}, and the operator supports only 0.8 or later`;
+});
+
+/** Whether the manifest names a supported image, even if its update waits or was rolled back. */
+function isUpgradeAsked(input: PlanInput): boolean {
+  const { cluster, requestedUpdate, settings, state } = input;
+  const asked = { ...cluster, spec: requestedUpdate?.spec ?? cluster.spec };
+  return !isUnsupportedImage(
+    input,
+    memberImage(asked, settings.defaultImage, state.template.image),
+  );
+}
+
+export function upgradeRemedy(input: PlanInput, more: object = {}): Suggestion {
+  const { advice, defaultImage } = input.settings;
+  // A tag such as `dev` may name both this operator and an earlier release.
+  const image = isUnsupportedImage(input, defaultImage) ? otherImagePatch.image : defaultImage;
+  const command = advice.patch(input.cluster, { ...otherImagePatch, image, ...more });
+  return { action: 'To upgrade the members', command };
+}
+
+/**
+ * Takes the place of a member's rebuild or removal. Both resume once the upgrade is asked for,
+ * because an update waits for a failed member to leave, and replaces members that are in memory.
+ */
+export function withheldRemoval(
+  input: PlanInput,
+  { name, old }: MemberState,
+): (Turn & { readonly rank: 'Last' }) | undefined {
+  const problem = problemOf(input);
+  if (problem === undefined || old || isUpgradeAsked(input)) return undefined;
+  const message = `${name} is not removed or rebuilt: ${problem}`;
+  const cause = withRemedies({ reason, message }, upgradeRemedy(input));
+  return { rank: 'Last', phase: 'Waiting', outcome: { ...cause, then: 'fail' } };
+}
+
+/** The problem, if the survivor of a lost quorum would restart with an unsupported image. */
+export function withheldRecovery(input: PlanInput): string | undefined {
+  return isUnsupportedImage(input, input.state.template.image) ? problemOf(input) : undefined;
+}
+
+/** Says why the members keep their image, although the manifest names another. */
+export const refuseImage: Requester = ({ cluster, settings, state }) => {
+  const kept = state.template.image;
+  const asked = askedImage(cluster, settings.defaultImage, kept);
+  if (asked === kept || settings.ignoresImages) return [];
+  const message = `image ${asked} is refused: the operator supports only 0.8 or later`;
+  const command = settings.advice.patch(cluster, { ...otherImagePatch, image: kept });
+  const cause = withRemedies({ reason, message }, { action: 'To take the change back', command });
+  const subject = { kind: 'Repair', cause: reason, rank: 'Last', phase: 'Waiting' } as const;
+  return [{ ...subject, outcome: { ...cause, then: 'fail' } }];
+};
+
+export const unsupportedMembers: Feature = {
+  report: (input) => {
+    const problem = problemOf(input);
+    if (problem === undefined || isUpgradeAsked(input)) return {};
+    const message = `${problem}. Until the upgrade, it rebuilds and removes no member, and recovers no lost quorum`;
+    return persistentWarning(input, reason, { message, remedies: [upgradeRemedy(input)] });
+  },
+};
