@@ -1,6 +1,6 @@
 # Every target works as the first command on a machine with Node.js 20 or newer, npm and make.
 .DEFAULT_GOAL := help
-.PHONY: help up test check coverage unit seeds rounds integration differential crash faults mixed power-loss soak upstream replica round-trip failover ride stable-leader fleet backup bench bench-quick budget age large-store h2load h2spec etcdctl clients interop package fuzz fuzz-transport e2e e2e-apiserver image build gen format peers clean release-check release-status
+.PHONY: help up test check coverage differential soak upstream replica round-trip failover ride stable-leader fleet bench bench-quick budget age large-store h2load e2e image build gen format peers clean release-check release-status
 
 installed := node_modules/.package-lock.json
 
@@ -114,24 +114,5 @@ h2load:
 	@command -v h2load >/dev/null || { [ "$$(id -u)" = 0 ] && apt-get install -y nghttp2-client; } || \
 	  { echo 'bench: needs h2load: apt-get install nghttp2-client (as root)' >&2; exit 1; }
 
-# Targets of earlier releases. They are aliases of suites, some with more rounds, and help omits them.
-unit: $(installed); $(run) unit
-seeds: $(installed); $(run) seeds
-package: $(installed); $(run) --long package
-integration: $(installed); $(run) main-path integration compatibility faults && $(run) --long up data upgrade memory-limit
-etcdctl: $(installed); $(run) etcdctl && $(run) --long ctl
-backup: $(installed); $(run) --long backup
-clients: $(installed); $(run) --long clients
 soak: $(installed) ## a production cluster under churn, watchers, kills and a backup: all levels off; needs root (MINUTES=60)
 	npm run soak
-
-fuzz: $(installed); $(run) --long fuzz
-h2spec: $(installed); $(run) --long h2spec
-interop: $(installed); $(run) --long interop
-mixed: $(installed); $(run) --long mixed
-rounds: $(installed); ROUNDS=$${ROUNDS:-10} $(run) --long rounds
-crash: $(installed); CRASH_KILLS=$${CRASH_KILLS:-200} $(run) --long crash
-faults: $(installed); $(run) faults && FAULT_ROUNDS=$${FAULT_ROUNDS:-20} $(run) --long faults memory-limit
-power-loss: $(installed); POWER_LOSS_CUTS=$${POWER_LOSS_CUTS:-100} ROUNDS=$${ROUNDS:-3} FAULT_ROUNDS=$${FAULT_ROUNDS:-5} $(run) --long power-loss
-fuzz-transport: $(installed); node_modules/.bin/node --test test/faults/fuzz/transport.test.ts
-e2e-apiserver: $(installed); test/e2e/apiserver.sh

@@ -7,9 +7,6 @@ export const etcdTsVersion = '0.9.0';
 /** The newest format of a data directory that this release opens. */
 export const dataFormat = 4;
 
-/** The format of any cluster but a replica. Releases from 0.3 on open it. */
-export const ordinaryFormat = 3;
-
 /** The server's exit code for data of a newer format: EX_DATAERR of sysexits.h. */
 export const newerFormatExitCode = 65;
 

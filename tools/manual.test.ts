@@ -79,8 +79,7 @@ test('the index lists every page', () => {
   );
   assert.deepEqual(
     pages.filter((page) => !index.includes(`](${page})`)),
-    // The last two only point to pages that have moved.
-    ['README.md', 'operations.md', 'security.md'],
+    ['README.md'],
   );
 });
 
@@ -107,9 +106,6 @@ test('the addresses in released alerts, messages and charts still lead to their 
     alerts.split(/\s+/).filter((alert) => !anchors.includes(alert.toLowerCase())),
     [],
   );
-  // For damaged data, 0.1.0 names the first page and later releases the second.
-  assert.match(read('docs/operations.md'), /\]\(damaged-data\.md\)/);
+  // `etcd-ts db check` names this page.
   assert.match(read('docs/damaged-data.md'), /^# Damaged data$/m);
-  // The charts of 0.2.0 to 0.4.0 name this page, and the last one a heading of it.
-  assert.ok(anchorsOf(read('docs/security.md')).includes('the-operators-own-account'));
 });

@@ -174,7 +174,7 @@ export async function probeMember(
   };
 }
 
-/** Undefined for Go etcd, earlier releases, and callers who are not root. */
+/** Undefined for a server that lacks the call, such as Go etcd, and for callers who are not root. */
 async function originAt(
   connection: Connection,
   deadline: number,

@@ -98,15 +98,6 @@ function takeoverFindings(cluster: Cluster): readonly Finding[] {
 
 function conditionFindings(call: CommandContext, cluster: Cluster): readonly Finding[] {
   const { name, status } = cluster;
-  const recover = (...flags: readonly string[]) =>
-    kubectlCommand(call, 'etcd recover', name, ...flags);
-  // Operators of 0.4.0 and earlier list no remedies.
-  const nextByReason: Readonly<Record<string, string | undefined>> = {
-    QuorumLost:
-      status.recovery?.quorumLoss?.phase === 'WaitingForConfirmation' ? recover() : undefined,
-    QuorumRecovered: recover('--acknowledge'),
-    AlarmNoSpace: kubectlCommand(call, 'etcd top', name),
-  };
   return troubles.flatMap(([type, bad]) => {
     // These two keep their alerts during a hibernation.
     if (status.phase === 'Hibernated' && type !== 'Stalled' && type !== 'DataLossPossible')
@@ -123,7 +114,8 @@ function conditionFindings(call: CommandContext, cluster: Cluster): readonly Fin
         (text, member) => text.replace(`; ${member.name}: ${member.reason}`, ''),
         found.message,
       );
-    return { what, next: nextByReason[found.reason] };
+    const isFull = found.reason === 'AlarmNoSpace';
+    return { what, next: isFull ? kubectlCommand(call, 'etcd top', name) : undefined };
   });
 }
 

@@ -18,6 +18,7 @@ import {
 } from '../../test/support/operator/plugin-world.ts';
 import { backupOf, historyOf, scheduleWith } from '../../test/support/operator/stored-backups.ts';
 import { readFlags } from '../command-line/read-flags.ts';
+import { acceptLossAnnotation } from '../operator/api/cluster/recovery.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
 import { founderHash } from '../operator/resources/founder-restore.ts';
 import { memberLabels } from '../operator/resources/labels.ts';
@@ -84,7 +85,7 @@ test('reset-root stores the password first, tries each member, and can be repeat
       { labels: memberLabels(cluster, name) },
     );
   for (const call of [0, 1, 2]) exec.mock.mockImplementationOnce(refuse(403), call);
-  assert.match(await plugin('reset-root'), /^1 Created.*main-0-0: .*main-1-0: .*0\.5\.0 or later/s);
+  assert.match(await plugin('reset-root'), /^1 Created.*main-0-0: .*main-1-0: .*right to exec/s);
   assert.match(await plugin('reset-root'), /^0 root's password is now the one in Secret main-root/);
   const secret = await api.get<V1Secret>(resources.secret, { ...main, name: 'main-root' });
   const password = atob(secret?.data?.['password'] ?? '');
@@ -118,7 +119,7 @@ test('a request that cannot be met names the cause and writes nothing', async ()
     ],
     ['replace-ca -y', /has no CA to replace/],
     ['replace-ca --peer -y', /spec.tls.peer is not set/, world({ tls: { client: {} } })],
-    ['replace-ca -y', /older than 0.5.0/, world({ tls: {} })],
+    ['replace-ca -y', /none is issued yet/, world({ tls: {} })],
     ['move-leader main-1', /its pod is not ready/],
     ['restart', /is paused/, world({}, {}, { 'etcd-ts.dev/reconcile': 'disabled' })],
     [
@@ -298,9 +299,11 @@ test('a possible loss is shown and acknowledged during a hibernation', async () 
   const conditions = [
     { type: 'DataLossPossible', status: 'True', reason: 'QuorumRecovered', message: 'lost' },
   ];
+  const command = `kubectl annotate etcdcluster main ${acceptLossAnnotation}=code`;
+  const remedies = [{ problem: 'lost', action: 'To acknowledge this', command }];
   const { api, plugin } = world(
     { hibernate: true },
-    { phase: 'Hibernated', conditions, recovery: { dataLoss: quorumLoss } },
+    { phase: 'Hibernated', conditions, remedies, recovery: { dataLoss: quorumLoss } },
   );
   assert.match(await plugin('status'), /recover main --acknowledge.*etcd wake/s);
   assert.match(await plugin('recover --acknowledge --wait=false'), /^0 /);
@@ -444,7 +447,8 @@ test('status works without Secrets, doubts a status that the pods contradict, an
     raftIndex: 90,
     raftAppliedIndex: 90 - at * 7,
   }));
-  const { plugin, api } = world({ auth: { enabled: true } }, { members, warnings: ['\x1b[2J'] });
+  const warningDetails = [{ reason: 'PassedOver', message: '\x1b[2J' }];
+  const { plugin, api } = world({ auth: { enabled: true } }, { members, warningDetails });
   api.refuseGet = refuse(403);
   const screen = await plugin('status');
   assert.match(screen, /main-2\* +follower +Unhealthy +\S+ +west +\S+ +14 /);

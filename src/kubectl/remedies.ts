@@ -22,10 +22,9 @@ export function remedyFindings(call: CommandContext, cluster: Cluster): readonly
   });
 }
 
-/** The warnings that no condition or remedy has said. Operators before 0.8 give only sentences. */
+/** The warnings that no condition or remedy has said. */
 export function warningFindings(call: CommandContext, cluster: Cluster): readonly Finding[] {
-  const { warnings, warningDetails, conditions, remedies: listed = [] } = cluster.status;
-  if (warningDetails === undefined) return warnings.map((what) => ({ what }));
+  const { warningDetails = [], conditions, remedies: listed = [] } = cluster.status;
   return warningDetails.flatMap(({ reason, message, member, remedies = [] }) => {
     const isExplained = conditions.some(
       (one) => explained.includes(one.type) && one.status === 'False' && one.reason === reason,

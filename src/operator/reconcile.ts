@@ -58,7 +58,7 @@ import { keepExpiringVolumes, revisionDrop } from './features/restore/revision-d
 import { skippedRestore } from './features/restore/skipped-restore.ts';
 import { awaitTrial, tryRestore } from './features/restore/try-restore.ts';
 import { rollout } from './features/rollout/feature.ts';
-import { deleteLingeringPods, refusedDeletions } from './features/rollout/lingering-pods.ts';
+import { deleteLingeringPods } from './features/rollout/lingering-pods.ts';
 import { memoryLimits, restartForLoweredMemory } from './features/rollout/lowered-memory.ts';
 import { holdRestarts, rollOut } from './features/rollout/roll-out.ts';
 import { acceptRestoredClaims, adoptVolumes } from './features/storage/adopt-volumes.ts';
@@ -150,7 +150,7 @@ export const operatorParts: Parts = {
       refuseImage,
     ],
   ],
-  obstacles: [refusedDeletions, newerData, failedJoin, refusedPods, refusedRestore, failedSeed],
+  obstacles: [newerData, failedJoin, refusedPods, refusedRestore, failedSeed],
 };
 
 /** Plans one pass. The same input gives the same result. */

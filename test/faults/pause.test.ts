@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MemberClient } from '../../src/operator/member-client/member-client.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
+import { pollReports } from '../support/member/polled-reports.ts';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';
 import { UpCluster } from '../support/processes/up-cluster.ts';
@@ -87,7 +87,10 @@ test('a paused operator does not declare a healthy leader dead', async (t) => {
   const forgettings = () => up.outputTail(1_000).match(/.*LeaderForgotten.*/g) ?? [];
   try {
     await whileInTime(t, async () => {
-      using witness = watchSilence(up.status().members.map(({ clientUrl }) => clientUrl));
+      using witness = watchSilence(
+        up.status().members.map(({ clientUrl }) => clientUrl),
+        heartbeatMs,
+      );
       const before = forgettings().length;
       for (let round = 0; round < 5 * faultRounds; round += 1) {
         process.kill(up.pid ?? 0, 'SIGSTOP');
@@ -109,23 +112,20 @@ test('a paused operator does not declare a healthy leader dead', async (t) => {
 });
 
 /** Measures from the members' own reports how long one of them went without its leader. */
-function watchSilence(urls: readonly string[]): Disposable & { longestMs(): number } {
+function watchSilence(
+  urls: readonly string[],
+  heartbeatMs: number,
+): Disposable & { longestMs(): number } {
   let longestMs = 0;
-  const members = urls.map((url) => {
-    const member = { client: new MemberClient(url), heardMs: performance.now() };
-    member.client.observe(
-      ({ millisSinceLeader }) => {
-        longestMs = Math.max(longestMs, performance.now() - member.heardMs, millisSinceLeader);
-        member.heardMs = performance.now() - millisSinceLeader;
-      },
-      () => {},
+  const polls = new DisposableStack();
+  for (const url of urls) {
+    let heardMs = performance.now();
+    polls.use(
+      pollReports(url, heartbeatMs, ({ millisSinceLeader }) => {
+        longestMs = Math.max(longestMs, performance.now() - heardMs, millisSinceLeader);
+        heardMs = performance.now() - millisSinceLeader;
+      }),
     );
-    return member;
-  });
-  return {
-    longestMs: () => longestMs,
-    [Symbol.dispose]() {
-      for (const { client } of members) client.close();
-    },
-  };
+  }
+  return { longestMs: () => longestMs, [Symbol.dispose]: () => polls.dispose() };
 }

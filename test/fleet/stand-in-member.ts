@@ -11,10 +11,7 @@ import type { Consensus } from '../../src/etcd/consensus/consensus.ts';
 import { EtcdError, StatusError } from '../../src/etcd/errors.ts';
 import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
 import * as messages from '../../src/etcd/proto/generated/etcdserverpb.ts';
-import {
-  decodeForgetLeaderRequest,
-  decodeObserveRequest,
-} from '../../src/etcd/proto/generated/etcdtspb.ts';
+import { decodeForgetLeaderRequest } from '../../src/etcd/proto/generated/etcdtspb.ts';
 import {
   encodeHealthCheckResponse,
   HealthCheckResponse_ServingStatus,
@@ -91,7 +88,7 @@ export class StandInMember {
   }
 
   observe(stream: RpcStream, call: Call): void {
-    stream.onMessage = (request) => {
+    stream.onMessage = () => {
       try {
         this.#admit(call);
       } catch (error) {
@@ -99,7 +96,7 @@ export class StandInMember {
       }
       this.streams += 1;
       call.signal.addEventListener('abort', () => (this.streams -= 1), { once: true });
-      serveObserve(decodeObserveRequest(request), stream, call, this.#header, this.#failover);
+      serveObserve(stream, call, this.#header, this.#failover);
     };
   }
 

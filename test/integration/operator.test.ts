@@ -99,7 +99,7 @@ async function startOperator(
       ...['operator', `--kubeconfig=${file}`, '--default-image=example.invalid/etcd-ts:1'],
       ...[`--metrics-address=${address}`, `--health-address=${address}`, ...flags],
     ],
-    // The heap that a memory limit of 256 MiB gives it, the chart's default until 0.3.0.
+    // The heap that a memory limit of 256 MiB gives it.
     { env: { NODE_OPTIONS: '--max-old-space-size=128 --max-semi-space-size=4' } },
   );
   await until('the operator answers', async () => (await fetch(`http://${address}/healthz`)).ok);

@@ -116,7 +116,7 @@ async function reportedGroups(world: CertificateWorld, endpoint: string) {
   const tls = { certificate: world.text(name), key, caBundle, serverName: 'localhost' };
   const operator = new MemberClient(`https://${endpoint}`, undefined, () => ({ tls }));
   const report = Promise.withResolvers<ObserveResponse>();
-  const stop = operator.observe(report.resolve, report.reject, { changesOnly: true });
+  const stop = operator.observe(report.resolve, report.reject);
   try {
     return (await report.promise).clients?.groups ?? [];
   } finally {

@@ -31,7 +31,7 @@ export type ReportedBackup = {
   readonly comparedWith?: string;
   /** The file is `NAME.snapshot.zst.age`. */
   readonly isEncrypted?: true;
-  /** Its history, and all at the destination. Releases before 0.6 report neither. */
+  /** Its history, and all at the destination. */
   readonly history?: string;
   readonly histories?: readonly HistorySummary[];
 };

@@ -29,7 +29,7 @@ export type ClientGroup = {
   readonly user: string;
   /** Absent if the port asks for none. */
   readonly certificate?: ClientCertificate | undefined;
-  /** Whether they have no login, and no user has their certificate's name. Unknown up to 0.7.0. */
+  /** Whether they have no login, and no user has their certificate's name. */
   readonly lacksUser?: boolean | undefined;
   /** The first few hosts, without ports. */
   readonly addresses: readonly string[];

@@ -19,7 +19,6 @@ export type ExitReason = (typeof exitReasons)[number];
 
 export type HasExitReason = { readonly exitReason: ExitReason };
 
-/** Operators up to 0.7 look for phrases in `message` instead, so keep those (member-health.ts). */
 export function exitError(exitReason: ExitReason, message: string, options?: ErrorOptions): Error {
   return Object.assign(new Error(message, options), { exitReason });
 }

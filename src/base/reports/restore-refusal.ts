@@ -8,10 +8,7 @@ const codes = ['fork', 'all-given-up', 'empty', 'no-space'] as const;
 /** What `etcd-ts backup restore --result-file` writes instead of a result, if a person must act. */
 export type RestoreRefusal = {
   readonly refusal: string;
-  /**
-   * Absent if only a narrower request helps, and in releases before 0.8. At a `fork`, giving up the
-   * other choices helps too.
-   */
+  /** Absent if only a narrower request helps. At a `fork`, giving up the others helps too. */
   readonly code?: (typeof codes)[number] | undefined;
   /** The one that was continued last comes first. */
   readonly choices: readonly RestoreChoice[];

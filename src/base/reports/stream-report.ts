@@ -15,13 +15,12 @@ export type Coverage = {
   readonly restorable: readonly HistoryRange[];
   /** The stretches between one cluster's restorable ranges. Their two ends are restorable. */
   readonly gaps: readonly (HistoryRange & { readonly reason: string })[];
-  /** Absent in the reports of releases before 0.6. */
   readonly histories?: readonly HistorySummary[];
 };
 
 export type HistoryRange = {
   readonly clusterID: string;
-  /** What `backup restore --history` takes; absent in the reports of earlier releases. */
+  /** What `backup restore --history` takes. */
   readonly history?: string;
   readonly fromRevision: number;
   readonly fromTime: string;

@@ -2,8 +2,7 @@
  * Decides whether a certificate is trusted, by the rules of Go's crypto/x509 and in its words.
  * OpenSSL's rules differ, and etcd's users rely on Go's: every certificate in a CA file is an
  * anchor, self-signed or not, and every candidate with the issuer's name is tried.
- * docs/reference/compatibility.md lists what is trusted beyond that, because release 0.2.0 trusted
- * it.
+ * docs/reference/compatibility.md lists what is trusted beyond that.
  */
 import { type Certificate, nameKey } from './certificate.ts';
 import { hostProblem } from './host-names.ts';

@@ -68,6 +68,6 @@ async function askMember(dataDir: string, hashedPassword: string): Promise<void>
   throw new DbRefusal(
     (await consumeResetFile(dataDir, 'request')) === undefined
       ? 'the member took the request and did not answer: see its log, and try again'
-      : 'the member did not take the request: it is still starting, or runs 0.4.0 or older',
+      : 'the member did not take the request: it may still be starting',
   );
 }

@@ -85,9 +85,7 @@ async function oldCas(
     throw new Error(`${name} has no ${surface} CA: spec.tls.${surface} is not set`);
   const { trusted = [] } = status.tlsAuthorities?.[surface] ?? {};
   if (trusted.length === 0) {
-    throw new Error(
-      `the status of ${name} lists no ${surface} CA: either none is issued yet, or the operator or its CRDs are older than 0.5.0`,
-    );
+    throw new Error(`the status of ${name} lists no ${surface} CA: none is issued yet`);
   }
   if (source.kind === 'auto' && source.authoritySecret === undefined) return trusted;
   const names = sourceSecrets(cluster, surface);

@@ -82,8 +82,6 @@ async function resetThrough(
       failures.push(`  ${pod}: ${messageOf(error)}`);
     }
   }
-  const needs =
-    'It needs the right to exec in pods, a quorum, and one member of 0.5.0 or later. The ' +
-    'operator rolls out a newer spec.version without a login.';
+  const needs = 'It needs the right to exec in pods, and a quorum.';
   throw new Error(['no member has confirmed the reset:', ...failures, needs].join('\n'));
 }

@@ -81,7 +81,7 @@ function dataTexts({ volumes = [], dataLoss = [] }: Difference): readonly string
 }
 
 function clientTexts({ clients, unaskedMembers = [] }: Difference): readonly string[] | undefined {
-  const unknown = `not known for ${unaskedMembers.join(', ')}: no answer, or older than 0.7.0`;
+  const unknown = `not known for ${unaskedMembers.join(', ')}: no answer`;
   const lines = [...describeRisks(clients ?? []), ...(unaskedMembers.length > 0 ? [unknown] : [])];
   return clients && orElse(lines, 'no connected client lacks the protocol or credentials');
 }

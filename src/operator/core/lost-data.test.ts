@@ -19,7 +19,7 @@ const nightly = readEtcdBackup({
 const waiting = (reason: string) =>
   ({ isReady: false, container: { state: 'waiting', reason } }) as const;
 const lost: MemberOptions = { volume: false, report: false, instance: waiting('Unschedulable') };
-const alone = { restartCount: 3, lastOutput: 'cannot fetch cluster info from peer urls' };
+const alone = { restartCount: 3, lastOutput: '{"exit-reason":"NoPeer"}' };
 const emptied: MemberOptions = {
   report: false,
   instance: { ...waiting('CrashLoopBackOff'), ...alone },

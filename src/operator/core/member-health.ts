@@ -115,31 +115,11 @@ function withoutRequests(output: string): string {
 /** In a JSON or a console line. Quoted text cannot match, because its own quotes are escaped. */
 const exitReasonPattern = new RegExp(`"${exitReasonField}": ?"(\\w+)"`);
 
-/**
- * Why the server last exited. From 0.8 on it gives a code whenever it exits with 1, and nothing
- * else in its log counts. A code of a later release counts as `Other`.
- */
-export function exitReasonOf({
-  lastOutput,
-  lastEnd,
-}: Pick<ObservedInstance, 'lastOutput' | 'lastEnd'>): ExitReason {
+/** Why the server last exited. Nothing in its log counts but the code, and a later release's is `Other`. */
+export function exitReasonOf({ lastOutput }: Pick<ObservedInstance, 'lastOutput'>): ExitReason {
   const code = exitReasonPattern.exec(lastOutput)?.[1];
-  if (code !== undefined) return exitReasons.find((known) => known === code) ?? 'Other';
-  // A process that is killed gives no code, whatever its release.
-  if (/exit code (?!1\b)/.test(lastEnd)) return 'Other';
-  const output = withoutRequests(lastOutput);
-  return oldPhrases.find(([, phrases]) => phrases.test(output))?.[0] ?? 'Other';
+  return exitReasons.find((known) => known === code) ?? 'Other';
 }
-
-/** What images up to 0.7 log in place of each code. New failures get a code, and no phrase here. */
-const oldPhrases: readonly (readonly [ExitReason, RegExp])[] = [
-  ['NoData', /has already been bootstrapped|error validating peerURLs/],
-  ['DamagedData', /\bwal: \S+ at offset \d+: /],
-  ['DamagedData', /or remove this member( from the cluster)? and add it again/],
-  ['DamagedData', /\bMDB_(CORRUPTED|PAGE_NOTFOUND|INVALID)\b/],
-  ['DamagedData', /found data inconsistency with peers/],
-  ['NoPeer', /cannot fetch cluster info from peer urls/],
-];
 
 type Trouble = {
   readonly loss: string | undefined;

@@ -116,7 +116,7 @@ export type ObservedObject = {
 export type ObservedWorkload = {
   readonly memberName: string;
   readonly name: string;
-  /** The URLs and the template that it records; 0.2.0 and earlier recorded neither. */
+  /** The URLs and the template that it records, if it does. */
   readonly address?: MemberAddress | undefined;
   readonly template?: MemberTemplate | undefined;
   readonly uid: string;
@@ -250,7 +250,7 @@ export type PublicReport = Pick<
 > & {
   /** The member's own list, from its peer port; undefined if that does not answer. */
   readonly members?: readonly ListedMember[] | undefined;
-  /** Absent for members of 0.2.0 and earlier. */
+  /** Absent for Go etcd. */
   readonly voterIds?: readonly bigint[] | undefined;
   /** A linearizable read went through. */
   readonly hasQuorum: boolean;
@@ -289,7 +289,7 @@ export type MemberReport = {
   readonly isProbed?: boolean;
   /** Whether the member has users and no leader, so that its stream may not open. */
   readonly lacksLogin?: boolean;
-  /** The last log entry by the member's metrics; members of 0.2.0 and earlier do not show it. */
+  /** The last log entry by the member's metrics; Go etcd does not show it. */
   readonly logEnd?: LogEnd | undefined;
   /**
    * The compacted revision, and since when the member has seen no compaction: the last one, or its

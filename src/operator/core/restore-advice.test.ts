@@ -39,7 +39,6 @@ function advice(found: Found, status: object = {}): readonly string[] {
 const own = historyOf(2, 'c1', 90);
 const snapshot = { ...own, revision: 40, time: atHour(1) };
 const stream = scheduleWith([own]);
-const { histories: _, ...rangesOnly } = stream.status.continuous;
 const encryption = { recipientsSecretRef: { name: 'keys' } };
 const drill = historyOf(3, 'd1', 1_000_000_090, { began: 'restored' });
 
@@ -48,14 +47,6 @@ const rows: readonly (readonly [string, Found, readonly string[]])[] = [
   [
     'the continuous backup is advised, and not the last snapshot',
     { schedules: [stream], backups: [backupOf('first', snapshot)] },
-    ['--latest'],
-  ],
-  [
-    'the continuous backup of an image before 0.6 is advised too',
-    {
-      schedules: [{ ...stream, ...{ status: { continuous: rangesOnly } } }],
-      backups: [backupOf('first', snapshot)],
-    },
     ['--latest'],
   ],
   [

@@ -12,7 +12,7 @@ import type { ObservedBackups } from './observed/backup.ts';
 
 type Report = readonly HistorySummary[];
 
-/** From the latest report, newest first. An ID is empty if an image before 0.6 has omitted it. */
+/** From the latest report, newest first. An ID is empty if a stored status lacks it. */
 export function historiesAt(
   destination: BackupDestination,
   { backups, schedules }: ObservedBackups,
@@ -22,7 +22,7 @@ export function historiesAt(
     destinationKey(run.destination) === key;
   const saved = backups.filter((one) => isThere(one) && one.status?.phase === 'Completed');
   const reports = [
-    ...schedules.filter(isThere).map(streamReportOf),
+    ...schedules.filter(isThere).map(({ status }) => status?.continuous?.histories ?? []),
     ...saved.map(({ status }) => status?.histories ?? []),
   ];
   return (newestOf(reports) ?? newestOf(saved.map(snapshotOf)) ?? []).toReversed();
@@ -31,19 +31,6 @@ export function historiesAt(
 function newestOf(reports: readonly Report[]): Report | undefined {
   const lastMs = (report: Report) => Math.max(...report.map(({ time }) => Date.parse(time) || 0));
   return reports.filter(({ length }) => length > 0).sort((a, b) => lastMs(b) - lastMs(a))[0];
-}
-
-/** Images before 0.6 report only ranges. The last one of a history stands for it. */
-function streamReportOf({ status }: EtcdBackupSchedule): Report {
-  const { histories, restorable = [] } = status?.continuous ?? {};
-  if (histories !== undefined) return histories;
-  const byHistory = Map.groupBy(restorable, ({ history, clusterID }) => history ?? clusterID);
-  return [...byHistory.values()].flatMap((ranges) =>
-    ranges.slice(-1).map(({ history: id = '', clusterID, toRevision: revision, toTime: time }) => {
-      const began = ranges[0]?.fromRevision === 1 ? 'founded' : 'unknown';
-      return { id, clusterID, began, revision, time };
-    }),
-  );
 }
 
 /** A backup's own figures, in the form of a history that ends with it. */

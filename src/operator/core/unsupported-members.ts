@@ -85,7 +85,8 @@ export function withheldRecovery(input: PlanInput): string | undefined {
 export const refuseImage: Requester = ({ cluster, settings, state }) => {
   const kept = state.template.image;
   const asked = askedImage(cluster, settings.defaultImage, kept);
-  if (asked === kept || settings.ignoresImages) return [];
+  if (asked === kept || settings.ignoresImages || !hasUnsupportedTag(asked, settings.defaultImage))
+    return [];
   const message = `image ${asked} is refused: the operator supports only 0.8 or later`;
   const command = settings.advice.patch(cluster, { ...otherImagePatch, image: kept });
   const cause = withRemedies({ reason, message }, { action: 'To take the change back', command });

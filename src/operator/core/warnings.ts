@@ -8,7 +8,7 @@ import type { Report, StepInput } from './step.ts';
 
 /**
  * A warning for as long as `problem` is defined, and an event when it appears or changes. The
- * operator recognizes its own warnings by their text, which the CRDs of every release keep.
+ * operator recognizes its own warnings by their text.
  */
 export function persistentWarning(
   { cluster }: StepInput,

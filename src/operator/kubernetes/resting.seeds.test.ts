@@ -17,8 +17,8 @@ function waitsOf(t: TestContext, formed: FormedCluster): () => Promise<number> {
   };
 }
 
-async function settled(t: TestContext, more: object, reportChanges = true) {
-  const formed = await FormedCluster.start({ ...spec, ...more }, { reportChanges });
+async function settled(t: TestContext, more: object) {
+  const formed = await FormedCluster.start({ ...spec, ...more });
   t.after(() => formed[Symbol.asyncDispose]());
   await formed.passUntil('it runs', () => formed.status?.phase === 'Healthy');
   const nextWait = waitsOf(t, formed);
@@ -47,11 +47,6 @@ test('no rest outlasts the time at which something is due', async (t) => {
     assert.ok(formed.clock.wallMs() < dueMs + 2_000);
   }
   assert.ok(waits.length > 1 && formed.clock.wallMs() >= dueMs - restMaxMs);
-});
-
-test('members of older releases, which report no changes, are asked as before', async (t) => {
-  const { nextWait } = await settled(t, {}, false);
-  assert.equal(await nextWait(), stableWaitMs);
 });
 
 test('a cluster whose tokens may expire sooner does not rest', async (t) => {

@@ -22,10 +22,13 @@ test('pending reports are read after a stall before a leader is declared dead', 
     );
     await turns();
   };
+  etcd.speak(1, true);
+  await turns();
+  // The followers hear their leader again, which the operator has yet to read.
   etcd.speak(1);
   await standStill();
   // A leader that really is silent must still be detected.
-  etcd.speak(2);
+  etcd.speak(2, true);
   await turns();
   await standStill();
   const forgotten = (): readonly string[] =>

@@ -40,13 +40,6 @@ test('changed figures are written later, other changes at once', () => {
   assert.equal(isWorthWriting(status, { ...busier, phase: 'Degraded' }, 0), true);
 });
 
-test('the details of warnings, which older CRDs drop, cause only the first write', () => {
-  const stored = { ...status, warnings: ['a'] };
-  const next = { ...stored, warningDetails: [{ reason: 'PassedOver', message: 'a' }] };
-  assert.equal(isWorthWriting(stored, next, Infinity), true);
-  assert.equal(isWorthWriting(stored, next, 10 * STATS_INTERVAL_MS), false);
-});
-
 test('log indexes alone are never written', () => {
   const members = status.members.map((one) => ({ ...one, raftIndex: 101, raftAppliedIndex: 101 }));
   assert.equal(isWorthWriting(status, { ...status, members }, Infinity), false);

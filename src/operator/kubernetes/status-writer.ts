@@ -35,10 +35,8 @@ export function isWorthWriting(
   const hashOf = (status: EtcdClusterStatus): string =>
     contentHash({
       ...status,
-      // This follows the members' revisions, and the CRDs of earlier releases drop it.
+      // This follows the members' revisions.
       highestRevision: 0,
-      // They drop these too, which follow the warnings. So only an operator's first write counts them.
-      ...(Number.isFinite(sinceLastWriteMs) && { warningDetails: [] }),
       ...(figures && status.replica && { replica: { ...status.replica, ...replicaFigures } }),
       members: status.members.map((one) => ({ ...one, ...pagesOf(one), ...ignored })),
     });

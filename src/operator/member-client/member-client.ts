@@ -117,11 +117,9 @@ export class MemberClient {
   }
 
   /** Reports until the returned function is called or the stream ends; `onEnd` is called at most once. */
-  observe(
-    onReport: (report: ObserveResponse) => void,
-    onEnd: (error: Error) => void,
-    request: ObserveRequestInit = {},
-  ): () => void {
+  observe(onReport: (report: ObserveResponse) => void, onEnd: (error: Error) => void): () => void {
+    // Without it, a member of 0.8 reports on every heartbeat.
+    const request = { changesOnly: true };
     let cancel = (): void => {};
     let isCancelled = false;
     const report = (one: ObserveResponse): void => {

@@ -1,7 +1,6 @@
 import type { V1EnvVar, V1Volume, V1VolumeMount } from '@kubernetes/client-node';
 import type { MemberPlan } from '../core/member-plan.ts';
 
-/** These are variables and not flags, because the images of 0.4.0 and earlier ignore them. */
 export const founderVariables = {
   passwordFile: 'ETCDTS_FOUNDER_ROOT_PASSWORD_FILE',
   state: 'ETCDTS_FOUNDER_STATE',

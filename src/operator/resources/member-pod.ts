@@ -264,7 +264,7 @@ const livenessProbe: V1Probe = {
   failureThreshold: 6,
 };
 
-/** These are variables and not flags, because the images of 0.2.0 and earlier ignore them. */
+/** These are variables and not flags, because an image ignores those that it does not know. */
 function serverEnvironment({ fastFailover }: MemberPlan): readonly V1EnvVar[] {
   return [
     { name: 'ETCDTS_FAST_FAILOVER', value: String(fastFailover ?? true) },

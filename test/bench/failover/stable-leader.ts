@@ -10,15 +10,14 @@ import { setPriority } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { seededRandom } from '../../../src/base/random.ts';
-import { decodeObserveResponse } from '../../../src/etcd/proto/generated/etcdtspb.ts';
 import { cannotSlowDown, SlowMachine } from '../../faults/slow-machine.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
+import { pollReports } from '../../support/member/polled-reports.ts';
 import { PeerNetwork } from '../../support/network/peer-proxy.ts';
 import { freePort } from '../../support/network/ports.ts';
 import { MemberProcess } from '../../support/processes/member-process.ts';
 import { repositoryRoot } from '../../support/processes/peers.ts';
 import { testSeed } from '../../support/seed.ts';
-import { GrpcConnection } from '../load/grpc-connection.ts';
 import { HeavyLoad } from './heavy-load.ts';
 
 const minutes = Number(process.env['MINUTES'] ?? 30);
@@ -153,19 +152,13 @@ async function flap(leader: Node, victim: Node): Promise<void> {
   }
 }
 
-/** The follower reports once a heartbeat, so a silence may have been that much longer. */
+/** The follower is asked every 100 ms, so a silence may have been that much longer. */
 async function longestSilenceMs({ member }: Node, durationMs: number): Promise<number> {
   let longestMs = 0;
-  const connection = new GrpcConnection(member.endpoint, '/etcdts.v1.Failover/Observe', {
-    message: (_, bytes, from, to) => {
-      const { millisSinceLeader } = decodeObserveResponse(bytes.subarray(from, to));
-      longestMs = Math.max(longestMs, millisSinceLeader);
-    },
-    done: () => {},
+  using _ = pollReports(member.clientUrl, 100, ({ millisSinceLeader }) => {
+    longestMs = Math.max(longestMs, millisSinceLeader);
   });
-  connection.call(new Uint8Array(), true);
-  await Promise.race([sleep(durationMs), connection.failed]);
-  connection.close();
+  await sleep(durationMs);
   return longestMs;
 }
 

@@ -1,5 +1,5 @@
 /**
- * `make interop`: clients that share no code with Go's or Node's gRPC. grpc-python is installed
+ * Clients that share no code with Go's or Node's gRPC. grpc-python is installed
  * into .cache/interop, its messages generated anew from proto/, and so are Python's common clients,
  * etcd3 and etcd3gw; curl and h2load are the machine's.
  */

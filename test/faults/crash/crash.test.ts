@@ -1,5 +1,5 @@
 /**
- * `make crash` kills members with -9 at random moments under load. CRASH_KILLS sets the total
+ * This kills members with -9 at random moments under load. CRASH_KILLS sets the total
  * (default 200), and SEED repeats the moments and victims.
  */
 import assert from 'node:assert/strict';

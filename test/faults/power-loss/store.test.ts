@@ -1,5 +1,5 @@
 /**
- * `make power-loss` cuts the power under the state machine. Each page written since the last sync
+ * This cuts the power under the state machine. Each page written since the last sync
  * ends up in any of its states since then, regardless of write order. The store must recover at
  * least its last checkpoint, and after the log replay equal a store that never lost power.
  * POWER_LOSS_CUTS sets the number of cuts; SEED repeats them.

@@ -136,7 +136,7 @@ async function storeResources(world: DbWorld): Promise<void> {
   for (const resource of kinds) {
     const { kind } = resource;
     // The CRDs of later releases and of other projects are not installed.
-    const { items = [] } = await api.list(resource, 'db', '').catch(() => ({ items: [] }));
+    const { items } = await api.list(resource, 'db', '').catch(() => ({ items: [] }));
     objects.push(...items.map((item) => ({ ...item, kind })));
   }
   writeFileSync(world.path('resources.json'), JSON.stringify(objects));

@@ -25,7 +25,7 @@ const skip =
 
 for (const { version, format } of releases) {
   const check = (name: string, body: (world: DbWorld, expected: Expected) => Promise<void>) =>
-    test(`${version}: ${name}`, { skip }, (t: TestContext) => {
+    void test(`${version}: ${name}`, { skip }, (t: TestContext) => {
       const world = new DbWorld(t);
       return body(world, unpackFixture(world, version));
     });

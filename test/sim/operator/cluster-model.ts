@@ -69,7 +69,7 @@ import { StoreModel } from './store-model.ts';
 import { Strains } from './strains.ts';
 import { TrialModel } from './trial-model.ts';
 import type { Aftermath } from './unused-volumes.ts';
-import { failsToStart, formatOf } from './updates.ts';
+import { exitLine, failsToStart } from './updates.ts';
 
 /** Whatever waits on this clock moves it, so that a pass never hangs. */
 class LeapingClock extends ManualClock {
@@ -97,8 +97,6 @@ export class World {
   isLoadUneven = false;
   /** Whether the StatefulSet controller deletes no unready pod, as in Kubernetes 1.35.0 to 1.35.3. */
   sparesUnreadyPods = false;
-  /** False with the roles of 0.5.0 and earlier. */
-  mayDeletePods = true;
   mayBackupsFail = true;
   members: Listed[] = [];
   leader = 0n;
@@ -411,7 +409,10 @@ export class World {
     if (restore && !restore.name) instance.lastOutput = '';
     if (failsToStart(this, name, instance, volume)) return;
     if (volume.isDamaged)
-      return void Object.assign(instance, { exited: true, lastOutput: 'MDB_CORRUPTED' });
+      return void Object.assign(instance, {
+        exited: true,
+        lastOutput: exitLine(instance, 'DamagedData'),
+      });
     if (restore !== undefined) {
       instance.lastOutput = '';
       const isRepeated = this.isUnused && this.token === workload.bootstrap.initialClusterToken;
@@ -426,7 +427,7 @@ export class World {
       const listed = this.members.find((one) => plainUrl(one.peerUrl) === peerUrl);
       if (listed === undefined) {
         instance.exited = this.members.some(({ id }) => this.runs(id));
-        if (instance.exited) instance.lastOutput = 'error validating peerURLs';
+        if (instance.exited) instance.lastOutput = exitLine(instance, 'NoData');
         return;
       }
       if (listed.hasServed) {
@@ -438,7 +439,7 @@ export class World {
         }
         // The server exits and is restarted, whether its peers refuse it or do not answer.
         instance.exited = this.members.some(({ id }) => this.runs(id));
-        instance.lastOutput = `member ${listed.id} has already been bootstrapped`;
+        instance.lastOutput = exitLine(instance, 'NoData');
         return;
       }
       listed.hasServed = true;

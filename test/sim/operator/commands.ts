@@ -155,14 +155,6 @@ export const commands: readonly Command[] = [
       hasQuorum && Object.assign(volumes.get(name) ?? {}, { deleting: true }),
   },
   {
-    name: 'delete the outdated pod',
-    pattern: /^kubectl delete -n db pod\/(\S+)-0$/,
-    run: (world, [name = '']) => {
-      const pod = world.instances.get(name);
-      return pod?.stopping === 0 && world.isLeaving(name) && Object.assign(pod, { stopping: 1 });
-    },
-  },
-  {
     name: 'free a node',
     pattern: /^kubectl delete pod -n db (\S+)-0$/,
     isLast: true,

@@ -103,11 +103,7 @@ export async function checkForecast(
   });
   world.trace.push(`forecast ${JSON.stringify(told)}`);
   const expected = outcomeIn(told, world);
-  // `diff` asks with the user's rights, and assumes that the operator has those of its chart.
-  const { mayDeletePods } = world;
-  world.mayDeletePods = true;
   const found = await watch(world, operator);
-  world.mayDeletePods = mayDeletePods;
   const texts = [expected, found].map((outcome) => JSON.stringify(outcome));
   assert.deepEqual(found, expected, `the forecast is ${texts.join(', but it comes to ')}`);
   return told;

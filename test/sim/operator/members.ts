@@ -35,13 +35,14 @@ import { OldWorld } from './takeover-model.ts';
 import { formatOf } from './updates.ts';
 
 /**
- * What the operator sees of members with users while it has no token. `released` members show
- * neither their log's end nor their voters. A `certificate` names a user without rights, which gets
+ * What the operator sees of members with users while it has no token. With `no voters` their
+ * metrics lack the voters, as those of Go etcd do, so that the status stands in for them.
+ * A `certificate` names a user without rights, which gets
  * reports but no stream. A `closed port` is a peer port that the operator cannot reach.
  */
 export const loginKinds = [
-  ...(['password', 'released', 'certificate'] as const),
-  ...(['password, closed port', 'released, closed port'] as const),
+  ...(['password', 'no voters', 'certificate'] as const),
+  ...(['password, closed port', 'no voters, closed port'] as const),
 ] as const;
 
 export type Reach = {
@@ -360,7 +361,8 @@ export class WorldMembers implements Members {
       },
       members: world.isPeerPortClosed ? undefined : members,
       ...{ alarms: report.alarms, errors: report.errors },
-      ...(!this.#reach.loginKind.startsWith('released') && { logEnd, voterIds }),
+      logEnd,
+      ...(!this.#reach.loginKind.startsWith('no voters') && { voterIds }),
     };
   }
 }

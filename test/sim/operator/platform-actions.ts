@@ -117,7 +117,6 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
 
 /** The deletion names the version at which the pod was unready. */
 function deletePod(world: World, name: string, uid: string): void {
-  if (!world.mayDeletePods) throw new KubernetesError(403, 'Forbidden', 'cannot delete pods');
   const pod = world.instances.get(name);
   if (pod?.uid !== uid || world.isReady(pod)) return conflict();
   // A late deletion may meet an unready pod whose restart has been taken back meanwhile.

@@ -163,9 +163,8 @@ class Run {
     if (isPolicySeed(seed)) this.world.policies.begin(seededRandom(seed + 3));
     if (peers === 'new') this.world.peers.useDefault();
     this.world.isLoadUneven = this.#chance(50);
-    // These come from the seed itself, so that they shift no other draw.
+    // This comes from the seed itself, so that it shifts no other draw.
     this.world.sparesUnreadyPods = hasSparingController(seed);
-    this.world.mayDeletePods = !hasSparingController(seed) || seed % 9 !== 0;
     this.world.admission.rewrites = this.#has.rewrites;
     if (this.#has.rules && this.#chance(40)) this.#changeAdmission();
     this.person = new Person(this.world);

@@ -25,6 +25,7 @@ import type { World } from './cluster-model.ts';
 import type { Fact } from './facts.ts';
 import type { Listed } from './objects.ts';
 import { isFaultToleranceTrue, overdueNodes } from './placement.ts';
+import { oldImage } from './updates.ts';
 
 /** `recalled` is the saved record of a takeover that has lost its status. Its phase is in effect. */
 export function judgeStatus(world: World, status: EtcdClusterStatus, recalled = status): void {
@@ -160,6 +161,8 @@ function needsPerson(world: World): boolean {
   const { spec } = world.cluster;
   if (world.replica.judge.isRefusable) return true;
   const templates = [...world.workloads.values()].map(({ template }) => template);
+  // No member leaves a cluster of 0.7 until a person asks for the upgrade.
+  if (spec.image === oldImage && templates.some(({ image }) => image === oldImage)) return true;
   const size = spec.storageSpec.volumeSizeRequest;
   const isRolledOut = templates.every(({ image, etcdOptions, podTemplate, memorySize }) =>
     isDeepStrictEqual(

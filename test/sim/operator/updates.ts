@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import type { V1Container } from '@kubernetes/client-node';
+import { type ExitReason, exitReasonField } from '../../../src/base/reports/exit-reason.ts';
 import { readEtcdBackup } from '../../../src/operator/api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../../../src/operator/api/backup/etcd-backup-schedule.ts';
 import { isoSeconds } from '../../../src/operator/api/conditions.ts';
@@ -36,6 +37,11 @@ export function formatOf({ pod }: Instance): number {
   return image.includes(newer) ? 5 : image === oldImage ? 3 : 4;
 }
 
+/** The last line of a server that fails. The old image gives no code. */
+export function exitLine(instance: Instance, reason: ExitReason): string {
+  return JSON.stringify(formatOf(instance) < 4 ? { msg: 'failed' } : { [exitReasonField]: reason });
+}
+
 function serverOf(pod: Instance['pod']): Partial<V1Container> {
   return pod.spec?.containers.find((one) => one.name === 'etcd') ?? {};
 }
@@ -66,7 +72,8 @@ export function changeUpdate(world: World): void {
 export function noteImage({ cluster }: World, volume: Volume | undefined, image: string): void {
   if (volume === undefined) return;
   if (image !== podSettings.defaultImage) volume.wasGivenNewer = true;
-  if (image === cluster.spec.image) volume.mayRefuse = true;
+  // A manifest that names an older image is obeyed. A rollback has no such excuse.
+  if (image === cluster.spec.image && !image.includes(newer)) volume.mayRefuse = true;
 }
 
 /** One attempt of kubelet. Returns whether the pod's own settings keep the server from serving. */

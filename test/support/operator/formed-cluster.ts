@@ -56,12 +56,12 @@ export class FormedCluster implements AsyncDisposable {
     this.#running = controller.run(this.#abort.signal);
   }
 
-  static async start(spec: object, { reportChanges = false } = {}): Promise<FormedCluster> {
+  static async start(spec: object): Promise<FormedCluster> {
     const members = names.map((name) => ({
       name,
       peerUrl: podAddresses.of(clusterOf({}), name).peerUrl,
     }));
-    const etcd = await ObservedMembers.start(members, reportChanges);
+    const etcd = await ObservedMembers.start(members);
     const formed = new FormedCluster(etcd, spec);
     await formed.passUntil('three workloads', () => names.every((name) => formed.workload(name)));
     formed.runPods();

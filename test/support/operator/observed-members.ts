@@ -24,11 +24,10 @@ import { dataFormat } from '../../../src/version.ts';
 type Listed = { readonly name: string; readonly peerUrl: string };
 type Work = {
   readonly members: readonly Listed[];
-  /** Whether their reports hold until the next; otherwise they are as members of 0.3.0. */
-  readonly reportChanges: boolean;
   /** Shared counts: the finished rounds of reports, then the streams that the last one reached. */
   readonly signal: Int32Array;
 };
+type Said = { readonly term: number; readonly isMissed: boolean };
 type Observer = {
   readonly memberId: bigint;
   readonly call: ServerWritableStream<Buffer, Buffer>;
@@ -36,6 +35,7 @@ type Observer = {
 
 const clusterId = 0xc1n;
 const leaderId = 1n;
+let isLeaderCutOff = false;
 
 export class ObservedMembers implements AsyncDisposable {
   /** Each member's client port on 127.0.0.1. */
@@ -49,10 +49,10 @@ export class ObservedMembers implements AsyncDisposable {
     this.#signal = signal;
   }
 
-  static async start(members: readonly Listed[], reportChanges = false): Promise<ObservedMembers> {
+  static async start(members: readonly Listed[]): Promise<ObservedMembers> {
     const signal = new Int32Array(new SharedArrayBuffer(8));
     const worker = new Worker(new URL(import.meta.url), {
-      workerData: { members, signal, reportChanges },
+      workerData: { members, signal },
     });
     const ports = await new Promise<readonly number[]>((resolve, reject) => {
       worker.once('message', resolve);
@@ -66,10 +66,13 @@ export class ObservedMembers implements AsyncDisposable {
     return Atomics.load(this.#signal, 1);
   }
 
-  /** Blocks until every member has reported that it follows the first. The reports stay unread. */
-  speak(term: number): void {
+  /**
+   * Blocks until every member has reported that it follows the first. The reports stay unread. Once
+   * that leader `isMissed`, it answers no more pings.
+   */
+  speak(term: number, isMissed = false): void {
     const before = Atomics.load(this.#signal, 0);
-    this.#worker.postMessage(term);
+    this.#worker.postMessage({ term, isMissed });
     Atomics.wait(this.#signal, 0, before);
   }
 
@@ -85,14 +88,15 @@ if (!isMainThread && parentPort !== null) {
   const observers = new Set<Observer>();
   const servers = members.map((_, at) => serverOf(members, BigInt(at + 1), observers));
   const ports = await Promise.all(servers.map(listen));
-  parentPort.on('message', (term: number | undefined) => {
-    if (term === undefined) {
+  parentPort.on('message', (said: Said | undefined) => {
+    if (said === undefined) {
       for (const server of servers) server.forceShutdown();
       parentPort?.close();
       return;
     }
+    isLeaderCutOff ||= said.isMissed;
     Atomics.store(signal, 1, observers.size);
-    void Promise.all([...observers].map((observer) => report(observer, term))).then(() => {
+    void Promise.all([...observers].map((observer) => report(observer, said))).then(() => {
       Atomics.add(signal, 0, 1);
       Atomics.notify(signal, 0);
     });
@@ -100,11 +104,12 @@ if (!isMainThread && parentPort !== null) {
   parentPort.postMessage(ports);
 }
 
-function report({ memberId, call }: Observer, term: number): Promise<void> {
+function report({ memberId, call }: Observer, { term, isMissed }: Said): Promise<void> {
   const bytes = encodeObserveResponse({
     header: { clusterId, memberId },
     ...{ leaderId, term, lastTerm: term, lastIndex: 9, dataFormat },
-    heartbeatMillis: (workerData as Work).reportChanges ? 100 : 0,
+    heartbeatMillis: 20,
+    ...(isMissed && { missedPeers: 1, millisSinceLeader: 60 }),
   });
   return new Promise((resolve) => {
     call.write(Buffer.from(bytes), () => resolve());
@@ -130,11 +135,15 @@ function serverOf(members: readonly Listed[], memberId: bigint, observers: Set<O
     encodeStatusResponse({ ...status, raftAppliedIndex: 9, version: '3.7.0' }),
   );
   unary('/etcdts.v1.Failover/ForgetLeader', encodeForgetLeaderResponse({ campaigning: true }));
+  const check = (_call: unknown, done: sendUnaryData<Buffer>): void => {
+    if (memberId !== leaderId || !isLeaderCutOff) done(null, Buffer.alloc(0));
+  };
+  server.register('/grpc.health.v1.Health/Check', check as UntypedHandleCall, same, same, 'unary');
   const observe = (call: ServerWritableStream<Buffer, Buffer>): void => {
     const observer = { memberId, call };
     observers.add(observer);
     call.on('cancelled', () => observers.delete(observer));
-    void report(observer, 1);
+    void report(observer, { term: 1, isMissed: false });
   };
   const stream = observe as UntypedHandleCall;
   server.register('/etcdts.v1.Failover/Observe', stream, same, same, 'serverStream');

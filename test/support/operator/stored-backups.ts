@@ -34,7 +34,7 @@ export function scheduleWith(
   };
 }
 
-/** A snapshot of the end of `history`, as an image before 0.6 reports it. */
+/** A snapshot of the end of `history`, whose status lists no histories. */
 export function backupOf(name: string, history: HistorySummary, claim = 'backups') {
   const { clusterID, revision, time: savedTime } = history;
   return {

@@ -5,7 +5,7 @@ import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import * as failoverpb from '../../proto/generated/etcdtspb.ts';
 
-test('observing reports at once, on every change and on every heartbeat, until it is over', async () => {
+test('observing reports at once and on a change, until it is over', async () => {
   const member = new RpcMember();
   const stream = member.open('/etcdts.v1.Failover/Observe');
   stream.onMessage(new Uint8Array(0));
@@ -18,7 +18,6 @@ test('observing reports at once, on every change and on every heartbeat, until i
     [
       [11n, 'leader', 0],
       [0n, 'pre-candidate', 1_234],
-      [0n, 'pre-candidate', 1_234],
     ],
   );
   stream.controller.abort(new Error('gone'));
@@ -26,7 +25,7 @@ test('observing reports at once, on every change and on every heartbeat, until i
   assert.equal(member.clock.timerCount, 0);
 });
 
-test('an observer that asks for changes only hears of those, and of nothing else', () => {
+test('an observer hears of changes, and of nothing else', () => {
   const member = new RpcMember();
   const stream = member.open('/etcdts.v1.Failover/Observe');
   stream.onMessage(failoverpb.encodeObserveRequest({ changesOnly: true }));

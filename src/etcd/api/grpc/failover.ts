@@ -1,4 +1,3 @@
-import type { ObserveRequest } from '../../proto/generated/etcdtspb.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
 import type { FailoverService } from '../service/failover.ts';
 import type { ResponseHeader } from './response-header.ts';
@@ -8,7 +7,6 @@ import type { ResponseHeader } from './response-header.ts';
  * is sent when it reads again, because only the current state matters.
  */
 export function serveObserve(
-  request: ObserveRequest,
   stream: RpcStream,
   call: Call,
   header: ResponseHeader,
@@ -34,5 +32,5 @@ export function serveObserve(
   let stopObserving = (): void => {};
   const stop = (): void => stopObserving();
   call.signal.addEventListener('abort', stop, { once: true });
-  stopObserving = failover.observe(request, (answer) => write(header.prepend(answer)));
+  stopObserving = failover.observe((answer) => write(header.prepend(answer)));
 }

@@ -386,7 +386,7 @@ function failoverRows({ failover }: RpcServices, header: ResponseHeader): Rows['
     Observe: {
       rights: 'root',
       onLearner: () => true,
-      serve: (request, call, stream) => serveObserve(request, stream, call, header, failover),
+      serve: (_, call, stream) => serveObserve(stream, call, header, failover),
     },
     // A member that is cut off can check no new token, so the stream's own one stands in for it.
     ReportServing: { rights: 'anyone', serve: (request) => failover.reportServing(request) },

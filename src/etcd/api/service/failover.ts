@@ -11,7 +11,6 @@ import {
   encodeObserveResponse,
   encodeReportServingResponse,
   type ForgetLeaderRequest,
-  type ObserveRequest,
   type ObserveResponseInit,
   ForgetLeaderResponse_Outcome as Outcome,
   type ReportServingRequest,
@@ -102,27 +101,27 @@ export class FailoverService {
   }
 
   /**
-   * Reports at once and on every change of leadership, until the returned function is called. It
-   * also reports on every heartbeat, or with `changesOnly` when anything but the log has changed.
+   * Reports at once and whenever anything but the log has changed, until the returned function
+   * is called.
    */
-  observe({ changesOnly }: ObserveRequest, report: (answer: Answer) => void): () => void {
+  observe(report: (answer: Answer) => void): () => void {
     const { consensus, currentRevision, clock, heartbeatMs } = this.#options;
     const missed = () => consensus.missedPeers(MISSED_HEARTBEATS * heartbeatMs);
     const trouble = () => [consensus.health.outage?.cause, ...missed()].join();
     let told = { trouble: '', stateHash: 0 };
     // A report of a new leader repeats the last summary, and does not wait for a fresh one.
-    let clients = changesOnly ? this.#options.clients() : undefined;
+    let clients = this.#options.clients();
     const send = (stateHash = told.stateHash): void => {
-      const peers = changesOnly ? missed() : [];
+      const peers = missed();
       told = { trouble: trouble(), stateHash };
       const more = { heartbeatMillis: heartbeatMs, missedPeers: peers.length, stateHash, clients };
-      const body = encodeObserveResponse({ ...this.#observed(), ...(changesOnly && more) });
+      const body = encodeObserveResponse({ ...this.#observed(), ...more });
       report({ body, revision: currentRevision() });
     };
     const stops = [
       consensus.onChange(() => send()),
       clock.every(heartbeatMs, () => {
-        if (!changesOnly || trouble() !== told.trouble) send();
+        if (trouble() !== told.trouble) send();
       }),
     ];
     const checkState = (): void => {
@@ -131,8 +130,8 @@ export class FailoverService {
       clients = this.#options.clients();
       if (stateHash !== told.stateHash || clients !== before) send(stateHash);
     };
-    if (changesOnly) stops.push(clock.every(STATE_CHECK_MS, checkState));
-    send(changesOnly ? this.#stateHash() : 0);
+    stops.push(clock.every(STATE_CHECK_MS, checkState));
+    send(this.#stateHash());
     return () => {
       for (const stop of stops) stop();
     };

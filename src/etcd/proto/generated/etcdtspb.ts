@@ -192,7 +192,7 @@ export function writeDrainResponse(w: Writer, m: DrainResponseInit): void {
 }
 
 export interface ObserveRequest {
-  /** Asks for no heartbeats. Members of 0.3.0 and earlier ignore it. */
+  /** Ignored. Without it, a member of 0.8 reports on every heartbeat. */
   readonly changesOnly: boolean;
 }
 export type ObserveRequestInit = {
@@ -249,21 +249,21 @@ export interface ObserveResponse {
   readonly commitIndex: number;
   /** Reasons to move or change this member's storage; it serves all the same. */
   readonly storageWarnings: readonly StorageWarning[];
-  /** The newest data format that the member opens; it refuses later ones. 0 from 0.2.0 and earlier. */
+  /** The newest data format that the member opens; it refuses later ones. */
   readonly dataFormat: number;
-  /** The rest is set only with changes_only, where a report holds until the next one. The member's heartbeat interval; never 0. */
+  /** The member's heartbeat interval; never 0. */
   readonly heartbeatMillis: number;
   /** How many peers have been silent for 2.5 heartbeats: a follower's leader, a leader's followers. */
   readonly missedPeers: number;
   /** Changes with the members, alarms, users and roles, and with each twentieth of the quota in use. */
   readonly stateHash: number;
-  /** Who is connected, as of at most five seconds ago. Absent from 0.6.0 and earlier. */
+  /** Who is connected, as of at most five seconds ago. */
   readonly clients: ClientSummary | undefined;
-  /** The size of the data directory's file system while it is nearly full, and otherwise 0. It is also set without changes_only. Absent from 0.6.0 and earlier. */
+  /** The size of the data directory's file system while it is nearly full, and otherwise 0. */
   readonly fullVolumeBytes: number;
-  /** Set while the member cannot serve, also without changes_only. Absent from 0.7.0 and earlier. */
+  /** Set while the member cannot serve. */
   readonly outage: Outage | undefined;
-  /** Whether the member's data is that of a replica. Absent from 0.7.0 and earlier. */
+  /** Whether the member's data is that of a replica. */
   readonly isReplica: boolean;
 }
 export type ObserveResponseInit = {
@@ -616,7 +616,7 @@ export interface ClientGroup {
   readonly certificate: ClientCertificate | undefined;
   /** The first few hosts. */
   readonly addresses: readonly string[];
-  /** They have no login, and no user has their certificate's name. Absent from 0.7.0 and earlier. */
+  /** They have no login, and no user has their certificate's name. */
   readonly lacksUser: boolean;
 }
 export type ClientGroupInit = {

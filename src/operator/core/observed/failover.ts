@@ -27,13 +27,12 @@ export type FailoverReport = {
   readonly lastIndex: number;
   readonly millisSinceLeaderHeard: number;
   readonly storageWarnings: readonly StorageWarning[];
-  /** 0 from members of 0.2.0 and earlier. */
+  /** The newest data format that the member opens. */
   readonly dataFormat: number;
-  /** Absent from members of 0.6.0 and earlier. */
   readonly clients?: ClientSummary;
-  /** The size of the member's file system, if it is nearly full. 0.6.0 and earlier never say. */
+  /** The size of the member's file system, if it is nearly full. */
   readonly fullVolumeBytes?: number;
-  /** Why the member cannot serve. 0.7.0 and earlier never say. */
+  /** Why the member cannot serve. */
   readonly outage?: OutageCause;
   /** Whether the member's data is that of a replica. */
   readonly isReplica?: true;

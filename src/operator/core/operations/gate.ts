@@ -153,8 +153,7 @@ function mayOvertake({ input, member, others }: Case, learner: MemberState): boo
   const { cause } = learner.liveness;
   const canBeSpared = others.length >= 2;
   if (cause === 'Scheduling') {
-    // The voter's old anti-affinity may be what keeps the learner off the nodes. Workloads of
-    // 0.2.0 and earlier do not record their template.
+    // The voter's old anti-affinity may be what keeps the learner off the nodes.
     const template = member.workload?.template;
     const mayRepel = template === undefined || template.podTemplate.spec.affinity !== undefined;
     return mayRepel || canBeSpared;

@@ -7,7 +7,6 @@ import {
 } from '../../../../test/support/operator/operator-fixtures.ts';
 import { formed, run, testRows } from '../../../../test/support/operator/reconcile-rows.ts';
 import type { MemberTemplate } from '../member-plan.ts';
-import { legacyTemplateHash } from './legacy-hash.ts';
 
 const spec = { size: 1, etcdOptions: ['--snapshot-count=5'] };
 const cluster = clusterOf(spec, formed);
@@ -22,18 +21,7 @@ function running(templateHash: string, recorded?: MemberTemplate) {
 const older = { ...template, etcdOptions: [] };
 const restart = 'ensure-member main-0';
 testRows([
-  [
-    'a member of 0.2.0 is not restarted',
-    cluster,
-    running(legacyTemplateHash(cluster, template)),
-    'nothing',
-  ],
-  [
-    'a member of 0.2.0 follows the spec',
-    cluster,
-    running(legacyTemplateHash(cluster, older)),
-    restart,
-  ],
+  ['a member that records no template restarts', cluster, running('other'), restart],
   [
     'a member that an older operator rendered otherwise stays',
     cluster,
@@ -42,14 +30,6 @@ testRows([
   ],
   ['a member with another template restarts', cluster, running('other', older), restart],
 ]);
-
-test('a field that 0.2.0 did not know makes its members outdated', () => {
-  const newer = { ...template, podTemplate: { ...template.podTemplate, spec: { field: 1 } } };
-  assert.notEqual(
-    legacyTemplateHash(cluster, newer as MemberTemplate),
-    legacyTemplateHash(cluster, template),
-  );
-});
 
 test('the last good template stays while a new one is not healthy everywhere', () => {
   const { lastGoodTemplate } = run(cluster, running(hashOf(cluster))).status;

@@ -12,7 +12,6 @@ import { type ClusterState, isInMemory } from '../state.ts';
 import type { StepInput } from '../step.ts';
 import { defaultRequestsOf } from './default-requests.ts';
 import { currentImage, memberImage } from './image.ts';
-import { legacyTemplateHash } from './legacy-hash.ts';
 import { hasOutgrownQuota } from './volume-quota.ts';
 
 /** Decides which members are outdated, by the pods that their templates render to. */
@@ -85,9 +84,10 @@ export function hasTemplate(
 ): boolean {
   const hash = withoutRestoreSuffix(workload.templateHash);
   if (hash === wanted.templateHash) return true;
-  return workload.template === undefined
-    ? hash === legacyTemplateHash(cluster, wanted.template)
-    : templateHash(cluster, workload.template) === wanted.templateHash;
+  return (
+    workload.template !== undefined &&
+    templateHash(cluster, workload.template) === wanted.templateHash
+  );
 }
 
 export function isUpdated(

@@ -305,7 +305,7 @@ function reportOf(pod: V1Pod): { backup?: ReportedBackup; failure?: Failure } | 
   return { ...report, failure: { at: 'container', message: text } };
 }
 
-/** The end of a log. An unknown flag is named before the usage, which an older image prints too. */
+/** The end of a log. An unknown flag is named before the usage. */
 export function lastLines(log: string): string {
   const lines = log.trim().split('\n');
   const usage = lines.findLastIndex((line) => line.startsWith('Usage:'));

@@ -66,7 +66,7 @@ test('a fork is reported only to a cluster whose rebuild would wait at it', () =
   assert.deepEqual(warned([old, own]), []);
 });
 
-test('one line, a resolved fork and the reports of older images raise nothing', () => {
+test('one line, a resolved fork and reports without a site raise nothing', () => {
   const { site: _, ...siteless } = own;
   for (const histories of [
     [],

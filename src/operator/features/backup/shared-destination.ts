@@ -46,7 +46,7 @@ function warningAt(
   const all = historiesAt(schedule.run.destination, found);
   const ours = all.filter(({ clusterID }) => clusterID === cluster.status?.clusterID);
   const own = ours.find(({ isGivenUp }) => !isGivenUp) ?? ours[0];
-  // Older images name no site, and have no command that gives a history up.
+  // The figures of a single backup name no site.
   if (own?.site === undefined) return undefined;
   const which = found.schedules.length > 1 ? ['--schedule', schedule.metadata.name] : [];
   const giveUp = (action: string, ones: readonly HistorySummary[], ...more: readonly string[]) => {

@@ -111,7 +111,7 @@ function running() {
   const templateHash = hashOf(world.cluster, { image: 'registry.example/etcd-ts:v0.9.0', tls });
   const member = { workload: { templateHash, tls }, instance: { templateHash } };
   const passes = new Passes(spec, { 'main-0': member });
-  /** Without `groups`, the member is of an older release. */
+  /** Without `groups`, the member reports no clients. */
   const after = (seconds: number, groups?: ClientGroup[]) => {
     world.nowMs += seconds * 1_000;
     while (world.pass() !== '');

@@ -15,7 +15,7 @@ import { clientsAtRisk, describeRisks } from './at-risk.ts';
 /** Only reports: no operation waits for it. Clients that are not at risk never change the status. */
 export const clients: Feature = {
   report: (input) => {
-    const { clientsAtRisk: before = [], warnings = [] } = input.cluster.status ?? {};
+    const { clientsAtRisk: before = [] } = input.cluster.status ?? {};
     // An operator that has just started has yet to hear from the members.
     const isEarly = input.observed.streams.some(({ state }) => state.kind === 'connecting');
     const atRisk = isEarly && before.length > 0 ? before : currentRisks(input);
@@ -24,10 +24,7 @@ export const clients: Feature = {
     return {
       status: { clientsAtRisk: atRisk },
       warnings: warn('ClientsAtRisk', ...describeRisks(atRisk)),
-      // The CRDs of earlier releases drop the list, but keep the warnings.
-      events: describeRisks(news)
-        .filter((text) => !warnings.includes(text))
-        .map((text) => event('Warning', 'ClientsAtRisk', text)),
+      events: describeRisks(news).map((text) => event('Warning', 'ClientsAtRisk', text)),
     };
   },
 };

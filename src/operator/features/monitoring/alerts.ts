@@ -64,7 +64,7 @@ function quorumAlerts(
   { spec, status }: EtcdCluster,
 ) {
   const leading = `${member('etcd_server_is_leader')} == 1`;
-  // Members of 0.2.0 and earlier do not list the voters.
+  // Without a leader's list of the voters, the size stands in.
   const listed = `count by (instance) (${member('etcd_ts_voter')} and on (instance) ${leading})`;
   const quorum = `floor((max(${listed}) or vector(${spec.size})) / 2) + 1`;
   const short = `(${healthyVoters} < ${spec.size - (status?.fencedMembers?.length ?? 0)})`;

@@ -48,7 +48,7 @@ export function seriesOf(cluster: EtcdCluster) {
       bridged(operator(clusterMetricNames.warning, `reason="${reason}"`)),
     timestamp: (which: 'backupDue' | 'certificateExpiry' | 'certificateOverdue') =>
       bridged(operator(clusterMetricNames[which])),
-    /** The members that cannot serve, by cause. Those of 0.7.0 and earlier never say. */
+    /** The members that cannot serve, by cause. */
     outages,
     /** Voters that follow a leader or lead, and report no outage; no value if there are none. */
     healthyVoters: `count(max by (member) (${following} and ${voting}) unless on (member) ${outages})`,

@@ -64,7 +64,7 @@ test('so are the members of a formed cluster, also after a restart', () => {
 });
 
 test('so is a new member that has found no peer', () => {
-  const lastOutput = 'cannot fetch cluster info from peer urls';
+  const lastOutput = '{"exit-reason":"NoPeer"}';
   const learner = { ...silent, listed: { isLearner: true }, instance: { ...instance, lastOutput } };
   assert.match(problemAfter(0, [healthy, healthy, learner]), /^main-2 cannot reach/);
 });

@@ -44,11 +44,8 @@ function assess(state: ClusterState, cluster: EtcdCluster) {
   if (voters.length === 0 || voters.filter(isAlive).length >= quorumOf(voters.length))
     return undefined;
   const withData = state.members.filter(({ hasData }) => hasData !== 'no');
-  const isByCommit = withData.some(
-    ({ logEnd, report, old }) => !old && !logEnd && report?.lacksLogin === true,
-  );
   const living = withData.flatMap((member) => {
-    const logEnd = logEndOf(member, isByCommit || member.old !== undefined, withData.length === 1);
+    const logEnd = logEndOf(member);
     return logEnd === undefined ? [] : [{ member, logEnd }];
   });
   living.sort((a, b) => compare(b.logEnd, a.logEnd));
@@ -117,19 +114,10 @@ function exitsAsRemoved({ instance, liveness }: MemberState): boolean {
   return liveness.cause === 'Crash' && instance !== undefined && exitsCleanly(instance);
 }
 
-/**
- * Returns undefined if the member is silent or still follows a leader, because its log may change.
- * Without a login, a member of 0.2.0 or earlier shows only its commit index. That has to do where
- * no login is possible, and is enough where there is no other survivor to compare it with.
- */
-function logEndOf(
-  { report, logEnd }: MemberState,
-  isByCommit: boolean,
-  isOnly: boolean,
-): LogEnd | undefined {
+/** Returns undefined if the member is silent or still follows a leader, because its log may change. */
+function logEndOf({ report, logEnd, old }: MemberState): LogEnd | undefined {
   if (report === undefined || report.leader !== 0n) return undefined;
-  const isEnough = isByCommit || (isOnly && logEnd === undefined && report.isLoginRefused === true);
-  return isEnough ? { term: 0, index: report.raftIndex } : logEnd;
+  return old ? { term: 0, index: report.raftIndex } : logEnd;
 }
 
 /** Raft's own order of logs. */

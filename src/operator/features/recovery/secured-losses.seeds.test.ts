@@ -32,7 +32,8 @@ const losses: Readonly<Record<string, Loss>> = {
   'a volume is empty': { staying: 2, cause: (world) => world.emptyVolume('main-1') },
   'a volume is unreadable': {
     staying: 2,
-    cause: (world) => stop(world, 'main-1', { restartCount: 3, lastOutput: 'MDB_CORRUPTED' }),
+    cause: (world) =>
+      stop(world, 'main-1', { restartCount: 3, lastOutput: '{"exit-reason":"DamagedData"}' }),
   },
   'a node is gone with its volume': {
     staying: 2,
@@ -223,7 +224,7 @@ test('the status asks for the peer port only where a recovery waits for the memb
       person.follow(true);
     }
     await operator.settle(person);
-    const first = loginKind === 'released, closed port' ? ['open the peer port'] : [];
+    const first = loginKind === 'no voters, closed port' ? ['open the peer port'] : [];
     assert.deepEqual(
       [[...person.typed], world.violations, world.cluster.status?.ready],
       [[...first, ...recovery], [], '4/4'],

@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf, startMs } from '../../../../test/support/operator/operator-fixtures.ts';
+import {
+  clusterOf,
+  hashOf,
+  startMs,
+  templateOf,
+} from '../../../../test/support/operator/operator-fixtures.ts';
 import { run } from '../../../../test/support/operator/reconcile-rows.ts';
 import {
   kindsOf,
@@ -125,7 +130,7 @@ test('a cluster whose role is still unknown gets no image before 0.8', () => {
   const imageOf = (present?: string) => memberImage(replica.cluster, 'etcd-ts:v0.9.0', present);
   assert.deepEqual(
     [imageOf('etcd-ts:v0.8.0'), imageOf(), imageOf('etcd-ts:v0.6.0')],
-    ['etcd-ts:v0.8.0', 'etcd-ts:v0.9.0', 'etcd-ts:v0.7.0'],
+    ['etcd-ts:v0.8.0', 'etcd-ts:v0.9.0', 'etcd-ts:v0.6.0'],
   );
 });
 
@@ -139,8 +144,10 @@ test('reseeds stops no member of a cluster on an image before 0.8, even after a 
   const outcomeOn = (version: string) => {
     const cluster = new ReplicaPasses({ version, replica: { source } });
     cluster.record = undefined;
-    // The image is rolled out once the role is known.
-    cluster.settled().pass(60);
+    const plain = clusterOf({ version });
+    const [template, templateHash] = [templateOf(plain), hashOf(plain)];
+    const workload = { template, templateHash, image: template.image };
+    cluster.members = { workload, instance: { templateHash } };
     const asked = cluster.settled().ask({ reseeds: 'c1-primary' }).pass();
     const hash = restoreHash(requestedRestore(cluster.cluster) ?? assert.fail());
     const trial = { uid: 't', hash, state: 'passed', message: '', isBeingDeleted: false } as const;
@@ -172,11 +179,12 @@ test('reseeds does nothing to a replica whose promotion may have gone unseen', (
   assert.ok(!kindsOf(replica.pass()).includes('try-restore'));
 });
 
-for (const [what, spec] of Object.entries({
-  'a restore': { restore: { replaces: 'c1', name: 'good', destination } },
-  'an image before 0.8': { version: 'v0.7.2' },
-})) {
-  test(`${what} is refused for a replica, also without the field, and not after its promotion`, () => {
+for (const [what, spec, isTakenLater] of [
+  ['a restore', { restore: { replaces: 'c1', name: 'good', destination } }, true],
+  ['an image before 0.8', { version: 'v0.7.2' }, false],
+] as const) {
+  const later = isTakenLater ? 'but not after' : 'and after';
+  test(`${what} is refused for a replica, also without the field, ${later} its promotion`, () => {
     const replica = new ReplicaPasses().settled();
     replica.spec = { ...replica.spec, ...spec };
     const result = replica.pass();
@@ -190,7 +198,7 @@ for (const [what, spec] of Object.entries({
     assert.deepEqual([result, replica.settled().pass()].map(takesEffect), [false, false]);
     replica.record = { promotion };
     replica.pass();
-    assert.ok(takesEffect(replica.pass()));
+    assert.equal(takesEffect(replica.pass()), isTakenLater);
   });
 }
 

@@ -58,7 +58,7 @@ test('if every history was given up, the commands take that back', () => {
   ]);
 });
 
-test('without a code, as from an older image, the manifest names the history', () => {
+test('without a code, the manifest names the history', () => {
   const { stall, message, commands } = refused({ choices });
   assert.equal(stall, 'Bootstrapping');
   assert.match(message, /choose spec.bootstrap.restore.history/);

@@ -2,7 +2,6 @@ import { type ClusterState, ownMembers } from '../../core/state.ts';
 import type { Feature, PlanInput } from '../../core/step.ts';
 import { requestsForStatus } from '../../core/template/default-requests.ts';
 import { numerically } from '../../resources/names.ts';
-import { refusedDeletions } from './lingering-pods.ts';
 
 export const rollout: Feature = {
   report: (input) => {
@@ -19,8 +18,6 @@ export const rollout: Feature = {
     const kept = { assignedUserIds, defaultRequests: requestsForStatus(input) };
     return {
       status: { updatedMembers: good.length, currentVersion, lastGoodTemplate, ...kept },
-      // The outcome may name another failure, such as the update that is being rolled back.
-      remedies: refusedDeletions(input)?.remedies ?? [],
     };
   },
 };

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { World } from '../../../../test/sim/operator/cluster-model.ts';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
-import { Person } from '../../../../test/sim/operator/person.ts';
 import { misled } from '../../../../test/sim/operator/planted-faults.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../../../base/random.ts';
@@ -148,21 +147,6 @@ test('a lost quorum is recovered although the controller replaces no unready pod
   assert.equal(operator.writes.filter((write) => write === 'delete-instance').length, 1);
   assert.deepEqual([world.recoveries.size, world.cluster.status?.ready], [1, '3/3']);
   assert.deepEqual(world.violations, []);
-});
-
-test('an operator that may not delete that pod stalls at once, and names the command', async () => {
-  const world = await lostOnSparingController();
-  world.mayDeletePods = false;
-  const person = new Person(world, 'when stalled');
-  const told = new Set<string>();
-  await new Operator(world).settle(person, () => {
-    const { status } = world.cluster;
-    if (conditionIn(status, 'Stalled')?.reason !== 'WriteRefused') return;
-    for (const { command } of status?.remedies ?? []) told.add(command);
-  });
-  assert.ok(told.has('kubectl delete -n db pod/main-0-0'), [...told].join('\n'));
-  assert.ok(!world.events.includes('DeadlineExceeded'));
-  assert.deepEqual([world.cluster.status?.ready, world.violations], ['3/3', []]);
 });
 
 test('a bad update is rolled back in time although the controller replaces no unready pod', async () => {

@@ -51,16 +51,16 @@ const emptied = (restartCount: number): MemberOptions => ({
     container: { state: 'waiting', reason: 'CrashLoopBackOff' },
     lastOutput:
       '{"level":"info","msg":"starting"}\n' +
-      '{"error":"member 2 has already been bootstrapped","msg":"failed to start etcd"}\n',
+      '{"error":"member 2 has already been bootstrapped","exit-reason":"NoData"}\n',
   },
 });
-const unreadable = (words: string): MemberOptions => ({
+const unreadable: MemberOptions = {
   report: false,
   instance: {
     ...emptied(2).instance,
-    lastOutput: `{"error":"${words}","msg":"failed to start"}\n`,
+    lastOutput: '{"error":"crc mismatch","exit-reason":"DamagedData","msg":"failed to start"}\n',
   },
-});
+};
 const crashing = (waitedSeconds: number, more: Partial<ObservedInstance> = {}): MemberOptions => ({
   report: false,
   instance: {
@@ -273,19 +273,12 @@ const rows: readonly Row[] = [
     { isConfirmed: false, leader: 0n },
   ],
   // ---- unreadable data
-  ...[
-    'wal: /var/lib/etcd/data/member/wal/0-0.wal at offset 512: crc mismatch',
-    'no log in /var/lib/etcd/data: bring it back, or remove this member and add it again',
-    'MDB_CORRUPTED: Located page was wrong type',
-  ].map((words): Row => {
-    const members = { ...healthy3, 'main-1': unreadable(words) };
-    return [
-      `a member leaves etcd that says: ${words}`,
-      three,
-      members,
-      'retain-volume main-1, remove-member main-1',
-    ];
-  }),
+  [
+    'a member that says DamagedData leaves etcd',
+    three,
+    { ...healthy3, 'main-1': unreadable },
+    'retain-volume main-1, remove-member main-1',
+  ],
   [
     'a member whose store differs from those of a quorum leaves etcd',
     three,
@@ -438,8 +431,7 @@ const rows: readonly Row[] = [
     'one start on an empty volume is tolerated, since it may be mounted late',
     three,
     { ...healthy3, 'main-1': emptied(1) },
-    'wait: main-1: waiting: CrashLoopBackOff: failed to start etcd: member 2 has already been ' +
-      'bootstrapped',
+    'wait: main-1: waiting: CrashLoopBackOff: member 2 has already been bootstrapped',
   ],
   [
     'an emptied member stays unless the others form a quorum',

@@ -294,7 +294,7 @@ test('a founder keeps its newer image, although the operator has never learned t
   };
   const { spec, cluster } = failed({ ...next, ...newer }, good, 1);
   assert.equal(imageAfter(spec, crashed, { ...cluster.status }), newer.image);
-  assert.equal(imageAfter({ image: 'x:v0.1.0' }, crashed, {}), undefined);
+  assert.equal(imageAfter({ image: 'x:v0.1.0' }, crashed, {}), newer.image);
   // A new cluster's wrong image can still be corrected.
   assert.equal(imageAfter(good, crashed, {}), good.image);
   assert.equal(imageAfter(good, waiting('ImagePullBackOff'), {}), good.image);
@@ -589,9 +589,11 @@ test('the image of a volume is remembered while a restore may bring that volume 
 });
 
 test('a successor that awaits its first probe stays, and one that stays down leaves', () => {
-  const older = { image: 'x:v0.1.0' };
-  const passes = changed(older);
-  const unready = { ...on(older, {}), report: {} };
+  const newer = { image: 'x:v0.99.0' };
+  const passes = failed(newer);
+  // The canary has come up with a newer format after all, so its rollback needs a successor.
+  assert.equal(doing(passes.after(0, { 'main-2': on(newer) })), 'add-learner main-3');
+  const unready = { ...on(good, {}), report: {} };
   assert.match(doing(passes.after(0, { 'main-3': unready })), /^wait: waiting for main-3/);
   assert.equal(doing(passes.after(30)), 'remove-member main-3');
 });

@@ -81,7 +81,7 @@ function behindClosedPort(
 }
 
 /**
- * Members of 0.2.0 and earlier lack that metric, so the status stands in, although it may have
+ * A takeover's Go members lack that metric, so the status stands in, although it may have
  * missed the last change. With a quorum, voters of which nothing is left were removed if there
  * could be no quorum with them. Without one, a removed member shows by how it ends, and a learner
  * was promoted if a quorum of the recorded voters has long answered and elects no leader.

@@ -15,7 +15,7 @@ type Opened = {
   canceled: boolean;
 };
 
-function setUp() {
+function setUp(ping = () => Promise.resolve(true)) {
   const clock = new ManualClock();
   const opened: Opened[] = [];
   const changes = { count: 0 };
@@ -35,7 +35,7 @@ function setUp() {
         stream.canceled = true;
       };
     },
-    ping: () => Promise.resolve(true),
+    ping,
     read: () => Promise.reject(new Error('no call is expected')),
   });
   const onChange = (): void => void (changes.count += 1);
@@ -146,7 +146,7 @@ test('closed streams neither reconnect nor report changes', async () => {
 });
 
 test('a member is silent only for the time in which the operator ran and read its input', async () => {
-  const { streams, clock, last } = setUp();
+  const { streams, clock, last } = setUp(() => new Promise(() => {}));
   const silenceMs = (): number => {
     const report = streams.observed()[0]?.last;
     return clock.wallMs() - (report?.receivedMs ?? NaN);

@@ -31,7 +31,7 @@ type Stream = {
   state: ObservedStream['state'];
   last: ObserveResponse | undefined;
   receivedMs: number;
-  /** The running time since which a sign of life is due: a ping's answer, or the next heartbeat. */
+  /** The running time since which a ping's answer is due. */
   dueSinceMs: number | undefined;
   isPinged: boolean;
   isSilent: boolean;
@@ -57,8 +57,7 @@ const STORAGE_WARNINGS_MAX = 8;
  * within a millisecond, long before the pod status changes, and a refused reconnect confirms it.
  *
  * A report holds until the next one, so a healthy cluster causes no work and has no timer. When a
- * member misses a peer, the others are pinged, and their reports age until they answer. Members of
- * 0.3.0 and earlier report on every heartbeat, and their reports age from their arrival.
+ * member misses a peer, the others are pinged, and their reports age until they answer.
  */
 export class FailoverStreams {
   readonly #clock: Clock;
@@ -125,7 +124,10 @@ export class FailoverStreams {
   get isStable(): boolean {
     return [...this.#streams.values()].every(
       (one) =>
-        reportsChanges(one) && !one.isPinged && !missesLeaderOrPeer(one.last) && !one.last?.outage,
+        one.state.kind === 'connected' &&
+        !one.isPinged &&
+        !missesLeaderOrPeer(one.last) &&
+        !one.last?.outage,
     );
   }
 
@@ -147,10 +149,10 @@ export class FailoverStreams {
     if (stream?.isWaiting === true) this.#listen(stream);
   }
 
-  /** Pings the members that report only changes. A leader may be overdue by `overdueMs` already. */
+  /** Pings the connected members. A leader may be overdue by `overdueMs` already. */
   pingAll(except?: string, overdueMs = 0): void {
     for (const [name, stream] of this.#streams) {
-      if (name === except || !reportsChanges(stream)) continue;
+      if (name === except || stream.state.kind !== 'connected') continue;
       this.#ping(stream, stream.last && leads(stream.last) ? overdueMs : 0);
     }
   }
@@ -170,7 +172,7 @@ export class FailoverStreams {
       term: last.term,
       lastTerm: last.lastTerm,
       lastIndex: last.lastIndex,
-      millisSinceLeaderHeard: last.heartbeatMillis > 0 ? leaderSilenceMs : last.millisSinceLeader,
+      millisSinceLeaderHeard: leaderSilenceMs,
       storageWarnings: last.storageWarnings.slice(0, STORAGE_WARNINGS_MAX),
       dataFormat: last.dataFormat,
       ...(last.fullVolumeBytes > 0 && { fullVolumeBytes: last.fullVolumeBytes }),
@@ -211,7 +213,6 @@ export class FailoverStreams {
     stream.cancel = stream.member.observe(
       (report) => this.#isOpen(stream) && this.#reported(stream, report),
       (error) => this.#isOpen(stream) && this.#ended(stream, error),
-      { changesOnly: true },
     );
     // A first report may wait for a login, and the ping shows whether anything is at the address.
     this.#ping(stream, 0);
@@ -232,7 +233,7 @@ export class FailoverStreams {
   }
 
   #heard(stream: Stream): void {
-    stream.dueSinceMs = owesSignOfLife(stream) ? this.#running.read() : undefined;
+    stream.dueSinceMs = stream.isPinged ? this.#running.read() : undefined;
     if (!stream.isSilent) return;
     stream.isSilent = false;
     this.#listeners.onChange();
@@ -247,8 +248,8 @@ export class FailoverStreams {
     this.#heard(stream);
     if (missesLeaderOrPeer(report)) {
       this.pingAll(stream.target.memberName, MISSED_HEARTBEATS * report.heartbeatMillis);
+      this.#alert(stream);
     }
-    if (missesLeaderOrPeer(report) || reportsHeartbeats(stream)) this.#alert(stream);
     const facts = ['leaderId', 'term', 'stateHash'] as const;
     const isNews = facts.some((fact) => before?.[fact] !== report[fact]);
     if (isNews || before?.outage?.cause !== report.outage?.cause) this.#listeners.onChange();
@@ -291,13 +292,11 @@ export class FailoverStreams {
 
   #tick(): void {
     const streams = [...this.#streams.values()];
-    const isDue = (one: Stream) => !one.isSilent && owesSignOfLife(one);
+    const isDue = (one: Stream) => !one.isSilent && one.isPinged;
     for (const stream of streams.filter(isDue)) {
       stream.isSilent = this.#overdueMs(stream) >= silentMsOf(stream);
       if (stream.isSilent) this.#listeners.onChange();
     }
-    // Members of older releases do not say that they miss a peer.
-    if (streams.some(reportsHeartbeats)) this.pingAll();
     this.#ticks += 1;
     if (this.#caughtUpMs < this.#alertUntilMs || streams.some(isDue)) this.#listeners.onTick();
     else if (!streams.some((one) => one.isSilent && one.state.kind === 'connected'))
@@ -310,18 +309,6 @@ export class FailoverStreams {
 export function isSameTarget(one: StreamTarget, other: StreamTarget): boolean {
   const facts = ['memberName', 'instanceUid', 'endpoint'] as const;
   return facts.every((fact) => one[fact] === other[fact]);
-}
-
-function reportsChanges({ state, last }: Stream): boolean {
-  return state.kind === 'connected' && last?.heartbeatMillis !== 0;
-}
-
-function reportsHeartbeats({ state, last }: Stream): boolean {
-  return state.kind === 'connected' && last?.heartbeatMillis === 0;
-}
-
-function owesSignOfLife(stream: Stream): boolean {
-  return stream.isPinged || reportsHeartbeats(stream);
 }
 
 function leads({ leaderId, header }: ObserveResponse): boolean {

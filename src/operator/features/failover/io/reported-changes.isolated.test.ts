@@ -1,4 +1,4 @@
-/** The streams and the decisions together, with members that report only changes. */
+/** The streams and the decisions together. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../../../test/support/manual-clock.ts';
@@ -135,18 +135,6 @@ test('a member that its peers miss is alive if it answers the operator', async (
   await watched.run(3_000);
   assert.deepEqual([...watched.verdicts], []);
   assert.equal(watched.clock.timerCount, 0);
-});
-
-test('followers of an older release, which miss no peer, still get a dead leader forgotten', async () => {
-  const watched = await Watched.start();
-  for (let beats = -20; beats <= 7; beats += 1) {
-    if (beats === 0) watched.dead.add(0);
-    if (beats <= 4) assert.deepEqual([...watched.verdicts], []);
-    const millisSinceLeader = Math.max(0, 100 * beats);
-    for (const at of [1, 2]) watched.say(at, { heartbeatMillis: 0, millisSinceLeader });
-    await watched.run(100);
-  }
-  assert.deepEqual([...watched.verdicts], ['forget the leader']);
 });
 
 test('an operator that stalls at any moment takes no living member for dead', async (t) => {

@@ -32,7 +32,7 @@ export async function drainMember(
   try {
     await members.clientOf(name)?.change(methods.Failover.Drain, {}, DRAIN_TIMEOUT_MS);
   } catch (error) {
-    // Older releases lack the call, and a broken member must not hold up its own removal.
+    // A broken member must not hold up its own removal.
     log.info('removing a member without draining it', { member: name, error });
   }
   const after = heard();

@@ -84,7 +84,7 @@ async function readStrayVolumes({ client, cluster }: Reader): Promise<StrayVolum
     const volumes = await client.list<V1PersistentVolume>(resources.volume, '', '');
     return { claims: claims.items, volumes: volumes.items };
   } catch (error) {
-    // The roles of 0.4.0, and a chart without `rbac.readNodes`, do not allow this list.
+    // A chart without `rbac.readNodes` does not allow this list.
     if (!hasStatus(error, 403)) throw error;
     return { claims: claims.items, volumes: [] };
   }

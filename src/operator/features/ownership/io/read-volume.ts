@@ -115,11 +115,7 @@ export async function recordAnswer(
 export async function deleteReaderJob(reader: Reader, claim: Claim, round?: string): Promise<void> {
   const { client, cluster } = reader;
   const at = jobNameOf(reader, claim, round);
-  // The roles of 0.1.0 allow no Jobs, so there is none to end.
-  const job = await client.get(resources.job, at).catch((error: unknown) => {
-    if (!hasStatus(error, 403)) throw error;
-    return undefined;
-  });
+  const job = await client.get(resources.job, at);
   if (isOwnedBy(job, cluster.metadata.uid))
     await client.delete(resources.job, at, { uid: job?.metadata?.uid ?? '' });
 }

@@ -65,7 +65,7 @@ export class DeletedClaims {
     const { items } = await this.#client
       .list<V1PersistentVolume>(resources.volume, '', '')
       .catch((error: unknown) => {
-        // The roles of 0.4.0, and a chart without `rbac.readNodes`, do not allow this list.
+        // A chart without `rbac.readNodes` does not allow this list.
         if (!hasStatus(error, 403)) throw error;
         return { items: [] };
       });

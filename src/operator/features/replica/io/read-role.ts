@@ -30,7 +30,7 @@ export async function readRole(
       serializable: !isConfirmed,
     });
     const answer = await asking?.catch((error: { readonly code?: unknown }) =>
-      // An older release, or an old member of a takeover, cannot be a replica.
+      // A server that lacks the call, such as Go etcd, cannot be a replica.
       error.code === Code.unimplemented ? { header: report, record: undefined } : undefined,
     );
     if (answer?.header === undefined) continue;
