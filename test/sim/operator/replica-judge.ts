@@ -38,6 +38,8 @@ export class ReplicaJudge {
   readonly #questioned = new Set<string>();
   readonly #promoted = new Set<bigint>();
   readonly #shownPromoted = new Set<bigint>();
+  /** The clusters whose promotion a recovery has lost before any status showed it. */
+  readonly #lostUnseen = new Set<bigint>();
   readonly #world: World;
 
   constructor(world: World) {
@@ -87,6 +89,9 @@ export class ReplicaJudge {
   }
 
   noteRecovery(stored: Stored | undefined): void {
+    const { clusterId, replica } = this.#world;
+    if (this.#wasPromoted && replica.isActive && !this.#shownPromoted.has(clusterId))
+      this.#lostUnseen.add(clusterId);
     if (stored?.request?.reason === '') this.#closed.delete(valueOf(stored.request.id));
   }
 
@@ -151,8 +156,9 @@ export class ReplicaJudge {
     const world = this.#world;
     if (told?.clusterID !== this.#id) return;
     if (told.role === 'Promoted') this.#shownPromoted.add(world.clusterId);
-    const isVoid = world.replica.isActive && !this.#shownPromoted.has(world.clusterId);
-    if (told.role === 'Replica' && isVoid) this.#promoted.delete(world.clusterId);
+    const isVoid = this.#lostUnseen.has(world.clusterId) && world.replica.isActive;
+    if (told.role === 'Replica' && isVoid && !this.#shownPromoted.has(world.clusterId))
+      this.#promoted.delete(world.clusterId);
     const truths: Readonly<Record<string, boolean>> = {
       Primary: world.replica.stored === undefined,
       Replica: this.isStandby,

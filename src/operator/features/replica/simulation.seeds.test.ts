@@ -125,6 +125,10 @@ const asPrimary: Change = (input) => ({
   observed: { ...input.observed, role: undefined },
 });
 
+const withOldLastGood = withCluster(({ status }) => ({
+  status: { ...status, lastGoodTemplate: { ...status?.lastGoodTemplate, image: oldImage } },
+}));
+
 const forgetful: Change = (input) => {
   const { role } = input.observed;
   const record = role?.record && { ...role.record, request: undefined };
@@ -139,6 +143,17 @@ const promoteWith =
     world.replica.source.hasClients = hasClients;
     world.set('replica.promote', { clusterID: 'c1', attempt });
   };
+
+const force: Step = (world) => {
+  world.replica.source.hasClients = false;
+  replicaEvents['promote by force'](world);
+};
+
+const losePromotion: Step = (world) => {
+  for (const name of ['main-1', 'main-2']) world.loseVolume(name);
+  Object.assign(world.volumes.get('main-0') ?? {}, { index: 5 });
+  world.set('recovery.quorumLoss', { policy: 'Automatic', graceWindow: '30s' });
+};
 
 const canaries: readonly [string, (parts: Parts) => Parts, readonly Step[], RegExp][] = [
   [
@@ -189,7 +204,7 @@ const canaries: readonly [string, (parts: Parts) => Parts, readonly Step[], RegE
   ],
   [
     'an image before 0.8',
-    deluded(asPrimary),
+    deluded((input) => asPrimary(withOldLastGood(input))),
     [(world) => world.set('image', oldImage)],
     /an image before 0\.8/,
   ],
@@ -199,18 +214,14 @@ const canaries: readonly [string, (parts: Parts) => Parts, readonly Step[], RegE
       promote,
       withCluster(({ status }) => ({ status: { ...status, highestRevision: 0 } })),
     ),
-    [
-      (world) => {
-        world.replica.source.hasClients = false;
-        replicaEvents['promote by force'](world);
-      },
-      (world) => {
-        for (const name of ['main-1', 'main-2']) world.loseVolume(name);
-        Object.assign(world.volumes.get('main-0') ?? {}, { index: 5 });
-        world.set('recovery.quorumLoss', { policy: 'Automatic', graceWindow: '30s' });
-      },
-    ],
+    [force, losePromotion],
     /lets revision \d+ be used again/,
+  ],
+  [
+    'a promotion that a status has shown, and that is forgotten with its recovery',
+    deluded(withCluster(({ status }) => ({ status: { ...status, replica: undefined } }))),
+    [force, (world) => world.set('replica.promote', undefined), losePromotion],
+    /role is Replica, which is untrue/,
   ],
 ];
 
