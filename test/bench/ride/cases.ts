@@ -122,16 +122,17 @@ export const cases: Readonly<Record<string, RideCase>> = {
     fault: faults.flap,
     seconds: faultSeconds,
     // TCP doubles its pause between retransmissions, so a connection can miss a whole calm spell.
-    // The victim's clients then wait for two cuts in a row, on any server.
+    // The victim's clients then wait for two cuts in a row: at most 2 + 1.5 + 3 s.
     expects: [
       ...always,
       ...allKeepLeases,
       ...stay('on the others'),
-      ['writers', 'everywhere', 'resume'],
+      ['writers', 'everywhere', 'wait less than 7 s'],
       ['writers behind the Service', 'on the others', 'wait less than 5 s'],
       ['JSON clients behind the Service', 'on the others', 'wait less than 5 s'],
-      ['JSON clients behind the Service', 'on the victim', 'resume'],
-      ['watches that require a leader', 'everywhere', 'skip and repeat no event', 'resume'],
+      ['JSON clients behind the Service', 'on the victim', 'wait less than 7 s'],
+      ['watches that require a leader', 'everywhere', 'skip and repeat no event'],
+      ['watches that require a leader', 'on the victim', 'wait less than 7 s'],
       ['watches that require a leader', 'on the others', 'wait less than 5 s'],
       ['quiet watches with progress_notify', 'on the victim', 'get their event'],
     ],

@@ -32,9 +32,8 @@ const places = {
 
 /** Each returns false, or what the application saw instead. */
 const checks = {
-  'wait less than 5 s': ({ waitMs }) =>
-    waitMs >= reactionMs && (waitMs === Infinity ? 'never resumed' : `waited ${waitMs} ms`),
-  resume: ({ waitMs }) => waitMs === Infinity && 'never resumed',
+  'wait less than 5 s': (outcome) => waitedFor(outcome, reactionMs),
+  'wait less than 7 s': (outcome) => waitedFor(outcome, 7_000),
   'have no call fail': ({ failedCalls }) => failedCalls.length > 0 && tally(failedCalls),
   'keep their leases': ({ locksLost }) => locksLost > 0 && `lost ${locksLost}`,
   'lose their leases': ({ locksLost }) => locksLost === 0 && 'lost none',
@@ -102,6 +101,10 @@ function failure(
     return instead === false ? [] : `${outcome.name}: ${instead}`;
   });
   return seen.length === 0 ? [] : [`${expectation} (${seen.join('; ')})`];
+}
+
+function waitedFor({ waitMs }: Outcome, limitMs: number): string | false {
+  return waitMs >= limitMs && (waitMs === Infinity ? 'never resumed' : `waited ${waitMs} ms`);
 }
 
 function lacksEnd({ watchEnds }: Outcome, words: string): string | false {
