@@ -6,15 +6,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import {
-  appendFileSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { mkdtempDisposable, open } from 'node:fs/promises';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,20 +19,18 @@ import { outcomeOf } from '../../support/text/go-test-outcome.ts';
 const built = join(repositoryRoot, '.cache/upstream');
 const only = new RegExp(process.env['ONLY'] ?? '');
 const list = readFileSync(join(import.meta.dirname, 'expected-failures.txt'), 'utf8');
-const expectedFailures = new Set(list.match(/^\w\S*/gm));
+const expectedFailures = new Set(list.match(/^\w+\/\w+(?= |$)/gm));
+/** A test with such a subtest must pass without it, and counts as skipped. */
+const subtestsNotRun = new Map(
+  Array.from(list.matchAll(/^(\w+\/\w+)\/(\S+) \(not run\)/gm), ([, name = '', sub]) => [
+    name,
+    sub,
+  ]),
+);
 const notRun = new Set(list.match(/^\S+(?= \(not run\))/gm));
 const hanging = new Set(list.match(/^\S+(?= \(hangs\))/gm));
-/** Kept by the release check. An expected failure is not noted: a broken machine gives one too. */
-const notes = process.env['PASSED_TESTS'] ?? '';
-const passedEarlier = new Set(existsSync(notes) ? readFileSync(notes, 'utf8').split('\n') : []);
 /** These measure latencies, or run etcdctl 1,000 times in 30 s, so nothing runs beside them. */
 const isTimed = (name: string): boolean => /WatchDelay|TinySnapshotCatchupEntries/.test(name);
-/**
- * etcd's proxy drops only the connections to a member, and never answers those that came before the
- * member listened. One that starts last then sends by POST and keeps its quorum, as Go etcd does.
- */
-const missedPartition = '--- FAIL: TestHTTPHealthHandler/network_partitioned';
-const partitionAttemptsMax = 5;
 const skip = !existsSync(join(built, 'sources')) && 'needs Go: run "make upstream"';
 /** The tests use fixed ports, and a failed one can leave its members running. */
 const isolated = [
@@ -53,31 +43,22 @@ test("etcd's own suites", { skip, concurrency: availableParallelism() }, async (
   const programs = linkPrograms(t);
   const names = ['common', 'e2e'].flatMap(testsOf);
   assert.deepEqual(
-    [...expectedFailures].filter((name) => !names.includes(name)),
+    [...expectedFailures, ...subtestsNotRun.keys()].filter((name) => !names.includes(name)),
     [],
     'no such tests',
   );
   const counts = { passed: 0, failed: 0, skipped: 0 };
-  const check = async (name: string, own: TestContext): Promise<void> => {
-    if (passedEarlier.has(name)) {
-      counts.passed += 1;
-      return own.diagnostic('it passed in an earlier attempt, on the same inputs');
-    }
+  const check = async (name: string): Promise<void> => {
     const log = join(built, 'logs', `${name.replace('/', '-')}.log`);
-    let outcome = notRun.has(name) ? 'skipped' : await run(name, programs, log);
-    for (let n = 1; n < partitionAttemptsMax && outcome === 'failed' && onlyMissed(log); n += 1) {
-      own.diagnostic("repeated: etcd's proxy may not have cut the member off");
-      outcome = await run(name, programs, log);
-    }
-    counts[outcome] += 1;
+    const outcome = notRun.has(name) ? 'skipped' : await run(name, programs, log);
+    counts[outcome === 'passed' && subtestsNotRun.has(name) ? 'skipped' : outcome] += 1;
     if (!expectedFailures.has(name)) assert.equal(outcome, 'passed', `it ${outcome}: see ${log}`);
     else assert.notEqual(outcome, 'passed', 'it passes: remove it from expected-failures.txt');
-    if (notes !== '' && outcome === 'passed') appendFileSync(notes, `${name}\n`);
   };
   mkdirSync(join(built, 'logs'), { recursive: true });
   const chosen = names.filter((name) => only.test(name));
   assert(chosen.length > 0, 'ONLY matches no test');
-  const start = (name: string) => t.test(name, (own) => check(name, own));
+  const start = (name: string) => t.test(name, () => check(name));
   await Promise.all(chosen.filter((name) => !isTimed(name)).map(start));
   for (const name of chosen.filter(isTimed)) await start(name);
   const { passed, failed, skipped } = counts;
@@ -98,14 +79,6 @@ function linkPrograms(t: TestContext): string {
   return folder;
 }
 
-function onlyMissed(logPath: string): boolean {
-  return (
-    readFileSync(logPath, 'utf8')
-      .match(/--- FAIL: \w+\/\S+/g)
-      ?.join() === missedPartition
-  );
-}
-
 function testsOf(suite: string): readonly string[] {
   const text = execFileSync(join(built, `${suite}.test`), ['-test.list=.'], { encoding: 'utf8' });
   return (text.match(/^Test\w+/gm) ?? []).map((name) => `${suite}/${name}`);
@@ -119,6 +92,8 @@ async function run(fullName: string, programs: string, logPath: string) {
   const listedTimeout = hanging.has(fullName) ? '20s' : '90s';
   const timeout = expectedFailures.has(fullName) ? listedTimeout : '10m';
   const flags = [`-test.run=^${name}$`, '-test.v', `-test.timeout=${timeout}`];
+  const subtest = subtestsNotRun.get(fullName);
+  if (subtest !== undefined) flags.push(`-test.skip=^${name}$/^${subtest}$`);
   const command = [join(built, `${suite}.test`), `-bin-dir=${programs}`, ...flags];
   const child = spawn('unshare', [...isolated, ...command], {
     cwd: join(built, 'sources', suite),
