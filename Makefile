@@ -1,6 +1,6 @@
 # Every target works as the first command on a machine with Node.js 20 or newer, npm and make.
 .DEFAULT_GOAL := help
-.PHONY: help up test check coverage differential soak upstream replica round-trip failover ride stable-leader fleet bench bench-quick budget age large-store h2load e2e image build gen format peers clean release-check release-status
+.PHONY: help up test check coverage differential soak upstream replica round-trip failover ride stable-leader fleet bench bench-quick budget age large-store h2load e2e image build gen format peers clean release-check
 
 installed := node_modules/.package-lock.json
 
@@ -96,11 +96,8 @@ fleet: $(installed) ## the operator with many clusters: its cost at rest, a rest
 
 ##@ Releases
 
-release-check: ## one verdict for this commit from all tiers; resumes where it stopped (needs root and Go)
-	@.ci/run --release
-
-release-status: ## what the release check has passed, has failed and has left; runs nothing
-	@.ci/run --release --status
+release-check: ## all parts of the release check in turn; needs root and Go (hours; PART=quick runs one)
+	@.ci/run --release $${PART:+"$$PART"}
 
 ##@ Builds
 

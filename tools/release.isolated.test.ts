@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { etcdTsVersion } from '../src/version.ts';
+import { closingLine } from '../test/run/parts.ts';
 import { repositoryRoot } from '../test/support/processes/peers.ts';
 import { releases } from '../test/support/processes/released.ts';
 
@@ -79,19 +80,23 @@ test('a release with a file missing is refused before anything is sent', (t) => 
   assert.match(release(t, ['publish', 'empty']), /^1 .*image-amd64\.tar is missing/);
 });
 
-test('a tag needs the verdict of a release check that passed on its own commit', (t) => {
-  const run = checkout(t);
-  const commit = 'git commit -q --allow-empty -m a';
-  run(`git init -q; git config user.name a; git config user.email a@b; ${commit}; ${commit}`);
-  const tagged = (flags: string) => run(`git tag -f ${flags} v1; tools/release.sh verdict v1`);
-  assert.equal(tagged('-m Title -m "release check passed for $(git rev-parse HEAD)"'), '0 ');
-  for (const flags of [
-    '',
-    '-m "release check passed for $(git rev-parse HEAD~)"',
-    '-m "release check failed for $(git rev-parse HEAD)"',
-  ]) {
-    assert.match(tagged(flags), /^1 .*has no verdict/);
-  }
+test('a tag needs a pass of each part in its history, and of quick at its own commit', (t) => {
+  const run = checkout(t, { '.ci/run': "#!/bin/sh\nprintf 'quick\\n    unit\\ndata\\n'" });
+  run(`git init -q; git config user.name a; git config user.email a@b
+    for name in before tagged after; do git commit -q --allow-empty -m a; git branch $name; done`);
+  const line = (part: string, branch: string, hasPassed = true): string => {
+    const commit = `$(git rev-parse --short=12 ${branch})`;
+    const ran = { hasPassed, hasSkipped: false, commitBefore: commit, commitAfter: commit };
+    return closingLine(part, { ...ran, seconds: 60 });
+  };
+  const tagged = (...lines: readonly string[]): string =>
+    run(`git tag -f -m "${lines.join('\n')}" v1 tagged; tools/release.sh verdict v1`);
+  const quick = line('quick', 'tagged');
+  assert.equal(tagged('Title', quick, line('data', 'before')), '0 ');
+  assert.match(tagged(quick), /^1 .*no pass of data/);
+  assert.match(tagged(quick, line('data', 'before', false)), /^1 .*no pass of data/);
+  assert.match(tagged(quick, line('data', 'after')), /^1 .*not in the history/);
+  assert.match(tagged(line('quick', 'before'), line('data', 'tagged')), /^1 .*quick must pass/);
 });
 
 test('a release that fails at one step after another is finished by running it again', (t) => {

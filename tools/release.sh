@@ -3,7 +3,7 @@
 # both can be run again after a failure halfway.
 #
 #   tools/release.sh check TAG OWNER/NAME   refuses a tag or a repository that the sources do not name
-#   tools/release.sh verdict TAG            refuses a tag without the release check's verdict
+#   tools/release.sh verdict TAG            refuses a tag that lacks a part of the release check
 #   tools/release.sh image FOLDER           this processor's image, tested, and its bill (needs root)
 #   tools/release.sh pack FOLDER            the chart, the npm package and its bill (needs helm)
 #   tools/release.sh publish FOLDER         sends those files; buildah, helm and npm must be logged in
@@ -50,13 +50,21 @@ check() { # TAG OWNER/NAME
     refuse "npm would refuse the package: set repository.url in package.json to $url"
 }
 
-# Hosted runners cannot run the whole release check, so the tag's message carries its verdict.
+# Hosted runners cannot run every part of the release check, so the tag's message lists the passes.
 verdict() { # TAG
-  local commit message
+  local commit message parts part passed
   commit=$(git rev-parse --quiet --verify "refs/tags/$1^{commit}") || refuse "there is no tag $1"
   message=$(git for-each-ref --format='%(contents)' "refs/tags/$1")
-  grep "^release check passed for $commit" <<<"$message" ||
-    refuse "$1 has no verdict for $commit: run make release-check, then git tag -f -F .cache/release-check/verdict.txt $1"
+  parts=$(.ci/run --release --list | grep -v '^ ')
+  for part in $parts; do
+    passed=$(sed -n "s/^$part passed at \([0-9a-f]\{7,40\}\) .*/\1/p" <<<"$message" | tail -n 1)
+    [ -n "$passed" ] ||
+      refuse "$1 lists no pass of $part: add the last line of make release-check PART=$part to its message"
+    git merge-base --is-ancestor "$passed" "$commit" 2>/dev/null ||
+      refuse "$part passed at $passed, which is not in the history of $1"
+    # Every change concerns this part. For the others, the maintainer judges.
+    [ "$part" != quick ] || [[ $commit = "$passed"* ]] || refuse "quick must pass at the commit of $1"
+  done
 }
 
 image() {

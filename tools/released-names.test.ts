@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
-import { git } from '../test/run/release/inputs.ts';
 import { repositoryRoot } from '../test/support/processes/peers.ts';
 import { missingRelease, releases } from '../test/support/processes/released.ts';
 import {
@@ -23,16 +23,8 @@ test('the names of the latest release have been added to the list', () => {
 test('the list keeps every name that a commit has added', { skip: missingRelease() }, () => {
   const listed = new Set(releasedNames());
   const since = `${releases.at(-2)?.commit}..`;
-  const changes = git(
-    repositoryRoot,
-    'log',
-    '--patch',
-    '--no-color',
-    '--format=',
-    since,
-    '--',
-    releasedNamesPath,
-  );
+  const log = ['log', '--patch', '--no-color', '--format=', since, '--', releasedNamesPath];
+  const changes = execFileSync('git', log, { cwd: repositoryRoot, encoding: 'utf8' });
   const added = changes.match(/(?<=^\+)[a-z].*/gm) ?? [];
   assert.deepEqual(
     added.filter((name) => !listed.has(name)),

@@ -8,12 +8,18 @@ permissions:
 jobs:
   tag:
     runs-on: ubuntu-24.04
-    timeout-minutes: 5
+    timeout-minutes: 10
     steps:
+      # The parts of the release check may have passed at earlier commits.
       - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-node@v5
+        with:
+          node-version-file: .nvmrc
       - run: tools/release.sh check "$GITHUB_REF_NAME" "$GITHUB_REPOSITORY"
       # The checkout may replace an annotated tag with a plain one, which has no message.
-      - run: git fetch --force --depth=1 origin "$GITHUB_REF:$GITHUB_REF"
+      - run: git fetch --force origin "$GITHUB_REF:$GITHUB_REF"
       - run: tools/release.sh verdict "$GITHUB_REF_NAME"
 
   # Each image is built and tested on its own processor, and that very file is published.

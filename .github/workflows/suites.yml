@@ -1,10 +1,10 @@
-# Runs one tier of .ci/run. Each suite is a job, so that one that failed can be run again alone.
+# Runs one tier of .ci/run. Each suite or part is a job, so that one that failed can be run again alone.
 name: suites
 on:
   workflow_call:
     inputs:
       tier:
-        description: --long for the long tier
+        description: --long for the long tier, --release for the parts of the release check
         type: string
         default: ""
 permissions:
@@ -19,11 +19,11 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/tools
-      # `lab`, `apiserver`, `e2e-disks` and `e2e-outages` need the lab, and the lab needs cgroup v1, which these machines lack.
+      # The names left out need the lab, and the lab needs cgroup v1, which these machines lack.
       - id: list
         shell: bash
         run: |
-          suites=$(.ci/run ${TIER:+"$TIER"} --list | grep -v '^ ' | grep -vxE 'lab|apiserver|e2e-disks|e2e-outages' | jq -Rnc '[inputs]')
+          suites=$(.ci/run ${TIER:+"$TIER"} --list | grep -v '^ ' | grep -vxE 'lab|apiserver|e2e-disks|e2e-outages|k8s-lab' | jq -Rnc '[inputs]')
           echo "suites=$suites" >>"$GITHUB_OUTPUT"
 
   suite:
@@ -45,10 +45,9 @@ jobs:
           fetch-depth: 0
       - uses: ./.github/actions/tools
       - uses: ./.github/actions/kind
-        if: startsWith(matrix.suite, 'e2e')
+        if: startsWith(matrix.suite, 'e2e') || startsWith(matrix.suite, 'k8s') || matrix.suite == 'quick'
       # The image's base is made of Debian's packages.
       - run: sudo apt-get update && sudo apt-get install -y debian-archive-keyring
-        if: matrix.suite == 'image' || matrix.suite == 'dockerfile' || startsWith(matrix.suite, 'e2e')
       # Tests mount disks, limit memory and build images. Without root they would skip, and so fail.
       - name: .ci/run, as root
         run: sudo --preserve-env env "PATH=$PATH" .ci/run ${TIER:+"$TIER"} "$SUITE"

@@ -6,9 +6,6 @@ import { together } from './reporter.ts';
 import type { Tool } from './tools.ts';
 import type { SuiteResult } from './verdict.ts';
 
-/** The variables of each job that runs at a time. */
-export type Lanes = readonly Readonly<Record<string, string>>[];
-
 export type Suite = {
   readonly name: string;
   /** What a pass means, as `.ci/run --list` prints it. */
@@ -25,14 +22,8 @@ export type Suite = {
   readonly env?: Readonly<Record<string, string>>;
   /** The jobs that run at once; 1 unless given. */
   readonly atOnce?: number;
-  /** In the release check, all suites with this same list run together, in place of `atOnce`. */
-  readonly lanes?: Lanes;
-  /**
-   * In the release check, a suite that rewrites sources runs `first` and alone. Then those marked
-   * `together` fill all their lanes at once, and the rest follow in turn. One that only computes
-   * runs in the `background` of both, on the processor time that they leave.
-   */
-  readonly turn?: 'first' | 'together' | 'background';
+  /** What the release check runs in place of these fields. */
+  readonly inRelease?: Pick<Suite, 'commands' | 'files' | 'env'>;
   readonly tools?: readonly Tool[];
   /** Says why the suite cannot run on this machine, if it cannot. */
   readonly missing?: () => string | false;

@@ -191,21 +191,30 @@ export const longSuites: readonly Suite[] = [
     name: 'sim',
     shows: 'Ten minutes of fresh seeds of docs/internals/testing.md#the-simulation',
     commands: ['npm run --silent sim -- --minutes 10'],
+    inRelease: { commands: fixedSeeds('sim -- --from', 1_000, 200) },
   },
   {
     name: 'sim-backups',
     shows: 'Ten minutes of fresh seeds of docs/internals/testing.md#the-model-of-backups',
     commands: ['npm run --silent sim -- --backups --minutes 10'],
+    inRelease: { commands: fixedSeeds('sim -- --backups --from', 300, 50) },
   },
   {
     name: 'sim-replica',
     shows: 'Ten minutes of fresh seeds of docs/internals/testing.md#the-simulation-of-a-replica',
     commands: ['npm run --silent sim -- --replica --minutes 10'],
+    inRelease: { commands: fixedSeeds('sim -- --replica --from', 200, 50) },
   },
   {
     name: 'sim-operator',
     shows: 'Ten minutes of fresh seeds of docs/internals/testing.md#the-operators-simulation',
     commands: ['npm run --silent sim:operator -- --minutes 10'],
+    inRelease: {
+      commands: [
+        ...fixedSeeds('sim:operator -- --seed', 600, 50),
+        ...fixedSeeds('sim:operator -- --shuffled --seed', 100, 50),
+      ],
+    },
   },
   {
     name: 'sim-mistakes',
@@ -286,6 +295,7 @@ export const longSuites: readonly Suite[] = [
       each step; mixed clusters whose members are killed in turn. See
       docs/internals/testing.md#what-the-live-move-checks`,
     files: ['test/against-etcd/mixed/*.test.ts'],
+    inRelease: { files: ['test/against-etcd/mixed/*.long.test.ts'] },
     tools: withPeers,
   },
   {
@@ -400,6 +410,7 @@ export const longSuites: readonly Suite[] = [
     shows: `The random scenarios of the short suite with more rounds, a store larger than memory
       on a slow disk, and Go etcd on the failing disks.`,
     files: [...testsUsing('test/faults/*.test.ts', 'faultRounds'), 'test/faults/*.long.test.ts'],
+    inRelease: { files: ['test/faults/*.long.test.ts'] },
     through: 'test/faults/own-mounts.sh',
     env: { FAULT_ROUNDS: '2' },
     tools: withPeers,
@@ -530,6 +541,8 @@ export const longSuites: readonly Suite[] = [
     shows: `The operator with 200 clusters: at rest, restarted, and when a zone fails. See
       docs/internals/testing.md#the-fleet`,
     files: ['test/fleet/*.test.ts'],
+    // The smaller fleets make the same assertions, and only add figures.
+    inRelease: { env: { FLEET_SIZES: '200' } },
     through: 'test/fleet/own-machine.sh',
     tools: [...withPeers, 'lab', 'ip'],
     missing: missingRoot,
@@ -549,6 +562,15 @@ export const longSuites: readonly Suite[] = [
  */
 function processOf(file: string): string {
   return file.endsWith('.isolated.test.ts') ? file : moduleOf(file);
+}
+
+/** Commands that share the seeds, which begin beyond the small ones that unit tests use. */
+function fixedSeeds(script: string, count: number, perCommand: number): readonly string[] {
+  return Array.from(
+    { length: count / perCommand },
+    (_, index) =>
+      `npm run --silent ${script} ${100_000 + index * perCommand} --seeds ${perCommand}`,
+  );
 }
 
 /** The files that can run more rounds than they do in `.ci/run`. */

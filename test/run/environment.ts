@@ -3,7 +3,7 @@
  * filter or image can weaken a run, not even one that a test learns to read later.
  */
 
-/** These choose the programs that tests run beside ours, so they are inputs of every job. */
+/** These choose the programs that tests run beside ours. */
 const toolLocations = ['ETCD_PEERS_DIR', 'K8S_CACHE', 'HELM', 'CHROMIUM'];
 
 /** These describe the machine: its folders, registries, proxies and CAs. */
@@ -17,10 +17,4 @@ const ofMachine = [
 
 export function isPassedOn(name: string): boolean {
   return toolLocations.includes(name) || ofMachine.some((pattern) => pattern.test(name));
-}
-
-/** The versions of the other tools are pinned in the repository, or are Debian's. */
-export function describeTools(env: NodeJS.ProcessEnv): string {
-  const given = toolLocations.filter((name) => name in env).map((name) => `${name}=${env[name]}`);
-  return [`Node.js ${process.version} on ${process.platform}/${process.arch}`, ...given].join(', ');
 }
