@@ -9,7 +9,7 @@ export const storySuites: readonly Suite[] = [
   {
     ...e2e(
       'e2e-install',
-      'The installation on a real Kubernetes, and upgrades from every release.',
+      'The installation on a real Kubernetes, and the upgrade from the last release.',
     ),
     // On a Kubernetes that stays, the files that need it untouched must come first.
     files: ['upgrade', 'manifests', 'releases', '*'].map(
