@@ -257,7 +257,8 @@ export const longSuites: readonly Suite[] = [
   },
   {
     name: 'upgrade',
-    shows: 'Upgrades of the members, folders and backups of every release, and rollbacks.',
+    shows: `The stored data of every release opens from test fixtures. Members of the last release
+      are upgraded in turn, and rolled back.`,
     files: ['test/integration/upgrade/*.test.ts'],
     tools: withPeers,
   },

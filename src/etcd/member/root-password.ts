@@ -37,8 +37,8 @@ const byHand = '"etcdctl user add root", then "etcdctl auth enable"';
  * store has never had a key. It must end before any client is served. Each step can be repeated, so
  * after a crash the next start goes on, and several members can do this at once.
  *
- * ETCD_ROOT_PASSWORD leaves any other store as it is: up to 0.3.0 it had no effect, and clients
- * without a password may depend on that. A founder also closes the data that it has restored.
+ * ETCD_ROOT_PASSWORD leaves any other store as it is, because clients without a password may use
+ * it. A founder also closes the data that it has restored.
  */
 export async function applyRootPassword(
   member: Participant,
