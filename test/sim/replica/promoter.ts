@@ -87,7 +87,9 @@ export class Promoter {
     const { revision } = sides.replica;
     if (!this.#acceptsLoss) {
       await requireNoLoss(sides).catch((error: unknown) => {
-        if (writesAfter(this.#pair, revision).length === 0)
+        // etcd cannot show whether the changes that it has compacted were expiries.
+        const isUnknown = this.#pair.source.oracle.catchUp().compacted > revision;
+        if (!isUnknown && writesAfter(this.#pair, revision).length === 0)
           this.#pair.world.violate(
             `a forced promotion that loses nothing is refused: ${String(error)}`,
           );
