@@ -60,7 +60,7 @@ test('a TLS client of a plaintext member is told to drop TLS', async (t) => {
   assert.equal(hint, `wrong version number${toDo}`);
   // Some servers close the connection without a TLS alert.
   const cause = 'Client network socket disconnected before secure TLS connection was established';
-  assert.equal(withAdvice(cause), cause + toDo);
+  assert.match(withAdvice(cause), /established; behind a proxy, .* down. If they have no TLS, use/);
 });
 
 test('a name that does not resolve is named', async (t) => {
