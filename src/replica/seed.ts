@@ -22,9 +22,11 @@ import { badArguments } from '../ctl/failure.ts';
 import { type ClusterView, type MemberView, nameOf } from '../ctl/status/cluster-view.ts';
 import type { DbCall } from '../etcd/db/command.ts';
 import type { Result } from '../etcd/db/output.ts';
+import { NewDataDir } from '../etcd/db/restore/new-data-dir.ts';
 import { QuotaTooSmall, restoreSnapshot, type Seed } from '../etcd/db/restore/restore.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
 import { formatId } from '../etcd/proto/ids.ts';
+import { nodeDisk } from '../etcd/storage/file-system/node-disk.ts';
 import { failAtSource, Refusal, type Sides } from './sides.ts';
 import { requireOneMember } from './source-endpoint.ts';
 import { seededAccess } from './users/source-record.ts';
@@ -62,6 +64,9 @@ export async function seed(work: Seeding, wanted: WantedMember): Promise<Result>
   say(`seeding from ${nameOf(member)} of cluster ${formatId(view.clusterId)}`);
   const scratch = new DiskScratch();
   try {
+    // A folder that cannot be used is refused before the download, which may take an hour.
+    const dataDir = wanted.dataDir || `${wanted.name}.etcd`;
+    await (await NewDataDir.begin(nodeDisk, dataDir, wanted.walDir)).abandon();
     const { path, record } = await download(work, view, member, scratch);
     let result: Result | undefined;
     const call = restoreCall(work, wanted, path, (printed) => (result = printed));

@@ -6,6 +6,7 @@ import { missingPeers } from '../../support/processes/peers.ts';
 import {
   assertEqualSites,
   caughtUp,
+  replicaCommand,
   runReplica,
   type Site,
   startFollower,
@@ -55,3 +56,15 @@ for (const kind of ['etcd', 'etcd-ts'] as const) {
     await assertEqualSites({ source, replica });
   });
 }
+
+test('a seed refuses a folder that is in use before it downloads', { skip }, async (t) => {
+  const source = await startSource(t, { kind: 'etcd' });
+  await fill(source);
+  source.link.takeTraffic();
+
+  const inUse = `--data-dir=${source.cluster.folder}`;
+  const seeded = await replicaCommand('seed', ...source.flags(), inUse);
+
+  assert.match(seeded.stderr, /not empty/);
+  assert.ok(source.link.takeTraffic().deliveredBytes < filledBytes / 10);
+});
