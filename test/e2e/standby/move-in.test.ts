@@ -159,7 +159,6 @@ step(
     await command('sh', '-c', `echo renewed | ${change.join(' ')}`);
     password = 'renewed';
     await putSecret(cluster, 'source-login', { password });
-    await saying(cluster, 'UsersChanged');
     await isCaughtUp();
     assert.equal(await followerPods(cluster), before);
   },
@@ -169,6 +168,10 @@ step(
 step(
   'once the changed users are acknowledged it is promoted, with the hash of its source',
   async () => {
+    await etcdctl('role', 'add', 'audit');
+    await etcdctl('user', 'grant-role', 'root', 'audit');
+    // The role and the renewed password are copied, so only root's grant is left to acknowledge.
+    await saying(cluster, 'UsersChanged', /differ: [^;]*"audit" \(root is never copied[^;]*$/);
     const refusal = await kubectlEtcd(cluster, 'promote').catch((error: Error) => error.message);
     const [acknowledgement = assert.fail(refusal)] =
       /--acknowledge-users=\w{8}/.exec(refusal) ?? [];
