@@ -1,5 +1,6 @@
 /** Commands that describe the program and need no server. */
 
+import type { Flag } from '../command-line/flag-values.ts';
 import { flagList } from '../command-line/help.ts';
 import { servedEtcdVersion } from '../version.ts';
 import type { CommandBody } from './session/command.ts';
@@ -15,8 +16,8 @@ export const version: CommandBody = {
   },
 };
 
-export const options: CommandBody = {
-  run({ session }) {
-    session.output.raw(`Global flags:\n\n${flagList(globalFlags)}`);
-  },
-};
+export function optionsOf(flags: readonly Flag[]): CommandBody {
+  return { run: ({ session }) => session.output.raw(`Global flags:\n\n${flagList(flags)}`) };
+}
+
+export const options = optionsOf(globalFlags);

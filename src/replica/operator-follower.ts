@@ -8,6 +8,7 @@ import { listenForStatus } from '../backup/stream/status-server.ts';
 import type { FollowerReport } from '../base/reports/follower-report.ts';
 import { messageOf } from '../base/text/error-text.ts';
 import type { Call } from '../ctl/session/command.ts';
+import type { Promotion } from '../etcd/proto/generated/replicapb.ts';
 import { openReplica } from './connections.ts';
 import { Follower } from './follower.ts';
 import { promotionText } from './promote.ts';
@@ -89,13 +90,17 @@ async function serveReplica(call: Call, work: Seeding, state: State): Promise<vo
   }
   if (replica.record.promotion === undefined) return;
   work.say(`the replica was ${promotionText(replica.record)}`);
-  await watchFormerSource(sides, replica.record.promotion.revision, state);
+  await watchFormerSource(sides, replica.record.promotion, state);
 }
 
 /** Asks often, so that no compaction hides a write. A source that does not answer counts as gone. */
-async function watchFormerSource(sides: Sides, promoted: number, state: State): Promise<void> {
+async function watchFormerSource(
+  sides: Sides,
+  { revision, isForced }: Promotion,
+  state: State,
+): Promise<void> {
   const { clock, stop, say } = sides;
-  let [from, hasGap] = [promoted, false];
+  let [from, hasGap] = [revision, false];
   while (!stop.aborted) {
     const late = await findWrites(sides, from).catch((error: Error) => error);
     if (late instanceof Error) {
@@ -105,7 +110,7 @@ async function watchFormerSource(sides: Sides, promoted: number, state: State): 
       state.report = { ...state.report, formerSource };
     } else {
       const first = late.writes[0]?.revision;
-      const warning = state.report.latePutRevision ? undefined : lateWritesText(late);
+      const warning = state.report.latePutRevision ? undefined : lateWritesText(late, isForced);
       if (warning !== undefined) say(`Warning: ${warning}`);
       hasGap ||= late.isUnknown;
       from = late.revision;

@@ -3,7 +3,7 @@
  * or a lost answer the command is simply run again.
  */
 import { currentRevision } from '../backup/source.ts';
-import { messageOf } from '../base/text/error-text.ts';
+import { plural } from '../base/text/plural.ts';
 import { CallError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
 import { Code } from '../etcd/errors.ts';
@@ -11,8 +11,14 @@ import type { ReplicaRecord } from '../etcd/proto/generated/replicapb.ts';
 import { sumOfIds } from '../etcd/proto/ids.ts';
 import { catchUp, isChecked, requireNotStopped, requireSameHash } from './check.ts';
 import { LeaseCopy } from './leases.ts';
-import { failAtSource, Refusal, reachSource, type Sides } from './sides.ts';
-import { findWrites, lateWritesText, SourceWrites, writesText } from './source-writes.ts';
+import { failAtSource, Refusal, reachSource, type Sides, withHint } from './sides.ts';
+import {
+  type FoundWrites,
+  findWrites,
+  lateWritesText,
+  SourceWrites,
+  writesText,
+} from './source-writes.ts';
 import { requireSameUsers } from './users.ts';
 
 export type Planned = {
@@ -32,6 +38,8 @@ const release = { hold: { ms: 0 } };
 const attemptsMax = 3;
 /** A forced promotion waits this long for the source. */
 const lookMs = 2_000;
+/** A source that has answered is not lost, so it gets longer to send its changes. */
+const readMsDefault = 30_000;
 
 /** Promotes the replica if it equals a source that takes no writes. Throws a Refusal otherwise. */
 export async function promotePlanned(sides: Sides, planned: Planned): Promise<void> {
@@ -153,24 +161,38 @@ function hasChanged(error: unknown): boolean {
   return error instanceof CallError && error.code === Code.failedPrecondition;
 }
 
-/** Throws a Refusal if the source shows, within two seconds, a write that the replica lacks. */
-export async function requireNoLoss(sides: Sides): Promise<void> {
+/**
+ * Throws a Refusal if the source answers within two seconds, and has changes that the replica lacks
+ * and that do not prove to be expiries by `readMs` from now.
+ */
+export async function requireNoLoss(sides: Sides, readMs = readMsDefault): Promise<void> {
   const { replica, clock, stop, say } = sides;
   const { record, revision } = replica;
   // A source with another history has other changes under the same revisions.
   if (record.promotion !== undefined || record.stop?.reason === 'OtherHistory') return;
   const over = new AbortController();
   const looking = { ...sides, stop: AbortSignal.any([stop, over.signal]) };
+  const limitMs = clock.monotonicMs() + Math.max(lookMs, readMs);
+  let sourceRevision = 0;
+  const giveUp = async (): Promise<FoundWrites | string> => {
+    await clock.after(lookMs, looking.stop);
+    if (sourceRevision <= revision) return 'it did not answer within two seconds';
+    // A first response may have 1,000 revisions, which take seconds on a busy link.
+    await clock.after(Math.max(0, limitMs - clock.monotonicMs()), looking.stop);
+    return { revision: sourceRevision, writes: [], isUnknown: true };
+  };
   const found = await Promise.race([
-    findWrites(looking, revision, 1).catch((error: unknown) => messageOf(error)),
-    clock.after(lookMs, looking.stop).then(() => 'it did not answer within two seconds'),
+    findWrites(looking, revision, 1, (seen) => (sourceRevision = seen)).catch(withHint),
+    giveUp(),
   ]).finally(() => over.abort());
   if (typeof found === 'string') return say(`going on without the source: ${found}`);
-  if (found.writes.length === 0) return;
-  throw new Refusal(
-    'SourceAhead',
-    `the source answers, and has writes that the replica lacks: ${writesText(found.writes)}`,
-  );
+  if (found.writes.length === 0 && !found.isUnknown) return;
+  const lacking =
+    found.writes.length > 0
+      ? `writes that the replica lacks: ${writesText(found.writes)}`
+      : `${plural(sourceRevision - revision, 'revision')} that the replica lacks, which it has ` +
+        'compacted or not sent in time';
+  throw new Refusal('SourceAhead', `the source answers, and has ${lacking}`);
 }
 
 export async function promoteForced({ replica, clock }: Omit<Sides, 'source'>): Promise<void> {

@@ -8,7 +8,7 @@ import { printableLines } from '../base/text/printable.ts';
 import { alignColumns } from '../base/text/table.ts';
 import { readCommandLine } from '../command-line/command-line.ts';
 import type { Flag } from '../command-line/flag-values.ts';
-import { options } from '../ctl/about.ts';
+import { optionsOf } from '../ctl/about.ts';
 import { badArguments, exitCodes, Failure } from '../ctl/failure.ts';
 import type { Call, Command } from '../ctl/session/command.ts';
 import { type Environment, globalFlags } from '../ctl/session/global-flags.ts';
@@ -38,7 +38,7 @@ import {
 } from './promote.ts';
 import type { Seeding } from './seed.ts';
 import { runSeed } from './seed-command.ts';
-import { Refusal, type Replica, type Sides } from './sides.ts';
+import { isRefusedBySource, Refusal, type Replica, type Sides } from './sides.ts';
 import { statusOf, summaryLine } from './status.ts';
 import { startTrial } from './trial.ts';
 import { usersLeftText } from './users.ts';
@@ -154,8 +154,8 @@ replica has all its changes. Then point the clients at the replica, and stop the
 else does.
 
 With --force it needs neither the source nor a follower. Changes that have not arrived are lost, and
-the revision is bumped so that clients list again. It refuses only if the source shows, within two
-seconds, writes that the replica lacks.`,
+the revision is bumped so that clients list again. It refuses only if the source answers within two
+seconds, and has changes that the replica lacks. Expiries of leases do not count.`,
   flags: [
     { name: 'force', type: 'bool', about: 'Promote without the source' },
     {
@@ -175,13 +175,19 @@ seconds, writes that the replica lacks.`,
   run: (call) => working(call, (work) => runPromote(call, work)),
 };
 
+const rootFlags = [...globalFlags, ...sourceFlags];
+
 const root: Command = {
   name: 'etcd-ts replica',
   about: "Keeps a live copy of any etcd. etcdctl's flags and variables name that source",
-  flags: [...globalFlags, ...sourceFlags],
+  flags: rootFlags,
   commands: [
     ...[trial, seeding, follow, status, checking, promote],
-    { name: 'options', about: 'Prints the flags that every command takes', ...options },
+    {
+      name: 'options',
+      about: 'Prints the flags that every command takes',
+      ...optionsOf(rootFlags),
+    },
   ],
 };
 
@@ -289,10 +295,11 @@ async function runPromote(call: Call, work: Seeding): Promise<void> {
   if (flags.isOn('accept-loss') && !isForced) throw badArguments('--accept-loss needs --force');
   const sides = await sidesOf(call, work, await openReplica(call));
   const { replica } = sides;
+  const acknowledgedUsers = flags.text('acknowledge-users');
   const wasPromoted = replica.record.promotion !== undefined;
   if (isForced && !flags.isOn('accept-loss')) await requireNoLoss(sides).catch(adviseOnLoss);
   if (isForced) await promoteForced(sides);
-  else await promotePlanned(sides, { quietMs, acknowledgedUsers: flags.text('acknowledge-users') });
+  else await promotePlanned(sides, { quietMs, acknowledgedUsers }).catch(adviseOnSilence);
   const { record } = replica;
   session.output.lines([
     `the replica was ${wasPromoted ? 'already ' : ''}${promotionText(record)}`,
@@ -300,6 +307,14 @@ async function runPromote(call: Call, work: Seeding): Promise<void> {
   const users = record.promotion?.isForced ? usersLeftText(record) : undefined;
   if (users !== undefined) work.say(`Warning: ${users}`);
   work.say('Now point the clients at it, and stop the source.');
+}
+
+/** Only the source's failures have this exit code here. */
+function adviseOnSilence(error: unknown): never {
+  const isUnreached = error instanceof Failure && error.exitCode === exitCodes.badConnection;
+  if (!isUnreached || isRefusedBySource(error)) throw error;
+  const advice = 'Nothing was promoted. Only if the source is lost, add --force';
+  throw new Failure(error.exitCode, `${error.message}. ${advice}`, true, error.cause);
 }
 
 function adviseOnLoss(error: unknown): never {

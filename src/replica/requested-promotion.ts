@@ -47,7 +47,8 @@ async function attempt(sides: Sides, request: PromotionRequest) {
   sides.say(`a ${kind} promotion is requested: comparing the replica with its source`);
   try {
     if (request.isForced) {
-      await requireNoLoss(sides);
+      // The operator waits only three seconds for this answer.
+      await requireNoLoss(sides, 0);
       return { ...request, reason: 'NoObjection', message: '' };
     }
     await promotePlanned(sides, { quietMs: quietMsDefault, acknowledgedUsers, requestId });

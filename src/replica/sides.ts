@@ -73,6 +73,13 @@ export function failureAt(side: string, endpoints: readonly string[], error: unk
   return new Failure(exitCodes.badConnection, message, true, cause);
 }
 
+/** A call that never got a connection says only that its time is over. Its hint has the cause. */
+export function withHint(error: unknown): string {
+  const cause = error instanceof Failure ? error.cause : error;
+  const hint = cause instanceof CallError ? cause.hint?.replaceAll('\n', '; ') : undefined;
+  return hint === undefined ? messageOf(error) : `${messageOf(error)} (${hint})`;
+}
+
 /** Whether an etcd answers at the source's address, and refuses the credentials. */
 export function isRefusedBySource(error: Error): boolean {
   const cause = error instanceof Failure ? error.cause : error;

@@ -138,8 +138,14 @@ export class SourceWrites {
 export type FoundWrites = Pick<SourceWrites, 'revision' | 'writes' | 'isUnknown'>;
 
 /** Reads the source's changes after the revision `from`. Throws if it does not answer. */
-export async function findWrites(sides: Sides, from: number, enough?: number) {
+export async function findWrites(
+  sides: Sides,
+  from: number,
+  enough?: number,
+  answered?: (revision: number) => void,
+) {
   const { connection, revision } = await reachSource(sides);
+  answered?.(revision);
   const found = new SourceWrites(sides, connection, from);
   try {
     await found.readTo(revision, enough);
@@ -157,11 +163,15 @@ export function writesText(writes: readonly Write[]): string {
   return `${listed.join(', ')}${writes.length === writesMax ? ', and perhaps more' : ''}`;
 }
 
-/** Nothing stops the source after a promotion. Undefined if no client that was left behind wrote. */
-export function lateWritesText({ revision, writes, isUnknown }: FoundWrites): string | undefined {
-  const advice = 'Stop the source, and find the clients that still use it';
+/**
+ * Nothing stops the source after a promotion. Undefined if no client that was left behind wrote.
+ * After a forced one, the writes may also be those that it gave up.
+ */
+export function lateWritesText({ revision, writes, isUnknown }: FoundWrites, isForced = false) {
+  const when = `${isForced ? 'before or ' : ''}after the promotion`;
+  const advice = `Stop the source, and find ${isForced ? 'any' : 'the'} clients that still use it`;
   if (writes.length > 0)
-    return `the source took writes after the promotion, which this cluster lacks: ${writesText(writes)}. ${advice}`;
+    return `the source took writes ${when}, which this cluster lacks: ${writesText(writes)}. ${advice}`;
   if (!isUnknown) return undefined;
-  return `the source went on to revision ${revision} and has compacted, so it may have taken writes after the promotion. ${advice}`;
+  return `the source went on to revision ${revision} and has compacted, so it may have taken writes ${when}. ${advice}`;
 }

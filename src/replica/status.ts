@@ -1,7 +1,6 @@
 /** `etcd-ts replica status`, and the line that a follower prints. */
 import { deadlineOf } from '../backup/source.ts';
 import { changedUsersText } from '../base/reports/different-users.ts';
-import { messageOf } from '../base/text/error-text.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
 import { plural } from '../base/text/plural.ts';
 import { methods } from '../etcd/proto/generated/descriptors.ts';
@@ -9,7 +8,14 @@ import type { ReplicaRecord } from '../etcd/proto/generated/replicapb.ts';
 import { formatId } from '../etcd/proto/ids.ts';
 import { lagMsOf, sourceName, whyNotFollowing } from '../etcd/proto/replica-text.ts';
 import { promotionText } from './promote.ts';
-import { isRefusedBySource, Refusal, type Replica, reachSource, type Sides } from './sides.ts';
+import {
+  isRefusedBySource,
+  Refusal,
+  type Replica,
+  reachSource,
+  type Sides,
+  withHint,
+} from './sides.ts';
 import { findWrites, lateWritesText } from './source-writes.ts';
 import { UserCopy } from './users/user-copy.ts';
 import { usersLeftText } from './users.ts';
@@ -48,11 +54,12 @@ async function replicaStatus(sides: Sides): Promise<Status> {
   const hasOtherUsers = users !== '' && users !== record.seededUsers;
   const refusal = seen instanceof Refusal && stop === undefined ? seen.message : undefined;
   const problem = refusal ?? whyNotFollowing(record, clock.wallMs());
+  const lag = lagText(replica, sourceRevision, clock.wallMs());
   const reported = "the source's figures are those of the follower's last report";
   return {
     rows: [
       ['role', `${stop ? 'stopped ' : ''}replica of ${sourceName(record)}`],
-      ['revision', `${revision}, ${lagText(replica, sourceRevision, clock.wallMs())}`],
+      ['revision', `${revision}, ${seen instanceof Error ? 'at least ' : ''}${lag}`],
       ['verified', verifiedText(record)],
       ['size', sizesText(sourceBytes, storeBytes)],
     ],
@@ -60,7 +67,7 @@ async function replicaStatus(sides: Sides): Promise<Status> {
     notes: [
       ...record.flagAdvice,
       ...(hasOtherUsers ? [changedUsersText(users, usersLeft)] : []),
-      ...(seen instanceof Error ? [refusal ? reported : `${reported}: ${messageOf(seen)}`] : []),
+      ...(seen instanceof Error ? [refusal ? reported : `${reported}: ${withHint(seen)}`] : []),
     ],
     fields: {
       ...{ sourceRevision, sourceBytes, storeBytes, users, usersMatch: !hasOtherUsers },
@@ -93,12 +100,12 @@ async function promotedStatus(sides: Sides): Promise<Status> {
   const users = isForced ? usersLeftText(record) : undefined;
   const notes = users === undefined ? [] : [users];
   if (late instanceof Error) {
-    const unchecked = `the former source could not be checked for later writes: ${messageOf(late)}`;
+    const unchecked = `the former source could not be checked for later writes: ${withHint(late)}`;
     return isRefusedBySource(late)
       ? { rows, problems: [unchecked], notes, fields }
       : { rows, problems: [], notes: [...notes, unchecked], fields };
   }
-  const problem = lateWritesText(late);
+  const problem = lateWritesText(late, isForced);
   const runs = 'the former source has taken no write, but still runs: stop it';
   const listed = (wanted: boolean) =>
     late.writes.flatMap(({ isDeletion, ...write }) => (isDeletion === wanted ? [write] : []));

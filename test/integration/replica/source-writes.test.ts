@@ -22,6 +22,7 @@ import {
 
 const skip = missingPeers('etcd', 'etcdctl');
 const { LeaseGrant, LeaseRevoke, LeaseTimeToLive } = methods.Lease;
+const without = { link: 'the two seconds must suffice on a busy machine too' };
 
 async function startSites(t: TestContext, kind: ServerKind = 'etcd') {
   const source = await startSource(t, { kind });
@@ -123,7 +124,6 @@ test('a lease that is granted again gets its new TTL: with its key, or by the ch
 test('a forced promotion gives up writes that the source shows only with a flag', {
   skip,
 }, async (t) => {
-  const without = { link: 'the two seconds must suffice on a busy machine too' };
   const source = await startSource(t, { kind: 'etcd', without });
   const sites = { source, replica: await startReplica(t, source) };
   await source.client().put('early', '');
@@ -137,6 +137,44 @@ test('a forced promotion gives up writes that the source shows only with a flag'
   const forced = await runReplica(sites, 'promote', '--force', '--accept-loss');
   assert.match(outputOf(forced), /promoted by force/);
   assert.match(outputOf(await runReplica(sites, 'promote', '--force')), /already promoted/);
+  assert.match((await replicaStatus(sites)).problems.join(), /before or after the promotion/);
+});
+
+test('a forced promotion is refused if the source has compacted what the replica lacks', {
+  skip,
+}, async (t) => {
+  const source = await startSource(t, { kind: 'etcd', without });
+  await putLeased(source, 'session', 7n, 3_600);
+  const sites = { source, replica: await startReplica(t, source) };
+  await source.client().put('unseen', '');
+  await putLeased(source, 'other', 8n, 3_600);
+  await source.client().ask(LeaseRevoke, { ID: 8n });
+  await source.etcdctl('compact', '--physical', '5');
+
+  const forced = await runReplica(sites, 'promote', '--force');
+
+  assert.match(forced.stderr, /has 3 revisions that the replica lacks, .* --accept-loss/);
+});
+
+test('a forced promotion waits for changes that are slow to arrive', { skip }, async (t) => {
+  const source = await startSource(t, { kind: 'etcd' });
+  const sites = { source, replica: await startReplica(t, source) };
+  await source.client().put('large', 'v'.repeat(1_000_000));
+  // The source answers at once, and the value takes four seconds.
+  source.link.shape = { roundTripMs: 0, bitsPerSecond: 2_000_000 };
+
+  const forced = await runReplica(sites, 'promote', '--force');
+
+  assert.match(forced.stderr, /replica lacks: large at revision 2\./);
+});
+
+test('without its source, each command says what it does not know', { skip }, async (t) => {
+  const sites = await startSites(t);
+  sites.source.link.fault = 'cut';
+  const status = await runReplica(sites, 'status');
+  assert.match(status.stdout, /at least 0 revisions behind.*deadline exceeded \(127\.0\.0\.1:/s);
+  const planned = await runReplica(sites, 'promote');
+  assert.match(planned.stderr, /Nothing was promoted\. Only if the source is lost, add --force/);
 });
 
 for (const state of ['has only lost leases', 'is silent', 'refuses the password'] as const) {
