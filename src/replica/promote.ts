@@ -34,7 +34,7 @@ export const quietMsDefault = 1_000;
 /** A promotion that is killed holds the followers up for this long. */
 const hold = { hold: { ms: 5_000 } };
 const release = { hold: { ms: 0 } };
-/** An attempt fails if a follower's step was already on its way when the hold began. */
+/** An attempt fails if a slow member lets a follower's step through after the hold has begun. */
 const attemptsMax = 3;
 /** A forced promotion waits this long for the source. */
 const lookMs = 2_000;
@@ -103,6 +103,8 @@ class Pause {
   async #attempt({ acknowledgedUsers, requestId }: Planned): Promise<void> {
     const sides = this.#sides;
     const { replica, clock } = sides;
+    // A follower's steps that were already on their way are logged between these two.
+    await replica.replay([hold]);
     await replica.replay([hold]);
     if (replica.record.promotion !== undefined) return;
     requireNotStopped(replica.record);
