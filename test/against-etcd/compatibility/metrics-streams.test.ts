@@ -77,10 +77,13 @@ function call(url: string, path: string, first: Uint8Array | undefined, [, act, 
   }).finally(() => session.destroy());
 }
 
-/** Both servers get the same calls, one after the other, and must count them alike in the end. */
-async function sameCounts(calls: (url: string) => Promise<void>): Promise<void> {
+/**
+ * Both servers get the same calls, one after the other, and must count them alike in the end. A
+ * snapshot needs an empty store: with keys, etcd's file may or may not outgrow one message of 32 KiB.
+ */
+async function sameCounts(calls: (url: string) => Promise<void>, keyCount = 0): Promise<void> {
   await withTwins(async (twins) => {
-    for (let i = 10; i < 70; i += 1) {
+    for (let i = 10; i < 10 + keyCount; i += 1) {
       await twins.same('/etcdserverpb.KV/Put', { key: b(`k${i}`), value: b('v') });
     }
     const both = [twins.etcd, twins.ours];
@@ -185,5 +188,5 @@ test('the pages of a RangeStream count as store reads, not as requests', { skip 
       const send: Case = ['range', (stream) => stream.end(framed(encodeRangeRequest(range)))];
       await call(url, rangeStream, undefined, send);
     }
-  });
+  }, 60);
 });
