@@ -79,7 +79,7 @@ function call(url: string, path: string, first: Uint8Array | undefined, [, act, 
 
 /**
  * Both servers get the same calls, one after the other, and must count them alike in the end. A
- * snapshot needs an empty store: with keys, etcd's file may or may not outgrow one message of 32 KiB.
+ * snapshot needs an empty store: with keys, etcd's file may outgrow one message of 32 KiB.
  */
 async function sameCounts(calls: (url: string) => Promise<void>, keyCount = 0): Promise<void> {
   await withTwins(async (twins) => {
