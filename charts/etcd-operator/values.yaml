@@ -22,6 +22,11 @@ defaultMemberRequests:
 # this limits the network load after a zone failure.
 maxConcurrentCopies: 20
 
+# Two waits for other programs, each from 1s to 5m. The first must exceed the interval at which clients
+# sync their endpoints, and the second should be twice the kubelets' syncFrequency.
+endpointSyncWait: 70s
+secretSyncWait: 120s
+
 # The operator's pods. One is elected to be active, and the others wait to take over.
 replicas: 2
 

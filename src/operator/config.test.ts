@@ -16,6 +16,8 @@ test('without flags every namespace is watched and both addresses are served', (
     assignedUserIds: false,
     defaultRequests: {},
     copiesMax: 20,
+    endpointSyncMs: 70_000,
+    secretSyncMs: 120_000,
     leaderElect: false,
     leaderElectionNamespace: '',
     leaderElectionName: 'etcd-ts-operator',
@@ -46,6 +48,14 @@ test('default requests are quantities', () => {
     JSON.stringify(parsed),
     /--default-memory-request is not a .*quantity: write a number/,
   );
+});
+
+test('a wait is a duration from one second to five minutes', () => {
+  assert.equal(configOf(['--secret-sync-wait=1m30s']).secretSyncMs, 90_000);
+  for (const wrong of ['70', '0s', '301s']) {
+    const parsed = parseOperatorConfig([`--endpoint-sync-wait=${wrong}`], {});
+    assert.match(JSON.stringify(parsed), /--endpoint-sync-wait must be a duration from 1s to 5m/);
+  }
 });
 
 test('a boolean flag may stand alone', () => {

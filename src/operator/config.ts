@@ -1,7 +1,9 @@
 import * as z from 'zod';
+import { durationMs } from '../base/text/duration.ts';
 import { readOnlyFlags } from '../command-line/read-flags.ts';
 import { quantityComplaint, quantityValue } from './api/quantity.ts';
 import { omitUndefined } from './api/schema.ts';
+import { defaultWaits } from './core/limits.ts';
 
 /** The settings of `etcd-ts operator`; frozen once parsed. */
 export type OperatorConfig = ReturnType<typeof configOf>;
@@ -20,6 +22,16 @@ function flag<T>(usage: string, initial: string, read: z.ZodType<T>, about: stri
   // Unlike pflag's booleans, these may have their value as the next argument.
   const alone = value === 'BOOL' && { whenAlone: 'true' };
   return { name, usage, type: 'text', initial, read, about, ...alone } as const;
+}
+
+/** A wait must end well before `phaseMsMax`, and before the shortest certificate does. */
+function waitFlag(name: string, initialMs: number, about: string) {
+  const refusal = 'must be a duration from 1s to 5m';
+  const read = text
+    .transform(durationMs)
+    .pipe(z.number(refusal).min(1_000, refusal).max(300_000, refusal));
+  const initial = `${initialMs / 1_000}s`;
+  return flag(`${name} DURATION`, initial, read, `${about} (default: ${initial})`);
 }
 
 const text = z.string();
@@ -66,6 +78,16 @@ const flags = {
     '20',
     count,
     'clusters that add a member at once (default: 20)',
+  ),
+  endpointSyncMs: waitFlag(
+    'endpoint-sync-wait',
+    defaultWaits.endpointSyncMs,
+    'time for clients to learn of a new voter',
+  ),
+  secretSyncMs: waitFlag(
+    'secret-sync-wait',
+    defaultWaits.secretSyncMs,
+    'time for kubelets to refresh a mounted Secret',
   ),
   fastFailover: flag(
     'fast-failover BOOL',

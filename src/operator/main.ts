@@ -122,6 +122,8 @@ class Operator {
         fastFailover: config.fastFailover,
         assignedUserIds: config.assignedUserIds,
         defaultRequests: config.defaultRequests,
+        endpointSyncMs: config.endpointSyncMs,
+        secretSyncMs: config.secretSyncMs,
         operatorNamespace: ownNamespace(kubeConfig),
         runsInPod: kubeConfig.getCurrentCluster()?.name === 'inCluster',
         addresses: podAddresses,

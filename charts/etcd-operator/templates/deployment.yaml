@@ -73,6 +73,10 @@ spec:
           env:
             - name: ETCD_TS_OPERATOR_MAX_CONCURRENT_COPIES
               value: {{ .Values.maxConcurrentCopies | default 20 | int | quote }}
+            - name: ETCD_TS_OPERATOR_ENDPOINT_SYNC_WAIT
+              value: {{ .Values.endpointSyncWait | default "70s" | quote }}
+            - name: ETCD_TS_OPERATOR_SECRET_SYNC_WAIT
+              value: {{ .Values.secretSyncWait | default "120s" | quote }}
           {{- with .Values.defaultMemberRequests }}
             - name: ETCD_TS_OPERATOR_DEFAULT_CPU_REQUEST
               value: {{ .cpu | default "" | quote }}

@@ -408,6 +408,10 @@ spec:
           env:
             - name: ETCD_TS_OPERATOR_MAX_CONCURRENT_COPIES
               value: "20"
+            - name: ETCD_TS_OPERATOR_ENDPOINT_SYNC_WAIT
+              value: "70s"
+            - name: ETCD_TS_OPERATOR_SECRET_SYNC_WAIT
+              value: "120s"
             - name: ETCD_TS_OPERATOR_DEFAULT_CPU_REQUEST
               value: "50m"
             - name: ETCD_TS_OPERATOR_DEFAULT_MEMORY_REQUEST

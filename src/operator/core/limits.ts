@@ -1,7 +1,13 @@
-/** Bounds and waiting times of reconcile, each with its reason. */
-export const reconcileLimits = Object.freeze({
+/** The waits for other programs, unless the operator's flags set them. */
+export const defaultWaits = Object.freeze({
   /** Enough for a client that syncs its endpoints every minute to learn of a new voter. */
   endpointSyncMs: 70_000,
+  /** By then a kubelet has refreshed a mounted Secret without being prompted. */
+  secretSyncMs: 120_000,
+});
+
+/** Bounds and waiting times of reconcile, each with its reason. */
+export const reconcileLimits = Object.freeze({
   /** Entries a member may be behind the leader's log and still count as caught up. */
   lagEntriesMax: 5_000,
   /** etcd's own rule for promoting a learner: 90 % of the leader's log. */

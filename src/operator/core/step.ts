@@ -45,6 +45,9 @@ export type ReconcileSettings = {
   readonly assignedUserIds?: boolean;
   /** The requests that the members of new clusters get. */
   readonly defaultRequests?: DefaultRequests;
+  /** `defaultWaits` explains these two. */
+  readonly endpointSyncMs?: number;
+  readonly secretSyncMs?: number;
   /** Where the operator's pods run; undefined outside Kubernetes. */
   readonly operatorNamespace?: string;
   /** Whether it runs in a pod there. No NetworkPolicy could admit an operator from outside. */

@@ -28,6 +28,7 @@ export class CertificateWorld {
   managed: Parameters<typeof planCertificates>[0]['managed'];
   users: UserCertificates = { wanted: [], warnings: [] };
   clientAuthorities: readonly string[] | undefined;
+  secretSyncMs: number | undefined;
   readonly secrets = new Map<string, ObservedSecret>();
   readonly #past = new Map<string, Version[]>();
 
@@ -44,6 +45,7 @@ export class CertificateWorld {
       managed,
       users,
       clientAuthorities: this.clientAuthorities,
+      secretSyncMs: this.secretSyncMs,
       clusterDomain: 'cluster.local',
       nowMs,
     });

@@ -1,4 +1,5 @@
 /** Table tests for reconcile. Each row has a claim, an observation and the expected actions. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
@@ -6,6 +7,7 @@ import type { Action } from '../../../src/operator/core/action.ts';
 import { formedClusterId } from '../../../src/operator/core/active-restore.ts';
 import type { Observed } from '../../../src/operator/core/observed.ts';
 import type { ReconcileResult } from '../../../src/operator/core/pass.ts';
+import type { ReconcileSettings } from '../../../src/operator/core/step.ts';
 import { disruptionBudget } from '../../../src/operator/features/membership/disruption-budget.ts';
 import { clientService, peerService } from '../../../src/operator/features/membership/services.ts';
 import { reconcile } from '../../../src/operator/reconcile.ts';
@@ -43,12 +45,14 @@ export function run(
   members: Readonly<Record<string, MemberOptions>>,
   more: Parameters<typeof observedOf>[2] = {},
   nowMs = startMs,
+  settings: Partial<ReconcileSettings> = {},
 ): ReconcileResult {
   const voters = Object.values(members).filter(
     ({ listed }) => listed !== false && listed?.isLearner !== true,
   ).length;
   const objects = settled(cluster, voters);
-  return reconcile(inputOf(cluster, observedOf(cluster, members, { objects, ...more }), nowMs));
+  const input = inputOf(cluster, observedOf(cluster, members, { objects, ...more }), nowMs);
+  return reconcile({ ...input, settings: { ...input.settings, ...settings } });
 }
 
 /** Passes over a formed cluster. As after a restart, each knows only the last status. */
@@ -56,6 +60,7 @@ export class Passes {
   spec: object;
   annotations: Record<string, string> = {};
   more: Parameters<typeof run>[2];
+  settings: Parameters<typeof run>[4];
   #members: Parameters<typeof run>[1];
   #status: object = formed.status;
   #nowMs = startMs;
@@ -73,7 +78,7 @@ export class Passes {
   after(seconds: number, changed: Parameters<typeof run>[1] = {}): ReconcileResult {
     this.#nowMs += seconds * 1_000;
     this.#members = { ...this.#members, ...changed };
-    const result = run(this.cluster, this.#members, this.more, this.#nowMs);
+    const result = run(this.cluster, this.#members, this.more, this.#nowMs, this.settings);
     this.#status = JSON.parse(JSON.stringify(result.status));
     return result;
   }

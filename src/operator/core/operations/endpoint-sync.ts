@@ -4,7 +4,7 @@
  */
 
 import { isoSeconds } from '../../api/conditions.ts';
-import { reconcileLimits } from '../limits.ts';
+import { defaultWaits } from '../limits.ts';
 import { isOnTerminatingClaim } from '../member-health.ts';
 import { type MemberState, voters } from '../state.ts';
 import { type PlanInput, type StepOutcome, waitFor } from '../step.ts';
@@ -26,7 +26,8 @@ export function awaitEndpointSync(input: PlanInput, member: MemberState): StepOu
   if (isOnTerminatingClaim(member)) return undefined;
   const others = voters(input.state).filter((one) => one !== member);
   const promotedMs = others.map((one) => Date.parse(promotedTimeOf(input, one) ?? '') || 0);
-  const untilMs = Math.min(...promotedMs) + reconcileLimits.endpointSyncMs;
+  const { endpointSyncMs = defaultWaits.endpointSyncMs } = input.settings;
+  const untilMs = Math.min(...promotedMs) + endpointSyncMs;
   if (others.length === 0 || input.nowMs >= untilMs) return undefined;
   const message = `${member.name} leaves at ${isoSeconds(untilMs)}, so that clients that sync their endpoints learn of the new members`;
   return waitFor('RemovingMember', message);

@@ -123,6 +123,13 @@ test('the last member that clients know stays until they have synced their endpo
   assert.equal(doing(passes.after(1)), 'move-leader main-0 to main-1');
 });
 
+test('clients that sync less often get the time that the operator’s flag sets', () => {
+  const passes = promoted();
+  passes.settings = { endpointSyncMs: 300_000 };
+  assert.match(doing(passes.after(299)), /^wait: main-0 leaves at/);
+  assert.equal(doing(passes.after(1)), 'move-leader main-0 to main-1');
+});
+
 test('a member on a deleted claim does not wait for clients', () => {
   const deleted = { 'main-0': { volume: { state: 'deleting' } } } as const;
   assert.equal(doing(promoted().after(1, deleted)), 'move-leader main-0 to main-1');

@@ -4,12 +4,15 @@
  */
 import type { ObservedInstance } from '../../core/observed.ts';
 
-/** By then a kubelet has refreshed the files without being prompted. */
-export const KUBELET_SYNC_MS = 120_000;
 /** A pod is annotated a second time, because the first may overtake the kubelet's Secret watch. */
 const AGAIN_MS = 10_000;
 /** The time that a prompted kubelet gets to write the files, and the member to read them. */
 const RELOAD_MS = 15_000;
+
+export type Readers = {
+  readonly instances: readonly ObservedInstance[];
+  readonly secretSyncMs: number;
+};
 
 export type Delivery = {
   /** The pods to annotate now. */
@@ -20,10 +23,10 @@ export type Delivery = {
 
 export function deliveryOf(
   writtenMs: number,
-  instances: readonly ObservedInstance[],
+  { instances, secretSyncMs }: Readers,
   nowMs: number,
 ): Delivery {
-  const [againMs, latestMs] = [writtenMs + AGAIN_MS, writtenMs + KUBELET_SYNC_MS];
+  const [againMs, latestMs] = [writtenMs + AGAIN_MS, writtenMs + secretSyncMs];
   const pods = instances.filter(
     ({ container, refreshedMs }) =>
       refreshedMs !== undefined && container.state === 'running' && container.startedMs < againMs,

@@ -2,6 +2,7 @@ import type { X509Certificate } from 'node:crypto';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { IssuerRef, SurfaceSpec, TlsSurface, TrustRecord } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { defaultWaits } from '../../core/limits.ts';
 import type { ObservedSecret, ObservedTls } from '../../core/observed/tls.ts';
 import type { ObservedInstance } from '../../core/observed.ts';
 import { peerServiceName } from '../../resources/names.ts';
@@ -19,7 +20,7 @@ import {
   withIssuanceStatus,
 } from './cert-manager.ts';
 import { isSelfSigned, tlsSecret, union, without } from './certificate-text.ts';
-import { type Delivery, KUBELET_SYNC_MS } from './delivery.ts';
+import type { Delivery } from './delivery.ts';
 import type { AwaitedClients, Rotation } from './rotation.ts';
 import { mountedSecrets, securedSurfaces, sourceSecrets } from './secret-names.ts';
 import {
@@ -46,6 +47,7 @@ export type CertificateInput = ObservedTls & {
   readonly instances?: readonly ObservedInstance[];
   /** The IDs of the connected clients' CAs; absent if that of any client is unknown. */
   readonly clientAuthorities?: readonly string[] | undefined;
+  readonly secretSyncMs?: number | undefined;
   readonly nowMs: number;
 };
 
@@ -67,8 +69,8 @@ export type CertificatePlan = {
 /** Certificates are backdated to allow for clock skew. */
 const backdatedMs = 300_000;
 const caMsMin = 10 * 365 * 86_400_000;
-/** The time that pods get to pick up a changed Secret. */
-const settling = { minMs: KUBELET_SYNC_MS, maxMs: 3_600_000 };
+/** The most time that pods get to pick up a changed Secret. */
+const settleMsMax = 3_600_000;
 
 /**
  * Computes the next content of the Secrets from their current content, the resource and the time.
@@ -117,7 +119,13 @@ type OnePlan = Partial<SurfacePlan> & {
 };
 
 function planOf(input: CertificateInput, surface: TlsSurface, spec: SurfaceSpec): OnePlan {
-  const { cluster, secrets, instances = [], nowMs } = input;
+  const {
+    cluster,
+    secrets,
+    instances = [],
+    secretSyncMs = defaultWaits.secretSyncMs,
+    nowMs,
+  } = input;
   const mounted = mountedSecrets(cluster, surface);
   const refused = secrets
     .filter(({ name }) => !input.users?.wanted.some(({ secretName }) => secretName === name))
@@ -145,11 +153,11 @@ function planOf(input: CertificateInput, surface: TlsSurface, spec: SurfaceSpec)
     }),
   );
   const users = surface === 'client' ? userSecrets(input, sources.leaves[0]) : [];
-  const settleMs = Math.min(Math.max(spec.durationMs / 100, settling.minMs), settling.maxMs);
-  const { renewBeforeMs } = spec;
+  const settleMs = Math.min(Math.max(spec.durationMs / 100, secretSyncMs), settleMsMax);
+  const times = { secretSyncMs, settleMs, renewBeforeMs: spec.renewBeforeMs };
   const awaited = spec.awaitClients && awaitedClients(input);
   const plan = planSurface(
-    { mounted: wanted, users, caBundle, trust, instances, settleMs, renewBeforeMs, awaited },
+    { mounted: wanted, users, caBundle, trust, instances, ...times, awaited },
     nowMs,
   );
   const writes = [...plan.writes, ...recordRemoval(input, surface, plan.record)];

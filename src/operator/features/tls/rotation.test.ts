@@ -48,6 +48,12 @@ test('an application that restarts once, when it is told to, can connect at ever
   assert.deepEqual([after(60 * minute), second()], [undefined, true]);
 });
 
+test('clients get their certificates only once slower kubelets have brought the new CA', () => {
+  const { world, after } = rotating();
+  world.secretSyncMs = 5 * minute;
+  assert.deepEqual([after(5 * minute - 1), after(1)], ['clients', 'members']);
+});
+
 test('awaitClients holds each step until the old CA has been unused for two minutes', () => {
   const { world, after, first, old } = rotating({ awaitClients: true });
   after(2 * minute);

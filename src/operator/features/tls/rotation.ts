@@ -1,6 +1,5 @@
 /** When each step of a CA's rotation is due. surface-secrets.ts takes the steps. */
 import type { X509Certificate } from 'node:crypto';
-import { KUBELET_SYNC_MS } from './delivery.ts';
 import { caIds } from './trust-record.ts';
 
 /** gRPC's longest pause between two dials. A client that is only reconnecting is back by then. */
@@ -36,6 +35,7 @@ export type RotationFacts = {
   readonly loadedMs: number;
   /** When everybody has had the usual time to read the last change of any Secret. */
   readonly settledMs: number;
+  readonly secretSyncMs: number;
   readonly awaited: AwaitedClients | undefined;
 };
 
@@ -52,9 +52,9 @@ export function scheduleRotation(facts: RotationFacts, nowMs: number): Rotation 
 }
 
 /** No wait lets the members serve an expired certificate, which would cut off every client. */
-function latestMs({ step, outgoing, membersChain }: RotationFacts): number {
+function latestMs({ step, outgoing, membersChain, secretSyncMs }: RotationFacts): number {
   const endOf = ({ validToDate }: X509Certificate) => validToDate.getTime();
   const caEndMs = outgoing.length > 0 ? Math.max(...outgoing.map(endOf)) : Infinity;
   if (step === 'removal') return caEndMs;
-  return Math.min(caEndMs, ...membersChain.map(endOf)) - KUBELET_SYNC_MS;
+  return Math.min(caEndMs, ...membersChain.map(endOf)) - secretSyncMs;
 }

@@ -125,6 +125,7 @@ export const certificatesOf = oncePer((input: PlanInput) => {
     nowMs,
     externalHosts: hosts,
     instances: observed.instances,
+    secretSyncMs: settings.secretSyncMs,
     clientAuthorities: cluster.spec.tls?.client?.awaitClients && clientAuthorities(input).known,
   });
 });

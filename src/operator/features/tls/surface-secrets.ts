@@ -1,6 +1,5 @@
 import type { X509Certificate } from 'node:crypto';
 import type { TrustRecord } from '../../api/cluster/tls.ts';
-import type { ObservedInstance } from '../../core/observed.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import type { PairPlan, SecretPlan } from '../../resources/secret-plan.ts';
 import { secretAnnotations } from '../../resources/tls-names.ts';
@@ -13,7 +12,7 @@ import {
   union,
   without,
 } from './certificate-text.ts';
-import { type Delivery, deliveryOf, KUBELET_SYNC_MS } from './delivery.ts';
+import { type Delivery, deliveryOf, type Readers } from './delivery.ts';
 import {
   type AwaitedClients,
   type Rotation,
@@ -36,14 +35,13 @@ export type SurfacePlan = {
   readonly delivery: Delivery | undefined;
 };
 
-type Surface = {
+type Surface = Readers & {
   /** The members' Secret comes first. */
   readonly mounted: readonly DesiredSecret[];
   readonly users: readonly DesiredSecret[];
   /** The CAs of the source. */
   readonly caBundle: readonly X509Certificate[];
   readonly trust: Trust;
-  readonly instances: readonly ObservedInstance[];
   readonly settleMs: number;
   readonly renewBeforeMs: number;
   readonly awaited: AwaitedClients | undefined;
@@ -72,7 +70,7 @@ export function planSurface(surface: Surface, nowMs: number): SurfacePlan {
     (members.isUseless && trust.ids.some((id) => !caIds(caBundle).includes(id)));
   const isUrgent = isWithdrawing || isAbrupt;
   const wasUrgent = members.found?.annotations[secretAnnotations.urgent] === 'true';
-  const delivery = deliveryOf(members.changedMs, surface.instances, nowMs);
+  const delivery = deliveryOf(members.changedMs, surface, nowMs);
   const rotation = isWithdrawing ? undefined : rotationOf(surface, states, known, nowMs);
   const isDue = (step: RotationStep): boolean =>
     rotation ? rotation.step === step && nowMs >= rotation.atMs : nowMs >= delivery.doneMs;
@@ -96,7 +94,7 @@ export function planSurface(surface: Surface, nowMs: number): SurfacePlan {
 
 /** Undefined if no CA is changing. */
 function rotationOf(
-  { caBundle, settleMs, awaited }: Surface,
+  { caBundle, settleMs, secretSyncMs, awaited }: Surface,
   states: readonly State[],
   known: readonly X509Certificate[],
   nowMs: number,
@@ -107,7 +105,7 @@ function rotationOf(
   const leaving = without(known, caBundle);
   if (leaving.length === 0 && !states.some(changesSigner)) return undefined;
   const isBundleDue = without(caBundle, members.bundle).length > 0;
-  const loadedMs = (isBundleDue ? nowMs : members.changedMs) + KUBELET_SYNC_MS;
+  const loadedMs = (isBundleDue ? nowMs : members.changedMs) + secretSyncMs;
   const settledMs = Math.max(...states.map(({ changedMs }) => changedMs)) + settleMs;
   const isSigned = !changesSigner(members);
   // Clients with certificates that the operator does not issue must wait for the members too.
@@ -119,8 +117,11 @@ function rotationOf(
     !isSigned && isTrusted(members.chain, [ca]) && !isSignedBy(members.leaf, [ca]);
   const kept = caIds(caBundle);
   const outgoing = known.filter((ca) => !kept.includes(caId(ca)) || stopsSigning(ca));
-  const membersChain = members.chain;
-  return scheduleRotation({ step, outgoing, membersChain, loadedMs, settledMs, awaited }, nowMs);
+  const times = { loadedMs, settledMs, secretSyncMs };
+  return scheduleRotation(
+    { step, outgoing, membersChain: members.chain, ...times, awaited },
+    nowMs,
+  );
 }
 
 export function isSignedBy(leaf: PairPlan, caBundle: readonly X509Certificate[]): boolean {
