@@ -25,9 +25,6 @@ export function kubectlEtcd({ namespace }: TestedCluster, ...args: readonly stri
   return command(join(etcdTs, '../kubectl-etcd'), '-n', namespace, ...args);
 }
 
-/** Stories that run side by side share the image. */
-let imageLoaded: Promise<void> | undefined;
-
 async function loadImage(): Promise<void> {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'application-'));
   copyFileSync(peerProgram('client-application'), join(folder.path, 'application'));
@@ -58,7 +55,7 @@ export class Application {
 
   /** Gives the nodes its image, and declares the role `app` for its users. */
   async install(): Promise<void> {
-    await (imageLoaded ??= loadImage());
+    await loadImage();
     const permissions = [{ prefix: '/app/', access: 'ReadWrite' }];
     await this.#cluster.declare('EtcdRole', 'app', { permissions });
   }

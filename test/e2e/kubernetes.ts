@@ -68,21 +68,23 @@ export const testProcess = Object.values(networkInterfaces())
 
 export const operatorNamespace = 'etcd-operator';
 
-/** Stories that run side by side take turns, because Helm refuses two changes at once. */
-let lastInstall = Promise.resolve();
+/** run.sh leaves it set only for kubelets that it has configured. */
+const syncSeconds = Number(process.env['K8S_SYNC']);
 
 /** Installs or upgrades the operator in its own namespace. */
-export function installOperator(
+export async function installOperator(
   from = image,
   tree = repositoryRoot,
   ...flags: readonly string[]
 ): Promise<void> {
-  const install = async (): Promise<void> => {
-    await makeNamespace(operatorNamespace);
-    await installChart('etcd-operator', { image: from, tree }, ...flags);
-  };
-  lastInstall = lastInstall.then(install, install);
-  return lastInstall;
+  const waits = syncSeconds ? [`--set=secretSyncWait=${3 * syncSeconds}s`] : [];
+  await makeNamespace(operatorNamespace);
+  await installChart('etcd-operator', { image: from, tree }, ...waits, ...flags);
+}
+
+/** For a story that replaces members, and has no client that syncs its endpoints. */
+export function installHastyOperator(): Promise<void> {
+  return installOperator(image, repositoryRoot, '--set=endpointSyncWait=5s');
 }
 
 /** Installs or upgrades a Helm release in the operator's namespace, from a checkout's chart. */

@@ -15,7 +15,8 @@
 #                     how to kill a container's process on its node; without them that is skipped.
 # K8S_NODES is the number of workers of a lab or kind cluster that is made; without any, its one node
 # runs the pods. Workers are spread over three zones. K8S_NODE_GRACE and K8S_TOLERATION are the seconds
-# until a silent node is not ready (50), and until its pods are evicted (300). K8S_VERSION (such as
+# until a silent node is not ready (50), and until its pods are evicted (300). K8S_SYNC is the kubelets'
+# syncFrequency in seconds (60), and shortens the operator's wait for Secrets. K8S_VERSION (such as
 # 1.35.2), K8S_IP_FAMILY (ipv4 or ipv6) and K8S_DOMAIN (cluster.local) also apply to both.
 # The image is built from this tree, unless E2E_IMAGE names one that the nodes have or
 # that E2E_IMAGE_ARCHIVE holds.
@@ -147,6 +148,7 @@ kubeadmConfigPatches:
 - |
   kind: KubeletConfiguration
   nodeLeaseDurationSeconds: $((grace * 4 / 5))
+  syncFrequency: ${K8S_SYNC:-60}s
 nodes:
 - role: control-plane
 END
@@ -199,6 +201,7 @@ fi
 trap finish EXIT
 trap 'exit 130' INT TERM
 "use_$place"
+[ "$place" = lab ] || [ -n "${made_kind:-}" ] || unset K8S_SYNC
 for program in kubectl helm; do
   command -v "$program" >/dev/null || refuse "needs $program"
 done

@@ -12,6 +12,7 @@ import { ContinuousWriter } from './continuous-writer.ts';
 import {
   api,
   clientEndpointAt,
+  command,
   installOperator,
   kubectl,
   makeClaim,
@@ -48,6 +49,12 @@ export function applicationOf(cluster: TestedCluster, address?: () => Promise<st
       await cluster.security(pod),
       login,
     );
+}
+
+/** What openssl prints of a handshake with that port, whether or not it succeeds. */
+export function greeting(pod: V1Pod | undefined, port: number): Promise<string> {
+  const shell = `openssl s_client -connect ${pod?.status?.podIP}:${port} </dev/null 2>&1 || true`;
+  return command('timeout', '10', 'sh', '-c', shell);
 }
 
 export class SecuredCluster extends TestedCluster {

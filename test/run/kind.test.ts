@@ -38,7 +38,7 @@ test('pods and Services are routed to nodes for as long as the run lasts', { ski
 });
 
 test('a new cluster has the zones and the timeouts of the lab', { skip }, () => {
-  const settings = { K8S_NODES: '4', K8S_NODE_GRACE: '20', K8S_TOLERATION: '30' };
+  const settings = { K8S_NODES: '4', K8S_NODE_GRACE: '20', K8S_TOLERATION: '30', K8S_SYNC: '10' };
   const { nodes, kubeadmConfigPatches } = parse(
     runAmong(standIns, script, { ...env, ...settings }).stderr,
   ) as { nodes: { labels?: Record<string, string> }[]; kubeadmConfigPatches: string[] };
@@ -53,7 +53,7 @@ test('a new cluster has the zones and the timeouts of the lab', { skip }, () => 
         apiServer: { extraArgs: { 'default-unreachable-toleration-seconds': '30' } },
         controllerManager: { extraArgs: { 'node-monitor-grace-period': '20s' } },
       },
-      { kind: 'KubeletConfiguration', nodeLeaseDurationSeconds: 16 },
+      { kind: 'KubeletConfiguration', nodeLeaseDurationSeconds: 16, syncFrequency: '10s' },
     ],
   );
 });

@@ -22,13 +22,13 @@ test('every suite is in exactly one part, or is nightly and has its claim kept b
     assert.ok([...short, ...inParts].includes(keeper), keeper);
 });
 
-test("the parts run every test file but that of the soak's own checks", () => {
+test("the parts run every test file but the soak's own checks and the repairs by hand", () => {
   const run = new Set(suites.flatMap((suite) => filesOf(suite, repositoryRoot)));
   const all = globSync('{src,test,tools}/**/*.test.ts', { cwd: repositoryRoot });
-  assert.deepEqual(
-    all.filter((file) => !run.has(file)),
-    ['test/faults/soak/verdict.test.ts'],
-  );
+  assert.deepEqual(all.filter((file) => !run.has(file)).sort(), [
+    'test/e2e/by-hand/losses-by-hand.test.ts',
+    'test/faults/soak/verdict.test.ts',
+  ]);
 });
 
 test('no simulation of a part is ended by the clock', () => {

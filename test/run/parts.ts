@@ -26,7 +26,7 @@ export const longSuitesByPart = {
   'k8s-backup': ['e2e-backup', 'e2e-production'],
   'k8s-recovery': ['e2e-losses', 'e2e-runbooks', 'e2e-way-back'],
   'k8s-sites': ['e2e-standby', 'e2e-lost-site'],
-  'k8s-nodes': ['e2e-nodes', 'e2e-node-pool', 'e2e-control-plane', 'e2e-rollback'],
+  'k8s-nodes': ['e2e-nodes', 'e2e-control-plane', 'e2e-rollback'],
   'k8s-platforms': ['e2e-1.30', 'e2e-1.35', 'e2e-ipv6', 'e2e-takeover'],
   'k8s-lab': ['apiserver', 'e2e-disks', 'e2e-outages'],
 };
@@ -44,6 +44,7 @@ export const nightlySuites: Readonly<Record<string, readonly string[]>> = {
   // The run with IPv6 has the same story and version.
   'e2e-1.37': ['e2e-ipv6'],
   // These claim nothing about the product.
+  'e2e-by-hand': [],
   bench: [],
   failover: [],
   lab: [],

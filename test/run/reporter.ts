@@ -15,8 +15,6 @@ export type Outcome = {
 /** A report that lacks it is of a process that ended early, even if with exit code 0. */
 export const lastLine = 'end';
 export const together = join(import.meta.dirname, 'together.ts');
-/** The name of its group of files that run at once. The group fails only if one of them does. */
-export const sideBySide = 'side by side';
 
 // oxlint-disable-next-line import/no-default-export -- node:test loads a reporter's default export.
 export default async function* report(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
@@ -29,7 +27,7 @@ export default async function* report(events: AsyncIterable<TestEvent>): AsyncGe
       if (shared?.kinds.size === 0)
         outcome = { kind: 'failed', name: shared.file, why: 'the file has no test', seconds: 0 };
     } else if (event.type === 'test:fail' && event.data.file === together) {
-      if (shared?.kinds.has('failed') || event.data.name === sideBySide) continue;
+      if (shared?.kinds.has('failed')) continue;
     }
     if (outcome === undefined) continue;
     shared?.kinds.add(outcome.kind);

@@ -169,23 +169,6 @@ test('files that share a process keep their own hooks and verdicts', async (t) =
   );
 });
 
-test('files that share a process can run at once, each with its tests in turn', async (t) => {
-  const meeting = (own: string, other: string) => `
-    test('meets', async () => {
-      globalThis.${own} = 'waits';
-      while (!globalThis.${other}) await new Promise(setImmediate);
-      globalThis.${own} = 'met';
-    });
-    test('follows', () => { throw new Error(globalThis.${own}); });`;
-  const sources = { 'a.mjs': meeting('a', 'b'), 'b.mjs': meeting('b', 'a'), 'c.mjs': passing };
-  const result = await run(t, sources, { processOf: () => 'all', env: { FILES_AT_ONCE: '2' } })
-    .done;
-  assert.deepEqual(
-    judge(result, lenient).map(({ file, kind, why }) => `${file} ${kind} ${why}`.trim()),
-    ['a.mjs passed', 'a.mjs failed met', 'b.mjs passed', 'b.mjs failed met', 'c.mjs passed'],
-  );
-});
-
 test('a shared process fails if one file ends it, or throws after its tests', async (t) => {
   for (const body of ['process.exit(0)', 'void setImmediate(() => { throw new Error(); })']) {
     const sources = { 'a.mjs': `test('a', () => ${body});`, 'b.mjs': passing };

@@ -1,6 +1,5 @@
 /** The suites that need a real Kubernetes. */
 import { existsSync } from 'node:fs';
-import { dirname } from 'node:path';
 import type { Suite } from './suite.ts';
 import { hasProgram, missingRoot, missingTool, type Tool } from './tools.ts';
 import type { AllowedSkip } from './verdict.ts';
@@ -16,34 +15,28 @@ export const storySuites: readonly Suite[] = [
       (one) => `test/e2e/install/${one}.test.ts`,
     ),
   },
-  {
-    ...e2e(
-      'e2e-operator',
-      `The life cycle of plain clusters, full stores, fencing and hibernation, and the
+  e2e(
+    'e2e-operator',
+    `The life cycle of plain clusters, full stores, fencing and hibernation, and the
       settings of pods.`,
-    ),
-    ...sideBySide('test/e2e/operator/operator.test.ts'),
-  },
+  ),
   platform('1.37', { K8S_VERSION: '1.37.3' }),
   platform('1.35', { K8S_VERSION: '1.35.2' }, 'kubernetes-1.35.2'),
   platform('1.30', { K8S_VERSION: '1.30.14' }, 'kubernetes-1.30.14'),
   platform('ipv6', { K8S_IP_FAMILY: 'ipv6', K8S_DOMAIN: 'k8s.test' }),
   {
-    ...e2e(
-      'e2e-security',
-      'TLS and users go on and off under load, and certificates and CAs change.',
-    ),
-    ...sideBySide(),
+    ...e2e('e2e-security', 'TLS, users and network policies go on and off under load.'),
+    env: { K8S_SYNC: '10' },
   },
   {
     ...e2e(
       'e2e-applications',
-      `On a real Kubernetes, a pod with etcd's Go client, a lock and a watch sees what
-      docs/guides/applications.md#what-each-operation-means says.`,
+      `On a real Kubernetes, pods with etcd's Go client, a lock and a watch see what
+      docs/guides/applications.md#what-each-operation-means says. New CAs restart no member.`,
       'bundle',
       'peers',
     ),
-    ...sideBySide(),
+    env: { K8S_SYNC: '10' },
   },
   e2e('e2e-kubectl', "Each command of the plugin, run by a namespace's admin, with TLS and users."),
   e2e('e2e-cert-manager', 'Certificates from a real cert-manager.', 'cert-manager'),
@@ -83,11 +76,8 @@ export const storySuites: readonly Suite[] = [
     'peers',
     'kube-apiserver',
   ),
-  e2e(
-    'e2e-losses',
-    `Losses on a real Kubernetes. It prints how long each recovery takes, with and without
-      the operator.`,
-  ),
+  e2e('e2e-losses', 'Losses on a real Kubernetes. It prints how long each recovery takes.'),
+  e2e('e2e-by-hand', 'The same losses without the operator, to compare the times.'),
   {
     ...e2e(
       'e2e-disks',
@@ -118,10 +108,7 @@ export const storySuites: readonly Suite[] = [
     'e2e-webhook',
     'A cluster whose pods a webhook changes, on nodes that only the changed pods tolerate.',
   ),
-  e2e(
-    'e2e-way-back',
-    'A cluster recovers from the loss of its majority, of every volume, and of its Secrets.',
-  ),
+  e2e('e2e-way-back', 'A cluster recovers from the loss of every volume, and of its Secrets.'),
   {
     ...e2e('e2e-rollback', 'Bad updates roll back, and volumes change their class, under load.'),
     env: { K8S_NODES: '2' },
@@ -139,13 +126,9 @@ export const storySuites: readonly Suite[] = [
   {
     ...e2e(
       'e2e-nodes',
-      'Machines fail and are replaced, under local and network volumes. No write is lost.',
+      'Machines fail, are drained and are replaced, under two kinds of volumes. No write is lost.',
     ),
     env: { K8S_NODES: '4', K8S_NODE_GRACE: '20', K8S_TOLERATION: '20' },
-  },
-  {
-    ...e2e('e2e-node-pool', 'Every node is drained and replaced, and no write fails.'),
-    env: { K8S_NODES: '4' },
   },
   {
     ...e2e(
@@ -174,8 +157,8 @@ export const storySuites: readonly Suite[] = [
 
 /** The only skips that pass under CI=true. */
 export const allowedSkips: readonly AllowedSkip[] = hasProgram('kind')
-  ? ['losses', 'losses-by-hand'].map((name) => ({
-      file: `test/e2e/losses/${name}.test.ts`,
+  ? ['losses/losses', 'by-hand/losses-by-hand'].map((name) => ({
+      file: `test/e2e/${name}.test.ts`,
       why: 'the volumes of this Kubernetes belong to their nodes',
       because: "kind's volumes cannot be tied to a node that a test makes up; the lab's can",
     }))
@@ -194,16 +177,6 @@ export function e2e(name: string, shows: string, ...more: readonly Tool[]): Suit
     tools: ['kubernetes', 'buildah', 'image', ...more],
     missing: () => missingKubernetes() || more.map(missingTool).find(Boolean) || false,
   };
-}
-
-/**
- * The suite's stories share one lab and its operator, and wait for their timers together. One that
- * stops the operator or a node must stay `apart`. Beside kind's own pods, two cores have no room.
- */
-function sideBySide(...apart: readonly string[]): Partial<Suite> {
-  if (hasProgram('kind')) return {};
-  const processOf = (file: string): string => (apart.includes(file) ? file : dirname(file));
-  return { processOf, env: { FILES_AT_ONCE: '4' } };
 }
 
 /** One story on another version or network of Kubernetes. */

@@ -18,8 +18,9 @@ import {
   makeNamespace,
   operatorNamespace,
   until,
+  whileOperatorIsDown,
 } from '../kubernetes.ts';
-import { loseQuorum } from '../lose-data.ts';
+import { killPods, loseVolumes } from '../lose-data.ts';
 import { declareWriter, password, security } from '../secured-cluster.ts';
 import { story } from '../story.ts';
 import { TestedCluster } from '../tested-cluster.ts';
@@ -309,19 +310,24 @@ step('hibernate and wake keep the data', async () => {
   assert.match(await admin('etcd ctl put kept later --prev-kv'), /PLANTED-value/);
 });
 
-step('recover goes on from the last member', async () => {
-  const followers = (await cluster.settled(3)).members.filter(({ isLeader }) => !isLeader);
-  await loseQuorum(
-    namespace,
-    followers.map(({ name }) => name),
-  );
-  await cluster.says(/WaitingForConfirmation/);
-  assert.match(await admin('etcd status'), /kubectl etcd recover main/);
-  assert.match(await admin('etcd recover --yes'), /has recovered from/);
-  assert.equal(await valueOf('kept'), 'later');
-  await admin('etcd recover --acknowledge');
-  assert.equal((await cluster.condition('DataLossPossible'))?.status, 'False');
-});
+step(
+  'recover goes on from the last member, although it and the operator have restarted',
+  async () => {
+    const { members } = await cluster.settled(3);
+    const names = (leads: boolean) =>
+      members.flatMap((one) => (one.isLeader === leads ? one.name : []));
+    await whileOperatorIsDown(async () => {
+      await loseVolumes(namespace, names(false));
+      await killPods(namespace, names(true));
+    });
+    await cluster.says(/WaitingForConfirmation/);
+    assert.match(await admin('etcd status'), /kubectl etcd recover main/);
+    assert.match(await admin('etcd recover --yes'), /has recovered from/);
+    assert.equal(await valueOf('kept'), 'later');
+    await admin('etcd recover --acknowledge');
+    assert.equal((await cluster.condition('DataLossPossible'))?.status, 'False');
+  },
+);
 
 step('restore goes back to the backup', async () => {
   assert.match(await admin('etcd restore --backup good --yes'), /is restored to revision/);

@@ -44,6 +44,7 @@ containerRuntimeEndpoint: unix://$DISK/containerd.sock
 cgroupDriver: cgroupfs
 cgroupRoot: "$CGROUP"
 nodeLeaseDurationSeconds: $((NODE_GRACE * 4 / 5))
+syncFrequency: ${SYNC}s
 failCgroupV1: false
 failSwapOn: false
 oomScoreAdj: 0

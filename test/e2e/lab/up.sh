@@ -21,7 +21,8 @@ fi
 trap 'tail -n 5 "$STATE"/log/*.log >&2 || true; "$HERE/down.sh"' EXIT
 mkdir -p "$STATE"/{etcd,images}
 [ "$count" = 0 ] || mkdir "$STATE/nodes"
-printf 'NODE_GRACE=%d TOLERATION=%d DOMAIN=%q\n' "${K8S_NODE_GRACE:-50}" "${K8S_TOLERATION:-300}" "$domain" >"$STATE/settings"
+printf 'NODE_GRACE=%d TOLERATION=%d SYNC=%d DOMAIN=%q\n' \
+  "${K8S_NODE_GRACE:-50}" "${K8S_TOLERATION:-300}" "${K8S_SYNC:-60}" "$domain" >"$STATE/settings"
 select_node lab
 
 # --- the network: a veth pair is the only way in, and there is no way out ---

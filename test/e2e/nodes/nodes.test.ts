@@ -11,7 +11,7 @@ import { resources } from '../../../src/operator/kubernetes-client/resources.ts'
 import { ContinuousWriter } from '../continuous-writer.ts';
 import {
   api,
-  installOperator,
+  installHastyOperator,
   kubectl,
   makeNamespace,
   operatorNamespace,
@@ -93,7 +93,7 @@ async function leavesService({ metadata }: V1Pod, fault: () => Promise<void>): P
 step(
   'two clusters run on three nodes each, under load',
   async () => {
-    await installOperator();
+    await installHastyOperator();
     const binding = '{.items[?(@.volumeBindingMode=="WaitForFirstConsumer")].metadata.name}';
     const [storageClassName] = (await kubectl('get', 'sc', `-o=jsonpath=${binding}`)).split(' ');
     for (const cluster of clusters) {
@@ -189,9 +189,16 @@ step(
   'every node is drained and replaced in turn, the members spread again, and no request fails',
   (t) =>
     failsNoRequest(t, async () => {
+      const [first = []] = await ids();
+      let waitsForSuccessor = false;
       for (const node of await workers()) {
         const before = await settled();
-        await kubectl('drain', node.name, '--delete-emptydir-data', '--ignore-daemonsets');
+        await kubectl('cordon', node.name);
+        const drain = ['--delete-emptydir-data', '--ignore-daemonsets', '--timeout=30s'];
+        await until(`${node.name} is drained`, () => kubectl('drain', node.name, ...drain));
+        const { members = [] } = (await local.status()) ?? {};
+        const others = members.filter((one) => one.node !== node.name && one.phase === 'Ready');
+        if (waitsForSuccessor) assert.ok(others.length >= 3, `${node.name} had no successor`);
         await node.destroy();
         await kubectl('delete', 'node', node.name);
         for (const [at, cluster] of clusters.entries()) {
@@ -201,13 +208,29 @@ step(
         }
         await node.start();
         await until('the node is back', () => kubectl('get', 'node', node.name));
+        await untilUntainted(node);
         await writesGoOn();
+        if (waitsForSuccessor || !before[0]?.members.some((one) => one.node === node.name))
+          continue;
+        // One member has left before it had a successor, as by default. The others must not.
+        await local.patch({ placement: { moveOffCordonedNodes: true } });
+        const budget = [
+          'pdb',
+          '-n',
+          local.namespace,
+          'local',
+          '-o=jsonpath={.status.desiredHealthy}',
+        ];
+        await until('a budget for all', async () => (await kubectl('get', ...budget)) === '3');
+        waitsForSuccessor = true;
       }
+      await local.patch({ placement: { moveOffCordonedNodes: null } });
       for (const cluster of clusters) {
         const isSpread = async () => (await cluster.condition('FaultTolerant'))?.status === 'True';
         await until(`${cluster.name} is spread`, isSpread, 2 * longPatienceMs);
       }
-      await settled();
+      const [last = []] = await ids();
+      assert.deepEqual([waitsForSuccessor, last.filter((id) => first.includes(id))], [true, []]);
     }),
   skip,
 );

@@ -3,15 +3,20 @@
  * manifest; then each of the two goes off and on again. A writer outside loses nothing.
  */
 import assert from 'node:assert/strict';
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import type { V1Pod } from '@kubernetes/client-node';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import { command, kubectl, until } from '../kubernetes.ts';
-import { password, SecuredCluster, security, tls } from '../secured-cluster.ts';
+import { greeting, password, SecuredCluster, security, tls } from '../secured-cluster.ts';
 import { story } from '../story.ts';
+import { TestedCluster } from '../tested-cluster.ts';
 
 const cluster = new SecuredCluster('e2e-secured');
 const { namespace, writer, application } = cluster;
 const step = story(writer);
+const service = `main.${namespace}.svc:2379`;
 const kept = { size: 3, storageSpec: { retentionPolicy: { whenDeleted: 'Retain' } } };
 
 step('a cluster with certificates and users runs, under load', () => cluster.begin(kept));
@@ -41,42 +46,58 @@ step('only probes and metrics are answered in cleartext, whichever port is asked
   const [pod] = await cluster.pods();
   assert.ok(pod !== undefined);
   assert.deepEqual(await listeningPorts(pod), [2379, 2380, 2381]);
-  const address = pod.status?.podIP ?? '';
-  const curl = (port: number, path: string, ...words: readonly string[]): Promise<string> =>
-    command('curl', '-sS', '--max-time', '10', ...words, `http://${address}:${port}${path}`);
-  const greet = (port: number): Promise<string> => {
-    const shell = `openssl s_client -connect ${address}:${port} </dev/null 2>&1 || true`;
-    return command('timeout', '10', 'sh', '-c', shell);
-  };
   for (const port of [2379, 2380]) {
     for (const path of ['/health', '/version', '/metrics', '/members']) {
-      await assert.rejects(curl(port, path), /Empty reply|reset by peer/, `${port}${path}`);
+      await assert.rejects(curl(pod, port, path), /Empty reply|reset by peer/, `${port}${path}`);
     }
-    assert.match(await greet(port), /BEGIN CERTIFICATE/);
+    assert.match(await greeting(pod, port), /BEGIN CERTIFICATE/);
   }
-  assert.match(await curl(2381, '/health'), /"health":"true"/);
-  assert.match(await curl(2381, '/metrics'), /etcd_server_has_leader 1/);
-  assert.doesNotMatch(await greet(2381), /BEGIN CERTIFICATE/);
+  assert.match(await curl(pod, 2381, '/health'), /"health":"true"/);
+  assert.match(await curl(pod, 2381, '/metrics'), /etcd_server_has_leader 1/);
+  assert.doesNotMatch(await greeting(pod, 2381), /BEGIN CERTIFICATE/);
   const asKey = ['--data', JSON.stringify({ key: Buffer.from('e2e/x').toString('base64') })];
   const status = ['-o', '/dev/null', '-w', '%{http_code}'];
-  assert.equal(await curl(2381, '/v3/kv/range', ...asKey, ...status), '404');
-  const plain = new EtcdClient(`${address}:2381`, 10_000);
+  assert.equal(await curl(pod, 2381, '/v3/kv/range', ...asKey, ...status), '404');
+  const plain = new EtcdClient(`${pod.status?.podIP}:2381`, 10_000);
   // The port is open, so this is a failed HTTP/2 handshake: neither an answer nor a timeout.
   await assert.rejects(plain.get('e2e/x'), { code: 14 });
   plain.close();
 });
 
+step('the client port answers only a client with a certificate', async () => {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'e2e-secured-'));
+  const at = (file: string): string => join(folder.path, file);
+  const { endpoints } = await cluster.settled(3);
+  for (const file of ['ca.crt', 'tls.crt', 'tls.key'])
+    writeFileSync(at(file), await cluster.secret(endpoints.secret ?? '', file));
+  const [pod] = await cluster.pods();
+  const ask = (...words: readonly string[]): Promise<string> =>
+    command(
+      ...['curl', '-sS', '--max-time', '10', '--cacert', at('ca.crt'), ...words],
+      ...['--resolve', `${service}:${pod?.status?.podIP}`, `${endpoints.client}/health`],
+    );
+  assert.match(await ask('--cert', at('tls.crt'), '--key', at('tls.key')), /"health":"true"/);
+  // curl's codes for a connection that ends after its handshake: HTTP/2, cut, empty, send, receive.
+  await assert.rejects(ask(), ({ code }: { code: number }) => [16, 18, 52, 55, 56].includes(code));
+});
+
 // A TLS switch restarts every member twice; an authentication switch restarts none.
-const switches: readonly (readonly [string, object, RegExp])[] = [
-  ['authentication goes off', { auth: { enabled: false } }, /^https:/],
-  ['authentication goes on', { auth: { enabled: true } }, /^https:/],
-  ['TLS goes off', { tls: { peer: { enabled: false }, client: null } }, /^http:/],
-  ['TLS goes on', { tls: { ...tls, peer: { enabled: true } } }, /^https:/],
+const switches: readonly (readonly [string, object, 'http' | 'https'])[] = [
+  ['authentication goes off', { auth: { enabled: false } }, 'https'],
+  ['authentication goes on', { auth: { enabled: true } }, 'https'],
+  ['TLS goes off', { tls: { peer: { enabled: false }, client: null } }, 'http'],
+  ['TLS goes on', { tls: { ...tls, peer: { enabled: true } } }, 'https'],
 ];
-for (const [name, change, endpoint] of switches) {
+for (const [name, change, scheme] of switches) {
   step(`${name} while the other stays on`, async () => {
     await cluster.patch(change);
-    assert.match((await cluster.settled(3)).endpoints.client, endpoint);
+    assert.equal((await cluster.settled(3)).endpoints.client, `${scheme}://${service}`);
+    const [pod] = await cluster.pods();
+    for (const port of [2379, 2380]) {
+      const answer = curl(pod, port, '/version');
+      if (scheme === 'http') assert.match(await answer, /etcdserver/);
+      else await assert.rejects(answer, /Empty reply|reset by peer/);
+    }
   });
 }
 
@@ -108,8 +129,24 @@ step('a cluster with the default peer TLS is recreated on its volumes with it', 
   const first = '-o=jsonpath={.items[*].metadata.annotations.etcd-ts\\.dev/initial-cluster}';
   assert.doesNotMatch(await kubectl('get', 'sts', '-n', namespace, first), /http:|^$/);
   await cluster.assertKept(t, writer, application);
+});
+
+step('a new cluster begins secured, by the community’s short form', async () => {
+  await cluster.delete();
+  const fresh = new TestedCluster(namespace, 'fresh');
+  const autoCfg = { commonName: 'etcd-operator-system', validityDuration: '365d' };
+  const tls = { provider: 'auto', providerCfg: { autoCfg } };
+  await fresh.apply({ version: 'v3.5.21', size: 3, tls });
+  const { conditions } = await fresh.settled(3);
+  assert.equal(conditions.find(({ type }) => type === 'TLSReady')?.reason, 'Secured');
+  await fresh.assertNoRestarts();
   await kubectl('delete', 'namespace', namespace, '--wait=false');
 });
+
+function curl(pod: V1Pod | undefined, port: number, path: string, ...words: readonly string[]) {
+  const url = `http://${pod?.status?.podIP}:${port}${path}`;
+  return command('curl', '-sS', '--max-time', '10', ...words, url);
+}
 
 /** The ports that the pod listens on, except on loopback. */
 async function listeningPorts(pod: V1Pod): Promise<readonly number[]> {

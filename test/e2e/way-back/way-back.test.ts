@@ -1,6 +1,6 @@
 /**
  * The way back needs nothing that the loss took. A cluster with TLS and users, in a namespace with
- * a quota and a LimitRange, loses its majority, then every volume, then its Secrets.
+ * a quota and a LimitRange, loses every volume, and then its Secrets.
  */
 import assert from 'node:assert/strict';
 import type { V1Pod } from '@kubernetes/client-node';
@@ -10,7 +10,6 @@ import { resources } from '../../../src/operator/kubernetes-client/resources.ts'
 import {
   api,
   applyManifest,
-  command,
   installOperator,
   kubectl,
   makeClaim,
@@ -18,7 +17,6 @@ import {
   until,
   whileOperatorIsDown,
 } from '../kubernetes.ts';
-import { killPods, loseVolumes } from '../lose-data.ts';
 import { security } from '../secured-cluster.ts';
 import { story } from '../story.ts';
 import { TestedCluster } from '../tested-cluster.ts';
@@ -55,29 +53,9 @@ step('a backup waits for its public key, and is encrypted under its own account'
   await backupSays(/"encrypted":true.*\.snapshot\.zst\.age.*"phase":"Completed"/);
 });
 
-step('a lost majority gets its command after survivor and operator have restarted', async () => {
-  await cluster.askOne((client) => client.put('precious', 'later'), cluster.rootClient);
-  await until('every member has it', async () => {
-    const values = await cluster.ask((client) => client.get('precious'), cluster.rootClient);
-    return values.every((value) => value === 'later');
-  });
-  await whileOperatorIsDown(async () => {
-    await loseVolumes(namespace, ['main-0', 'main-2']);
-    await killPods(namespace, ['main-1']);
-  });
-  const [typed] = await until('the command', async () => {
-    return (
-      /kubectl annotate .*$/.exec((await cluster.condition('QuorumLost'))?.message ?? '') ?? false
-    );
-  });
-  await whileOperatorIsDown(() => command('sh', '-c', typed));
-  await cluster.says(/DataLossPossible/);
-  await cluster.settled(3);
-  assert.equal(await precious(), 'later');
-});
-
 step('with every volume lost, a backup from before the new passwords comes back', async () => {
   const { clusterID: replaces } = await cluster.settled(3);
+  await cluster.askOne((client) => client.put('precious', 'later'), cluster.rootClient);
   const stringData = { password: 'changed' };
   // One at a time: the operator needs one login that works to set the other.
   for (const name of ['main-root', 'main-operator-user']) {
