@@ -218,6 +218,15 @@ for (const [what, incident] of Object.entries(incidents)) {
   }
 }
 
+test('a plain peer port is not called Secured while a restore has stopped the members', async () => {
+  const scene = await Scene.of('upgraded', client);
+  await incidents['a restore in place']?.(scene);
+  await scene.run(100, () => scene.world.workloads.size === 0);
+  await scene.operator.pass();
+  assert.ok(scene.world.cluster.status?.restoring);
+  assert.deepEqual([scene.reasonOf('TLSReady'), scene.seen], ['PeerPortOpen', 'plain']);
+});
+
 test('members on unmarked volumes with https peer URLs get certificates by themselves', async () => {
   const scene = await Scene.of('upgraded', { tls: { peer: {} }, ...retained });
   scene.world.makeAgain();
