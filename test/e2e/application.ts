@@ -12,6 +12,7 @@ import { applyManifest, command, kubectl, missingLoader } from './kubernetes.ts'
 import type { TestedCluster } from './tested-cluster.ts';
 
 const image = 'localhost/application:e2e';
+const loginTimeout = 'etcdserver: request timed out';
 
 export const missingApplication = missingLoader || missingPeers('client-application');
 
@@ -34,6 +35,8 @@ async function loadImage(): Promise<void> {
 export class Application {
   /** A second application in a namespace needs another one. */
   podPrefix = 'app';
+  /** Go's client then ends a watch whose login finds no quorum, also on etcd. */
+  hasPassword = false;
   readonly #cluster: TestedCluster;
   readonly #flags: readonly string[];
   /** One for each pod that it has had. */
@@ -87,18 +90,22 @@ export class Application {
     this.#judgedUntilMs = Date.now();
     const failedCalls = harms.flatMap((harm) => harm.failedCalls);
     const hasLostLock = harms.some(({ locksLost }) => locksLost > 0);
+    const watchEnds = harms.flatMap((harm) => harm.watchEnds);
+    const hasTimedOut = this.hasPassword && row.mayLoseLock && watchEnds[0] === loginTimeout;
     assert.deepEqual(
       {
         failedCalls,
         hasLostLock,
-        watchEnds: harms.flatMap(({ watchEnds }) => watchEnds),
+        watchEnds,
         hasMissedEvents: harms.some(({ eventsOutOfStep }) => eventsOutOfStep > 0),
         restarts: this.#journals.length - podsBefore,
       },
       {
         failedCalls: row.mayFailCalls ? failedCalls : [],
         hasLostLock: row.mayLoseLock && hasLostLock,
-        watchEnds: row.watchEnds,
+        watchEnds: hasTimedOut
+          ? [loginTimeout, ...row.watchEnds].slice(0, watchEnds.length)
+          : row.watchEnds,
         hasMissedEvents: false,
         restarts: row.restarts,
       },

@@ -26,6 +26,7 @@ const { namespace } = cluster;
 const here = ['-n', namespace];
 /** It has a password, and reads its Secret once. */
 const loadsOnce = new Application(cluster, '-load-once');
+loadsOnce.hasPassword = true;
 /** It logs in with its certificate, and rereads that for each connection. */
 const rereads = new Application(cluster);
 rereads.podPrefix = 'worker';
@@ -219,7 +220,7 @@ row('Restore', both, async () => {
   await cluster.statusWith('another id', ({ clusterID }) => clusterID !== replaces);
 });
 
-// The steps above have used up most of the certificates' ten minutes.
+// No manifest may ask for a certificate of less than ten minutes, so the steps above fill them.
 row('Certificate renewal, if it rereads the files', both, async () => {
   await sleep(Math.max(0, expiryMs - Date.now()));
   await deleteItsPod();
