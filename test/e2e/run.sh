@@ -207,8 +207,8 @@ for program in kubectl helm; do
 done
 is_up=yes
 [ "$place" = given ] || [ -z "${E2E_IMAGE_ARCHIVE:-}" ] || $E2E_LOAD_ARCHIVE "$E2E_IMAGE_ARCHIVE"
-# One file needs no second process, and so cannot end early unnoticed. together.ts loads the others.
+# One file needs no second process, and so cannot end early unnoticed.
 files=0
 for word; do [[ $word = -* ]] || files=$((files + 1)); done
-[ "$files" = 1 ] || [[ $* = *test/run/together.ts* ]] || set -- --test --test-concurrency=1 "$@"
+[ "$files" = 1 ] || set -- --test --test-concurrency=1 "$@"
 "$node" "$@"
