@@ -68,8 +68,9 @@ step('the client port answers only a client with a certificate', async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'e2e-secured-'));
   const at = (file: string): string => join(folder.path, file);
   const { endpoints } = await cluster.settled(3);
+  assert.equal(endpoints.secret, 'main-client-tls');
   for (const file of ['ca.crt', 'tls.crt', 'tls.key'])
-    writeFileSync(at(file), await cluster.secret(endpoints.secret ?? '', file));
+    writeFileSync(at(file), await cluster.secret('main-client-tls', file));
   const [pod] = await cluster.pods();
   const ask = (...words: readonly string[]): Promise<string> =>
     command(
