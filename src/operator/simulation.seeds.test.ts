@@ -37,7 +37,7 @@ test('in the fixed seeds the cluster is never endangered, its status is true, an
     ...['Hibernating', 'wake', 'Fenced', 'FenceRefused', 'unfence'],
     ...['recover-quorum', 'accept-data-loss', 'compact'],
     ...['evicted', 'dead node', 'MovingMember', 'accept a rewrite'],
-    ...['late write', 'change during a pass', 'mark-unready', 'the operator is cut off'],
+    ...['late write', 'change during a pass', 'the operator is cut off'],
     ...['CanaryPassed', 'RolledBack', 'save-backup'],
     ...['raise the quota', 'label the pods', 'correct the account', 'correct the Service'],
   ];
@@ -69,6 +69,7 @@ test('the simulation finds a cluster that lacks its default policy, or loses it 
 
 for (const [claim, only, expected] of [
   ['a member is replaced for its dead node', ['nodeFaults'], 'replaced for its node'],
+  ['a silent member leaves the Service', ['nodeFaults', 'races'], 'mark-unready'],
   ['an image that has run unseen is found out by the older one', ['updates'], 'newer data refused'],
   [
     'a lost quorum is recovered without a person',

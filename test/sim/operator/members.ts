@@ -48,7 +48,7 @@ export const loginKinds = [
 export type Reach = {
   readonly loginKind: (typeof loginKinds)[number];
   /** Whether this question to a running member is lost. */
-  readonly isUnanswered: () => boolean;
+  readonly isUnanswered: (memberName: string) => boolean;
 };
 
 export class WorldMembers implements Members {
@@ -169,7 +169,7 @@ export class WorldMembers implements Members {
         throw error;
       });
       const rpc = method.path.slice(method.path.lastIndexOf('/') + 1);
-      return await this.#wire[how](rpc, () => this.#answer(name, instance, method, request));
+      return await this.#wire[how](rpc, () => this.#answer(name, instance, method, request), name);
     };
     return {
       read: (method, request) => call(method, request, 'read'),
@@ -290,7 +290,7 @@ export class WorldMembers implements Members {
     if (isUnasked || this.#world.strains.has('unseen', memberName))
       this.#world.unanswered.add(memberName);
     if (instance === undefined || !this.#isReachable(memberName)) return silent;
-    if (this.#reach.isUnanswered()) {
+    if (this.#reach.isUnanswered(memberName)) {
       this.#world.trace.push(`  ${memberName} does not answer`);
       this.#world.unanswered.add(memberName);
       return silent;

@@ -9,7 +9,7 @@ import { withTakeovers } from '../../../src/operator/features/takeover/io/takeov
 import { ActionError, Runner } from '../../../src/operator/runner/runner.ts';
 import { podSettings } from '../../support/operator/operator-fixtures.ts';
 import type { World } from './cluster-model.ts';
-import { chance, pick } from './draw.ts';
+import { chance, type KeyedRandom, pick } from './draw.ts';
 import { type Reach, WorldMembers } from './members.ts';
 import { Person } from './person.ts';
 import { type Wire, WorldPlatform } from './platform.ts';
@@ -26,6 +26,8 @@ export type Mishap = 'killed' | 'failed' | 'late' | 'deposed';
 
 export type OperatorOptions = Partial<Reach> & {
   readonly parts?: Parts | undefined;
+  /** The source of the faults' draws, which is told of each call. */
+  readonly random?: KeyedRandom;
   readonly mishap?: (moment: Moment, call: string) => Mishap | undefined;
   /** Whether this pass sees the pods and nodes of the last one. */
   readonly isStale?: () => boolean;
@@ -77,6 +79,7 @@ export class Operator {
     // These calls are sent beside the pass, and arrive before the world moves on.
     if (this.result?.actions.some(({ kind }) => kind === 'defragment' || kind === 'compact'))
       await yieldToLoop();
+    this.#drawFor('the end of a pass');
     this.#landAny();
     await this.#standby?.standBy(this.#world.cluster);
   }
@@ -84,6 +87,10 @@ export class Operator {
   /** Lands the writes whose time is up before the clock has advanced by `ms`. */
   flush(ms = Infinity): void {
     this.#land(({ byMs }) => byMs < this.#world.clock.wallMs() + ms);
+  }
+
+  #drawFor(call: string): void {
+    this.#options.random?.startAt(this.#world.clock.wallMs(), call);
   }
 
   /** A write may also land early: between two passes, or between a decision and its action. */
@@ -150,6 +157,7 @@ export class Operator {
     this.#runner.changed();
     this.#standby?.check();
     await yieldToLoop();
+    this.#drawFor('the end of a check');
   }
 
   /** Runs passes, and a person follows the status, until neither has anything left to do. */
@@ -166,7 +174,11 @@ export class Operator {
 
   #start(isStandby = false): Runner {
     const world = this.#world;
-    const { parts, loginKind = 'password', isUnanswered = () => false } = this.#options;
+    const { parts, loginKind = 'password' } = this.#options;
+    const isUnanswered = (member: string): boolean => {
+      this.#drawFor(`the answer of ${member}`);
+      return this.#options.isUnanswered?.(member) === true;
+    };
     const wire = isStandby ? this.#standbyWire() : this.#wire();
     const platform = new WorldPlatform(world, wire);
     return new Runner(world.cluster, {
@@ -207,7 +219,8 @@ export class Operator {
 
   #wire(): Wire {
     const life = this.kills;
-    const reach = async (moment: Moment, name: string, write?: () => unknown): Promise<void> => {
+    const reach = async (moment: Moment, name: string, target = '', write?: () => unknown) => {
+      this.#drawFor(`${moment} ${name} ${target}`);
       const mishap = life === this.kills ? this.#options.mishap?.(moment, name) : undefined;
       if (write && this.result !== undefined) this.#landAny();
       if (write && (mishap === 'late' || mishap === 'deposed')) this.#delay(name, write);
@@ -218,12 +231,12 @@ export class Operator {
     };
     return {
       isKilled: () => life !== this.kills,
-      read: (name, work) => reach('before read', name).then(work),
-      write: async (name, work) => {
-        await reach('before write', name, work);
+      read: (name, work, target) => reach('before read', name, target).then(work),
+      write: async (name, work, target) => {
+        await reach('before write', name, target, work);
         const done = name === 'status' ? work() : this.#world.facts.byOperator(work);
         this.writes.push(name);
-        await reach('after write', name);
+        await reach('after write', name, target);
         return done;
       },
     };

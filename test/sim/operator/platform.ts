@@ -1,7 +1,7 @@
 /** The world as the runner's platform. */
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { EtcdCluster, EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
-import type { PlatformAction } from '../../../src/operator/core/action.ts';
+import { describeAction, type PlatformAction } from '../../../src/operator/core/action.ts';
 import { readObject } from '../../../src/operator/core/apply-objects.ts';
 import { readNode } from '../../../src/operator/core/observed/placement.ts';
 import type { ObservedVolume } from '../../../src/operator/core/observed/storage.ts';
@@ -39,7 +39,7 @@ import { judgeUpdate, schedules } from './updates.ts';
 
 /** Carries every call of the operator. A call may fail, and the operator may die in it. */
 export type Wire = Readonly<
-  Record<'read' | 'write', <T>(name: string, work: () => T) => Promise<T>>
+  Record<'read' | 'write', <T>(name: string, work: () => T, target?: string) => Promise<T>>
 > & {
   /** A kill ends the process, although the calls that it had begun still return here. */
   readonly isKilled?: () => boolean;
@@ -170,13 +170,14 @@ export class WorldPlatform implements Platform {
   /** Checks the version when the write lands, as the API server does. */
   #write<T>(action: PlatformAction, version: string | undefined, work: () => T): Promise<T> {
     const world = this.#world;
-    return this.#wire.write(action.kind, () => {
+    const land = (): T => {
       const target = targetOf(world, action);
       if (target && version !== undefined && version !== (target.version ?? '')) conflict();
       const result = work();
       renew(world, targetOf(world, action) ?? target);
       return result;
-    });
+    };
+    return this.#wire.write(action.kind, land, describeAction(action));
   }
 
   /** The API server for one object, which the real code writes with its own preconditions. */

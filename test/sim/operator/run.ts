@@ -21,7 +21,7 @@ import { accessChanges } from './access.ts';
 import { admissionChanges } from './admission.ts';
 import { changeAuthorities } from './authorities.ts';
 import { World } from './cluster-model.ts';
-import { chance, pick } from './draw.ts';
+import { chance, KeyedRandom, pick } from './draw.ts';
 import { checkForecast, manifestChanges } from './forecasts.ts';
 import { loginKinds } from './members.ts';
 import { isPolicySeed } from './network-policies.ts';
@@ -115,7 +115,7 @@ class Run {
   readonly world: World;
   readonly operator: Operator;
   readonly person: Person;
-  readonly #random: Random;
+  readonly #random: KeyedRandom;
   readonly #has: Readonly<Record<Trait, boolean>>;
   /** The clusters that a restore was requested for. */
   readonly #asked = new Set<string>();
@@ -131,7 +131,7 @@ class Run {
 
   constructor(seed: number, options: RunOptions) {
     const { only, isDense, isShuffled, canary = (parts: Parts) => parts } = options;
-    this.#random = seededRandom(seed);
+    this.#random = new KeyedRandom(seed);
     this.#holds = seededRandom(seed + 1);
     this.#leavesCordonedNodes = only === undefined && seed % 5 < 2;
     const drawn = Object.entries(traits).map(([name, percent]) => [
@@ -173,6 +173,7 @@ class Run {
       parts: canary(isShuffled ? shuffled(this.#random) : operatorParts),
       // Without a login, only the peer port shows that TLS settings keep the members apart.
       loginKind: this.#pick(loginKinds.filter((one) => !mayChangeTls || !one.endsWith('port'))),
+      random: this.#random,
       isUnanswered: () => this.#isTroubled && this.#chance(5),
       mishap: (moment, call) => this.#mishap(moment, call),
       isStale: () => this.#isTroubled && this.#has.races && this.#chance(10),

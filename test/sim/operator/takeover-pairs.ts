@@ -60,7 +60,7 @@ export async function runTakeoverPair(pair: Pair) {
 
 /** Returns false if it cannot happen now. */
 function happen(event: string, story: Story, world: OldWorld, operator: Operator): boolean {
-  if (event in losses) return story.lose(event);
+  if (event in losses) return story.lose(event, operator);
   const victim = event.endsWith(onOld)
     ? victims['the first old member'](world)
     : (victims['a new member'](world) ?? unborn);

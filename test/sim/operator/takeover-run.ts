@@ -23,11 +23,10 @@
 
 import assert from 'node:assert/strict';
 import type { V1Service } from '@kubernetes/client-node';
-import { seededRandom } from '../../../src/base/random.ts';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import { isDeleted } from '../../../src/operator/features/takeover/progress.ts';
 import { oldKinds } from '../../support/operator/old-installations.ts';
-import { chance, pick } from './draw.ts';
+import { chance, KeyedRandom, pick } from './draw.ts';
 import { quorum } from './objects.ts';
 import { type Mishap, type Moment, Operator, type OperatorOptions } from './operator.ts';
 import { isWithdrawal } from './person.ts';
@@ -45,9 +44,9 @@ const stops = ['patch StatefulSet', 'delete Pod', 'ensure-member', 'delete-membe
 /** Resolves to what has happened. */
 export async function runTakeover(
   seed: number,
-  { parts, optsOut }: Pick<OperatorOptions, 'parts'> & { readonly optsOut?: true } = {},
+  { parts }: Pick<OperatorOptions, 'parts'> = {},
 ): Promise<readonly string[]> {
-  const random = seededRandom(seed);
+  const random = new KeyedRandom(seed);
   const options = {
     kind: pick(random, oldKinds),
     replicas: pick(random, [1, 1, 2, 3, 3, 3, 5]),
@@ -63,7 +62,6 @@ export async function runTakeover(
     turn: random.below(50 + 20 * options.replicas),
     faults,
   });
-  if (optsOut) world.set('tls.peer.enabled', false);
   if (random.below(10) === 0) world.set('podTemplate.spec.nodeSelector', { pool: 'none' });
   const mishap = (moment: Moment, call: string): Mishap | undefined => {
     if (!story.isRough) return undefined;
@@ -74,6 +72,7 @@ export async function runTakeover(
   const isUnanswered = () => story.isRough && random.below(60) === 0;
   await story.run(`takeover seed ${seed} (${options.kind}, ${options.replicas})`, {
     parts,
+    random,
     mishap,
     isUnanswered,
   });
@@ -136,8 +135,10 @@ export class Story {
   }
 
   /** Returns whether it has happened. A cluster that only old members serve again is its owner's. */
-  lose(what: string): boolean {
+  lose(what: string, operator: Operator): boolean {
     const world = this.#world;
+    // A stop that is on its way is part of what the loss meets, as for a passing fault.
+    operator.flush();
     const isOurs = world.voters().some(({ name }) => name.startsWith('main-'));
     if ((!isOurs && this.happened.has('giveBack')) || !losses[what]?.(world)) return false;
     this.meet(what);
@@ -188,11 +189,8 @@ export class Story {
       world.workloads.size > 0 &&
       !this.#isFinishing &&
       world.random.below(30) === 0
-    ) {
-      // A stop that is on its way is part of what the loss meets, as for a passing fault.
-      operator.flush();
-      this.lose(pick(world.random, Object.keys(losses)));
-    }
+    )
+      this.lose(pick(world.random, Object.keys(losses)), operator);
     if (this.#hasFaults && this.isRough && world.random.below(15) === 0) this.#hurt(operator);
     if (this.#hasFaults && this.isRough && world.random.below(40) === 0) this.#meddle();
     this.#judgeOwners();

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { V1EndpointSlice, V1StatefulSet } from '@kubernetes/client-node';
-import { Operator } from '../../../../test/sim/operator/operator.ts';
+import { Operator, type OperatorOptions } from '../../../../test/sim/operator/operator.ts';
 import { misled } from '../../../../test/sim/operator/planted-faults.ts';
 import { OldWorld } from '../../../../test/sim/operator/takeover-model.ts';
 import { runTakeoverPair } from '../../../../test/sim/operator/takeover-pairs.ts';
@@ -19,7 +19,7 @@ import { votersKey } from './progress.ts';
 
 test('a takeover ends on one side, and never endangers the cluster', async () => {
   const happened = new Set<string>();
-  for (let seed = 1; seed <= rounds(10); seed += 1) {
+  for (let seed = 4; seed < 4 + rounds(10); seed += 1) {
     for (const one of await runTakeover(seed)) happened.add(one);
   }
   const expected = ['Finished', 'GivenBack', 'uninstall', 'old pod restarts'];
@@ -31,8 +31,22 @@ test('a takeover ends on one side, and never endangers the cluster', async () =>
 });
 
 test('a stop that is on its way when a disk is lost counts with that loss', async () => {
-  const happened = await runTakeover(644647780, { optsOut: true });
-  assert.ok(happened.includes('a new member has an emptied disk'));
+  const options = { kind: 'official', replicas: 1, namespace: 'db', image: 'old' } as const;
+  const world = new OldWorld(options, seededRandom(1));
+  const story = new Story(world, { size: 1, ending: 'finish', turn: 'Held' });
+  const loss = 'a new member has an emptied disk';
+  let isSent = false;
+  const mishap: OperatorOptions['mishap'] = (moment, call) => {
+    if (isSent || moment !== 'before write' || call !== 'patch StatefulSet') return undefined;
+    isSent = world.cluster.status?.operation?.phase === 'Stopping';
+    return isSent ? 'deposed' : undefined;
+  };
+  await story.run('a late stop', { mishap }, (operator) => {
+    if (!isSent || story.happened.has(loss)) return;
+    story.lose(loss, operator);
+    assert.equal(world.statefulSet?.spec?.replicas, 0);
+  });
+  assert.ok(story.happened.has(loss));
 });
 
 test('the simulation finds a member that is retired without a comparison', async () => {
