@@ -162,7 +162,8 @@ test('TLSReady waits for a pod whose workload was created again with other setti
     const state = stateOf(input);
     const planned = { ...input, state: { ...state, tls: { ...state.tls, stages: podTls } } };
     const soFar = run(cluster, {}).status;
-    return tlsFeature.report?.(planned, { then: 'continue' }, soFar, []).conditions?.[0]?.status;
+    return tlsFeature.reports?.[0]?.(planned, { then: 'continue' }, soFar, []).conditions?.[0]
+      ?.status;
   };
   assert.deepEqual([verdict(tls), verdict({ ...tls, peer: 'both' })], ['True', 'False']);
 });

@@ -18,7 +18,7 @@ import { restore } from './features/restore/feature.ts';
 import { restoreInPlace } from './features/restore/restore-in-place.ts';
 import { rollOut } from './features/rollout/roll-out.ts';
 import { changeUsers } from './features/users/feature.ts';
-import { operatorParts } from './reconcile.ts';
+import { operatorFeatures } from './reconcile.ts';
 
 async function runSeeds(first: number, count: number, options: RunOptions = {}) {
   const happened = new Set<string>();
@@ -99,7 +99,7 @@ function withSpec(input: PlanInput, fields: object): PlanInput {
   const { cluster } = input;
   return planInputOf(
     { ...input, cluster: { ...cluster, spec: { ...cluster.spec, ...fields } } },
-    operatorParts,
+    operatorFeatures,
   );
 }
 
@@ -185,10 +185,10 @@ const canaries: readonly (RunOptions & { fault: string; found: RegExp })[] = [
   },
   {
     fault: 'a wait without a deadline',
-    canary: (parts) => ({
-      ...parts,
-      holds: [({ state }) => (state.hasFormed ? waitFor('RollingOut', 'for ever') : proceed)],
-    }),
+    canary: (features) => [
+      { hold: ({ state }) => (state.hasFormed ? waitFor('RollingOut', 'for ever') : proceed) },
+      ...features,
+    ],
     only: [],
     found: /waits without saying so/,
   },

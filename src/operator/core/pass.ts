@@ -2,30 +2,54 @@
 
 import type { Cause } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
+import { oncePer } from '../resources/memoize.ts';
 import type { Action } from './action.ts';
 import { stateOf } from './derive-state.ts';
 import { reconcileLimits } from './limits.ts';
-import type { ArbiterResult } from './operations/arbiter.ts';
-import { arbitrate, withoutDeadline } from './operations/arbiter.ts';
-import type { Requester } from './operations/request.ts';
-import { operationsIn } from './operations/request.ts';
+import { type ArbiterResult, arbitrate, withoutDeadline } from './operations/arbiter.ts';
+import { operationsIn, type Requester } from './operations/request.ts';
+import { inOrder } from './precedence.ts';
 import { withKnownRefusals } from './refusals.ts';
-import type { ClusterState } from './state.ts';
-import { haltReasonOf } from './state.ts';
+import { type ClusterState, haltReasonOf } from './state.ts';
 import { computeStatus } from './status.ts';
-import type { Chore, Feature, PlanInput, StepInput, StepOutcome } from './step.ts';
-import { meetsPreconditions, proceed } from './step.ts';
+import {
+  type Chore,
+  mayRun,
+  type PlanInput,
+  proceed,
+  type Reporter,
+  type Step,
+  type StepInput,
+  type StepOutcome,
+} from './step.ts';
 
-export type Parts = {
-  readonly features: readonly Feature[];
-  /** The first that has an outcome is all that the pass does. Only these may wait for a person. */
-  readonly holds: readonly ((input: PlanInput) => StepOutcome)[];
-  readonly chores: readonly Chore[];
-  /** Requests of one rank keep this order. */
-  readonly requesters: readonly Requester[];
-  /** Each names what keeps any wait from ending, so that a person need not await the deadline. */
-  readonly obstacles: readonly ((input: PlanInput) => Cause | undefined)[];
+/** The pure part of a feature. */
+export type Steps = {
+  /** Completes the input before the state is derived. */
+  readonly prepare?: (input: StepInput) => StepInput;
+  /** The same, for a default that depends on what all features have prepared. */
+  readonly applyDefaults?: (input: StepInput) => StepInput;
+  /** The first outcome of a hold is all that the pass does. Only a hold may wait for a person. */
+  readonly hold?: (input: PlanInput) => StepOutcome;
+  readonly chores?: readonly Chore[];
+  readonly requests?: readonly Requester[];
+  /** Names what keeps any wait from ending, so that a person need not await the deadline. */
+  readonly blocker?: Step<Cause | undefined>;
+  /** Where two reports differ, the later one wins. */
+  readonly reports?: readonly Reporter[];
 };
+
+const stepsOf = oncePer((features: readonly Steps[]) => ({
+  preparations: [
+    ...features.flatMap(({ prepare = [] }) => prepare),
+    ...features.flatMap(({ applyDefaults = [] }) => applyDefaults),
+  ],
+  holds: features.flatMap(({ hold = [] }) => hold),
+  chores: inOrder(features.flatMap(({ chores = [] }) => chores)),
+  requests: inOrder(features.flatMap(({ requests = [] }) => requests)),
+  blockers: inOrder(features.flatMap(({ blocker = [] }) => blocker)),
+  reports: features.flatMap(({ reports = [] }) => reports),
+}));
 
 /** The runner writes `status`, executes the batches, and is back within `requeueAfterMs`. */
 export type ReconcileResult = {
@@ -39,47 +63,40 @@ export type ReconcileResult = {
   readonly state: ClusterState;
 };
 
-export function planPass(seen: StepInput, parts: Parts): ReconcileResult {
-  const input = planInputOf(seen, parts);
-  const { outcomes, ...ruling } = held(input, parts) ?? working(input, parts);
+export function planPass(seen: StepInput, features: readonly Steps[]): ReconcileResult {
+  const input = planInputOf(seen, features);
+  const { outcomes, ...ruling } = held(input, features) ?? working(input, features);
   const work = outcomes.map(actionsOf);
   const remedies = [
     ...outcomes.flatMap((outcome) => ('remedies' in outcome && outcome.remedies) || []),
     ...(ruling.remedies ?? []),
   ];
-  const { status, events } = computeStatus(
-    input,
-    { ...ruling, remedies },
-    work.flat(),
-    parts.features,
-  );
-  const batches = [...work, events].filter(({ length }) => length > 0);
-  // A passed trial opens a restore only once it is in the status.
-  const isUrgent =
-    outcomes.some(({ then }) => then === 'act') ||
-    (status.restoring && !input.cluster.status?.restoring);
+  const { reports } = stepsOf(features);
+  const reported = computeStatus(input, { ...ruling, remedies }, work.flat(), reports);
+  const batches = [...work, reported.events].filter(({ length }) => length > 0);
+  const isUrgent = reported.isUrgent || outcomes.some(({ then }) => then === 'act');
   const waits = outcomes.flatMap((one) => (one.then === 'wait' ? [one.ms] : []));
   const waitMs = waits.length > 0 ? Math.min(...waits) : reconcileLimits.stableWaitMs;
   return {
     batches,
     actions: batches.flat(),
-    status,
+    status: reported.status,
     outcome: ruling.outcome,
     state: input.state,
     requeueAfterMs: isUrgent ? 0 : waitMs,
   };
 }
 
-export function planInputOf(seen: StepInput, { features }: Parts): PlanInput {
-  const prepared = features.reduce((input, { prepare }) => prepare?.(input) ?? input, seen);
+export function planInputOf(seen: StepInput, features: readonly Steps[]): PlanInput {
+  const prepared = stepsOf(features).preparations.reduce((input, prepare) => prepare(input), seen);
   return { ...prepared, state: stateOf(prepared) };
 }
 
 type Planned = ArbiterResult & { readonly outcomes: readonly StepOutcome[] };
 
-function held(input: PlanInput, { holds }: Parts): Planned | undefined {
+function held(input: PlanInput, features: readonly Steps[]): Planned | undefined {
   const { status } = input.cluster;
-  for (const hold of holds) {
+  for (const hold of stepsOf(features).holds) {
     const outcome = withKnownRefusals(input, hold(input));
     if (outcome.then === 'continue') continue;
     const queue = operationsIn(status).map(withoutDeadline);
@@ -94,23 +111,21 @@ function held(input: PlanInput, { holds }: Parts): Planned | undefined {
   return undefined;
 }
 
-function working(input: PlanInput, { chores, requesters, obstacles }: Parts): Planned {
+function working(input: PlanInput, features: readonly Steps[]): Planned {
+  const { chores, requests, blockers } = stepsOf(features);
+  const planAll = <Result>(steps: readonly Step<Result>[]): readonly Result[] =>
+    steps.filter((step) => mayRun(input, step)).map(({ plan }) => plan(input));
   const planned = (isOfKind: (one: Chore) => boolean | undefined) =>
-    chores
-      .filter((one) => isOfKind(one) && meetsPreconditions(input, ...one.needs))
-      .map(({ plan }) => withKnownRefusals(input, plan(input)));
+    planAll(chores.filter(isOfKind)).map((outcome) => withKnownRefusals(input, outcome));
   const first = planned((one) => one.goesFirst);
   const unreported = planned((one) => one.isUnreported);
   const rest = planned((one) => !one.goesFirst && !one.isUnreported);
-  const ruling = arbitrate(
-    input,
-    requesters.flatMap((ask) => ask(input)),
-  );
+  const ruling = arbitrate(input, planAll(requests).flat());
   // Once there are members to look after, an object that is refused holds none of them up.
   const needed = first.find(
     ({ then }) => then === 'act' || (then === 'fail' && !input.state.hasFormed),
   );
-  const [cause] = ruling.outcome.then === 'wait' ? obstacles.flatMap((of) => of(input) ?? []) : [];
+  const cause = ruling.outcome.then === 'wait' && planAll(blockers).find(Boolean);
   const own = cause ? ({ ...cause, then: 'fail' } as const) : ruling.outcome;
   const ofChore = (then: StepOutcome['then']) =>
     [...first, ...rest].find((one) => one.then === then);

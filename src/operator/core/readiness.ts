@@ -9,37 +9,38 @@ import {
   urgentRemedies,
   withRestoreOutage,
 } from './operations/remedy.ts';
+import type { Steps } from './pass.ts';
 import { haltReasonOf } from './state.ts';
-import type { Feature, PlanInput, StepOutcome } from './step.ts';
+import type { PlanInput, Reporter, StepOutcome } from './step.ts';
 import { isRollingOut } from './template/last-good.ts';
+import { refuseImage, reportUnsupported } from './unsupported-members.ts';
+import { awaitHealth, haltReconcile } from './waits.ts';
 
 /** Sums the other conditions up as Ready, Reconciling and Stalled. */
-export const readiness: Feature = {
-  report: (input, outcome, soFar) => {
-    // A failed update has an event of its own.
-    const isRefused = outcome.then === 'fail' && outcome.reason !== soFar.update?.reason;
-    const before = conditionIn(input.cluster.status, 'Progressing');
-    const isNewRefusal = isRefused && before?.message !== outcome.message;
-    const [kstatus, found] = withLockout(kstatusOf(input, outcome, soFar), soFar);
-    const outage = kstatus === 'Stalled' ? withRestoreOutage(input, found) : undefined;
-    const cause = outage ?? found;
-    const wasLate = conditionIn(input.cluster.status, 'Stalled')?.reason === late;
-    const own = outage?.remedies ?? (cause.reason === cannotRunReason ? cause.remedies : undefined);
-    const refusal = own ?? (isRefused ? remediesOf(input, outcome) : []);
-    const lacksRemedy = kstatus === 'Stalled' && !soFar.remedies && refusal.length === 0;
-    return {
-      conditions: kstatusConditions(kstatus, cause),
-      remedies: [
-        ...refusal,
-        ...(lacksRemedy ? remediesOf(input, { ...cause, remedies: undefined }) : []),
-        ...urgentRemedies(input),
-      ],
-      events: [
-        ...(isNewRefusal ? [event('Warning', 'Refused', outcome.message)] : []),
-        ...(cause.reason === late && !wasLate ? [event('Warning', late, cause.message)] : []),
-      ],
-    };
-  },
+const reportReadiness: Reporter = (input, outcome, soFar) => {
+  // A failed update has an event of its own.
+  const isRefused = outcome.then === 'fail' && outcome.reason !== soFar.update?.reason;
+  const before = conditionIn(input.cluster.status, 'Progressing');
+  const isNewRefusal = isRefused && before?.message !== outcome.message;
+  const [kstatus, found] = withLockout(kstatusOf(input, outcome, soFar), soFar);
+  const outage = kstatus === 'Stalled' ? withRestoreOutage(input, found) : undefined;
+  const cause = outage ?? found;
+  const wasLate = conditionIn(input.cluster.status, 'Stalled')?.reason === late;
+  const own = outage?.remedies ?? (cause.reason === cannotRunReason ? cause.remedies : undefined);
+  const refusal = own ?? (isRefused ? remediesOf(input, outcome) : []);
+  const lacksRemedy = kstatus === 'Stalled' && !soFar.remedies && refusal.length === 0;
+  return {
+    conditions: kstatusConditions(kstatus, cause),
+    remedies: [
+      ...refusal,
+      ...(lacksRemedy ? remediesOf(input, { ...cause, remedies: undefined }) : []),
+      ...urgentRemedies(input),
+    ],
+    events: [
+      ...(isNewRefusal ? [event('Warning', 'Refused', outcome.message)] : []),
+      ...(cause.reason === late && !wasLate ? [event('Warning', late, cause.message)] : []),
+    ],
+  };
 };
 
 const late = 'DeadlineExceeded';
@@ -142,3 +143,10 @@ function overdueOf({ operation }: EtcdClusterStatus, nowMs: number): string | un
   const { kind, member, message } = operation;
   return `${kind}${member ? ` of ${member}` : ''} is overdue: ${message}`;
 }
+
+/** The core's own steps. They follow the features, because they sum up what those have said. */
+export const summary: Steps = {
+  hold: haltReconcile,
+  requests: [awaitHealth, refuseImage],
+  reports: [reportUnsupported, reportReadiness],
+};

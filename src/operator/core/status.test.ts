@@ -11,7 +11,7 @@ import {
 import { Passes } from '../../../test/support/operator/reconcile-rows.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { readInstance } from '../kubernetes/read-objects.ts';
-import { operatorParts } from '../reconcile.ts';
+import { operatorFeatures } from '../reconcile.ts';
 import type { FailoverRecord } from './observed/failover.ts';
 import type { Observed } from './observed.ts';
 import { planInputOf } from './pass.ts';
@@ -418,6 +418,11 @@ test('a pod whose new claim is not bound yet raises a warning only after 30 s, a
 });
 
 function reported(input: StepInput, outcome: StepOutcome) {
-  const planned = planInputOf(input, operatorParts);
-  return computeStatus(planned, { outcome, events: [] }, [], operatorParts.features).status;
+  const planned = planInputOf(input, operatorFeatures);
+  return computeStatus(
+    planned,
+    { outcome, events: [] },
+    [],
+    operatorFeatures.flatMap(({ reports = [] }) => reports),
+  ).status;
 }

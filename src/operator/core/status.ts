@@ -25,7 +25,7 @@ import { conditionsOf } from './conditions.ts';
 import { reconcileLimits } from './limits.ts';
 import type { ArbiterResult } from './operations/arbiter.ts';
 import { haltReasonOf, hasQuorum, type MemberState, voters } from './state.ts';
-import type { Feature, PlanInput, Report, StepOutcome } from './step.ts';
+import type { PlanInput, Report, Reporter, StepOutcome } from './step.ts';
 import { warningStatus } from './warnings.ts';
 
 /**
@@ -37,7 +37,7 @@ export function computeStatus(
   input: PlanInput,
   { outcome, events: told, remedies: known = [], ...record }: ArbiterResult,
   actions: readonly Action[],
-  features: readonly Feature[],
+  reporters: readonly Reporter[],
 ) {
   const { cluster } = input;
   const now = isoSeconds(input.nowMs);
@@ -49,7 +49,9 @@ export function computeStatus(
   const ofConditions = new Map<string, readonly Remedy[]>();
   const ofReports = [...known];
   const warnings: Warning[] = [];
-  const add = (report: Report = {}): void => {
+  let isUrgent = false;
+  const add = (report: Report): void => {
+    isUrgent ||= report.isUrgent === true;
     for (const one of report.conditions ?? []) {
       if (one === undefined) continue;
       conditions.set(one.type, stampConditions(cluster, one, now));
@@ -69,8 +71,8 @@ export function computeStatus(
     warnings: warningsOf(input),
     events: notices(input, outcome),
   });
-  for (const { report } of features) add(report?.(input, outcome, status, actions));
-  return { status: status as EtcdClusterStatus, events };
+  for (const report of reporters) add(report(input, outcome, status, actions));
+  return { status: status as EtcdClusterStatus, events, isUrgent };
 }
 
 /** Each remedy once, although several conditions may carry it. */

@@ -3,14 +3,14 @@ import type { Warning } from '../api/cluster/warnings.ts';
 import type { BareCondition, Cause } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { Reason } from '../api/reasons.ts';
-import type { Action } from './action.ts';
-import { describeAction } from './action.ts';
+import { type Action, describeAction } from './action.ts';
 import { formedClusterId } from './active-restore.ts';
 import { reconcileLimits } from './limits.ts';
 import type { DefaultRequests, MemberAddress } from './member-plan.ts';
 import type { RefusedWrite } from './observed/admission.ts';
 import type { RequestedUpdate } from './observed/upgrades.ts';
 import type { Observed } from './observed.ts';
+import type { Ordered } from './precedence.ts';
 import { type ClusterState, hasQuorum, isInMemory } from './state.ts';
 
 /** What the core and the features agree on: inputs, steps, outcomes and reports. */
@@ -161,33 +161,34 @@ export function meetsPreconditions(input: PlanInput, ...wanted: readonly Precond
   return wanted.every((need) => needs[need](input));
 }
 
-type ChoreOptions = {
-  readonly needs: readonly Precondition[];
+/** A part of a feature that plans, with its place in the order and where it runs. */
+export type Step<Result> = StepOptions & { readonly plan: (input: PlanInput) => Result };
+
+export type StepOptions = Ordered & { readonly needs?: readonly Precondition[] };
+
+export function mayRun(input: PlanInput, { needs = [] }: StepOptions): boolean {
+  return meetsPreconditions(input, ...needs);
+}
+
+/** Work that disturbs no member. Every chore runs in every pass, whatever operation waits. */
+export type Chore = Step<ChoreOutcome> & {
   /** Whether operations rely on it, so that none acts in a pass in which it does. */
   readonly goesFirst?: true;
   /** Whether the conditions leave it out, so that no wait for them depends on it. */
   readonly isUnreported?: true;
 };
 
-/** Work that disturbs no member. Every chore runs in every pass, whatever operation waits. */
-export type Chore = ChoreOptions & { readonly plan: (input: PlanInput) => ChoreOutcome };
-
-export function chore(options: ChoreOptions, plan: Chore['plan']): Chore {
+export function chore(options: Omit<Chore, 'plan'>, plan: Chore['plan']): Chore {
   return { ...options, plan };
 }
 
-/** What a feature adds to the input and the status. Where two differ, the later one wins. */
-export type Feature = {
-  /** Completes the input before the state is derived. */
-  readonly prepare?: (input: StepInput) => StepInput;
-  /** `outcome` sums the pass up, and `actions` is all that it does. */
-  readonly report?: (
-    input: PlanInput,
-    outcome: StepOutcome,
-    soFar: EtcdClusterStatus,
-    actions: readonly Action[],
-  ) => Report;
-};
+/** Adds to the status. `outcome` sums the pass up, and `actions` is all that it does. */
+export type Reporter = (
+  input: PlanInput,
+  outcome: StepOutcome,
+  soFar: EtcdClusterStatus,
+  actions: readonly Action[],
+) => Report;
 
 export type Report = {
   readonly status?: Partial<EtcdClusterStatus>;
@@ -198,6 +199,8 @@ export type Report = {
   readonly remedies?: readonly Remedy[];
   /** Events about a state and not an action; each is due once, when the state begins. */
   readonly events?: readonly Action[];
+  /** Whether this status lets a step go on, so that the next pass is due at once. */
+  readonly isUrgent?: boolean;
 };
 
 /** What the outcome does, or why it does nothing. */

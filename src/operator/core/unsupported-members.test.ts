@@ -9,7 +9,7 @@ import {
   streamOf,
 } from '../../../test/support/operator/operator-fixtures.ts';
 import { doing, formed, Passes } from '../../../test/support/operator/reconcile-rows.ts';
-import { operatorParts, reconcile } from '../reconcile.ts';
+import { operatorFeatures, reconcile } from '../reconcile.ts';
 import { planInputOf, type ReconcileResult } from './pass.ts';
 import type { MemberState } from './state.ts';
 import { withheldRemoval } from './unsupported-members.ts';
@@ -86,7 +86,7 @@ test('a Go member of a takeover is rebuilt beside members of 0.7', () => {
   const cluster = clusterOf({ image: 'x:v0.7.0' }, formed);
   const input = planInputOf(
     inputOf(cluster, observedOf(cluster, allOn('x:v0.7.0'))),
-    operatorParts,
+    operatorFeatures,
   );
   const [own = assert.fail()] = input.state.members;
   const ofGo = { ...own, old: {} } as MemberState;

@@ -7,9 +7,9 @@ import type { Suggestion } from '../api/cluster/remedies.ts';
 import { withRemedies } from '../api/conditions.ts';
 import { oncePer } from '../resources/memoize.ts';
 import { otherImagePatch } from './operations/remedy.ts';
-import type { Requester, Turn } from './operations/request.ts';
+import { requester, type Turn } from './operations/request.ts';
 import type { MemberState } from './state.ts';
-import type { Feature, PlanInput } from './step.ts';
+import type { PlanInput, Reporter } from './step.ts';
 import { askedImage, hasUnsupportedTag, memberImage } from './template/image.ts';
 import { persistentWarning } from './warnings.ts';
 
@@ -82,7 +82,7 @@ export function withheldRecovery(input: PlanInput): string | undefined {
 }
 
 /** Says why the members keep their image, although the manifest names another. */
-export const refuseImage: Requester = ({ cluster, settings, state }) => {
+export const refuseImage = requester({ order: 'Last' }, ({ cluster, settings, state }) => {
   const kept = state.template.image;
   const asked = askedImage(cluster, settings.defaultImage, kept);
   if (asked === kept || settings.ignoresImages || !hasUnsupportedTag(asked, settings.defaultImage))
@@ -92,13 +92,11 @@ export const refuseImage: Requester = ({ cluster, settings, state }) => {
   const cause = withRemedies({ reason, message }, { action: 'To take the change back', command });
   const subject = { kind: 'Repair', cause: reason, rank: 'Last', phase: 'Waiting' } as const;
   return [{ ...subject, outcome: { ...cause, then: 'fail' } }];
-};
+});
 
-export const unsupportedMembers: Feature = {
-  report: (input) => {
-    const problem = problemOf(input);
-    if (problem === undefined || isUpgradeAsked(input)) return {};
-    const message = `${problem}. Until the upgrade, it rebuilds and removes no member, and recovers no lost quorum`;
-    return persistentWarning(input, reason, { message, remedies: [upgradeRemedy(input)] });
-  },
+export const reportUnsupported: Reporter = (input) => {
+  const problem = problemOf(input);
+  if (problem === undefined || isUpgradeAsked(input)) return {};
+  const message = `${problem}. Until the upgrade, it rebuilds and removes no member, and recovers no lost quorum`;
+  return persistentWarning(input, reason, { message, remedies: [upgradeRemedy(input)] });
 };

@@ -1,11 +1,9 @@
 import { reconcileAnnotation } from '../api/etcd-cluster.ts';
 import { reconcileLimits } from './limits.ts';
 import { describeMemberProblems } from './member-reason.ts';
-import type { Requester } from './operations/request.ts';
-import { memberSubject, requester } from './operations/request.ts';
+import { memberSubject, phaseRequester, requester } from './operations/request.ts';
 import { haltReasonOf, hasQuorum, withReason } from './state.ts';
-import type { StepOutcome } from './step.ts';
-import { blockedBy, fail, type PlanInput, proceed, waitFor } from './step.ts';
+import { blockedBy, fail, type PlanInput, proceed, type StepOutcome, waitFor } from './step.ts';
 
 /** The steps that take no action, and only report what the cluster waits for. */
 
@@ -25,7 +23,7 @@ export function haltReconcile({ cluster }: PlanInput): StepOutcome {
 
 const waiting = { kind: 'Repair', rank: 'Last', phase: 'Waiting' } as const;
 
-export const awaitQuorum = requester({ ...waiting, cause: 'Quorum', needs: [] }, (input) => {
+export const awaitQuorum = phaseRequester({ ...waiting, cause: 'Quorum' }, {}, (input) => {
   const { state } = input;
   if (state.clusterIdConflict !== undefined) {
     return fail(
@@ -42,13 +40,14 @@ export const awaitQuorum = requester({ ...waiting, cause: 'Quorum', needs: [] },
 });
 
 /** Gives every unhealthy member a deadline, also if no feature has anything to do for it. */
-export const awaitHealth: Requester = (input) =>
+export const awaitHealth = requester({ order: 'Health' }, (input) =>
   input.state.members
     .filter(({ listed, health }) => listed !== undefined && !health.isHealthy)
     .map((member) => ({
       ...{ ...waiting, cause: 'Health', ...memberSubject(member) },
       outcome: blockedBy('WaitingForHealth', withReason(member)),
-    }));
+    })),
+);
 
 /** Members that a survivor lists but that have neither a process nor a volume. */
 function absentOf({ observed, state }: PlanInput): readonly string[] {

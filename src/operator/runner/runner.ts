@@ -19,10 +19,11 @@ import type { ObservedTls } from '../core/observed/tls.ts';
 import type { ObservedAccess } from '../core/observed/users.ts';
 import type { Observed } from '../core/observed.ts';
 import { remediesOf } from '../core/operations/remedy.ts';
-import type { Parts, ReconcileResult } from '../core/pass.ts';
+import type { ReconcileResult } from '../core/pass.ts';
 import { haltReasonOf } from '../core/state.ts';
 import { blockedStatus, type Obstacle } from '../core/status.ts';
 import type { ReconcileSettings, StepInput } from '../core/step.ts';
+import type { Feature } from '../feature.ts';
 import { TooEarlyError } from '../features/admission/io/refused-writes.ts';
 import { planFailover } from '../features/failover/forget-dead-leader.ts';
 import { Failovers } from '../features/failover/io/failovers.ts';
@@ -72,7 +73,7 @@ export type RunnerOptions = {
   readonly fleetWork?: FleetWork | undefined;
   readonly connect?: (options: ConnectionOptions) => Members;
   /** The simulation plants faults in these, and shuffles the urgency of operations. */
-  readonly parts?: Parts | undefined;
+  readonly features?: readonly Feature[] | undefined;
 };
 
 /** After actions the caches may need a moment; a plan that never settles must not spin. */
@@ -164,7 +165,7 @@ export class Runner {
 
   /** Runs one pass and resolves to the delay before the next. */
   async pass(stored: EtcdCluster): Promise<number> {
-    const { platform, settings, clock, metrics, parts, rests } = this.#options;
+    const { platform, settings, clock, metrics, features, rests } = this.#options;
     const startedMs = clock.monotonicMs();
     let outcome = 'error';
     try {
@@ -191,7 +192,7 @@ export class Runner {
       const remembered = { storeWork, lingeringInstances, ...this.#memory() };
       const observed = { ...this.#withTls(found, secrets), access, role, ...remembered };
       const input = { cluster, observed, nowMs: clock.wallMs(), settings };
-      const result = reconcile(input, parts);
+      const result = reconcile(input, features);
       this.#storeWork.reserve(result);
       outcome = result.outcome.then;
       const pauseMs = rests ? this.#pace.pauseMs(result, startedMs) : 0;
@@ -203,7 +204,8 @@ export class Runner {
       const isEarly = this.#passedMs === -Infinity && found.backups === undefined;
       const isStable =
         rests && isSettled && !isEarly && this.connections.isStable && !this.#users.isBehind(this);
-      if (!isStable || !mayIdle(input, result, (later) => reconcile(later, parts))) return waitMs;
+      if (!isStable || !mayIdle(input, result, (later) => reconcile(later, features)))
+        return waitMs;
       return restMaxMs - plainRandom.below(restMaxMs - restMinMs);
     } finally {
       this.#storeWork.releaseUnused();

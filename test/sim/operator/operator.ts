@@ -3,7 +3,8 @@
 import { yieldToLoop } from '../../../src/base/end-of-turn.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { describeAction } from '../../../src/operator/core/action.ts';
-import type { Parts, ReconcileResult } from '../../../src/operator/core/pass.ts';
+import type { ReconcileResult } from '../../../src/operator/core/pass.ts';
+import type { Feature } from '../../../src/operator/feature.ts';
 import type { FleetWork } from '../../../src/operator/features/maintenance/io/store-work.ts';
 import { withTakeovers } from '../../../src/operator/features/takeover/io/takeover-platform.ts';
 import { ActionError, Runner } from '../../../src/operator/runner/runner.ts';
@@ -25,7 +26,7 @@ export type Moment = 'before read' | 'before write' | 'after write';
 export type Mishap = 'killed' | 'failed' | 'late' | 'deposed';
 
 export type OperatorOptions = Partial<Reach> & {
-  readonly parts?: Parts | undefined;
+  readonly features?: readonly Feature[] | undefined;
   /** The source of the faults' draws, which is told of each call. */
   readonly random?: KeyedRandom;
   readonly mishap?: (moment: Moment, call: string) => Mishap | undefined;
@@ -174,7 +175,7 @@ export class Operator {
 
   #start(isStandby = false): Runner {
     const world = this.#world;
-    const { parts, loginKind = 'password' } = this.#options;
+    const { features, loginKind = 'password' } = this.#options;
     const isUnanswered = (member: string): boolean => {
       this.#drawFor(`the answer of ${member}`);
       return this.#options.isUnanswered?.(member) === true;
@@ -183,7 +184,7 @@ export class Operator {
     const platform = new WorldPlatform(world, wire);
     return new Runner(world.cluster, {
       ...{
-        parts,
+        features,
         isStandby,
         rests: true,
         settings: world.policies.settings,

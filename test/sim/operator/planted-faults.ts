@@ -1,43 +1,41 @@
 /** Puts faults into the operator, to show that the simulation's checks find them. */
 
+import assert from 'node:assert/strict';
 import type { Requester } from '../../../src/operator/core/operations/request.ts';
-import type { Parts } from '../../../src/operator/core/pass.ts';
-import type { Chore, Feature, PlanInput } from '../../../src/operator/core/step.ts';
-import { chore } from '../../../src/operator/core/step.ts';
+import type { Chore, PlanInput, Reporter, Step } from '../../../src/operator/core/step.ts';
+import type { Feature } from '../../../src/operator/feature.ts';
 
-type Part = Chore | Requester;
+export type Plant = (features: readonly Feature[]) => readonly Feature[];
+type Change = (input: PlanInput) => PlanInput;
 
-/** One part is shown a changed input. */
-export function misled(victim: Part, change: (input: PlanInput) => PlanInput) {
-  return (parts: Parts): Parts => ({
-    ...parts,
-    chores: parts.chores.map((one) =>
-      one === victim ? chore(one, (input) => one.plan(change(input))) : one,
-    ),
-    requesters: parts.requesters.map((one) =>
-      one === victim ? (input) => one(change(input)) : one,
-    ),
-  });
+/** One step is shown a changed input. */
+export function misled(victim: Chore | Requester, change: Change): Plant {
+  const mislead = <Result>(one: Step<Result>): Step<Result> => {
+    if (one !== victim) return one;
+    return { ...one, plan: (input) => one.plan(change(input)) };
+  };
+  return (features) =>
+    features.map(({ chores = [], requests = [], ...rest }) => ({
+      ...rest,
+      chores: chores.map(mislead),
+      requests: requests.map(mislead),
+    }));
 }
 
 /** A feature reports on a changed input, and its requester acts on it. */
-export function misjudging(
-  feature: Feature,
-  requester: Requester,
-  change: (input: PlanInput) => PlanInput,
-) {
-  const report: Feature['report'] = (input, ...rest) =>
-    feature.report?.(change(input), ...rest) ?? {};
-  return (parts: Parts): Parts => ({
-    ...misled(requester, change)(parts),
-    features: parts.features.map((one) => (one === feature ? { ...one, report } : one)),
-  });
+export function misjudging(feature: Feature, requester: Requester, change: Change): Plant {
+  const [own = assert.fail(), ...others] = feature.reports ?? [];
+  const report: Reporter = (input, ...rest) => own(change(input), ...rest);
+  const deceived = { ...feature, reports: [report, ...others] };
+  return (features) =>
+    misled(requester, change)(features.map((one) => (one === feature ? deceived : one)));
 }
 
-export function without(victim: Part) {
-  return (parts: Parts): Parts => ({
-    ...parts,
-    chores: parts.chores.filter((one) => one !== victim),
-    requesters: parts.requesters.filter((one) => one !== victim),
-  });
+export function without(victim: Chore | Requester): Plant {
+  return (features) =>
+    features.map(({ chores = [], requests = [], ...rest }) => ({
+      ...rest,
+      chores: chores.filter((one) => one !== victim),
+      requests: requests.filter((one) => one !== victim),
+    }));
 }

@@ -13,9 +13,9 @@ import { type Random, seededRandom } from '../../../src/base/random.ts';
 import { readEtcdBackup } from '../../../src/operator/api/backup/etcd-backup.ts';
 import { isoSeconds } from '../../../src/operator/api/conditions.ts';
 import { replaceAnnotation } from '../../../src/operator/core/operations/remedy.ts';
-import type { Requester } from '../../../src/operator/core/operations/request.ts';
-import type { Parts } from '../../../src/operator/core/pass.ts';
-import { operatorParts } from '../../../src/operator/reconcile.ts';
+import { type Requester, requester } from '../../../src/operator/core/operations/request.ts';
+import type { Feature } from '../../../src/operator/feature.ts';
+import { operatorFeatures } from '../../../src/operator/reconcile.ts';
 import { clusterOf } from '../../support/operator/operator-fixtures.ts';
 import { accessChanges } from './access.ts';
 import { admissionChanges } from './admission.ts';
@@ -26,10 +26,10 @@ import { checkForecast, manifestChanges } from './forecasts.ts';
 import { loginKinds } from './members.ts';
 import { isPolicySeed } from './network-policies.ts';
 import { drawNodes, nodeFault } from './node-faults.ts';
-import type { Mishap } from './operator.ts';
-import { type Moment, Operator } from './operator.ts';
+import { type Mishap, type Moment, Operator } from './operator.ts';
 import { type PeerMode, peerModeOf } from './peers.ts';
 import { Person } from './person.ts';
+import type { Plant } from './planted-faults.ts';
 import { isReplicaSeed, ReplicaDraws } from './replica-events.ts';
 import { checkSafety, comeToRest, traceOf } from './rest.ts';
 import { fieldsOf, revert } from './reverts.ts';
@@ -69,7 +69,7 @@ export type RunOptions = {
   /** By default, the fresh seeds draw this, and the others have plain peers. */
   readonly peers?: PeerMode;
   /** Puts a fault into the operator's steps, to show that the checks find it. */
-  readonly canary?: (parts: Parts) => Parts;
+  readonly canary?: Plant;
 };
 
 type Spec = {
@@ -130,7 +130,7 @@ class Run {
   #isTroubled = true;
 
   constructor(seed: number, options: RunOptions) {
-    const { only, isDense, isShuffled, canary = (parts: Parts) => parts } = options;
+    const { only, isDense, isShuffled, canary } = options;
     this.#random = new KeyedRandom(seed);
     this.#holds = seededRandom(seed + 1);
     this.#leavesCordonedNodes = only === undefined && seed % 5 < 2;
@@ -169,8 +169,9 @@ class Run {
     if (this.#has.rules && this.#chance(40)) this.#changeAdmission();
     this.person = new Person(this.world);
     const mayChangeTls = this.#has.tls || peers === 'upgraded';
+    const features = isShuffled ? shuffled(this.#random) : operatorFeatures;
     this.operator = new Operator(this.world, {
-      parts: canary(isShuffled ? shuffled(this.#random) : operatorParts),
+      features: canary?.(features) ?? features,
       // Without a login, only the peer port shows that TLS settings keep the members apart.
       loginKind: this.#pick(loginKinds.filter((one) => !mayChangeTls || !one.endsWith('port'))),
       random: this.#random,
@@ -483,14 +484,17 @@ class Run {
 }
 
 /** Gives each requester a random rank, except where its request excludes all others. */
-function shuffled(random: Random): Parts {
+function shuffled(random: Random): readonly Feature[] {
   const ranks = ['Fence', 'Repair', 'Rebuild', 'Rollback', 'Replace', 'Scale', 'Update'] as const;
-  const requesters = operatorParts.requesters.map((ask): Requester => {
+  const shuffle = (step: Requester): Requester => {
     const rank = pick(random, ranks);
-    return (input) =>
-      ask(input).map((one) =>
-        ranks.some((its) => its === (one.rank ?? one.kind)) ? { ...one, rank } : one,
-      );
-  });
-  return { ...operatorParts, requesters };
+    return requester(step, (input) =>
+      step
+        .plan(input)
+        .map((one) =>
+          ranks.some((its) => its === (one.rank ?? one.kind)) ? { ...one, rank } : one,
+        ),
+    );
+  };
+  return operatorFeatures.map((one) => ({ ...one, requests: one.requests?.map(shuffle) ?? [] }));
 }

@@ -44,7 +44,7 @@ const stops = ['patch StatefulSet', 'delete Pod', 'ensure-member', 'delete-membe
 /** Resolves to what has happened. */
 export async function runTakeover(
   seed: number,
-  { parts }: Pick<OperatorOptions, 'parts'> = {},
+  { features }: Pick<OperatorOptions, 'features'> = {},
 ): Promise<readonly string[]> {
   const random = new KeyedRandom(seed);
   const options = {
@@ -71,7 +71,7 @@ export async function runTakeover(
   };
   const isUnanswered = () => story.isRough && random.below(60) === 0;
   await story.run(`takeover seed ${seed} (${options.kind}, ${options.replicas})`, {
-    parts,
+    features,
     random,
     mishap,
     isUnanswered,

@@ -4,8 +4,7 @@ import type { Operation, OperationKind, OperationPhase } from '../../api/cluster
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import type { MemberState } from '../state.ts';
-import type { PlanInput, Precondition, StepOutcome } from '../step.ts';
-import { meetsPreconditions, proceed } from '../step.ts';
+import type { PlanInput, Step, StepOptions, StepOutcome } from '../step.ts';
 
 type Rule = {
   /**
@@ -76,21 +75,23 @@ export type OperationRequest = Subject &
     readonly withdrawal?: Suggestion | undefined;
   };
 
-export type Requester = (input: PlanInput) => readonly OperationRequest[];
+export type Requester = Step<readonly OperationRequest[]>;
+
+export function requester(options: StepOptions, plan: Requester['plan']): Requester {
+  return { ...options, plan };
+}
+
+/** Requests one phase, for as long as `plan` has something to do. */
+export function phaseRequester(
+  request: Omit<OperationRequest, 'outcome'>,
+  options: StepOptions,
+  plan: (input: PlanInput) => StepOutcome,
+): Requester {
+  return requester(options, (input) => requested(request, plan(input)));
+}
 
 export function memberSubject({ name, listed }: MemberState): Pick<Subject, 'member' | 'memberID'> {
   return { member: name, memberID: listed?.id.toString(16) };
-}
-
-/** A requester of one phase, for as long as `plan` has something to do. */
-export function requester(
-  {
-    needs,
-    ...request
-  }: Omit<OperationRequest, 'outcome'> & { readonly needs: readonly Precondition[] },
-  plan: (input: PlanInput) => StepOutcome,
-): Requester {
-  return (input) => requested(request, meetsPreconditions(input, ...needs) ? plan(input) : proceed);
 }
 
 export function requested(

@@ -3,15 +3,16 @@
 import type { Cause } from '../../api/conditions.ts';
 import { recentRefusals } from '../../core/observed/admission.ts';
 import { writesRefused } from '../../core/refusals.ts';
-import type { PlanInput } from '../../core/step.ts';
-import { chore, proceed } from '../../core/step.ts';
+import { chore, type PlanInput, proceed } from '../../core/step.ts';
+import type { Feature } from '../../feature.ts';
+import { recreateUnprovisioned } from './unprovisioned-volumes.ts';
 
-export const reportRefusals = chore({ needs: [] }, ({ observed, nowMs }) => {
+const reportRefusals = chore({ order: 'Last' }, ({ observed, nowMs }) => {
   const refused = recentRefusals(observed.refusedWrites, nowMs);
   return refused.length === 0 ? proceed : writesRefused(refused);
 });
 
-export function refusedPods({ state }: PlanInput): Cause | undefined {
+function refusedPods({ state }: PlanInput): Cause | undefined {
   const refused = state.members.flatMap(({ name, workload }) =>
     workload?.refusal === undefined ? [] : `${name}: ${workload.refusal}`,
   );
@@ -21,3 +22,9 @@ export function refusedPods({ state }: PlanInput): Cause | undefined {
   );
   return failed.length > 0 ? { reason: 'VolumeRefused', message: failed.join('; ') } : undefined;
 }
+
+export const admission: Feature = {
+  chores: [reportRefusals],
+  requests: [recreateUnprovisioned],
+  blocker: { plan: refusedPods },
+};

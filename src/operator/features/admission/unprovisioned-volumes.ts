@@ -1,7 +1,7 @@
 import { event, volumeNamed } from '../../core/action.ts';
 import { isStuckTerminating } from '../../core/member-health.ts';
 import { stopAll } from '../../core/operations/phases.ts';
-import { requester } from '../../core/operations/request.ts';
+import { phaseRequester } from '../../core/operations/request.ts';
 import { act, proceed, waitFor } from '../../core/step.ts';
 
 /**
@@ -9,8 +9,9 @@ import { act, proceed, waitFor } from '../../core/step.ts';
  * VolumeAttributesClass. Neither can change on such a claim, and it holds no data. Its workload
  * goes first, because it records the claim's identity.
  */
-export const recreateUnprovisioned = requester(
-  { kind: 'Repair', cause: 'StorageClass', rank: 'Bootstrap', phase: 'Stopping', needs: ['disks'] },
+export const recreateUnprovisioned = phaseRequester(
+  { kind: 'Repair', cause: 'StorageClass', rank: 'Bootstrap', phase: 'Stopping' },
+  { order: 'Data', needs: ['disks'] },
   ({ cluster, state, nowMs }) => {
     const { storageClassName, volumeAttributesClassName } = cluster.spec.storageSpec;
     // A pod on a dead node never ends, and a wait for it would hold up every other operation.

@@ -4,19 +4,19 @@ import { type BareCondition, conditionIn } from '../../api/conditions.ts';
 import type { ClusterBackups, EtcdCluster, SavedBackup } from '../../api/etcd-cluster.ts';
 import type { ObservedBackups } from '../../core/observed/backup.ts';
 import { predecessorCopies } from '../../core/restore-advice.ts';
-import type { Feature, StepInput } from '../../core/step.ts';
+import type { Reporter, StepInput } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
+import type { Feature } from '../../feature.ts';
 import { backupReasons } from './schedule-status.ts';
+import { sharedDestination } from './shared-destination.ts';
 
-export const backup: Feature = {
-  report: (input) => {
-    const { cluster, observed } = input;
-    return {
-      status: { backup: clusterBackups(cluster, observed.backups) },
-      conditions: [backupReady(cluster, observed.backups)],
-      ...persistentWarning(input, 'EarlierBackups', emptyStartWarning(input)),
-    };
-  },
+const report: Reporter = (input) => {
+  const { cluster, observed } = input;
+  return {
+    status: { backup: clusterBackups(cluster, observed.backups) },
+    conditions: [backupReady(cluster, observed.backups)],
+    ...persistentWarning(input, 'EarlierBackups', emptyStartWarning(input)),
+  };
 };
 
 /** A cluster that was deleted with its volumes and applied again is Healthy, and has no data. */
@@ -119,3 +119,5 @@ function isFault({ type, status, reason }: ScheduleCondition): boolean {
 function endMs({ status }: EtcdBackup): number {
   return Date.parse(status?.completionTime ?? '') || 0;
 }
+
+export const backup: Feature = { reports: [report, sharedDestination] };

@@ -3,7 +3,7 @@ import { type HistorySummary, nameCluster } from '../../../base/reports/history-
 import type { EtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import type { Warning } from '../../api/cluster/warnings.ts';
 import type { ObservedBackups } from '../../core/observed/backup.ts';
-import type { Feature, StepInput } from '../../core/step.ts';
+import type { Reporter, StepInput } from '../../core/step.ts';
 import { historiesAt } from '../../core/stored-histories.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 import { destinationKey } from '../../resources/destination-access.ts';
@@ -11,16 +11,14 @@ import { destinationKey } from '../../resources/destination-access.ts';
 const reasons = ['SharedDestination', 'HistoryFork', 'HistoryGivenUp'] as const;
 type Found = Warning & { readonly reason: (typeof reasons)[number] };
 
-export const sharedDestination: Feature = {
-  report: (input) => {
-    const { backups } = input.observed;
-    const found = backups ? warningsOf(input, backups) : remembered(input);
-    const reports = found.map(({ reason, ...rest }) => persistentWarning(input, reason, rest));
-    return {
-      warnings: reports.flatMap(({ warnings }) => warnings),
-      events: reports.flatMap(({ events }) => events),
-    };
-  },
+export const sharedDestination: Reporter = (input) => {
+  const { backups } = input.observed;
+  const found = backups ? warningsOf(input, backups) : remembered(input);
+  const reports = found.map(({ reason, ...rest }) => persistentWarning(input, reason, rest));
+  return {
+    warnings: reports.flatMap(({ warnings }) => warnings),
+    events: reports.flatMap(({ events }) => events),
+  };
 };
 
 /** An operator that has just started has not listed the backups, and must not end the alert. */

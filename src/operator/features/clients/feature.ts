@@ -5,28 +5,26 @@ import { willRequireAuth } from '../../api/cluster/users.ts';
 import { warn } from '../../api/cluster/warnings.ts';
 import { event } from '../../core/action.ts';
 import { reportedClients } from '../../core/reported-clients.ts';
-import type { Feature, PlanInput } from '../../core/step.ts';
+import type { PlanInput, Reporter } from '../../core/step.ts';
+import type { Feature } from '../../feature.ts';
 import { oncePer } from '../../resources/memoize.ts';
 import { clientSecretName } from '../../resources/tls-names.ts';
 import { tlsSecret } from '../tls/certificate-text.ts';
 import { certificatesOf } from '../tls/steps.ts';
 import { clientsAtRisk, describeRisks } from './at-risk.ts';
 
-/** Only reports: no operation waits for it. Clients that are not at risk never change the status. */
-export const clients: Feature = {
-  report: (input) => {
-    const { clientsAtRisk: before = [] } = input.cluster.status ?? {};
-    // An operator that has just started has yet to hear from the members.
-    const isEarly = input.observed.streams.some(({ state }) => state.kind === 'connecting');
-    const atRisk = isEarly && before.length > 0 ? before : currentRisks(input);
-    if (atRisk.length === 0) return {};
-    const news = atRisk.filter(({ reason }) => !before.some((one) => one.reason === reason));
-    return {
-      status: { clientsAtRisk: atRisk },
-      warnings: warn('ClientsAtRisk', ...describeRisks(atRisk)),
-      events: describeRisks(news).map((text) => event('Warning', 'ClientsAtRisk', text)),
-    };
-  },
+const report: Reporter = (input) => {
+  const { clientsAtRisk: before = [] } = input.cluster.status ?? {};
+  // An operator that has just started has yet to hear from the members.
+  const isEarly = input.observed.streams.some(({ state }) => state.kind === 'connecting');
+  const atRisk = isEarly && before.length > 0 ? before : currentRisks(input);
+  if (atRisk.length === 0) return {};
+  const news = atRisk.filter(({ reason }) => !before.some((one) => one.reason === reason));
+  return {
+    status: { clientsAtRisk: atRisk },
+    warnings: warn('ClientsAtRisk', ...describeRisks(atRisk)),
+    events: describeRisks(news).map((text) => event('Warning', 'ClientsAtRisk', text)),
+  };
 };
 
 function currentRisks(input: PlanInput): readonly ClientAtRisk[] {
@@ -67,3 +65,6 @@ const nameAndTime = oncePer(({ raw }: X509Certificate): (readonly [string, numbe
     return [];
   }
 });
+
+/** Only reports: no operation waits for it. Clients that are not at risk never change the status. */
+export const clients: Feature = { reports: [report] };

@@ -1,11 +1,10 @@
 import { isoSeconds } from '../../api/conditions.ts';
 import type { FailoverStatus } from '../../api/etcd-cluster.ts';
-import { chore, type Feature, type PlanInput } from '../../core/step.ts';
+import { chore, type PlanInput, type Reporter } from '../../core/step.ts';
+import type { Feature } from '../../feature.ts';
 import { planFailover } from './forget-dead-leader.ts';
 
-export const failover: Feature = {
-  report: (input) => ({ status: { failover: failoverStatus(input) } }),
-};
+const report: Reporter = (input) => ({ status: { failover: failoverStatus(input) } });
 
 /** The runner keeps recent records only, so the count goes on from the status. */
 function failoverStatus({ cluster, observed }: PlanInput): FailoverStatus | undefined {
@@ -27,4 +26,6 @@ function failoverStatus({ cluster, observed }: PlanInput): FailoverStatus | unde
   };
 }
 
-export const forgetDeadLeader = chore({ needs: [], goesFirst: true }, planFailover);
+const forgetDeadLeader = chore({ order: 'First', goesFirst: true }, planFailover);
+
+export const failover: Feature = { chores: [forgetDeadLeader], reports: [report] };

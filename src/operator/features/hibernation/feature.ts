@@ -5,17 +5,13 @@ import { reconcileLimits } from '../../core/limits.ts';
 import { isRunning } from '../../core/member-health.ts';
 import { unfenceRemedy } from '../../core/operations/remedy.ts';
 import { haltReasonOf, hasQuorum } from '../../core/state.ts';
-import { type Feature, type PlanInput, type Report } from '../../core/step.ts';
+import type { PlanInput, Report, StepOutcome } from '../../core/step.ts';
+import type { Feature } from '../../feature.ts';
 import { isPlanning } from '../takeover/inherited-spec.ts';
-import { fencesOf } from './fence.ts';
-import { isHibernating } from './hibernate.ts';
+import { fence, fencesOf } from './fence.ts';
+import { hibernate, isHibernating } from './hibernate.ts';
 
-export const fencing: Feature = { report: (input, _, soFar) => fenceReport(input, soFar) };
-export const hibernation: Feature = {
-  report: (input, _, soFar) => hibernationReport(input, soFar),
-};
-
-function fenceReport(input: PlanInput, soFar: EtcdClusterStatus): Report {
+function fenceReport(input: PlanInput, _: StepOutcome, soFar: EtcdClusterStatus): Report {
   const { granted, refusals } = fencesOf(input);
   if (granted.length + refusals.length === 0) return {};
   const reason = 'is fenced: remove it from spec.fencedMembers to start it';
@@ -53,7 +49,7 @@ function fenceReport(input: PlanInput, soFar: EtcdClusterStatus): Report {
   };
 }
 
-function hibernationReport(input: PlanInput, soFar: EtcdClusterStatus): Report {
+function hibernationReport(input: PlanInput, _: StepOutcome, soFar: EtcdClusterStatus): Report {
   const { cluster, state, nowMs } = input;
   const before = conditionIn(cluster.status, 'Hibernated');
   const type = 'Hibernated';
@@ -121,3 +117,8 @@ function hibernationReport(input: PlanInput, soFar: EtcdClusterStatus): Report {
     conditions: [{ type, status: 'False', ...cause }, ...outage(cause, 'True')],
   };
 }
+
+export const hibernation: Feature = {
+  requests: [hibernate, fence],
+  reports: [fenceReport, hibernationReport],
+};

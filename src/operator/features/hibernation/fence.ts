@@ -1,11 +1,15 @@
 import { event, workloadNamed } from '../../core/action.ts';
 import { isRunning } from '../../core/member-health.ts';
 import { gated } from '../../core/operations/phases.ts';
-import type { Requester } from '../../core/operations/request.ts';
-import { memberSubject } from '../../core/operations/request.ts';
+import { memberSubject, requester } from '../../core/operations/request.ts';
 import { hasQuorum, type MemberState, quorumOf, voters } from '../../core/state.ts';
-import type { StepOutcome } from '../../core/step.ts';
-import { blockedBy, meetsPreconditions, type PlanInput, proceed } from '../../core/step.ts';
+import {
+  blockedBy,
+  meetsPreconditions,
+  type PlanInput,
+  proceed,
+  type StepOutcome,
+} from '../../core/step.ts';
 
 export type Fences = {
   /** The members that are stopped or may be stopped now. */
@@ -67,7 +71,7 @@ function lastKnownVoters({ cluster, state }: PlanInput): readonly string[] {
 }
 
 /** The request stays while the member is stopped, and keeps every other operation off it. */
-export const fence: Requester = (input) => {
+export const fence = requester({}, (input) => {
   const { granted } = fencesOf(input);
   return input.state.members
     .filter(({ name, isRemoved }) => granted.includes(name) && !isRemoved)
@@ -80,7 +84,7 @@ export const fence: Requester = (input) => {
       } as const),
       outcome: meetsPreconditions(input, 'quorum') ? planFence(input, member) : proceed,
     }));
-};
+});
 
 function planFence(input: PlanInput, member: MemberState): StepOutcome {
   if (!isRunning(member, input.nowMs)) return proceed;

@@ -2,10 +2,9 @@ import { event } from '../../core/action.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
 import { isRunning } from '../../core/member-health.ts';
 import { stopAll } from '../../core/operations/phases.ts';
-import type { Requester } from '../../core/operations/request.ts';
+import { requester } from '../../core/operations/request.ts';
 import { firstBy, type MemberState } from '../../core/state.ts';
-import type { StepOutcome } from '../../core/step.ts';
-import { act, type PlanInput, proceed, waitFor } from '../../core/step.ts';
+import { act, type PlanInput, proceed, type StepOutcome, waitFor } from '../../core/step.ts';
 import { unsettledFounders } from '../membership/bootstrap.ts';
 
 /** Whether the members should stop now. Work that must not be interrupted finishes first. */
@@ -29,10 +28,11 @@ function holdsDeletedClaim({ volume, instance, report, nodeProblem }: MemberStat
  * Stops one member after the other and the leader last, so no election disturbs the last writes.
  * Only workloads are deleted. Waking needs no step: members with a volume get a workload.
  */
-export const hibernate: Requester = (input) =>
+export const hibernate = requester({}, (input) =>
   isHibernating(input)
     ? [{ kind: 'Hibernate', cause: 'Requested', phase: 'Stopping', outcome: stopNext(input) }]
-    : [];
+    : [],
+);
 
 function stopNext({ cluster, state, nowMs }: PlanInput): StepOutcome {
   const running = state.members.filter((one) => isRunning(one, nowMs));

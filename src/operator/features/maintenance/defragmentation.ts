@@ -6,17 +6,9 @@ import { event } from '../../core/action.ts';
 import { isOutOfSpace } from '../../core/alarms.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { healthyCount } from '../../core/operations/gate.ts';
-import type { OperationRequest, Requester } from '../../core/operations/request.ts';
-import { memberSubject } from '../../core/operations/request.ts';
+import { memberSubject, type OperationRequest, requester } from '../../core/operations/request.ts';
 import { type ClusterState, type MemberState, ownMembers, voters } from '../../core/state.ts';
-import {
-  act,
-  blockedBy,
-  meetsPreconditions,
-  type PlanInput,
-  type StepInput,
-  waitFor,
-} from '../../core/step.ts';
+import { act, blockedBy, type PlanInput, type StepInput, waitFor } from '../../core/step.ts';
 import { reclaimSpace } from './reclaim-space.ts';
 import { windowWait } from './windows.ts';
 
@@ -87,9 +79,8 @@ function scheduledMs({ spec, status }: EtcdCluster): number | undefined {
 const subject = { kind: 'Defragment', cause: 'FreeSpace' } as const;
 
 /** Defragments one member at a time, in a cluster at rest: copying a whole store loads the disk. */
-export const defragment: Requester = (input) => {
-  if (!meetsPreconditions(input, 'quorum', 'login') || reclaimSpace.plan(input).then !== 'continue')
-    return [];
+export const defragment = requester({ order: 'Optional', needs: ['quorum', 'login'] }, (input) => {
+  if (reclaimSpace.plan(input).then !== 'continue') return [];
   const { defragmenting, isCompacting, isHeldBack } = input.observed.storeWork ?? {};
   if (defragmenting !== undefined) return awaitEnd(input, defragmenting);
   if (isCompacting) return [];
@@ -109,7 +100,7 @@ export const defragment: Requester = (input) => {
       ]),
     };
   });
-};
+});
 
 /** Planned work waits for the call's end, but not in a cluster that lacks a voter or takes no writes. */
 function awaitEnd({ cluster, state }: PlanInput, name: string): readonly OperationRequest[] {

@@ -2,29 +2,30 @@ import type { MaintenanceStatus } from '../../api/cluster/maintenance.ts';
 import { isoSeconds, withMessage } from '../../api/conditions.ts';
 import type { EtcdCluster, MemberStatus } from '../../api/etcd-cluster.ts';
 import type { Action } from '../../core/action.ts';
-import type { Feature, PlanInput } from '../../core/step.ts';
+import type { PlanInput, Reporter } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
+import type { Feature } from '../../feature.ts';
 import { uncompactedWarning } from './compaction.ts';
-import { nextDefragMs } from './defragmentation.ts';
+import { defragment, nextDefragMs } from './defragmentation.ts';
 import { explainAlarm } from './explain-alarm.ts';
+import { reclaimSpace } from './reclaim-space.ts';
+import { refuseWindows } from './windows.ts';
 
-export const maintenance: Feature = {
-  report: (input, _, soFar, actions) => {
-    const { cluster } = input;
-    const now = isoSeconds(input.nowMs);
-    const members = soFar.members.map((one) => ({
-      ...one,
-      ...defragmentedTime(cluster, actions, one.name, now),
-    }));
-    const refusal = explainAlarm(input);
-    return {
-      ...persistentWarning(input, 'NotCompacted', uncompactedWarning(input)),
-      status: { members, maintenance: maintenanceStatus(input, actions, now) },
-      conditions: refusal
-        ? withMessage(soFar, refusal.reason, refusal.message, refusal.remedies)
-        : [],
-    };
-  },
+const report: Reporter = (input, _, soFar, actions) => {
+  const { cluster } = input;
+  const now = isoSeconds(input.nowMs);
+  const members = soFar.members.map((one) => ({
+    ...one,
+    ...defragmentedTime(cluster, actions, one.name, now),
+  }));
+  const refusal = explainAlarm(input);
+  return {
+    ...persistentWarning(input, 'NotCompacted', uncompactedWarning(input)),
+    status: { members, maintenance: maintenanceStatus(input, actions, now) },
+    conditions: refusal
+      ? withMessage(soFar, refusal.reason, refusal.message, refusal.remedies)
+      : [],
+  };
 };
 
 /**
@@ -69,3 +70,9 @@ function defragmentedTime(
   const last = status?.members.find((one) => one.name === name)?.defragmentedTime;
   return last === undefined ? {} : { defragmentedTime: last };
 }
+
+export const maintenance: Feature = {
+  chores: [reclaimSpace],
+  requests: [defragment, refuseWindows],
+  reports: [report],
+};

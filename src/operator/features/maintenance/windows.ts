@@ -2,7 +2,7 @@ import { warn } from '../../api/cluster/warnings.ts';
 import { isoSeconds, withRemedies } from '../../api/conditions.ts';
 import { nextCronMs } from '../../api/cron.ts';
 import { toMs } from '../../api/schema.ts';
-import { requester } from '../../core/operations/request.ts';
+import { phaseRequester } from '../../core/operations/request.ts';
 import { fail, proceed, type Report, type StepInput, type StepOutcome } from '../../core/step.ts';
 import { oncePer } from '../../resources/memoize.ts';
 
@@ -27,8 +27,9 @@ export const windowWait = oncePer((input: StepInput): string | undefined => {
 });
 
 /** Stalls an update or a move if no maintenance window will ever open. */
-export const refuseWindows = requester(
-  { kind: 'Update', cause: 'Window', rank: 'Last', phase: 'Waiting', needs: ['quorum'] },
+export const refuseWindows = phaseRequester(
+  { kind: 'Update', cause: 'Window', rank: 'Last', phase: 'Waiting' },
+  { order: 'Last', needs: ['quorum'] },
   (input) => {
     const { update, storage } = input.cluster.status ?? {};
     const hasMoves = storage && storage.otherClass.length + storage.tooLarge.length > 0;

@@ -1,6 +1,7 @@
 import { restoreRequest, restoreTimeoutSeconds, seedOf } from '../../api/cluster/restore.ts';
 import { type Action, event, workloadNamed } from '../../core/action.ts';
 import {
+  activeRestore,
   bootstrapSource,
   formedClusterId,
   initialClusterToken,
@@ -15,9 +16,9 @@ import { freeNames, joiningIdentity, memberPlan, volumePlan } from '../../core/m
 import { describeMemberProblems } from '../../core/member-reason.ts';
 import type { Observed, ObservedWorkload } from '../../core/observed.ts';
 import { exempt } from '../../core/operations/gate.ts';
-import type { Requester } from '../../core/operations/request.ts';
-import { requested, requester } from '../../core/operations/request.ts';
-import { isInMemory, type MemberState } from '../../core/state.ts';
+import { stopAll } from '../../core/operations/phases.ts';
+import { phaseRequester, requested, requester } from '../../core/operations/request.ts';
+import { isInMemory, type MemberState, quorumOf } from '../../core/state.ts';
 import { act, fail, type PlanInput, proceed, type StepOutcome, waitFor } from '../../core/step.ts';
 import { keptImage } from '../../core/template/data-format.ts';
 import { hasTemplate } from '../../core/template/template.ts';
@@ -28,13 +29,49 @@ import { missingBackup } from '../restore/named-backups.ts';
 import { rootPasswordFirst } from '../users/root-password-first.ts';
 
 /**
+ * Starts the bootstrap over if too many Memory founders lose their data before the cluster forms,
+ * through a drain or a new template. Their new pods stay gated, because their identities may have
+ * voted, so no leader can be elected. Deleting the rest loses nothing more.
+ */
+export const restartBootstrap = phaseRequester(
+  { kind: 'Bootstrap', cause: 'NewCluster', phase: 'Stopping' },
+  { needs: ['unformed', 'memory'] },
+  (input) => {
+    const { cluster, state, observed, nowMs } = input;
+    // A restart that has begun is always finished, even after an operator crash.
+    if (observed.workloads.some(({ isBeingDeleted }) => isBeingDeleted)) {
+      const rest = stopAll('NotFormed', observed.workloads);
+      if (rest.length === 0) return waitFor('Bootstrapping', 'the initial members are stopping');
+      return act('Bootstrapping', rest);
+    }
+    // A restore has stopped all members. It takes a name that no pod on a dead node holds.
+    const awaited = observed.instances.filter(
+      (one) => activeRestore(cluster) === undefined || !isStuckTerminating(one, nowMs),
+    );
+    const stopping = awaited.some(
+      ({ memberName }) => !observed.workloads.some((one) => one.memberName === memberName),
+    );
+    if (stopping) return waitFor('Bootstrapping', 'the initial members are stopping');
+    const [first] = observed.workloads;
+    if (first === undefined) return proceed;
+    const founders = first.bootstrap.initialCluster.length;
+    const { length: lost } = state.members.filter(({ loss }) => loss);
+    if (founders - lost >= quorumOf(founders)) return proceed;
+    const why = `${lost} of ${founders} initial members lost their in-memory data before the cluster had formed`;
+    return act('Bootstrapping', [
+      ...stopAll('NotFormed', observed.workloads),
+      event('Warning', 'BootstrapStarted', `${why}; starting over`),
+    ]);
+  },
+);
+
+/**
  * Forms a new cluster: volumes first, then all members at once with state `new` and a common list.
  * The list is stored in the first workload, so a restarted operator reuses it even if the size has
  * changed. Once the cluster has formed this step never acts again; missing members are then
  * restored or replaced. Until a pod is ready, one pass may take many actions.
  */
-export const bootstrapMembers: Requester = (input) => {
-  if (input.state.hasFormed) return [];
+export const bootstrapMembers = requester({ needs: ['unformed'] }, (input) => {
   const source = bootstrapSource(input.cluster);
   const subject = source
     ? ({ kind: 'Restore', cause: seedOf(source) ? 'Seed' : 'Backup' } as const)
@@ -46,7 +83,7 @@ export const bootstrapMembers: Requester = (input) => {
     { ...subject, rank: 'Bootstrap', phase: 'Starting', ...loading },
     planBootstrap(input),
   );
-};
+});
 
 function planBootstrap(input: PlanInput): StepOutcome {
   const { state } = input;
@@ -225,8 +262,9 @@ function bootstrapOf(input: PlanInput, founders: readonly string[]): MemberBoots
  * Waits until the status holds the cluster id before changing a formed cluster. Without that
  * record, an operator that starts while there is no quorum would form the cluster again.
  */
-export const awaitRecordedClusterId = requester(
-  { kind: 'Bootstrap', cause: 'NewCluster', phase: 'Verifying', needs: ['formed'] },
+export const awaitRecordedClusterId = phaseRequester(
+  { kind: 'Bootstrap', cause: 'NewCluster', phase: 'Verifying' },
+  { needs: ['formed'] },
   ({ cluster, state }) => {
     // If no member answers, the settled workloads already record that the cluster has formed.
     if (formedClusterId(cluster) !== '' || state.clusterId === undefined) return proceed;
@@ -241,8 +279,9 @@ export const awaitRecordedClusterId = requester(
  * This restarts nothing. It also settles founders left by an interrupted operator or by the first
  * release.
  */
-export const switchFoundersToExisting = requester(
-  { kind: 'Bootstrap', cause: 'NewCluster', phase: 'Verifying', needs: ['formed'] },
+export const switchFoundersToExisting = phaseRequester(
+  { kind: 'Bootstrap', cause: 'NewCluster', phase: 'Verifying' },
+  { needs: ['formed'] },
   ({ observed }) =>
     act(
       'Bootstrapping',

@@ -8,53 +8,61 @@ import { securedUrl } from '../../core/member-plan.ts';
 import { unhealthyReason } from '../../core/member-reason.ts';
 import { promotedTimeOf } from '../../core/operations/endpoint-sync.ts';
 import type { ClusterState, MemberState } from '../../core/state.ts';
-import type { Feature, PlanInput } from '../../core/step.ts';
+import type { PlanInput, Reporter } from '../../core/step.ts';
+import type { Feature } from '../../feature.ts';
 import { clientSecretName } from '../../resources/tls-names.ts';
 import { isMoving } from '../takeover/inherited-spec.ts';
+import {
+  awaitRecordedClusterId,
+  bootstrapMembers,
+  restartBootstrap,
+  switchFoundersToExisting,
+} from './bootstrap.ts';
+import { replaceOnRequest } from './replacement.ts';
+import { ensureDisruptionBudget, ensureServices } from './services.ts';
+import { recreateWorkloads, removeLeftovers, resetReplicas } from './workloads.ts';
 
-export const membership: Feature = {
-  report: (input) => {
-    const { cluster, state } = input;
-    const { metadata, spec, status } = cluster;
-    const now = isoSeconds(input.nowMs);
-    const members = state.members.filter(({ identity, listed, old }) => identity ?? listed ?? old);
-    const present = state.members.filter(({ workload }) => workload !== undefined);
-    const ready = present.filter(({ health, isLearner }) => health.isHealthy && !isLearner);
-    const even =
-      spec.size % 2 === 0 && !isMoving(status?.takeover?.phase)
-        ? [`size ${spec.size} is even: it survives no more failures than ${spec.size - 1}`]
-        : [];
-    const isNewGeneration =
-      status?.observedGeneration !== metadata.generation && !metadata.isBeingDeleted;
-    return {
-      status: {
-        currentReplicas: present.length,
-        readyReplicas: ready.length,
-        // A successor votes before its predecessor leaves.
-        ready: `${ready.length}/${Math.max(spec.size, ready.length)}`,
-        memberCount: state.list?.length ?? status?.memberCount ?? 0,
-        leaderID: state.leader?.listed?.id.toString(16) ?? '',
-        clusterID: recordedClusterId(input),
-        endpoints: endpointsOf(input),
-        members: [
-          ...members.map((one) => memberStatus(input, one, now)),
-          ...vanishedMembers(input, now),
-        ],
-      },
-      warnings: [
-        ...warn('EvenSize', ...even),
-        ...members
-          .filter(({ identity, old }) => !identity && !old)
-          .flatMap(({ name }) =>
-            warn('ForeignMember', `member ${name} was not added by the operator and is left alone`),
-          ),
+const report: Reporter = (input) => {
+  const { cluster, state } = input;
+  const { metadata, spec, status } = cluster;
+  const now = isoSeconds(input.nowMs);
+  const members = state.members.filter(({ identity, listed, old }) => identity ?? listed ?? old);
+  const present = state.members.filter(({ workload }) => workload !== undefined);
+  const ready = present.filter(({ health, isLearner }) => health.isHealthy && !isLearner);
+  const even =
+    spec.size % 2 === 0 && !isMoving(status?.takeover?.phase)
+      ? [`size ${spec.size} is even: it survives no more failures than ${spec.size - 1}`]
+      : [];
+  const isNewGeneration =
+    status?.observedGeneration !== metadata.generation && !metadata.isBeingDeleted;
+  return {
+    status: {
+      currentReplicas: present.length,
+      readyReplicas: ready.length,
+      // A successor votes before its predecessor leaves.
+      ready: `${ready.length}/${Math.max(spec.size, ready.length)}`,
+      memberCount: state.list?.length ?? status?.memberCount ?? 0,
+      leaderID: state.leader?.listed?.id.toString(16) ?? '',
+      clusterID: recordedClusterId(input),
+      endpoints: endpointsOf(input),
+      members: [
+        ...members.map((one) => memberStatus(input, one, now)),
+        ...vanishedMembers(input, now),
       ],
-      events: [
-        ...(isNewGeneration ? even : []).map((text) => event('Warning', 'EvenSize', text)),
-        ...memberNotices(input),
-      ],
-    };
-  },
+    },
+    warnings: [
+      ...warn('EvenSize', ...even),
+      ...members
+        .filter(({ identity, old }) => !identity && !old)
+        .flatMap(({ name }) =>
+          warn('ForeignMember', `member ${name} was not added by the operator and is left alone`),
+        ),
+    ],
+    events: [
+      ...(isNewGeneration ? even : []).map((text) => event('Warning', 'EvenSize', text)),
+      ...memberNotices(input),
+    ],
+  };
 };
 
 /**
@@ -185,3 +193,17 @@ function causeOf({ liveness, outage, report }: MemberState): Pick<MemberStatus, 
   const cause = hangs && (liveness.cause ?? 'Network') === 'Network' ? 'Disk' : liveness.cause;
   return cause === undefined ? {} : { cause };
 }
+
+export const membership: Feature = {
+  chores: [ensureServices, ensureDisruptionBudget, resetReplicas],
+  requests: [
+    restartBootstrap,
+    bootstrapMembers,
+    awaitRecordedClusterId,
+    switchFoundersToExisting,
+    recreateWorkloads,
+    removeLeftovers,
+    replaceOnRequest,
+  ],
+  reports: [report],
+};

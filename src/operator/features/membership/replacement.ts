@@ -1,17 +1,16 @@
 import { isDown } from '../../core/liveness.ts';
 import { replaceAnnotation } from '../../core/operations/remedy.ts';
 import { rebuildMember, replaceMember } from '../../core/operations/replace-member.ts';
-import type { Requester } from '../../core/operations/request.ts';
+import { requester } from '../../core/operations/request.ts';
 import { ownMembers } from '../../core/state.ts';
-import { meetsPreconditions } from '../../core/step.ts';
 
 /** A working voter stays until its successor votes. One that is down leaves first. */
-export const replaceOnRequest: Requester = (input) => {
+export const replaceOnRequest = requester({ needs: ['quorum'] }, (input) => {
   const id = input.cluster.metadata.annotations[replaceAnnotation]
     ?.toLowerCase()
     .replace(/^0+/, '');
   const member = ownMembers(input.state).find(({ listed }) => id === listed?.id.toString(16));
-  if (member === undefined || !meetsPreconditions(input, 'quorum')) return [];
+  if (member === undefined) return [];
   const [cause, why] = ['Requested', 'its replacement was requested'];
   if (member.isLearner || isDown(input, member)) return [rebuildMember(input, member, cause, why)];
   const withdrawal = {
@@ -19,4 +18,4 @@ export const replaceOnRequest: Requester = (input) => {
     command: input.settings.advice.removeAnnotation(input.cluster, replaceAnnotation),
   };
   return [replaceMember(input, member, { kind: 'Replace', cause, why, withdrawal })];
-};
+});

@@ -11,7 +11,7 @@ import { disruptionBudget } from './disruption-budget.ts';
 import { memberPodSelector } from './pod-selector.ts';
 
 /** Creates both services before any member, because pods find each other by the peer service. */
-export const ensureServices = chore({ needs: [], goesFirst: true }, (input) => {
+export const ensureServices = chore({ order: 'Network', goesFirst: true }, (input) => {
   const { cluster, state } = input;
   const services: KubernetesObject[] = [
     peerService(cluster, hasStartedEmpty(input)),
@@ -24,7 +24,7 @@ export const ensureServices = chore({ needs: [], goesFirst: true }, (input) => {
  * Sizes the budget for the larger of the current voters and the wanted size, so that an eviction
  * during scaling cannot break either quorum.
  */
-export const ensureDisruptionBudget = chore({ needs: [], goesFirst: true }, (input) => {
+export const ensureDisruptionBudget = chore({ order: 'Objects', goesFirst: true }, (input) => {
   const { cluster, observed, state } = input;
   // A recreated cluster may have more voters than its size, as in the middle of a move.
   const adopted = state.members.filter(

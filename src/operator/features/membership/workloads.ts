@@ -3,8 +3,12 @@ import { type Action, event, volumeNamed, workloadNamed } from '../../core/actio
 import { isStuckTerminating } from '../../core/member-health.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import { start, stopAll } from '../../core/operations/phases.ts';
-import type { Requester } from '../../core/operations/request.ts';
-import { memberSubject, operationsIn, requested } from '../../core/operations/request.ts';
+import {
+  memberSubject,
+  operationsIn,
+  requested,
+  requester,
+} from '../../core/operations/request.ts';
 import { unfinishedOperation } from '../../core/operations/size.ts';
 import { keptMembers } from '../../core/state.ts';
 import {
@@ -24,7 +28,7 @@ import { retention } from '../storage/retention.ts';
  * Recreates a deleted workload; a learner gets its own as it joins. Without a quorum every member
  * with a volume gets one, because the quorum may depend on it. Its peers refuse a removed member.
  */
-export const recreateWorkloads: Requester = (input) =>
+export const recreateWorkloads = requester({}, (input) =>
   keptMembers(input.state)
     .filter(({ workload, isLearner, volume }) => {
       if (workload !== undefined) return false;
@@ -39,13 +43,14 @@ export const recreateWorkloads: Requester = (input) =>
         ...memberSubject(member),
       } as const),
       outcome: start(input, member),
-    }));
+    })),
+);
 
 /**
  * Resets a manually scaled workload to one replica: zero is a missing member, and two would share a
  * disk. This needs no quorum, because the quorum may depend on that member.
  */
-export const resetReplicas = chore({ needs: [], goesFirst: true }, ({ state }) => {
+export const resetReplicas = chore({ order: 'Pods', goesFirst: true }, ({ state }) => {
   const actions = keptMembers(state).flatMap(({ workload }): Action[] => {
     if (workload === undefined || workload.replicas === 1 || workload.isBeingDeleted) return [];
     const message = `StatefulSet ${workload.name} was manually scaled to ${workload.replicas}; reverted to 1 replica`;
@@ -62,11 +67,10 @@ export const resetReplicas = chore({ needs: [], goesFirst: true }, ({ state }) =
  * It relies only on the confirmed list, so it also finishes an interrupted removal and cleans up
  * after `etcdctl member remove`.
  */
-export const removeLeftovers: Requester = (input) => {
-  if (!meetsPreconditions(input, 'quorum')) return [];
+export const removeLeftovers = requester({ needs: ['quorum'] }, (input) => {
   const subject = unfinishedOperation(input) ?? { kind: 'Repair', cause: 'Removed' };
   return requested({ ...subject, rank: 'Repair', phase: 'Leaving' }, planCleanup(input));
-};
+});
 
 function planCleanup({ cluster, state, nowMs }: PlanInput): StepOutcome {
   const removed = state.members.filter(({ isRemoved }) => isRemoved);

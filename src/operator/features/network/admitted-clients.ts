@@ -1,7 +1,7 @@
 /** Says which clients the NetworkPolicies admit. It tells what is there, and not what is wanted. */
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { describeAction, event } from '../../core/action.ts';
-import type { Feature, PlanInput, StepInput } from '../../core/step.ts';
+import type { PlanInput, Reporter, StepInput } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 import { ports } from '../../resources/names.ts';
 import {
@@ -17,39 +17,36 @@ type Admitted = Pick<NonNullable<EtcdClusterStatus['network']>, 'admits' | 'mess
 
 const unread = "the operator cannot read all of the namespace's NetworkPolicies";
 
-export const admittedClients: Feature = {
-  prepare: withPolicyRefusal,
-  report: (input) => {
-    const { cluster, observed, settings, state } = input;
-    if (!settings.runsInPod) return {};
-    const before = cluster.status?.network;
-    const wanted = wantedDefault(input);
-    // An operator that has just started has not listed the policies yet.
-    const isUnread = observed.foreignPolicies === undefined && before && state.hasFormed;
-    const { admits, message } = isUnread ? before : admitted(input, wanted);
-    const isWanted = wanted === 'unknown' ? before?.defaultPolicy !== undefined : wanted !== 'none';
-    const network = {
-      ...{ admits, message, startedEmpty: hasStartedEmpty(input) },
-      ...(isWanted && { defaultPolicy: defaultPolicyName(cluster) }),
-    };
-    const { warnings, events } = persistentWarning(
-      input,
-      'DefaultPolicyMissing',
-      admits === 'Everyone' || admits === 'Unknown' ? whyMissing(input, wanted) : undefined,
-    );
-    const mayCutOff =
-      state.hasFormed &&
-      presentDefault(input) &&
-      !cluster.spec.networkPolicy &&
-      before &&
-      before.admits !== admits;
-    const notice = event('Warning', 'ClientsRestricted', `other clients are cut off: ${message}`);
-    return { status: { network }, warnings, events: mayCutOff ? [...events, notice] : events };
-  },
+export const admittedClients: Reporter = (input) => {
+  const { cluster, observed, settings, state } = input;
+  if (!settings.runsInPod) return {};
+  const before = cluster.status?.network;
+  const wanted = wantedDefault(input);
+  // An operator that has just started has not listed the policies yet.
+  const isUnread = observed.foreignPolicies === undefined && before && state.hasFormed;
+  const { admits, message } = isUnread ? before : admitted(input, wanted);
+  const isWanted = wanted === 'unknown' ? before?.defaultPolicy !== undefined : wanted !== 'none';
+  const network = {
+    ...{ admits, message, startedEmpty: hasStartedEmpty(input) },
+    ...(isWanted && { defaultPolicy: defaultPolicyName(cluster) }),
+  };
+  const { warnings, events } = persistentWarning(
+    input,
+    'DefaultPolicyMissing',
+    admits === 'Everyone' || admits === 'Unknown' ? whyMissing(input, wanted) : undefined,
+  );
+  const mayCutOff =
+    state.hasFormed &&
+    presentDefault(input) &&
+    !cluster.spec.networkPolicy &&
+    before &&
+    before.admits !== admits;
+  const notice = event('Warning', 'ClientsRestricted', `other clients are cut off: ${message}`);
+  return { status: { network }, warnings, events: mayCutOff ? [...events, notice] : events };
 };
 
 /** Any other refused write stalls the cluster, and fails an update. */
-function withPolicyRefusal(input: StepInput): StepInput {
+export function withPolicyRefusal(input: StepInput): StepInput {
   const { cluster, observed } = input;
   if (!observed.refusedWrites?.length) return input;
   const object = { kind: 'NetworkPolicy', metadata: { name: defaultPolicyName(cluster) } };

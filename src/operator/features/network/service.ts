@@ -3,23 +3,21 @@ import { willRequireAuth } from '../../api/cluster/users.ts';
 import { warn } from '../../api/cluster/warnings.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { Observed } from '../../core/observed.ts';
-import type { Feature } from '../../core/step.ts';
+import type { Reporter } from '../../core/step.ts';
 import { clientServiceName } from '../../resources/names.ts';
 
 /** Warns of a Service that opens an unprotected cluster to the outside. */
-export const network: Feature = {
-  report: ({ cluster }, _, status) => {
-    const { spec } = cluster;
-    const exposure = spec.service?.type ?? 'ClusterIP';
-    const isProtected =
-      willRequireAuth({ ...cluster, status }) || spec.tls?.client?.clientCertAuth === true;
-    const warning =
-      `spec.service.type is ${exposure}, and every client that reaches it may read and write all ` +
-      'keys: set spec.auth or spec.tls.client.clientCertAuth';
-    return {
-      warnings: exposure === 'ClusterIP' || isProtected ? [] : warn('UnprotectedService', warning),
-    };
-  },
+export const unprotectedService: Reporter = ({ cluster }, _, status) => {
+  const { spec } = cluster;
+  const exposure = spec.service?.type ?? 'ClusterIP';
+  const isProtected =
+    willRequireAuth({ ...cluster, status }) || spec.tls?.client?.clientCertAuth === true;
+  const warning =
+    `spec.service.type is ${exposure}, and every client that reaches it may read and write all ` +
+    'keys: set spec.auth or spec.tls.client.clientCertAuth';
+  return {
+    warnings: exposure === 'ClusterIP' || isProtected ? [] : warn('UnprotectedService', warning),
+  };
 };
 
 const externalDns = 'external-dns.alpha.kubernetes.io/hostname';

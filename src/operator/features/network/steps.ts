@@ -10,7 +10,7 @@ import { networkPolicy, subjects } from './network-policy.ts';
 const RETRY_MS = 300_000;
 
 /** Creates the policies before any member, and deletes those that the manifest no longer asks for. */
-export const ensureNetworkPolicy = chore({ needs: [], goesFirst: true }, (input) => {
+export const ensureNetworkPolicy = chore({ order: 'Network', goesFirst: true }, (input) => {
   const { cluster, observed } = input;
   const { operatorNamespace } = input.settings;
   if (cluster.spec.networkPolicy?.enabled === true && operatorNamespace !== undefined) {
@@ -28,7 +28,7 @@ export const ensureNetworkPolicy = chore({ needs: [], goesFirst: true }, (input)
 });
 
 /** Keeps the default policy up to date. No manifest has asked for it, so nothing waits for it. */
-export const followDefaultPolicy = chore({ needs: [], isUnreported: true }, (input) => {
+export const followDefaultPolicy = chore({ isUnreported: true }, (input) => {
   const { cluster, observed, policyRefusal, nowMs } = input;
   if (wantedDefault(input) !== 'none') {
     const isResting = policyRefusal && nowMs - policyRefusal.atMs < RETRY_MS;

@@ -6,28 +6,26 @@ import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { conditionIn, withRemedies } from '../../api/conditions.ts';
 import { foundNoPeer } from '../../core/member-health.ts';
 import { hasQuorum, type MemberState, quorumOf, recordedVoters } from '../../core/state.ts';
-import type { Feature, PlanInput } from '../../core/step.ts';
+import type { PlanInput, Reporter } from '../../core/step.ts';
 import { ports } from '../../resources/names.ts';
 
 /** Longer than an election, and than the 30 s for which CoreDNS remembers that a name is missing. */
 const APART_MS = 40_000;
 
-export const unreachablePeers: Feature = {
-  report: (input, _, soFar) => {
-    const problem = peerProblem(input);
-    const condition = conditionIn(soFar, hasQuorum(input.state) ? 'Degraded' : 'Available');
-    if (problem === undefined || condition === undefined) return {};
-    const cause = withRemedies({ reason: 'PeersUnreachable', message: problem }, suggestion(input));
-    const { type, status, reason } = condition;
-    const isExplained = ['NotFormed', 'QuorumLost', 'MembersUnhealthy', 'MembersMissing'].includes(
-      reason,
-    );
-    const message = `${condition.message}; ${cause.message}`;
-    return {
-      conditions: isExplained ? [{ type, status, reason, message }] : [],
-      remedies: cause.remedies ?? [],
-    };
-  },
+export const unreachablePeers: Reporter = (input, _, soFar) => {
+  const problem = peerProblem(input);
+  const condition = conditionIn(soFar, hasQuorum(input.state) ? 'Degraded' : 'Available');
+  if (problem === undefined || condition === undefined) return {};
+  const cause = withRemedies({ reason: 'PeersUnreachable', message: problem }, suggestion(input));
+  const { type, status, reason } = condition;
+  const isExplained = ['NotFormed', 'QuorumLost', 'MembersUnhealthy', 'MembersMissing'].includes(
+    reason,
+  );
+  const message = `${condition.message}; ${cause.message}`;
+  return {
+    conditions: isExplained ? [{ type, status, reason, message }] : [],
+    remedies: cause.remedies ?? [],
+  };
 };
 
 /** Undefined outside Kubernetes, and while anything else explains the missing leader. */

@@ -7,8 +7,7 @@ import { isUnschedulable } from '../../core/member-health.ts';
 import type { ObservedNode } from '../../core/observed/placement.ts';
 import { forMember, replaceAnnotation, withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { replaceMember } from '../../core/operations/replace-member.ts';
-import type { Requester } from '../../core/operations/request.ts';
-import { hasBegun, operationsIn } from '../../core/operations/request.ts';
+import { hasBegun, operationsIn, requester } from '../../core/operations/request.ts';
 import { cordonKey, matches, untoleratedTaints } from '../../core/scheduling.ts';
 import { firstBy, isServing, type MemberState, ownMembers, voters } from '../../core/state.ts';
 import { meetsPreconditions, type PlanInput, type Report } from '../../core/step.ts';
@@ -88,8 +87,8 @@ function nextOf({ cluster }: PlanInput, members: readonly MemberState[]): Member
 }
 
 /** The request follows from the nodes alone, so an uncordon ends it and the successor leaves. */
-export const leaveCordonedNodes: Requester = (input) => {
-  if (!meetsPreconditions(input, 'quorum') || !movesMembers(input)) return [];
+export const leaveCordonedNodes = requester({ order: 'Leaving', needs: ['quorum'] }, (input) => {
+  if (!movesMembers(input)) return [];
   // A storage class may bind each new claim to a cordoned node, so learners go only after a pause.
   const isEarly = (one: MemberState) =>
     one.isLearner && !one.instance?.nodeName && !isDown(input, one);
@@ -106,7 +105,7 @@ export const leaveCordonedNodes: Requester = (input) => {
     placement: { moveOffCordonedNodes: false },
   });
   return [replaceMember(input, member, { kind: 'Replace', cause, why, withdrawal })];
-};
+});
 
 /** Without the field, names the members that a drain strands. One annotation moves one of them. */
 export function cordonReport(input: PlanInput): Required<Pick<Report, 'warnings' | 'remedies'>> {

@@ -4,7 +4,7 @@ import { reconcileLimits } from '../../core/limits.ts';
 import { mayRemove } from '../../core/operations/gate.ts';
 import { retainVolumeRemedy } from '../../core/operations/remedy.ts';
 import { rebuildMember } from '../../core/operations/replace-member.ts';
-import type { Requester } from '../../core/operations/request.ts';
+import { requester } from '../../core/operations/request.ts';
 import {
   hasQuorum,
   isInMemory,
@@ -12,10 +12,8 @@ import {
   managedMembers,
   withReason,
 } from '../../core/state.ts';
-import type { PlanInput, StepInput } from '../../core/step.ts';
-import { blockedBy, meetsPreconditions } from '../../core/step.ts';
+import { blockedBy, meetsPreconditions, type PlanInput, type StepInput } from '../../core/step.ts';
 import { upgradeRemedy, withheldRemoval } from '../../core/unsupported-members.ts';
-
 /** Decides when a member that its node keeps from serving is given up. */
 import { risksOf } from './spread.ts';
 
@@ -84,7 +82,7 @@ export function strandedOutcome(
   return { dueMs, text: `it is replaced at ${isoSeconds(dueMs)}` };
 }
 
-export const rebuildStranded: Requester = (input) =>
+export const rebuildStranded = requester({ order: 'Node' }, (input) =>
   (meetsPreconditions(input, 'quorum') ? managedMembers(input.state) : []).flatMap((member) => {
     const dueMs = strandedOutcome(input, member)?.dueMs;
     if (dueMs === undefined) return [];
@@ -93,4 +91,5 @@ export const rebuildStranded: Requester = (input) =>
     const outcome = blockedBy('WaitingForHealth', withReason(member));
     const limitMs = dueMs - input.nowMs + reconcileLimits.nodeSilenceMs;
     return [{ ...request, phase: 'Waiting', outcome, limitMs }];
-  });
+  }),
+);

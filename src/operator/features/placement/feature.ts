@@ -7,72 +7,71 @@ import { forMember } from '../../core/operations/remedy.ts';
 import { hasBegun, operationsIn } from '../../core/operations/request.ts';
 import { isCordonedOrTainted } from '../../core/scheduling.ts';
 import { hasQuorum, isServing, type MemberState, voters, withReason } from '../../core/state.ts';
-import { chore, type Feature, type PlanInput, proceed } from '../../core/step.ts';
+import { chore, type PlanInput, proceed, type Reporter } from '../../core/step.ts';
 import { withRunningSettings } from '../../core/template/last-good.ts';
-import { cordonReport } from './cordoned-nodes.ts';
-import { strandedOutcome, strandedSince } from './dead-nodes.ts';
-import { movingMember, risksOf } from './spread.ts';
+import type { Feature } from '../../feature.ts';
+import { cordonReport, leaveCordonedNodes } from './cordoned-nodes.ts';
+import { rebuildStranded, strandedOutcome, strandedSince } from './dead-nodes.ts';
+import { movingMember, rebalance, risksOf } from './spread.ts';
 
-export const placement: Feature = {
-  report: (input, _, soFar) => {
-    const { cluster, state } = input;
-    // The status that begins an update or rolls it back decides which template new members get.
-    const { spec } = input.requestedUpdate ?? cluster;
-    const running = withRunningSettings({ ...cluster, spec, status: soFar });
-    const verdict = faultTolerant({ ...input, cluster: { ...cluster, spec: running.spec } });
-    const before = cluster.status?.placement;
-    const next = movingMember(input);
-    const member = hasBegun(soFar, 'Move', 'Placement', next) ? next : undefined;
-    const moving = member?.listed?.id.toString(16);
-    const isNew = moving !== undefined && before?.moving === undefined;
-    const { moving: __, ...past } = before ?? { moves: 0, lastMoveTime: '' };
-    const moves = isNew ? { moves: past.moves + 1, lastMoveTime: isoSeconds(input.nowMs) } : past;
-    // Without a quorum no member is listed, and a move is only interrupted.
-    const isOver =
-      moves.moves === 0 ||
-      (moving === undefined &&
-        soFar.phase === 'Healthy' &&
-        verdict?.reason !== 'NeedlessMajority' &&
-        verdict?.status !== 'Unknown');
-    const record = isOver ? undefined : { ...moves, ...(moving && { moving }) };
-    const fates = state.members.flatMap((one) => {
-      const fate = cluster.status?.fencedMembers?.includes(one.name)
-        ? undefined
-        : strandedOutcome(input, one);
-      if (fate === undefined || one.health.isHealthy) return [];
-      const problem = `${withReason(one)}; ${fate.text}`;
-      const remedies = fate.remedy ? forMember(one, { ...fate.remedy, problem }) : [];
-      return { reason: 'MemberStranded', message: problem, member: one.name, remedies } as const;
-    });
-    const isRisky =
-      verdict?.reason === 'NeedlessMajority' ||
-      (verdict?.reason === 'TooFewNodes' && (input.observed.nodes?.size ?? 0) > 1);
-    // During a restore a name stands for two members, and the time of one is not the other's.
-    const isRestoring = cluster.status?.restoring !== undefined;
-    const members = soFar.members.map(({ strandedSince: ___, ...one }) => {
-      const isStranded =
-        !isRestoring && state.members.some((its) => its.name === one.name && its.nodeProblem);
-      return isStranded ? { ...one, strandedSince: strandedSince(input, one.name) } : one;
-    });
-    const cordons = cordonReport(input);
-    const notice = `a new member replaces ${member?.name}: ${verdict?.message}`;
-    return {
-      status: { members, placement: hasQuorum(state) ? record : before },
-      conditions: [verdict],
-      remedies: [...fates.flatMap(({ remedies }) => remedies), ...cordons.remedies],
-      warnings: [
-        ...fates,
-        ...cordons.warnings,
-        ...(isRisky
-          ? warn(
-              verdict.reason === 'TooFewNodes' ? 'TooFewNodes' : 'NeedlessMajority',
-              verdict.message,
-            )
-          : []),
-      ],
-      events: isNew ? [event('Normal', 'MovingMember', notice)] : [],
-    };
-  },
+const report: Reporter = (input, _, soFar) => {
+  const { cluster, state } = input;
+  // The status that begins an update or rolls it back decides which template new members get.
+  const { spec } = input.requestedUpdate ?? cluster;
+  const running = withRunningSettings({ ...cluster, spec, status: soFar });
+  const verdict = faultTolerant({ ...input, cluster: { ...cluster, spec: running.spec } });
+  const before = cluster.status?.placement;
+  const next = movingMember(input);
+  const member = hasBegun(soFar, 'Move', 'Placement', next) ? next : undefined;
+  const moving = member?.listed?.id.toString(16);
+  const isNew = moving !== undefined && before?.moving === undefined;
+  const { moving: __, ...past } = before ?? { moves: 0, lastMoveTime: '' };
+  const moves = isNew ? { moves: past.moves + 1, lastMoveTime: isoSeconds(input.nowMs) } : past;
+  // Without a quorum no member is listed, and a move is only interrupted.
+  const isOver =
+    moves.moves === 0 ||
+    (moving === undefined &&
+      soFar.phase === 'Healthy' &&
+      verdict?.reason !== 'NeedlessMajority' &&
+      verdict?.status !== 'Unknown');
+  const record = isOver ? undefined : { ...moves, ...(moving && { moving }) };
+  const fates = state.members.flatMap((one) => {
+    const fate = cluster.status?.fencedMembers?.includes(one.name)
+      ? undefined
+      : strandedOutcome(input, one);
+    if (fate === undefined || one.health.isHealthy) return [];
+    const problem = `${withReason(one)}; ${fate.text}`;
+    const remedies = fate.remedy ? forMember(one, { ...fate.remedy, problem }) : [];
+    return { reason: 'MemberStranded', message: problem, member: one.name, remedies } as const;
+  });
+  const isRisky =
+    verdict?.reason === 'NeedlessMajority' ||
+    (verdict?.reason === 'TooFewNodes' && (input.observed.nodes?.size ?? 0) > 1);
+  // During a restore a name stands for two members, and the time of one is not the other's.
+  const isRestoring = cluster.status?.restoring !== undefined;
+  const members = soFar.members.map(({ strandedSince: ___, ...one }) => {
+    const isStranded =
+      !isRestoring && state.members.some((its) => its.name === one.name && its.nodeProblem);
+    return isStranded ? { ...one, strandedSince: strandedSince(input, one.name) } : one;
+  });
+  const cordons = cordonReport(input);
+  const notice = `a new member replaces ${member?.name}: ${verdict?.message}`;
+  return {
+    status: { members, placement: hasQuorum(state) ? record : before },
+    conditions: [verdict],
+    remedies: [...fates.flatMap(({ remedies }) => remedies), ...cordons.remedies],
+    warnings: [
+      ...fates,
+      ...cordons.warnings,
+      ...(isRisky
+        ? warn(
+            verdict.reason === 'TooFewNodes' ? 'TooFewNodes' : 'NeedlessMajority',
+            verdict.message,
+          )
+        : []),
+    ],
+    events: isNew ? [event('Normal', 'MovingMember', notice)] : [],
+  };
 };
 
 /** Says which single failure would stop the cluster. Undefined on a platform without nodes. */
@@ -116,22 +115,25 @@ function tolerance(
 }
 
 /** Moves the leadership off a node that is about to be drained, before its pod is evicted. */
-export const transferLeaderOnCordon = chore(
-  { needs: ['quorum', 'login'], goesFirst: true },
-  (input) => {
-    const { cluster, observed, state } = input;
-    const isOnCordonedNode = ({ instance }: MemberState): boolean => {
-      const node = observed.nodes?.get(instance?.nodeName ?? '');
-      return node !== undefined && isCordonedOrTainted(input, node);
-    };
-    const { leader } = state;
-    if (leader === undefined || !isOnCordonedNode(leader)) return proceed;
-    // A member that is about to be disturbed would only hand the leadership back.
-    const named = operationsIn(cluster.status).map(({ member }) => member);
-    const members = state.members.filter(
-      (one) => one.isUpdated && !named.includes(one.name) && !isOnCordonedNode(one),
-    );
-    const handOver = planLeaderTransfer({ ...state, members }, leader, 'LeavingNode');
-    return handOver.then === 'act' ? handOver : proceed;
-  },
-);
+const transferLeaderOnCordon = chore({ needs: ['quorum', 'login'], goesFirst: true }, (input) => {
+  const { cluster, observed, state } = input;
+  const isOnCordonedNode = ({ instance }: MemberState): boolean => {
+    const node = observed.nodes?.get(instance?.nodeName ?? '');
+    return node !== undefined && isCordonedOrTainted(input, node);
+  };
+  const { leader } = state;
+  if (leader === undefined || !isOnCordonedNode(leader)) return proceed;
+  // A member that is about to be disturbed would only hand the leadership back.
+  const named = operationsIn(cluster.status).map(({ member }) => member);
+  const members = state.members.filter(
+    (one) => one.isUpdated && !named.includes(one.name) && !isOnCordonedNode(one),
+  );
+  const handOver = planLeaderTransfer({ ...state, members }, leader, 'LeavingNode');
+  return handOver.then === 'act' ? handOver : proceed;
+});
+
+export const placement: Feature = {
+  chores: [transferLeaderOnCordon],
+  requests: [rebuildStranded, leaveCordonedNodes, rebalance],
+  reports: [report],
+};

@@ -2,11 +2,10 @@ import { reconcileLimits } from '../../core/limits.ts';
 import type { ObservedNode } from '../../core/observed/placement.ts';
 import { withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { replaceMember } from '../../core/operations/replace-member.ts';
-import type { Requester } from '../../core/operations/request.ts';
+import { requester } from '../../core/operations/request.ts';
 import { isEligible } from '../../core/scheduling.ts';
 import { firstBy, type MemberState, ownMembers, quorumOf, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
-import { meetsPreconditions } from '../../core/step.ts';
 import { withheldRemoval } from '../../core/unsupported-members.ts';
 
 /** Finds a node or zone whose failure would lose the quorum, and the member to move off it. */
@@ -66,8 +65,8 @@ export function lacksRoom({ liveness }: MemberState): boolean {
 }
 
 /** A new member joins where the scheduler finds room. The move is undone if there is none. */
-export const rebalance: Requester = (input) => {
-  const member = meetsPreconditions(input, 'quorum') && movingMember(input);
+export const rebalance = requester({ order: 'Optional', needs: ['quorum'] }, (input) => {
+  const member = movingMember(input);
   if (!member) return [];
   const { moving, lastMoveTime = '' } = input.cluster.status?.placement ?? {};
   const isBegun = moving !== undefined;
@@ -85,7 +84,7 @@ export const rebalance: Requester = (input) => {
       withdrawal,
     }),
   ];
-};
+});
 
 /** The member that is being moved, or is the next. */
 export function movingMember(input: PlanInput): MemberState | undefined {

@@ -16,51 +16,54 @@ import { type Action, event } from '../../core/action.ts';
 import { lossOfAllData, needsRestore } from '../../core/lost-data.ts';
 import { unhealthyReason } from '../../core/member-reason.ts';
 import { retainVolumeRemedy } from '../../core/operations/remedy.ts';
-import type { Requester } from '../../core/operations/request.ts';
-import type { Feature, PlanInput } from '../../core/step.ts';
+import { requester } from '../../core/operations/request.ts';
+import type { PlanInput, Reporter } from '../../core/step.ts';
 import { upgradeRemedy, withheldRecovery } from '../../core/unsupported-members.ts';
 import { awaitQuorum } from '../../core/waits.ts';
+import type { Feature } from '../../feature.ts';
+import { disarmAlarms } from './disarm-alarms.ts';
 import { unresponsiveMembers } from './lost-quorum.ts';
+import { deleteExpiredVolume, rebuildFailed } from './rebuild-failed.ts';
+import { recoverQuorum } from './recover-quorum.ts';
 import { clientNotice } from './recovered-revision.ts';
 import { mayRestart, recoveryOf } from './recovery.ts';
 
-export const recovery: Feature = {
-  report: (input, _, soFar) => {
-    const status = recoveryStatusOf(input, isoSeconds(input.nowMs));
-    const { quorumLoss, dataLoss } = status ?? {};
-    const before = input.cluster.status?.recovery;
-    const allLost = lossOfAllData(input);
-    const advice = quorumLoss ? lossAdvice(input, quorumLoss) : (allLost ?? silenceAdvice(input));
-    const conditions =
-      advice === undefined
-        ? []
-        : [...withMessage(soFar, 'QuorumLost', advice.message, advice.remedies)];
-    const events: Action[] = [];
-    if (quorumLoss !== undefined && advice !== undefined) {
-      const { phase: reason, confirmation } = quorumLoss;
-      conditions.push({ type: 'QuorumLost', status: 'True', ...advice, reason });
-      const isNew = before?.quorumLoss?.confirmation !== confirmation;
-      if (isNew) events.push(event('Warning', 'QuorumLost', advice.message));
-    } else if (allLost !== undefined) {
-      conditions.push({ type: 'QuorumLost', status: 'True', ...allLost });
-      const isNew = conditionIn(input.cluster.status, 'QuorumLost')?.reason !== needsRestore;
-      if (isNew) events.push(event('Warning', 'QuorumLost', allLost.message));
-    }
-    if (dataLoss !== undefined) {
-      const { message, remedies } = costOf(input, dataLoss);
-      const verdict = dataLoss.isAccepted
-        ? ({ status: 'False', reason: 'Accepted' } as const)
-        : ({ status: 'True', reason: 'QuorumRecovered' } as const);
-      conditions.push({ type: 'DataLossPossible', ...verdict, message, remedies });
-      const isNew = before?.dataLoss?.recoveredAt !== dataLoss.recoveredAt;
-      if (isNew) events.push(event('Warning', 'QuorumRecovered', message));
-    }
-    return { status: { recovery: status }, conditions, events };
-  },
+const report: Reporter = (input, _, soFar) => {
+  const status = recoveryStatusOf(input, isoSeconds(input.nowMs));
+  const { quorumLoss, dataLoss } = status ?? {};
+  const before = input.cluster.status?.recovery;
+  const allLost = lossOfAllData(input);
+  const advice = quorumLoss ? lossAdvice(input, quorumLoss) : (allLost ?? silenceAdvice(input));
+  const conditions =
+    advice === undefined
+      ? []
+      : [...withMessage(soFar, 'QuorumLost', advice.message, advice.remedies)];
+  const events: Action[] = [];
+  if (quorumLoss !== undefined && advice !== undefined) {
+    const { phase: reason, confirmation } = quorumLoss;
+    conditions.push({ type: 'QuorumLost', status: 'True', ...advice, reason });
+    const isNew = before?.quorumLoss?.confirmation !== confirmation;
+    if (isNew) events.push(event('Warning', 'QuorumLost', advice.message));
+  } else if (allLost !== undefined) {
+    conditions.push({ type: 'QuorumLost', status: 'True', ...allLost });
+    const isNew = conditionIn(input.cluster.status, 'QuorumLost')?.reason !== needsRestore;
+    if (isNew) events.push(event('Warning', 'QuorumLost', allLost.message));
+  }
+  if (dataLoss !== undefined) {
+    const { message, remedies } = costOf(input, dataLoss);
+    const verdict = dataLoss.isAccepted
+      ? ({ status: 'False', reason: 'Accepted' } as const)
+      : ({ status: 'True', reason: 'QuorumRecovered' } as const);
+    conditions.push({ type: 'DataLossPossible', ...verdict, message, remedies });
+    const isNew = before?.dataLoss?.recoveredAt !== dataLoss.recoveredAt;
+    if (isNew) events.push(event('Warning', 'QuorumRecovered', message));
+  }
+  return { status: { recovery: status }, conditions, events };
 };
 
-export const awaitSurvivors: Requester = (input) =>
-  awaitQuorum(input).map((one) => ({ ...one, remedy: silenceAdvice(input)?.remedies?.[0] }));
+const awaitSurvivors = requester({ order: 'Health' }, (input) =>
+  awaitQuorum.plan(input).map((one) => ({ ...one, remedy: silenceAdvice(input)?.remedies?.[0] })),
+);
 
 /** Advice for a lost quorum whose verdict waits for a silent member. */
 function silenceAdvice(input: PlanInput): Cause | undefined {
@@ -155,3 +158,9 @@ function costOf(input: PlanInput, loss: DataLossStatus): Cause {
   const command = settings.advice.annotate(cluster, acceptLossAnnotation, confirmation);
   return loss.isAccepted ? cost : withRemedies(cost, { action: 'To acknowledge this', command });
 }
+
+export const recovery: Feature = {
+  chores: [disarmAlarms, deleteExpiredVolume],
+  requests: [recoverQuorum, rebuildFailed, awaitSurvivors],
+  reports: [report],
+};

@@ -2,22 +2,23 @@ import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { awaitsRestart, isCrashLooping, lastExitReason } from '../../core/member-health.ts';
 import { healthyCount } from '../../core/operations/gate.ts';
 import { rebuildMember } from '../../core/operations/replace-member.ts';
-import type { Requester } from '../../core/operations/request.ts';
+import { requester } from '../../core/operations/request.ts';
 import { type MemberState, managedMembers, voters } from '../../core/state.ts';
-import { act, chore, meetsPreconditions, type PlanInput, proceed } from '../../core/step.ts';
+import { act, chore, type PlanInput, proceed } from '../../core/step.ts';
 
 /** Replaces a member whose data is lost or unusable by one with a new ID on a new disk. */
-export const rebuildFailed: Requester = (input) =>
-  (meetsPreconditions(input, 'quorum') ? managedMembers(input.state) : []).flatMap((member) => {
+export const rebuildFailed = requester({ order: 'Data', needs: ['quorum'] }, (input) =>
+  managedMembers(input.state).flatMap((member) => {
     const why = member.loss ?? lastingCrashOf(input, member);
     return why === undefined
       ? []
       : [rebuildMember(input, member, member.liveness.cause ?? 'Data', why)];
-  });
+  }),
+);
 
 /** Deletes a kept claim that has expired. It waits until every member is healthy. */
 export const deleteExpiredVolume = chore(
-  { needs: ['quorum'] },
+  { order: 'Volumes', needs: ['quorum'] },
   ({ cluster, observed, state, nowMs }) => {
     if (healthyCount(voters(state)) < Math.max(cluster.spec.size, voters(state).length))
       return proceed;

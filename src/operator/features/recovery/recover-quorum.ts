@@ -4,7 +4,7 @@ import { isRunning } from '../../core/member-health.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { exempt } from '../../core/operations/gate.ts';
 import { stopAll } from '../../core/operations/phases.ts';
-import { requester } from '../../core/operations/request.ts';
+import { phaseRequester } from '../../core/operations/request.ts';
 import { isServing, withReason } from '../../core/state.ts';
 import { act, proceed, waitFor } from '../../core/step.ts';
 import { isRestartDue, isUpdatedExceptImage } from '../../core/template/data-format.ts';
@@ -18,8 +18,9 @@ import { recoveryOf } from './recovery.ts';
  * This order ensures that no old member runs beside the new cluster, even after a crash. The status
  * says `Recovering` before the first action, and each pass resumes from what it sees.
  */
-export const recoverQuorum = requester(
-  { kind: 'Recover', cause: 'QuorumLost', phase: 'Starting', needs: [] },
+export const recoverQuorum = phaseRequester(
+  { kind: 'Recover', cause: 'QuorumLost', phase: 'Starting' },
+  {},
   (input) => {
     const { members } = input.state;
     const recovery = recoveryOf(input);

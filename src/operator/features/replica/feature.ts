@@ -6,31 +6,32 @@ import { type Action, event } from '../../core/action.ts';
 import { requestedRestore } from '../../core/active-restore.ts';
 import type { ObservedRole, ReplicaRecord } from '../../core/observed/replica.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
-import type { Feature, PlanInput } from '../../core/step.ts';
+import type { PlanInput, Reporter } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
+import type { Feature } from '../../feature.ts';
 import { replicaConditions, roleUnread } from './conditions.ts';
-import { requestStatus } from './promotion.ts';
+import { ensureFollower } from './follower.ts';
+import { promote, requestStatus } from './promotion.ts';
+import { failedSeed, refuseForReplica } from './refusals.ts';
 import { currentClusterId, observedRole, recordedRole, roleOf } from './role.ts';
 
-export const replica: Feature = {
-  report: (input) => {
-    const status = statusOf(input);
-    if (status === undefined) {
-      const isUnread = input.cluster.spec.replica && currentClusterId(input) !== '';
-      return isUnread ? { conditions: [roleUnread] } : {};
-    }
-    // While a new seed is made, these conditions would be about a cluster that has stopped.
-    const hasConditions = roleOf(input) === 'Replica' && currentClusterId(input) !== '';
-    const warnings = Object.entries(warningsOf(input, status)).map(([reason, problem]) =>
-      persistentWarning(input, reason as WarningReason, problem),
-    );
-    return {
-      status: { replica: status },
-      conditions: hasConditions ? replicaConditions(input, observedRole(input)?.record) : [],
-      warnings: warnings.flatMap((one) => one.warnings),
-      events: [...notices(input, status), ...warnings.flatMap((one) => one.events)],
-    };
-  },
+const report: Reporter = (input) => {
+  const status = statusOf(input);
+  if (status === undefined) {
+    const isUnread = input.cluster.spec.replica && currentClusterId(input) !== '';
+    return isUnread ? { conditions: [roleUnread] } : {};
+  }
+  // While a new seed is made, these conditions would be about a cluster that has stopped.
+  const hasConditions = roleOf(input) === 'Replica' && currentClusterId(input) !== '';
+  const warnings = Object.entries(warningsOf(input, status)).map(([reason, problem]) =>
+    persistentWarning(input, reason as WarningReason, problem),
+  );
+  return {
+    status: { replica: status },
+    conditions: hasConditions ? replicaConditions(input, observedRole(input)?.record) : [],
+    warnings: warnings.flatMap((one) => one.warnings),
+    events: [...notices(input, status), ...warnings.flatMap((one) => one.events)],
+  };
 };
 
 function statusOf(input: PlanInput): ReplicaStatus | undefined {
@@ -163,3 +164,10 @@ function notices({ cluster }: PlanInput, { role, promotion }: ReplicaStatus): re
   if (role !== 'Promoted' || before === undefined || before === 'Promoted') return [];
   return [event('Normal', 'Promoted', `the replica was ${promotion?.message}`)];
 }
+
+export const replica: Feature = {
+  chores: [ensureFollower],
+  requests: [promote, refuseForReplica],
+  blocker: { plan: failedSeed },
+  reports: [report],
+};

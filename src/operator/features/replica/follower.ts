@@ -10,7 +10,7 @@ import { contentHash } from '../../resources/content-hash.ts';
 import { roleOf } from './role.ts';
 
 /** It needs no quorum: the follower waits for one by itself, and two may run at once. */
-export const ensureFollower = chore({ needs: [] }, (input) => {
+export const ensureFollower = chore({ order: 'Last' }, (input) => {
   const { cluster, observed } = input;
   const present = observed.follower;
   const follower = followerPlan(input);

@@ -8,7 +8,7 @@ import { isoSeconds, timeOf, withRemedies } from '../../api/conditions.ts';
 import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
 import type { PromotionRequest, ReplicaRecord } from '../../core/observed/replica.ts';
 import { withdrawalRemedy } from '../../core/operations/remedy.ts';
-import { type Requester, requested } from '../../core/operations/request.ts';
+import { requested, requester } from '../../core/operations/request.ts';
 import { hasQuorum } from '../../core/state.ts';
 import {
   blockedBy,
@@ -85,7 +85,7 @@ function obstacleOf(input: PlanInput, promote: Promote): Refusal | undefined {
   return { reason: 'RestorePending', message };
 }
 
-export const promote: Requester = (input) => {
+export const promote = requester({ order: 'First' }, (input) => {
   if (activeRestore(input.cluster)) return [];
   const asked = askedPromotion(input);
   const withdrawal = withdrawalRemedy(input, 'remove spec.replica.promote', {
@@ -101,7 +101,7 @@ export const promote: Requester = (input) => {
     { kind: 'Promote', cause, rank, phase: 'Verifying', ...(asked && { withdrawal }) },
     outcome,
   );
-};
+});
 
 /** The record, if a quorum stands behind it and takes the operator's calls. */
 function confirmedRecord(input: PlanInput): ReplicaRecord | undefined {

@@ -10,21 +10,21 @@ import {
 } from '../../core/active-restore.ts';
 import { lastExitReason } from '../../core/member-health.ts';
 import { otherImagePatch, withdrawalRemedy } from '../../core/operations/remedy.ts';
-import { type Requester, requested } from '../../core/operations/request.ts';
+import { requested, requester } from '../../core/operations/request.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
 import type { PlanInput, StepInput } from '../../core/step.ts';
 import { askedImage, hasUnsupportedTag } from '../../core/template/image.ts';
 import { roleOf } from './role.ts';
 
 /** These only tell a person what to do, and hold no other work up. */
-export const refuseForReplica: Requester = (input) => {
+export const refuseForReplica = requester({ order: 'Last' }, (input) => {
   const cause = notAReplica(input) ?? refusedRestore(input) ?? oldImage(input);
   if (cause === undefined) return [];
   return requested(
     { kind: 'Repair', cause: cause.reason, rank: 'Last', phase: 'Waiting' },
     { ...cause, then: 'fail' },
   );
-};
+});
 
 /** With `promote` it is the manifest of a promoted cluster, which was restored since. */
 function notAReplica(input: PlanInput): Cause | undefined {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { World } from '../../../../test/sim/operator/cluster-model.ts';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
-import { misled } from '../../../../test/sim/operator/planted-faults.ts';
+import { misled, type Plant } from '../../../../test/sim/operator/planted-faults.ts';
 import { replicaEvents, replicaSpec } from '../../../../test/sim/operator/replica-events.ts';
 import { runReplicaPair } from '../../../../test/sim/operator/replica-pairs.ts';
 import { runSeed } from '../../../../test/sim/operator/run.ts';
@@ -12,9 +12,9 @@ import { clusterOf } from '../../../../test/support/operator/operator-fixtures.t
 import { rounds } from '../../../../test/support/rounds.ts';
 import { seededRandom } from '../../../base/random.ts';
 import { seedOf } from '../../api/cluster/restore.ts';
-import type { Parts } from '../../core/pass.ts';
 import type { StepInput } from '../../core/step.ts';
-import { operatorParts } from '../../reconcile.ts';
+import type { Feature } from '../../feature.ts';
+import { operatorFeatures } from '../../reconcile.ts';
 import { promote } from './promotion.ts';
 
 test('in the fixed seeds a replica keeps its promises, and converges', async () => {
@@ -104,11 +104,8 @@ test('a founder that has run is not taken back once its pod has ended', async ()
 type Change = <Input extends StepInput>(input: Input) => Input;
 
 /** Every part of the operator is shown a changed input. */
-function deluded(change: Change) {
-  return (parts: Parts): Parts => ({
-    ...parts,
-    features: [{ prepare: change }, ...parts.features],
-  });
+function deluded(change: Change): Plant {
+  return (features) => [{ prepare: change }, ...features];
 }
 
 function withCluster(fields: (cluster: StepInput['cluster']) => object): Change {
@@ -155,7 +152,7 @@ const losePromotion: Step = (world) => {
   world.set('recovery.quorumLoss', { policy: 'Automatic', graceWindow: '30s' });
 };
 
-const canaries: readonly [string, (parts: Parts) => Parts, readonly Step[], RegExp][] = [
+const canaries: readonly [string, Plant, readonly Step[], RegExp][] = [
   [
     'a promotion that nothing has asked for',
     deluded(withReplica({ promote: { clusterID: 'c1', force: true, acceptLoss: true } })),
@@ -226,11 +223,11 @@ const canaries: readonly [string, (parts: Parts) => Parts, readonly Step[], RegE
 ];
 
 /** Takes the steps on a replica at rest, with time for the operator after each. */
-async function violationsOf(parts: Parts, steps: readonly Step[]): Promise<string> {
+async function violationsOf(features: readonly Feature[], steps: readonly Step[]): Promise<string> {
   const world = new World(clusterOf({}), seededRandom(1));
   world.change({ replica: replicaSpec });
   await new Operator(world).settle();
-  const operator = new Operator(world, { parts });
+  const operator = new Operator(world, { features });
   for (const step of steps) {
     step(world);
     for (let pass = 0; pass < 30; pass += 1) {
@@ -243,7 +240,7 @@ async function violationsOf(parts: Parts, steps: readonly Step[]): Promise<strin
 
 for (const [fault, plant, steps, found] of canaries) {
   test(`the simulation finds ${fault}`, async () => {
-    assert.match(await violationsOf(plant(operatorParts), steps), found);
-    assert.equal(await violationsOf(operatorParts, steps), '');
+    assert.match(await violationsOf(plant(operatorFeatures), steps), found);
+    assert.equal(await violationsOf(operatorFeatures, steps), '');
   });
 }

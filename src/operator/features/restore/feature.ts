@@ -1,33 +1,42 @@
 import { primarySuffix } from '../../api/cluster/replica.ts';
 import { type Warning, warn } from '../../api/cluster/warnings.ts';
-import type { EtcdClusterStatus, RestoredStatus } from '../../api/etcd-cluster.ts';
-import { clusterStatus } from '../../api/etcd-cluster.ts';
+import {
+  clusterStatus,
+  type EtcdClusterStatus,
+  type RestoredStatus,
+} from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
 import { activeRestore } from '../../core/active-restore.ts';
-import type { Feature, PlanInput, StepInput, StepOutcome } from '../../core/step.ts';
+import type { PlanInput, Reporter, StepInput, StepOutcome } from '../../core/step.ts';
+import type { Feature } from '../../feature.ts';
+import { laterHistory } from './later-history.ts';
 import { withNamedBackups } from './named-backups.ts';
+import { refusedRestore } from './refused-restore.ts';
+import { restoreInPlace } from './restore-in-place.ts';
 import { restoreObstacle, restoringOf, trialOf } from './restore-trial.ts';
+import { keepExpiringVolumes, revisionDrop } from './revision-drop.ts';
+import { skippedRestore } from './skipped-restore.ts';
+import { awaitTrial, tryRestore } from './try-restore.ts';
 
-export const restore: Feature = {
-  prepare: (input) => withNamedBackups(withReplacedId(input)),
-
-  report: (input, outcome, { phase }) => {
-    const isShown = activeRestore(input.cluster) && phase !== 'Paused' && phase !== 'Deleting';
-    const restored = restoredOf(input);
-    const obstacle = restoreObstacle(input);
-    return {
-      status: {
-        phase: isShown ? 'Restoring' : phase,
-        restoring: restoringOf(input),
-        ...(restored && { restored }),
-      },
-      warnings: [
-        ...restoreWarnings(input),
-        ...(obstacle === undefined ? [] : warn('RestoreNotStarted', obstacle)),
-      ],
-      events: restoreNotices(input, outcome),
-    };
-  },
+const report: Reporter = (input, outcome, { phase }) => {
+  const isShown = activeRestore(input.cluster) && phase !== 'Paused' && phase !== 'Deleting';
+  const restored = restoredOf(input);
+  const obstacle = restoreObstacle(input);
+  const restoring = restoringOf(input);
+  return {
+    status: {
+      phase: isShown ? 'Restoring' : phase,
+      restoring,
+      ...(restored && { restored }),
+    },
+    warnings: [
+      ...restoreWarnings(input),
+      ...(obstacle === undefined ? [] : warn('RestoreNotStarted', obstacle)),
+    ],
+    events: restoreNotices(input, outcome),
+    // A passed trial opens a restore only once it is in the status.
+    isUrgent: restoring !== undefined && !input.cluster.status?.restoring,
+  };
 };
 
 /**
@@ -88,3 +97,11 @@ function restoreNotices(plan: PlanInput, outcome: StepOutcome): readonly Action[
     return [];
   return [event('Warning', 'RestoreNotStarted', message)];
 }
+
+export const restore: Feature = {
+  prepare: (input) => withNamedBackups(withReplacedId(input)),
+  chores: [keepExpiringVolumes, tryRestore],
+  requests: [restoreInPlace, awaitTrial],
+  blocker: { plan: refusedRestore },
+  reports: [report, revisionDrop, skippedRestore, laterHistory],
+};

@@ -1,16 +1,14 @@
 import { takesLatest } from '../../api/cluster/restore.ts';
-import type { Feature, PlanInput } from '../../core/step.ts';
+import type { PlanInput, Reporter } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 
 /**
  * A manifest that names a history stays in Git. The next rebuild from it goes back to that history,
  * and leaves out all that was written since. The cluster is healthy, so only a warning shows that.
  */
-export const laterHistory: Feature = {
-  report: (input, _, { clusterID }) => {
-    const report = persistentWarning(input, 'LaterHistory', warningOf(input, clusterID));
-    return input.cluster.spec.restore?.replaces === clusterID ? { ...report, events: [] } : report;
-  },
+export const laterHistory: Reporter = (input, _, { clusterID }) => {
+  const report = persistentWarning(input, 'LaterHistory', warningOf(input, clusterID));
+  return input.cluster.spec.restore?.replaces === clusterID ? { ...report, events: [] } : report;
 };
 
 function warningOf({ cluster, settings }: PlanInput, replaces: string) {

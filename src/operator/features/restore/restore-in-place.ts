@@ -8,7 +8,7 @@ import { isRunning, isStuck, isUnschedulable, mayHaveServed } from '../../core/m
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import type { Observed, ObservedWorkload } from '../../core/observed.ts';
 import { stopAll } from '../../core/operations/phases.ts';
-import { type Requester, requested } from '../../core/operations/request.ts';
+import { requested, requester } from '../../core/operations/request.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
 import { isInMemory, type MemberState } from '../../core/state.ts';
 import { act, fail, type PlanInput, proceed, type StepOutcome, waitFor } from '../../core/step.ts';
@@ -26,10 +26,10 @@ const firstPodMsMax = 5_000;
  * The recorded cluster id does not change here, so a restarted operator resumes this step. Members
  * and volumes carry marks that show whether they belong to the new cluster.
  */
-export const restoreInPlace: Requester = (input) => {
+export const restoreInPlace = requester({}, (input) => {
   const cause = seedOf(activeRestore(input.cluster)) ? 'Seed' : 'Backup';
   return requested({ kind: 'Restore', cause, phase: 'Stopping' }, planShutdown(input));
-};
+});
 
 /** Proceeds when nothing is left to replace or to take back. */
 function planShutdown(input: PlanInput): StepOutcome {

@@ -7,49 +7,51 @@ import { revisionBump } from '../../../base/revision-bump.ts';
 import { isReplica } from '../../api/cluster/replica.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
-import { act, chore, type Feature, type PlanInput, proceed } from '../../core/step.ts';
+import { act, chore, type PlanInput, proceed, type Reporter } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 
-export const revisionDrop: Feature = {
-  report: (input, _, soFar) => {
-    const { cluster, state } = input;
-    const isSameCluster = soFar.clusterID === (cluster.status?.clusterID ?? '');
-    // A restore may be called off, so the record lasts through it. Its leader may be the new cluster's.
-    const restore = activeRestore(cluster);
-    const leader = restore ? undefined : state.leader;
-    // The new cluster may be replaced before it has answered, but it began at least a bump further.
-    const start = restore?.bumpFrom === undefined ? 0 : restore.bumpFrom + revisionBump;
-    const known = isSameCluster ? highestOf(input) : start;
-    const highestRevision = Math.max(known, leader?.report?.revision ?? 0);
-    return {
-      status: highestRevision > 0 ? { highestRevision } : {},
-      ...persistentWarning(
-        input,
-        'RevisionWentBack',
-        hasDropped(input) ? warningOf(input) : undefined,
-      ),
-    };
-  },
+export const revisionDrop: Reporter = (input, _, soFar) => {
+  const { cluster, state } = input;
+  const isSameCluster = soFar.clusterID === (cluster.status?.clusterID ?? '');
+  // A restore may be called off, so the record lasts through it. Its leader may be the new cluster's.
+  const restore = activeRestore(cluster);
+  const leader = restore ? undefined : state.leader;
+  // The new cluster may be replaced before it has answered, but it began at least a bump further.
+  const start = restore?.bumpFrom === undefined ? 0 : restore.bumpFrom + revisionBump;
+  const known = isSameCluster ? highestOf(input) : start;
+  const highestRevision = Math.max(known, leader?.report?.revision ?? 0);
+  return {
+    status: highestRevision > 0 ? { highestRevision } : {},
+    ...persistentWarning(
+      input,
+      'RevisionWentBack',
+      hasDropped(input) ? warningOf(input) : undefined,
+    ),
+  };
 };
 
 /**
  * After the revision has dropped, a replaced member's claim may be the last copy of lost writes.
  */
-export const keepExpiringVolumes = chore({ needs: ['disks'], goesFirst: true }, (input) => {
-  const expiring = input.observed.volumes.filter(
-    ({ isRetained, keptUntilMs, state }) =>
-      isRetained && keptUntilMs !== undefined && state !== 'deleting',
-  );
-  if (expiring.length === 0 || !(activeRestore(input.cluster) || hasDropped(input))) return proceed;
-  const actions = expiring.flatMap((volume): Action[] => {
-    const message = `${volume.name} may hold newer data than the cluster, so it is kept until you delete it`;
-    return [
-      { kind: 'retain-volume', ...volumeNamed(volume) },
-      event('Normal', 'VolumeRetained', message),
-    ];
-  });
-  return act('TrackingVolumes', actions);
-});
+export const keepExpiringVolumes = chore(
+  { order: 'Data', needs: ['disks'], goesFirst: true },
+  (input) => {
+    const expiring = input.observed.volumes.filter(
+      ({ isRetained, keptUntilMs, state }) =>
+        isRetained && keptUntilMs !== undefined && state !== 'deleting',
+    );
+    if (expiring.length === 0 || !(activeRestore(input.cluster) || hasDropped(input)))
+      return proceed;
+    const actions = expiring.flatMap((volume): Action[] => {
+      const message = `${volume.name} may hold newer data than the cluster, so it is kept until you delete it`;
+      return [
+        { kind: 'retain-volume', ...volumeNamed(volume) },
+        event('Normal', 'VolumeRetained', message),
+      ];
+    });
+    return act('TrackingVolumes', actions);
+  },
+);
 
 /** An EtcdCluster that was recreated has no record, but its continuous backup may. */
 function highestOf({ cluster, observed }: PlanInput): number {

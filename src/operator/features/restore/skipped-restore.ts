@@ -1,16 +1,14 @@
 import { takesLatest } from '../../api/cluster/restore.ts';
-import type { Feature, PlanInput } from '../../core/step.ts';
+import type { PlanInput, Reporter } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 
 /**
  * Kept volumes win over `spec.bootstrap.restore`, because they may have later data than any backup.
  * Their owner may have wanted to get rid of that data, so the status says what has happened.
  */
-export const skippedRestore: Feature = {
-  report: (input, _, { clusterID }) => {
-    const report = persistentWarning(input, 'RestoreSkipped', warningOf(input, clusterID));
-    return input.cluster.spec.restore?.replaces === clusterID ? { ...report, events: [] } : report;
-  },
+export const skippedRestore: Reporter = (input, _, { clusterID }) => {
+  const report = persistentWarning(input, 'RestoreSkipped', warningOf(input, clusterID));
+  return input.cluster.spec.restore?.replaces === clusterID ? { ...report, events: [] } : report;
 };
 
 function warningOf({ cluster, state, settings }: PlanInput, replaces: string) {

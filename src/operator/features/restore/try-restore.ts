@@ -9,8 +9,7 @@ import {
   restoreLimitMs,
 } from '../../core/active-restore.ts';
 import { withdrawalRemedy } from '../../core/operations/remedy.ts';
-import type { Requester } from '../../core/operations/request.ts';
-import { requested } from '../../core/operations/request.ts';
+import { requested, requester } from '../../core/operations/request.ts';
 import type { ClusterState } from '../../core/state.ts';
 import { act, blockedBy, chore, fail, proceed } from '../../core/step.ts';
 import { isReseedRefused } from '../replica/refusals.ts';
@@ -22,7 +21,7 @@ import { restoreObstacle, trialOf } from './restore-trial.ts';
  * cluster keeps serving and being reconciled. A trial is removed once it is no longer wanted or its
  * result is in the status.
  */
-export const tryRestore = chore({ needs: [], goesFirst: true }, (input) => {
+export const tryRestore = chore({ order: 'Objects', goesFirst: true }, (input) => {
   const { cluster, observed, state } = input;
   if (cluster.spec.hibernate && !cluster.status?.restoring) return proceed;
   const { trial } = observed;
@@ -65,7 +64,7 @@ function exclusiveNodes({ members, template }: ClusterState): readonly string[] 
 }
 
 /** Reports the trial's progress. A restore needs no quorum, so it comes before the lack of one. */
-export const awaitTrial: Requester = (input) => {
+export const awaitTrial = requester({ order: 'Trial' }, (input) => {
   const { cluster, settings } = input;
   const restore = requestedRestore(cluster);
   if (restore === undefined || activeRestore(cluster) !== undefined) return [];
@@ -96,4 +95,4 @@ export const awaitTrial: Requester = (input) => {
     { kind: 'Restore', cause, rank: 'Last', phase: 'Verifying', ...bounds },
     remedies.length > 0 ? withRemedies(outcome, ...remedies) : outcome,
   );
-};
+});

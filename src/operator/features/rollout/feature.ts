@@ -1,25 +1,27 @@
 import { type ClusterState, ownMembers } from '../../core/state.ts';
-import type { Feature, PlanInput } from '../../core/step.ts';
+import type { PlanInput, Reporter } from '../../core/step.ts';
 import { requestsForStatus } from '../../core/template/default-requests.ts';
+import type { Feature } from '../../feature.ts';
 import { numerically } from '../../resources/names.ts';
+import { deleteLingeringPods } from './lingering-pods.ts';
+import { memoryLimits, restartForLoweredMemory } from './lowered-memory.ts';
+import { holdRestarts, rollOut } from './roll-out.ts';
 
-export const rollout: Feature = {
-  report: (input) => {
-    const { cluster, state } = input;
-    const { spec, status } = cluster;
-    const good = ownMembers(state).filter(({ isUpdated, health }) => isUpdated && health.isHealthy);
-    const { template, templateHash: hash } = state;
-    const isRolledOut = good.length === ownMembers(state).length && good.length >= spec.size;
-    const lastGoodTemplate = isRolledOut
-      ? { hash, image: template.image, template: JSON.stringify(template), ...formatOf(input) }
-      : status?.lastGoodTemplate;
-    const currentVersion = lowestVersion(state) ?? status?.currentVersion ?? '';
-    const { assignedUserIds } = template;
-    const kept = { assignedUserIds, defaultRequests: requestsForStatus(input) };
-    return {
-      status: { updatedMembers: good.length, currentVersion, lastGoodTemplate, ...kept },
-    };
-  },
+const report: Reporter = (input) => {
+  const { cluster, state } = input;
+  const { spec, status } = cluster;
+  const good = ownMembers(state).filter(({ isUpdated, health }) => isUpdated && health.isHealthy);
+  const { template, templateHash: hash } = state;
+  const isRolledOut = good.length === ownMembers(state).length && good.length >= spec.size;
+  const lastGoodTemplate = isRolledOut
+    ? { hash, image: template.image, template: JSON.stringify(template), ...formatOf(input) }
+    : status?.lastGoodTemplate;
+  const currentVersion = lowestVersion(state) ?? status?.currentVersion ?? '';
+  const { assignedUserIds } = template;
+  const kept = { assignedUserIds, defaultRequests: requestsForStatus(input) };
+  return {
+    status: { updatedMembers: good.length, currentVersion, lastGoodTemplate, ...kept },
+  };
 };
 
 /** What the members say of their image, once all run it. A stream may be closed for a while. */
@@ -41,3 +43,9 @@ function lowestVersion(state: ClusterState): string | undefined {
   );
   return versions.sort(numerically)[0];
 }
+
+export const rollout: Feature = {
+  chores: [holdRestarts, deleteLingeringPods],
+  requests: [rollOut, restartForLoweredMemory],
+  reports: [report, memoryLimits],
+};

@@ -8,7 +8,7 @@ import { pendingRestartPermit } from '../../core/operations/gate.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { act, chore, type PlanInput } from '../../core/step.ts';
 
-export const deleteLingeringPods = chore({ needs: [] }, (input) => {
+export const deleteLingeringPods = chore({ order: 'Pods' }, (input) => {
   const actions = deletionsDue(input).flatMap((deletion) => {
     const message = `deleted the outdated pod ${deletion.instanceName}, which its StatefulSet did not replace`;
     return isBackingOff(input, deletion) ? [] : [deletion, event('Normal', 'PodDeleted', message)];

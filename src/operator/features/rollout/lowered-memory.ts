@@ -9,9 +9,9 @@ import { awaitsRestart } from '../../core/member-health.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { gated } from '../../core/operations/phases.ts';
 import { replaceMember } from '../../core/operations/replace-member.ts';
-import { memberSubject, type Requester } from '../../core/operations/request.ts';
+import { memberSubject, requester } from '../../core/operations/request.ts';
 import { firstBy, isInMemory, type MemberState, ownMembers } from '../../core/state.ts';
-import { type Feature, meetsPreconditions, type PlanInput } from '../../core/step.ts';
+import type { PlanInput, Reporter } from '../../core/step.ts';
 
 /**
  * `TIME BYTES`: the start of the member's process, and the first limit that was seen with it. The
@@ -26,15 +26,13 @@ function startedWith({ cluster }: PlanInput, { name, instance }: MemberState): s
   return memoryLimitBytes === undefined ? undefined : `${time} ${memoryLimitBytes}`;
 }
 
-export const memoryLimits: Feature = {
-  report: (input, _, soFar) => {
-    const members = soFar.members.map((status) => {
-      const member = input.state.members.find(({ name }) => name === status.name);
-      const record = member && startedWith(input, member);
-      return record === undefined ? status : { ...status, startedWith: record };
-    });
-    return { status: { members } };
-  },
+export const memoryLimits: Reporter = (input, _, soFar) => {
+  const members = soFar.members.map((status) => {
+    const member = input.state.members.find(({ name }) => name === status.name);
+    const record = member && startedWith(input, member);
+    return record === undefined ? status : { ...status, startedWith: record };
+  });
+  return { status: { members } };
 };
 
 /** An outdated member restarts anyway. */
@@ -46,24 +44,27 @@ function isDue(input: PlanInput, member: MemberState): boolean {
 }
 
 /** One member at a time, the leader last. The new pod has the limit that it is admitted with. */
-export const restartForLoweredMemory: Requester = (input) => {
-  const due = meetsPreconditions(input, 'quorum')
-    ? ownMembers(input.state).filter((one) => isDue(input, one))
-    : [];
-  const member = firstBy(due, ({ isLeader, health }) => (health.isHealthy ? Number(!isLeader) : 2));
-  if (!member?.workload) return [];
-  const { name, workload, instance } = member;
-  const subject = { kind: 'Update', cause: 'MemoryLimit' } as const;
-  const why = 'its memory limit was lowered in place';
-  if (isInMemory(input.cluster)) return [replaceMember(input, member, { ...subject, why })];
-  const outcome = gated(input, { kind: 'restart', member }, 'RollingOut', (permit) => [
-    {
-      kind: 'ensure-member',
-      member: { ...memberPlan(input, name, workload), replacedPod: instance?.uid },
-      permit,
-    },
-    event('Normal', 'RollOutMember', `${name} restarts, because ${why}`),
-  ]);
-  const phase = outcome.then === 'act' ? 'Starting' : 'Waiting';
-  return [{ ...subject, ...memberSubject(member), phase, outcome }];
-};
+export const restartForLoweredMemory = requester(
+  { order: 'Template', needs: ['quorum'] },
+  (input) => {
+    const due = ownMembers(input.state).filter((one) => isDue(input, one));
+    const member = firstBy(due, ({ isLeader, health }) =>
+      health.isHealthy ? Number(!isLeader) : 2,
+    );
+    if (!member?.workload) return [];
+    const { name, workload, instance } = member;
+    const subject = { kind: 'Update', cause: 'MemoryLimit' } as const;
+    const why = 'its memory limit was lowered in place';
+    if (isInMemory(input.cluster)) return [replaceMember(input, member, { ...subject, why })];
+    const outcome = gated(input, { kind: 'restart', member }, 'RollingOut', (permit) => [
+      {
+        kind: 'ensure-member',
+        member: { ...memberPlan(input, name, workload), replacedPod: instance?.uid },
+        permit,
+      },
+      event('Normal', 'RollOutMember', `${name} restarts, because ${why}`),
+    ]);
+    const phase = outcome.then === 'act' ? 'Starting' : 'Waiting';
+    return [{ ...subject, ...memberSubject(member), phase, outcome }];
+  },
+);

@@ -8,7 +8,7 @@ import { clusterOf } from '../../../../test/support/operator/operator-fixtures.t
 import { seededRandom } from '../../../base/random.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { replaceAnnotation } from '../../core/operations/remedy.ts';
-import { operatorParts } from '../../reconcile.ts';
+import { operatorFeatures } from '../../reconcile.ts';
 import { rollOut } from './roll-out.ts';
 
 /** A cluster with one member on each node, and volumes that only their node reaches. */
@@ -127,7 +127,7 @@ test('the simulation finds a rollout that overlooks a cordon', async () => {
     ...input,
     observed: { ...input.observed, nodes: undefined },
   }));
-  const operator = new Operator(world, { parts: plant(operatorParts) });
+  const operator = new Operator(world, { features: plant(operatorFeatures) });
   for (let pass = 0; pass < 3; pass += 1) await operator.pass();
   assert.match(world.violations.join(), /no node takes its next pod/);
 });

@@ -1,8 +1,7 @@
 import { changedOptions } from '../../api/cluster/maintenance.ts';
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { defaultUpdateStrategy } from '../../api/cluster/upgrades.ts';
-import type { Action, Permit } from '../../core/action.ts';
-import { event, workloadNamed } from '../../core/action.ts';
+import { type Action, event, type Permit, workloadNamed } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { cannotStart, isDown } from '../../core/liveness.ts';
 import type { MemberPlan, MemberTemplate } from '../../core/member-plan.ts';
@@ -10,8 +9,14 @@ import { memberPlan } from '../../core/member-plans.ts';
 import { mayRemove, nonVotingPermit } from '../../core/operations/gate.ts';
 import { gated } from '../../core/operations/phases.ts';
 import { rebuildMember, replaceMember } from '../../core/operations/replace-member.ts';
-import type { OperationRequest, Requester, Subject } from '../../core/operations/request.ts';
-import { memberSubject, operationsIn, subjectOf } from '../../core/operations/request.ts';
+import {
+  memberSubject,
+  type OperationRequest,
+  operationsIn,
+  requester,
+  type Subject,
+  subjectOf,
+} from '../../core/operations/request.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { reschedulingBlocker } from '../../core/scheduling.ts';
 import {
@@ -41,9 +46,8 @@ import { staysDown } from '../upgrades/judge-members.ts';
 const askedRestart = 'the requested restart';
 
 /** Requests what takes each member to the template: a restart, or else a new member. */
-export const rollOut: Requester = (input) => {
+export const rollOut = requester({ order: 'Template', needs: ['formed'] }, (input) => {
   const { cluster, state } = input;
-  if (!state.hasFormed) return [];
   const members = keptMembers(state).filter(
     ({ name }) => !cluster.status?.fencedMembers?.includes(name),
   );
@@ -71,7 +75,7 @@ export const rollOut: Requester = (input) => {
     ...(leaving ? [replaceMember(input, leaving, subject)] : []),
     ...next,
   ];
-};
+});
 
 /**
  * A member needs a successor if it is in memory, if no node has both its volume and room under the

@@ -1,7 +1,7 @@
 import { withRemedies } from '../../api/conditions.ts';
 import { type Action, event, volumeNamed, workloadNamed } from '../../core/action.ts';
 import type { KeptVolume } from '../../core/observed/storage.ts';
-import { requester } from '../../core/operations/request.ts';
+import { phaseRequester } from '../../core/operations/request.ts';
 import { quorumOf, voters } from '../../core/state.ts';
 import { act, chore, fail, proceed, type StepOutcome, waitFor } from '../../core/step.ts';
 import { awaitChoice } from './outdated-volumes.ts';
@@ -12,8 +12,9 @@ import { awaitChoice } from './outdated-volumes.ts';
  * member starts. Each is marked with its origin, so a restarted operator adopts the rest of the
  * same cluster.
  */
-export const adoptVolumes = requester(
-  { kind: 'Bootstrap', cause: 'KeptVolumes', phase: 'Waiting', needs: ['disks'] },
+export const adoptVolumes = phaseRequester(
+  { kind: 'Bootstrap', cause: 'KeptVolumes', phase: 'Waiting' },
+  { order: 'Data', needs: ['disks'] },
   (input) => {
     const { cluster, observed, state } = input;
     const begun = observed.volumes.find(({ origin }) => origin !== '')?.origin;
@@ -51,20 +52,23 @@ export const adoptVolumes = requester(
  * A claim that was restored has a new UID, so its member counts as lost and is replaced.
  * That needs a quorum of others. If the quorum runs on such claims, they are the cluster's data.
  */
-export const acceptRestoredClaims = chore({ needs: ['disks', 'quorum'] }, ({ state }) => {
-  const all = voters(state);
-  if (all.filter(({ loss }) => loss === undefined).length >= quorumOf(all.length)) return proceed;
-  const actions = all.flatMap(({ name, workload, volume, listed, report }): Action[] => {
-    if (!workload || volume?.state !== 'bound' || volume.id === workload.volumeId) return [];
-    if (report?.memberList?.isConfirmed !== true || report.memberId !== listed?.id) return [];
-    const message = `${name} votes from a restored ${volume.name}; writes since that copy may be lost`;
-    return [
-      { kind: 'record-volume', ...workloadNamed(workload), volumeId: volume.id },
-      event('Warning', 'VolumesAdopted', message),
-    ];
-  });
-  return act('AdoptingVolumes', actions);
-});
+export const acceptRestoredClaims = chore(
+  { order: 'Volumes', needs: ['disks', 'quorum'] },
+  ({ state }) => {
+    const all = voters(state);
+    if (all.filter(({ loss }) => loss === undefined).length >= quorumOf(all.length)) return proceed;
+    const actions = all.flatMap(({ name, workload, volume, listed, report }): Action[] => {
+      if (!workload || volume?.state !== 'bound' || volume.id === workload.volumeId) return [];
+      if (report?.memberList?.isConfirmed !== true || report.memberId !== listed?.id) return [];
+      const message = `${name} votes from a restored ${volume.name}; writes since that copy may be lost`;
+      return [
+        { kind: 'record-volume', ...workloadNamed(workload), volumeId: volume.id },
+        event('Warning', 'VolumesAdopted', message),
+      ];
+    });
+    return act('AdoptingVolumes', actions);
+  },
+);
 
 /** Asks the user to choose between earlier clusters, instead of starting an empty one. */
 function askWhich(

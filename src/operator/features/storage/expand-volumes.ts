@@ -10,7 +10,7 @@ import { loweredRequest, volumeGrowth } from '../../core/template/volume-growth.
  * quorum, which a full disk may have cost. Every pass retries a refused
  * request, because the class or a quota may have changed.
  */
-export const expandVolumes = chore({ needs: ['disks'] }, (input) => {
+export const expandVolumes = chore({ order: 'Volumes', needs: ['disks'] }, (input) => {
   const { volumeSizeRequest } = input.cluster.spec.storageSpec;
   const { size: wanted } = volumeGrowth(input.cluster, input.state);
   const refused: { readonly text: string; readonly size: string; readonly action: Action }[] = [];
@@ -47,19 +47,22 @@ export const expandVolumes = chore({ needs: ['disks'] }, (input) => {
  * Lowers the operator's requests that the driver rejects, once neither the manifest nor the data
  * needs them. Only a quorum's reports show what the data needs.
  */
-export const withdrawExpansions = chore({ needs: ['disks', 'quorum'] }, ({ cluster, state }) => {
-  const { size: wanted } = volumeGrowth(cluster, state);
-  const actions = keptMembers(state).flatMap(({ name, volume }): Action[] => {
-    if (volume?.state !== 'bound' || !volume.resizeFailure || !volume.hasGrown) return [];
-    const sizeRequest = loweredRequest(volume, wanted);
-    if (bytesOf(sizeRequest) >= bytesOf(volume.sizeRequest)) return [];
-    // An API server without RecoverVolumeExpansionFailure lowers no request.
-    if (volume.refusedSize?.size === sizeRequest) return [];
-    const message = `volume of ${name}: ${sizeRequest} requested, because its driver has not provided ${volume.sizeRequest}`;
-    return [
-      { kind: 'grow-volume', ...volumeNamed(volume), sizeRequest },
-      event('Normal', 'ExpansionWithdrawn', message),
-    ];
-  });
-  return act('ExpandingVolumes', actions);
-});
+export const withdrawExpansions = chore(
+  { order: 'Volumes', needs: ['disks', 'quorum'] },
+  ({ cluster, state }) => {
+    const { size: wanted } = volumeGrowth(cluster, state);
+    const actions = keptMembers(state).flatMap(({ name, volume }): Action[] => {
+      if (volume?.state !== 'bound' || !volume.resizeFailure || !volume.hasGrown) return [];
+      const sizeRequest = loweredRequest(volume, wanted);
+      if (bytesOf(sizeRequest) >= bytesOf(volume.sizeRequest)) return [];
+      // An API server without RecoverVolumeExpansionFailure lowers no request.
+      if (volume.refusedSize?.size === sizeRequest) return [];
+      const message = `volume of ${name}: ${sizeRequest} requested, because its driver has not provided ${volume.sizeRequest}`;
+      return [
+        { kind: 'grow-volume', ...volumeNamed(volume), sizeRequest },
+        event('Normal', 'ExpansionWithdrawn', message),
+      ];
+    });
+    return act('ExpandingVolumes', actions);
+  },
+);

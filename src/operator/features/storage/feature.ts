@@ -10,23 +10,28 @@ import { bytesOf } from '../../api/quantity.ts';
 import type { Reason } from '../../api/reasons.ts';
 import type { StorageWarning } from '../../core/observed/failover.ts';
 import { type ClusterState, isInMemory, ownMembers } from '../../core/state.ts';
-import type { Feature, PlanInput } from '../../core/step.ts';
+import type { PlanInput, Reporter } from '../../core/step.ts';
 import { volumeGrowth } from '../../core/template/volume-growth.ts';
 import { persistentWarning } from '../../core/warnings.ts';
+import type { Feature } from '../../feature.ts';
+import { acceptRestoredClaims, adoptVolumes } from './adopt-volumes.ts';
 import { copyLimitWarning } from './copy-limit.ts';
-import { unmodifiedVolumes } from './modify-volumes.ts';
+import { expandVolumes, withdrawExpansions } from './expand-volumes.ts';
+import { labelVolumes } from './label-volumes.ts';
+import { trackVolumes } from './memory-volumes.ts';
+import { modifyVolumes, unmodifiedVolumes } from './modify-volumes.ts';
+import { leaveDeletedClaims, moveVolumes, refuseMove, volumeMoves } from './move-volumes.ts';
 import { offlineExpansion } from './offline-expansion.ts';
+import { applyRetention, applyRetentionWhileHalted } from './retention.ts';
 
-export const storage: Feature = {
-  report: (input) => {
-    const copy = persistentWarning(input, 'StoreOutgrowsVolume', copyLimitWarning(input));
-    const warnings = [
-      ...warn('VolumeExpanding', ...growingVolumes(input.state)),
-      ...warn('VolumeNotModified', ...unmodifiedVolumes(input)),
-      ...copy.warnings,
-    ];
-    return { conditions: [storageHealthy(input)], warnings, events: copy.events };
-  },
+const report: Reporter = (input) => {
+  const copy = persistentWarning(input, 'StoreOutgrowsVolume', copyLimitWarning(input));
+  const warnings = [
+    ...warn('VolumeExpanding', ...growingVolumes(input.state)),
+    ...warn('VolumeNotModified', ...unmodifiedVolumes(input)),
+    ...copy.warnings,
+  ];
+  return { conditions: [storageHealthy(input)], warnings, events: copy.events };
 };
 
 /**
@@ -111,3 +116,18 @@ export function warningReason(name: string): Reason {
     name.replace(/(?:^|-)([a-z0-9])/g, (_, letter: string) => letter.toUpperCase()),
   );
 }
+
+export const storage: Feature = {
+  hold: applyRetentionWhileHalted,
+  chores: [
+    applyRetention,
+    trackVolumes,
+    acceptRestoredClaims,
+    labelVolumes,
+    expandVolumes,
+    withdrawExpansions,
+    modifyVolumes,
+  ],
+  requests: [adoptVolumes, leaveDeletedClaims, moveVolumes, refuseMove],
+  reports: [report, volumeMoves],
+};

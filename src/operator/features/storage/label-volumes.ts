@@ -7,7 +7,7 @@ import { addedRecord } from '../../resources/added-metadata.ts';
  * Passes a change of the manifest's labels and annotations on to the claims. Each claim records
  * what it got, so that removed keys go and what others rewrite stays.
  */
-export const labelVolumes = chore({ needs: ['disks'] }, (input) => {
+export const labelVolumes = chore({ order: 'Volumes', needs: ['disks'] }, (input) => {
   const { cluster, observed } = input;
   const wanted = addedRecord(cluster.spec.storageSpec);
 

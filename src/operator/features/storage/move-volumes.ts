@@ -6,17 +6,9 @@ import { isOnTerminatingClaim } from '../../core/member-health.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import { withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { replaceMember } from '../../core/operations/replace-member.ts';
-import type { Requester } from '../../core/operations/request.ts';
-import { hasBegun, requester } from '../../core/operations/request.ts';
+import { hasBegun, phaseRequester, requester } from '../../core/operations/request.ts';
 import { firstBy, hasQuorum, isInMemory, type MemberState, ownMembers } from '../../core/state.ts';
-import {
-  type Decision,
-  type Feature,
-  fail,
-  meetsPreconditions,
-  type PlanInput,
-  proceed,
-} from '../../core/step.ts';
+import { type Decision, fail, type PlanInput, proceed, type Reporter } from '../../core/step.ts';
 import { volumeGrowth } from '../../core/template/volume-growth.ts';
 import { waitingReport, windowWait } from '../maintenance/windows.ts';
 import { neededSize } from './copy-limit.ts';
@@ -70,8 +62,8 @@ function leavingMember(input: PlanInput): MemberState | undefined {
   return begun ?? firstBy(due, ({ isLeader }) => Number(!isLeader));
 }
 
-export const moveVolumes: Requester = (input) => {
-  const member = meetsPreconditions(input, 'quorum', 'disks') && leavingMember(input);
+export const moveVolumes = requester({ order: 'Volumes', needs: ['quorum', 'disks'] }, (input) => {
+  const member = leavingMember(input);
   if (!member) return [];
   const isBegun = member.volume?.id === input.cluster.status?.storage?.moving;
   // A full store refuses all writes, and its volumes may be of a class that cannot grow.
@@ -87,14 +79,15 @@ export const moveVolumes: Requester = (input) => {
   return [
     replaceMember(input, member, { kind: 'Move', cause: 'Storage', isBegun, window, withdrawal }),
   ];
-};
+});
 
 /** A deleted claim lasts as long as its pod, so its member serves until a successor votes. */
-export const leaveDeletedClaims: Requester = (input) =>
-  (meetsPreconditions(input, 'quorum') ? ownMembers(input.state) : [])
+export const leaveDeletedClaims = requester({ needs: ['quorum'] }, (input) =>
+  ownMembers(input.state)
     .filter(isOnTerminatingClaim)
     .toReversed()
-    .map((member) => replaceMember(input, member, { kind: 'Replace', cause: 'ClaimDeleted' }));
+    .map((member) => replaceMember(input, member, { kind: 'Replace', cause: 'ClaimDeleted' })),
+);
 
 /** A learner needs room for two copies, and one member at its quota would stop all writes. */
 function shortageOf(input: PlanInput): Decision | undefined {
@@ -109,29 +102,28 @@ function shortageOf(input: PlanInput): Decision | undefined {
   });
 }
 
-export const refuseMove = requester(
-  { kind: 'Move', cause: 'Storage', rank: 'Last', phase: 'Waiting', needs: ['quorum', 'disks'] },
+export const refuseMove = phaseRequester(
+  { kind: 'Move', cause: 'Storage', rank: 'Last', phase: 'Waiting' },
+  { order: 'Last', needs: ['quorum', 'disks'] },
   (input) => (dueMembers(input).length > 0 && shortageOf(input)) || proceed,
 );
 
-export const volumeMoves: Feature = {
-  report: (input, outcome, soFar) => {
-    const { cluster, state } = input;
-    if (isInMemory(cluster)) return {};
-    const { storageClassName, volumeSizeRequest } = cluster.spec.storageSpec;
-    const before = cluster.status?.storage?.moving;
-    const next = leavingMember(input);
-    const member = hasBegun(soFar, 'Move', 'Storage', next) ? next : undefined;
-    // Without a quorum no member is listed, and a move is only interrupted.
-    const moving = hasQuorum(state) ? member?.volume?.id : before;
-    const { length } = dueMembers(input);
-    const wait = length > 0 && member === undefined && windowWait(input);
-    const message = `a member on a new volume replaces ${member?.name}; ${length - 1} more to move`;
-    return {
-      ...(wait && waitingReport(outcome, `the move to new volumes waits for ${wait}`)),
-      status: { storage: { storageClassName, volumeSizeRequest, ...markedVolumes(input), moving } },
-      events:
-        moving !== undefined && moving !== before ? [event('Normal', 'MovingMember', message)] : [],
-    };
-  },
+export const volumeMoves: Reporter = (input, outcome, soFar) => {
+  const { cluster, state } = input;
+  if (isInMemory(cluster)) return {};
+  const { storageClassName, volumeSizeRequest } = cluster.spec.storageSpec;
+  const before = cluster.status?.storage?.moving;
+  const next = leavingMember(input);
+  const member = hasBegun(soFar, 'Move', 'Storage', next) ? next : undefined;
+  // Without a quorum no member is listed, and a move is only interrupted.
+  const moving = hasQuorum(state) ? member?.volume?.id : before;
+  const { length } = dueMembers(input);
+  const wait = length > 0 && member === undefined && windowWait(input);
+  const message = `a member on a new volume replaces ${member?.name}; ${length - 1} more to move`;
+  return {
+    ...(wait && waitingReport(outcome, `the move to new volumes waits for ${wait}`)),
+    status: { storage: { storageClassName, volumeSizeRequest, ...markedVolumes(input), moving } },
+    events:
+      moving !== undefined && moving !== before ? [event('Normal', 'MovingMember', message)] : [],
+  };
 };

@@ -1,15 +1,14 @@
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import { haltReasonOf } from '../../core/state.ts';
-import type { PlanInput, StepOutcome } from '../../core/step.ts';
-import { act, chore, proceed } from '../../core/step.ts';
+import { act, chore, type PlanInput, proceed, type StepOutcome } from '../../core/step.ts';
 
 /**
  * Applies `whenDeleted` to the volumes' owner references. The operator does not take part in a
  * deletion, so they must be right beforehand. This therefore runs even at a standstill,
  * and uses a separate write that no other change can make fail.
  */
-export const applyRetention = chore({ needs: [], goesFirst: true }, ({ cluster, observed }) => {
+export const applyRetention = chore({ order: 'Data', goesFirst: true }, ({ cluster, observed }) => {
   const isOwned = cluster.spec.storageSpec.retentionPolicy.whenDeleted === 'Delete';
   // During a deletion volumes may still be saved, but none is added to it.
   if (isOwned && cluster.metadata.isBeingDeleted) return proceed;

@@ -9,8 +9,7 @@ import { reconcileLimits } from '../../core/limits.ts';
 import type { MemberView } from '../../core/observed.ts';
 import { healthyCount } from '../../core/operations/gate.ts';
 import { replaceMember } from '../../core/operations/replace-member.ts';
-import type { Requester } from '../../core/operations/request.ts';
-import { requested, requester } from '../../core/operations/request.ts';
+import { phaseRequester, requested, requester } from '../../core/operations/request.ts';
 import {
   firstBy,
   haltReasonOf,
@@ -22,16 +21,17 @@ import {
 } from '../../core/state.ts';
 import {
   blockedBy,
-  type Feature,
   fail,
   meetsPreconditions,
   type PlanInput,
   proceed,
   type Report,
+  type Reporter,
   type StepInput,
   type StepOutcome,
   waitFor,
 } from '../../core/step.ts';
+import type { Feature } from '../../feature.ts';
 import { ports } from '../../resources/names.ts';
 import { isMoving, isPlanning, isTerminalPhase, takeoverOf } from './inherited-spec.ts';
 import { planMove, restartVoter, takeoverStep } from './moves.ts';
@@ -41,17 +41,14 @@ import { objectChanges, removeUsedLabels } from './old-objects.ts';
 import { planOf } from './plan.ts';
 import { nextPhase, ownerConflict, progressOf } from './progress.ts';
 import { rescueReport } from './rescue.ts';
-import { crowdedNodes, ownerWarnings, withdrawalOf } from './warnings.ts';
+import { crowdedNodes, failedJoin, ownerWarnings, withdrawalOf } from './warnings.ts';
 import { adoptPatchCommand, whatNext } from './what-next.ts';
 
-export const takeover: Feature = {
-  prepare,
-  report: (input, outcome, soFar) =>
-    isPlanning(input.cluster) ? reportPlan(input, outcome) : reportProgress(input, outcome, soFar),
-};
+const report: Reporter = (input, outcome, soFar) =>
+  isPlanning(input.cluster) ? reportPlan(input, outcome) : reportProgress(input, outcome, soFar);
 
 /** Shows the plan and, once it is confirmed, reconciles the supporting objects. */
-export function reconcileOldObjects(input: PlanInput): StepOutcome {
+function reconcileOldObjects(input: PlanInput): StepOutcome {
   const { cluster } = input;
   const standstill = haltReasonOf(cluster);
   if (isPlanning(cluster) && !standstill) return awaitConfirmation(input);
@@ -93,7 +90,7 @@ function awaitAnchor(input: PlanInput): StepOutcome {
 }
 
 /** No member moves while an object that protects the move is missing. */
-export const moveMembers: Requester = (input) => {
+export const moveMembers = requester({ order: 'Leaving' }, (input) => {
   const { phase } = takeoverOf(input.cluster) ?? {};
   if (!isMoving(phase)) return [];
   const progress = progressOf(input);
@@ -106,10 +103,11 @@ export const moveMembers: Requester = (input) => {
   if (!progress || objectChanges(progress).length > 0)
     return requested({ ...subject, phase: 'Waiting' }, unfinished(input));
   return [{ ...subject, withdrawal: withdrawalOf(progress), ...planMove(progress) }];
-};
+});
 
-export const awaitTakeover = requester(
-  { kind: 'Takeover', cause: 'OldObjects', rank: 'Last', phase: 'Waiting', needs: [] },
+const awaitTakeover = phaseRequester(
+  { kind: 'Takeover', cause: 'OldObjects', rank: 'Last', phase: 'Waiting' },
+  { order: 'Last' },
   unfinished,
 );
 
@@ -117,15 +115,11 @@ export const awaitTakeover = requester(
  * Unpinning the version and closing the peer port change flags, and fewer than three members cannot
  * tolerate a restart.
  */
-export const releaseClusterVersion: Requester = (input) => {
+const releaseClusterVersion = requester({ order: 'Leaving', needs: ['quorum'] }, (input) => {
   const { cluster, state } = input;
   const { size, fencedMembers } = cluster.spec;
   if (takeoverOf(cluster)?.phase !== 'Finished' || size >= 3 || fencedMembers?.length) return [];
-  if (
-    !meetsPreconditions(input, 'quorum') ||
-    state.template.etcdOptions.includes(holdVersionOption)
-  )
-    return [];
+  if (state.template.etcdOptions.includes(holdVersionOption)) return [];
   const isClosing = cluster.spec.tls?.peer?.isDefault && state.tls.stages?.peer === 'tls';
   const isDue = ({ workload }: MemberState) =>
     workload?.template?.etcdOptions.includes(holdVersionOption) ||
@@ -133,7 +127,7 @@ export const releaseClusterVersion: Requester = (input) => {
   return ownMembers(state)
     .filter((one) => isServing(one) && isDue(one))
     .map((member) => replaceMember(input, member, { kind: 'Replace', cause: 'TakeoverFinished' }));
-};
+});
 
 /** What is wrong, or left to do, where no step can do it. A hold has no deadline, so it fails. */
 function unfinished(
@@ -360,3 +354,11 @@ function reportProgress(input: PlanInput, outcome: StepOutcome, soFar: EtcdClust
         : [event('Normal', 'TakeoverPhase', `the takeover is now ${phase}`)],
   };
 }
+
+export const takeover: Feature = {
+  prepare,
+  hold: reconcileOldObjects,
+  requests: [moveMembers, releaseClusterVersion, awaitTakeover],
+  blocker: { order: 'First', plan: failedJoin },
+  reports: [report],
+};

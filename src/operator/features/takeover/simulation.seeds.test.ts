@@ -13,7 +13,7 @@ import { seededRandom } from '../../../base/random.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { KubernetesError } from '../../kubernetes-client/kubernetes-client.ts';
-import { operatorParts } from '../../reconcile.ts';
+import { operatorFeatures } from '../../reconcile.ts';
 import { moveMembers } from './feature.ts';
 import { votersKey } from './progress.ts';
 
@@ -56,9 +56,9 @@ test('the simulation finds a member that is retired without a comparison', async
     const takeover = { ...observed.takeover, hashes: { voters: votersKey(state), difference: '' } };
     return { ...input, observed: { ...observed, takeover } };
   });
-  const parts = trusting(operatorParts);
+  const features = trusting(operatorFeatures);
   await assert.rejects(async () => {
-    for (let seed = 1; seed <= 16; seed += 1) await runTakeover(seed, { parts });
+    for (let seed = 1; seed <= 16; seed += 1) await runTakeover(seed, { features });
   }, /without comparing hashes/);
 });
 

@@ -12,9 +12,9 @@ import { haltReasonOf, hasQuorum, voters } from '../../core/state.ts';
 import {
   act,
   chore,
-  type Feature,
   type PlanInput,
   proceed,
+  type Reporter,
   type StepInput,
 } from '../../core/step.ts';
 import { hasSameSettings, lastGoodOf } from '../../core/template/last-good.ts';
@@ -24,26 +24,22 @@ import { peerSecretName } from '../../resources/tls-names.ts';
 import { waitingReport, windowWait } from '../maintenance/windows.ts';
 import { isPeerUnspecified, withPeerTls } from './secret-names.ts';
 
-/**
- * Completes the spec, so that every other feature sees an ordinary `tls.peer`. It follows the other
- * features, because it needs the held update and the members' public reports.
- */
-export const defaultPeers: Feature = {
-  prepare: (input) => {
-    const stage = isPeerUnspecified(input.cluster) ? defaultStage(input) : 'plain';
-    if (stage === 'plain') return input;
-    const peer = {
-      ...defaultPeerSurface,
-      ...(stage === 'both' && { allowPlaintext: true as const }),
-    };
-    return { ...input, cluster: withPeerTls(input.cluster, peer) };
-  },
-  report: (input, outcome, { update }) => {
-    const open = persistentWarning(input, 'PeerPortOpen', openPortWarning(input));
-    if (wantedStage(input.cluster, 'peer') !== 'both' || update !== undefined) return open;
-    const { conditions = [] } = waitingReport(outcome, `peer TLS waits for ${windowWait(input)}`);
-    return { ...open, conditions };
-  },
+/** Completes the spec, by the held update and the members' public reports. */
+export function withDefaultPeers(input: StepInput): StepInput {
+  const stage = isPeerUnspecified(input.cluster) ? defaultStage(input) : 'plain';
+  if (stage === 'plain') return input;
+  const peer = {
+    ...defaultPeerSurface,
+    ...(stage === 'both' && { allowPlaintext: true as const }),
+  };
+  return { ...input, cluster: withPeerTls(input.cluster, peer) };
+}
+
+export const openPeerPort: Reporter = (input, outcome, { update }) => {
+  const open = persistentWarning(input, 'PeerPortOpen', openPortWarning(input));
+  if (wantedStage(input.cluster, 'peer') !== 'both' || update !== undefined) return open;
+  const { conditions = [] } = waitingReport(outcome, `peer TLS waits for ${windowWait(input)}`);
+  return { ...open, conditions };
 };
 
 /**
@@ -140,7 +136,7 @@ export function openPortWarning(input: PlanInput): Omit<Warning, 'reason'> | und
 }
 
 /** Claims outlive the EtcdCluster, and tell its successor how to start. New ones have the mark. */
-export const markVolumes = chore({ needs: ['disks'] }, (input) => {
+export const markVolumes = chore({ order: 'Volumes', needs: ['disks'] }, (input) => {
   const { cluster, observed, state } = input;
   const isWanted = (state.tls.stages?.peer ?? 'plain') !== 'plain';
   // A manifest with `tls.peer` says so itself.

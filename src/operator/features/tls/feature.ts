@@ -6,42 +6,47 @@ import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
 import { isStuckTerminating } from '../../core/member-health.ts';
 import { haltReasonOf } from '../../core/state.ts';
-import type { Feature, PlanInput } from '../../core/step.ts';
+import type { PlanInput, Reporter } from '../../core/step.ts';
 import { commonStage, hasCertificates, wantedStage } from '../../core/template/tls-stages.ts';
 import { persistentWarning } from '../../core/warnings.ts';
+import type { Feature } from '../../feature.ts';
 import { tlsText } from '../../resources/tls-flags.ts';
 import { clientAuthorities } from './awaited-clients.ts';
-import { openPortWarning } from './default-peers.ts';
+import { markVolumes, openPeerPort, openPortWarning, withDefaultPeers } from './default-peers.ts';
 import type { RotationStep } from './rotation.ts';
 import { securedSurfaces } from './secret-names.ts';
-import { certificatesOf } from './steps.ts';
+import {
+  awaitCertificates,
+  certificatesOf,
+  changePeerUrls,
+  deliverCertificates,
+  ensureCertificates,
+} from './steps.ts';
 import { caIdsToReplace } from './trust-record.ts';
 
-export const tls: Feature = {
-  report: (input, _, soFar) => {
-    const plaintext = persistentWarning(input, 'PlaintextAllowed', plaintextWarning(input));
-    const unusedMs = certificatesOf(input)?.clientRotation?.unusedSinceMs;
-    return {
-      status: {
-        tlsStages: tlsStagesOf(input, soFar.clusterID),
-        tlsAuthorities: authoritiesOf(input),
-        ...(unusedMs !== undefined && { oldAuthorityUnusedSince: isoSeconds(unusedMs) }),
-      },
-      conditions: [tlsReady(input)],
-      remedies: reconnection(input),
-      warnings: [
-        ...warn('NoUserCertificate', ...(input.observed.tls?.users?.warnings ?? [])),
-        ...warn('UnknownAuthority', ...annotationWarnings(input)),
-        ...plaintext.warnings,
-      ],
-      events: [
-        ...certificateNotices(input),
-        ...replacementNotices(input),
-        ...restartNotices(input),
-        ...plaintext.events,
-      ],
-    };
-  },
+const report: Reporter = (input, _, soFar) => {
+  const plaintext = persistentWarning(input, 'PlaintextAllowed', plaintextWarning(input));
+  const unusedMs = certificatesOf(input)?.clientRotation?.unusedSinceMs;
+  return {
+    status: {
+      tlsStages: tlsStagesOf(input, soFar.clusterID),
+      tlsAuthorities: authoritiesOf(input),
+      ...(unusedMs !== undefined && { oldAuthorityUnusedSince: isoSeconds(unusedMs) }),
+    },
+    conditions: [tlsReady(input)],
+    remedies: reconnection(input),
+    warnings: [
+      ...warn('NoUserCertificate', ...(input.observed.tls?.users?.warnings ?? [])),
+      ...warn('UnknownAuthority', ...annotationWarnings(input)),
+      ...plaintext.warnings,
+    ],
+    events: [
+      ...certificateNotices(input),
+      ...replacementNotices(input),
+      ...restartNotices(input),
+      ...plaintext.events,
+    ],
+  };
 };
 
 /**
@@ -264,3 +269,10 @@ function reconnection({ cluster, state, settings }: PlanInput): readonly Remedy[
   const command = settings.advice.patch(cluster, { tls: { peer: { enabled: true } } });
   return [{ cause: 'PeerTLSMissing', problem, action: 'To reconnect the members', command }];
 }
+
+export const tls: Feature = {
+  applyDefaults: withDefaultPeers,
+  chores: [ensureCertificates, deliverCertificates, markVolumes],
+  requests: [awaitCertificates, changePeerUrls],
+  reports: [report, openPeerPort],
+};

@@ -1,7 +1,7 @@
 import { type Action, event } from '../../core/action.ts';
 import { planObjects } from '../../core/apply-objects.ts';
 import { plainUrl, securedUrl } from '../../core/member-plan.ts';
-import { requester } from '../../core/operations/request.ts';
+import { phaseRequester } from '../../core/operations/request.ts';
 import { membersToCall, ownMembers } from '../../core/state.ts';
 import {
   act,
@@ -25,8 +25,9 @@ import { securedSurfaces } from './secret-names.ts';
  * time, and only while every member is healthy and updated, since any other could be cut off.
  * If all accept only TLS, an http URL is unreachable, and is corrected at once.
  */
-export const changePeerUrls = requester(
-  { kind: 'Update', cause: 'TLS', phase: 'Waiting', needs: ['quorum', 'login'] },
+export const changePeerUrls = phaseRequester(
+  { kind: 'Update', cause: 'TLS', phase: 'Waiting' },
+  { needs: ['quorum', 'login'] },
   (input) => {
     const { state, cluster } = input;
     const isClosed = state.tls.stages?.peer === 'tls';
@@ -58,7 +59,7 @@ export const changePeerUrls = requester(
  * Issues and renews certificates. Members read them for each connection, so nothing restarts. After
  * a failure the current certificates stay in use and TLSReady gives the reason.
  */
-export const ensureCertificates = chore({ needs: [], goesFirst: true }, (input) => {
+export const ensureCertificates = chore({ order: 'Certificates', goesFirst: true }, (input) => {
   const certificates = certificatesOf(input);
   if (certificates === undefined) return proceed;
   const { writes, requests } = certificates;
@@ -77,7 +78,7 @@ export const ensureCertificates = chore({ needs: [], goesFirst: true }, (input) 
 });
 
 /** Has the kubelets refresh the members' files at each step of an urgent change of CA. */
-export const deliverCertificates = chore({ needs: [] }, (input) => {
+export const deliverCertificates = chore({ order: 'Certificates' }, (input) => {
   const { replacement = '', deliveries = [] } = certificatesOf(input) ?? {};
   const reason = 'IssuingCertificates';
   const atMs = input.nowMs;
@@ -97,8 +98,9 @@ export const deliverCertificates = chore({ needs: [] }, (input) => {
 });
 
 /** A cluster with neither members nor certificates waits, because it must not start in cleartext. */
-export const awaitCertificates = requester(
-  { kind: 'Bootstrap', cause: 'Certificates', phase: 'Waiting', needs: [] },
+export const awaitCertificates = phaseRequester(
+  { kind: 'Bootstrap', cause: 'Certificates', phase: 'Waiting' },
+  { order: 'First' },
   (input) => {
     const { cluster, observed } = input;
     const problem = certificatesOf(input)?.problem;

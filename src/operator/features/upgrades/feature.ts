@@ -4,17 +4,18 @@ import type { Cause } from '../../api/conditions.ts';
 import { type Action, event } from '../../core/action.ts';
 import { describeMemberProblems } from '../../core/member-reason.ts';
 import { remediesOf } from '../../core/operations/remedy.ts';
-import type { PlanInput } from '../../core/step.ts';
-import { type Feature } from '../../core/step.ts';
+import type { PlanInput, Reporter } from '../../core/step.ts';
 import { dataImagesOf } from '../../core/template/data-format.ts';
+import type { Feature } from '../../feature.ts';
 import { isHibernating } from '../hibernation/hibernate.ts';
 import { waitingReport } from '../maintenance/windows.ts';
 import { blockedByData, progressOf, stallOf } from './explain.ts';
 import { withHeldSpec } from './held-spec.ts';
+import { awaitCanary, awaitUpdate, backUpFirst } from './steps.ts';
 import { mayRestoreQuorum, updateOf } from './update.ts';
 
 /** A manifest that was reverted by hand has no update that would explain the outage. */
-export function newerData(input: PlanInput): Cause | undefined {
+function newerData(input: PlanInput): Cause | undefined {
   if (isHibernating(input) || updateOf(input)?.phase === 'RolledBack') return undefined;
   return blockedByData(
     input,
@@ -22,33 +23,30 @@ export function newerData(input: PlanInput): Cause | undefined {
   );
 }
 
-export const upgrades: Feature = {
-  prepare: withHeldSpec,
-  report: (input, outcome, soFar) => {
-    const { cluster, state, requestedUpdate } = input;
-    const dataImages = dataImagesOf(input);
-    const next = updateOf(input);
-    if (next === undefined) return { status: { dataImages } };
-    if (next.phase === 'Rolling' && soFar.lastGoodTemplate?.hash === state.templateHash) {
-      const message = `all members run template ${state.templateHash}, with image ${state.template.image}`;
-      return { status: { dataImages }, events: [event('Normal', 'Updated', message)] };
-    }
-    const stall = stallOf(input, next);
-    const message = stall?.message ?? progressOf(input, next);
-    const update = { ...next, reason: stall?.reason, message };
-    return {
-      ...(next.phase === 'Pending' && waitingReport(outcome, message)),
-      remedies: stall ? remediesOf(input, stall) : outageRemedies(input, next),
-      status: {
-        dataImages,
-        update,
-        // A template is good only after its canary time, also in a cluster of one.
-        lastGoodTemplate: cluster.status?.lastGoodTemplate,
-        ...(requestedUpdate?.isHeld && { updatedMembers: 0 }),
-      },
-      events: notices(cluster.status?.update, update),
-    };
-  },
+const report: Reporter = (input, outcome, soFar) => {
+  const { cluster, state, requestedUpdate } = input;
+  const dataImages = dataImagesOf(input);
+  const next = updateOf(input);
+  if (next === undefined) return { status: { dataImages } };
+  if (next.phase === 'Rolling' && soFar.lastGoodTemplate?.hash === state.templateHash) {
+    const message = `all members run template ${state.templateHash}, with image ${state.template.image}`;
+    return { status: { dataImages }, events: [event('Normal', 'Updated', message)] };
+  }
+  const stall = stallOf(input, next);
+  const message = stall?.message ?? progressOf(input, next);
+  const update = { ...next, reason: stall?.reason, message };
+  return {
+    ...(next.phase === 'Pending' && waitingReport(outcome, message)),
+    remedies: stall ? remediesOf(input, stall) : outageRemedies(input, next),
+    status: {
+      dataImages,
+      update,
+      // A template is good only after its canary time, also in a cluster of one.
+      lastGoodTemplate: cluster.status?.lastGoodTemplate,
+      ...(requestedUpdate?.isHeld && { updatedMembers: 0 }),
+    },
+    events: notices(cluster.status?.update, update),
+  };
 };
 
 /** A new image waits for its backup even in an outage that it might end. */
@@ -72,3 +70,11 @@ function notices(before: UpdateStatus | undefined, update: UpdateStatus): readon
     ? [event('Normal', 'CanaryPassed', 'the canary has passed; the others follow, the leader last')]
     : [];
 }
+
+export const upgrades: Feature = {
+  prepare: withHeldSpec,
+  chores: [backUpFirst],
+  requests: [awaitCanary, awaitUpdate],
+  blocker: { order: 'First', plan: newerData },
+  reports: [report],
+};

@@ -2,19 +2,10 @@ import { defaultUpdateStrategy } from '../../api/cluster/upgrades.ts';
 import { event } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { withdrawalRemedy } from '../../core/operations/remedy.ts';
-import type { Requester } from '../../core/operations/request.ts';
-import { memberSubject } from '../../core/operations/request.ts';
+import { memberSubject, requester } from '../../core/operations/request.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { ownMembers } from '../../core/state.ts';
-import {
-  act,
-  blockedBy,
-  chore,
-  fail,
-  meetsPreconditions,
-  proceed,
-  waitFor,
-} from '../../core/step.ts';
+import { act, blockedBy, chore, fail, proceed, waitFor } from '../../core/step.ts';
 import { isRollingOut } from '../../core/template/last-good.ts';
 import { progressOf, stallOf } from './explain.ts';
 import { backupOf, backupTargetOf, startWaitReason, updateOf } from './update.ts';
@@ -25,9 +16,9 @@ const subject = { kind: 'Update', cause: 'Template' } as const;
  * Blocks all planned operations while a healthy canary is observed; the gate already does so for an
  * unhealthy one. A missing voter is added first.
  */
-export const awaitCanary: Requester = (input) => {
+export const awaitCanary = requester({ order: 'Template', needs: ['quorum'] }, (input) => {
   const { cluster, state } = input;
-  const update = meetsPreconditions(input, 'quorum') ? updateOf(input) : undefined;
+  const update = updateOf(input);
   const name = update?.members.find(({ isHealthy }) => isHealthy)?.name;
   const canary = state.members.find((one) => one.name === name);
   if (update?.phase !== 'Canary' || canary === undefined) return [];
@@ -38,7 +29,7 @@ export const awaitCanary: Requester = (input) => {
   return [
     { ...subject, ...memberSubject(canary), rank: 'Canary', phase: 'Verifying', limitMs, outcome },
   ];
-};
+});
 
 /** The backup's name is in the status before it is created, so a crash here makes no second one. */
 export const backUpFirst = chore({ needs: ['quorum'] }, (input) => {
@@ -55,8 +46,8 @@ export const backUpFirst = chore({ needs: ['quorum'] }, (input) => {
 });
 
 /** An update that has not begun or has failed holds up no other work. */
-export const awaitUpdate: Requester = (input) => {
-  const update = meetsPreconditions(input, 'quorum') ? updateOf(input) : undefined;
+export const awaitUpdate = requester({ order: 'Last', needs: ['quorum'] }, (input) => {
+  const update = updateOf(input);
   if (update === undefined) return [];
   const request = { ...subject, rank: 'Last', phase: 'Waiting' } as const;
   const stall = stallOf(input, update);
@@ -73,7 +64,7 @@ export const awaitUpdate: Requester = (input) => {
   if (!isRollingOut(update) || input.requestedUpdate?.isHeld !== true) return [];
   const begins = waitFor('RollingOut', 'the update begins', reconcileLimits.recordWaitMs);
   return [{ ...request, outcome: begins }];
-};
+});
 
 /** A backup that takes longer continues, but is reported. */
 const backupMsMax = 3_600_000;

@@ -5,11 +5,12 @@ import {
   act,
   type ChoreOutcome,
   chore,
-  type Feature,
   type PlanInput,
   pauseUntil,
   proceed,
+  type Reporter,
 } from '../../core/step.ts';
+import type { Feature } from '../../feature.ts';
 import { authCondition } from './auth-ready.ts';
 import { authStatus, hasRootPassword, rootPasswordState } from './auth-status.ts';
 import { describeChange } from './describe-change.ts';
@@ -19,27 +20,24 @@ import { withPublicReports } from './public-reports.ts';
 const lockOutWarning =
   'etcd requires authentication and rejects the operator: members cannot be added, replaced or removed';
 
-export const users: Feature = {
-  prepare: withPublicReports,
-  report: (input, _, soFar) => {
-    const { cluster, observed, settings } = input;
-    const { isLoginRefused } = input.state;
-    const verdict = authCondition(cluster, observed.access, isLoginRefused, settings.advice);
-    const isOperational = ['Healthy', 'Progressing'].includes(soFar.phase);
-    const isDegraded = isLoginRefused && verdict?.status === 'False';
-    const isOnlyFault = isDegraded && conditionIn(soFar, 'Degraded')?.status === 'False';
-    return {
-      status: {
-        auth: authStatus(cluster, observed.access, isLoginRefused),
-        ...(isLoginRefused && isOperational && { phase: isDegraded ? 'Degraded' : 'Progressing' }),
-      },
-      conditions: [
-        verdict && { type: 'AuthReady', ...verdict },
-        isOnlyFault ? { ...verdict, type: 'Degraded', status: 'True' } : undefined,
-      ],
-      warnings: isLoginRefused ? warn('OperatorRefused', lockOutWarning) : lostRootPassword(input),
-    };
-  },
+const report: Reporter = (input, _, soFar) => {
+  const { cluster, observed, settings } = input;
+  const { isLoginRefused } = input.state;
+  const verdict = authCondition(cluster, observed.access, isLoginRefused, settings.advice);
+  const isOperational = ['Healthy', 'Progressing'].includes(soFar.phase);
+  const isDegraded = isLoginRefused && verdict?.status === 'False';
+  const isOnlyFault = isDegraded && conditionIn(soFar, 'Degraded')?.status === 'False';
+  return {
+    status: {
+      auth: authStatus(cluster, observed.access, isLoginRefused),
+      ...(isLoginRefused && isOperational && { phase: isDegraded ? 'Degraded' : 'Progressing' }),
+    },
+    conditions: [
+      verdict && { type: 'AuthReady', ...verdict },
+      isOnlyFault ? { ...verdict, type: 'Degraded', status: 'True' } : undefined,
+    ],
+    warnings: isLoginRefused ? warn('OperatorRefused', lockOutWarning) : lostRootPassword(input),
+  };
 };
 
 /** Without `spec.auth` the operator sets no password, so only a person can mend root's. */
@@ -77,3 +75,9 @@ function awaitLogin(input: PlanInput): ChoreOutcome | undefined {
   const sinceMs = before?.reason === verdict.reason ? Date.parse(before.lastTransitionTime) : nowMs;
   return pauseUntil(input, sinceMs + LOGINS_MS, { ...verdict, reason: 'ChangingAccess' });
 }
+
+export const users: Feature = {
+  prepare: withPublicReports,
+  chores: [changeUsers],
+  reports: [report],
+};
