@@ -19,7 +19,7 @@ import { OperatorMetrics } from './metrics.ts';
 import { operatorPage } from './page/operator-page.ts';
 import { RecentEventRecorder } from './page/recent-events.ts';
 import { clusterDomainOf, kubectlAdvice, podAddresses } from './resources/pod-settings.ts';
-import { withPassFields } from './runner/pass-log.ts';
+import { withPassFields } from './pass-log.ts';
 
 const namespaceFile = '/var/run/secrets/kubernetes.io/serviceaccount/namespace';
 

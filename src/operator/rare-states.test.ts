@@ -32,7 +32,7 @@ import type { MemberStatus } from './api/etcd-cluster.ts';
 import { stateOf } from './core/derive-state.ts';
 import type { MemberTls } from './core/member-plan.ts';
 import type { ObservedNode } from './core/observed/placement.ts';
-import type { ObservedTakeover } from './core/observed/takeover.ts';
+import type { ObservedTakeover } from './features/takeover/observed.ts';
 import type { ObservedInstance } from './core/observed.ts';
 import { oldMembersOf, withClaims } from './features/takeover/old-members.ts';
 import type { Progress } from './features/takeover/progress.ts';

@@ -39,7 +39,7 @@ import { AccessObserver } from './features/users/io/access-observer.ts';
 import { AccessReconciler, type ManagedCluster } from './features/users/io/access-reconciler.ts';
 import { planAccess } from './features/users/plan-access.ts';
 import { ClusterCaches } from './kubernetes/cluster-caches.ts';
-import { EventRecorder } from './kubernetes/event-recorder.ts';
+import { EventRecorder } from './kubernetes-client/event-recorder.ts';
 import { KubernetesActions, type ObjectAction } from './kubernetes/kubernetes-actions.ts';
 import { LeaderElection } from './kubernetes/leader-election.ts';
 import { findMissing } from './kubernetes/live-objects.ts';

@@ -9,8 +9,8 @@ import type { AddressInfo } from 'node:net';
 import { CustomObjectsApi, KubeConfig, makeInformer } from '@kubernetes/client-node';
 import { systemClock } from '../../src/base/clock.ts';
 import { silentLog } from '../../src/base/log.ts';
-import { CacheBudget } from '../../src/operator/kubernetes/cache-budget.ts';
-import { Informer } from '../../src/operator/kubernetes/informers.ts';
+import { CacheBudget } from '../../src/operator/kubernetes-client/cache-budget.ts';
+import { Informer } from '../../src/operator/kubernetes-client/informers.ts';
 import { KubernetesClient } from '../../src/operator/kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
 

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { KubeConfig, type KubernetesObject, type V1Deployment } from '@kubernetes/client-node';
 import { systemClock } from '../../src/base/clock.ts';
 import { consoleLog } from '../../src/base/log.ts';
-import { Informer } from '../../src/operator/kubernetes/informers.ts';
-import type { ObjectCache, ObjectChange } from '../../src/operator/kubernetes/object-cache.ts';
-import { WorkQueue } from '../../src/operator/kubernetes/work-queue.ts';
+import { Informer } from '../../src/operator/kubernetes-client/informers.ts';
+import type { ObjectCache, ObjectChange } from '../../src/operator/kubernetes-client/object-cache.ts';
+import { WorkQueue } from '../../src/operator/kubernetes-client/work-queue.ts';
 import {
   hasStatus,
   KubernetesClient,

@@ -17,7 +17,7 @@
  */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { isPodReady } from '../../src/operator/kubernetes/read-objects.ts';
+import { isPodReady } from '../../src/operator/kubernetes-client/read-objects.ts';
 import { changesIn, nameOf, summaryOf, writesIn } from './control-plane.ts';
 import { Fleet, realName, say, standInName } from './fleet.ts';
 import { zoneOf } from './nodes.ts';

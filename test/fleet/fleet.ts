@@ -6,7 +6,7 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import { apiVersion, type EtcdClusterStatus } from '../../src/operator/api/etcd-cluster.ts';
 import { quantityValue } from '../../src/operator/api/quantity.ts';
 import type { Lease } from '../../src/operator/kubernetes/leader-election.ts';
-import type { ObjectCache } from '../../src/operator/kubernetes/object-cache.ts';
+import type { ObjectCache } from '../../src/operator/kubernetes-client/object-cache.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { repositoryRoot } from '../support/processes/peers.ts';
 import type { Container, ContainerStart } from './container.ts';

@@ -1,7 +1,7 @@
 /** Stands in for the kubelets of all nodes: it runs each pod's container and reports its state. */
 import type { V1Pod, V1PodStatus, V1Secret } from '@kubernetes/client-node';
-import type { ObjectCache } from '../../src/operator/kubernetes/object-cache.ts';
-import { isPodReady } from '../../src/operator/kubernetes/read-objects.ts';
+import type { ObjectCache } from '../../src/operator/kubernetes-client/object-cache.ts';
+import { isPodReady } from '../../src/operator/kubernetes-client/read-objects.ts';
 import { type ObjectName, resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { type Container, type ContainerStart, commandOf } from './container.ts';
 import { type ControlPlane, nameOf } from './control-plane.ts';

@@ -8,8 +8,8 @@ import type {
   V1Pod,
   V1StatefulSet,
 } from '@kubernetes/client-node';
-import type { ObjectCache } from '../../src/operator/kubernetes/object-cache.ts';
-import { isPodReady } from '../../src/operator/kubernetes/read-objects.ts';
+import type { ObjectCache } from '../../src/operator/kubernetes-client/object-cache.ts';
+import { isPodReady } from '../../src/operator/kubernetes-client/read-objects.ts';
 import { type ObjectName, resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { contentHash } from '../../src/operator/resources/content-hash.ts';
 import { type ControlPlane, nameOf } from './control-plane.ts';

@@ -1,6 +1,6 @@
 /** A zone with one member of every cluster loses power, and is later given up. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isPodReady } from '../../src/operator/kubernetes/read-objects.ts';
+import { isPodReady } from '../../src/operator/kubernetes-client/read-objects.ts';
 import { resources } from '../../src/operator/kubernetes-client/resources.ts';
 import { nameOf } from './control-plane.ts';
 import { type Fleet, holds, type StoredCluster, say } from './fleet.ts';

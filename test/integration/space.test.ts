@@ -8,7 +8,7 @@ import {
   decodeAlarmResponse,
   encodeAlarmRequest,
 } from '../../src/etcd/proto/generated/etcdserverpb.ts';
-import { publicReportOf } from '../../src/operator/runner/public-endpoints.ts';
+import { publicReportOf } from '../../src/operator/member-client/public-endpoints.ts';
 import type { EtcdClient } from '../support/etcd-client.ts';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 import { missingPeers } from '../support/processes/peers.ts';

@@ -16,7 +16,7 @@ import type { ReconcileSettings, StepInput } from '../../operator/core/step.ts';
 import { lastGoodOf } from '../../operator/core/template/last-good.ts';
 import { observedSecret } from '../../operator/features/tls/io/read-secrets.ts';
 import { secretOf } from '../../operator/features/tls/io/secret-of.ts';
-import { readMemoryVolume, readWorkload } from '../../operator/kubernetes/read-objects.ts';
+import { readMemoryVolume, readWorkload } from '../../operator/kubernetes-client/read-objects.ts';
 import { restoreHash } from '../../operator/resources/founder-restore.ts';
 import { memberStatefulSet } from '../../operator/resources/member-stateful-set.ts';
 import { AssumedIssuer } from './assumed-certificates.ts';

@@ -4,7 +4,7 @@ import type { ObservedNode } from '../../operator/core/observed/placement.ts';
 import type { ObservedInstance, ObservedWorkload } from '../../operator/core/observed.ts';
 import { hasAntiAffinityConflict, isEligible, matches } from '../../operator/core/scheduling.ts';
 import type { StepInput } from '../../operator/core/step.ts';
-import { readInstance } from '../../operator/kubernetes/read-objects.ts';
+import { readInstance } from '../../operator/kubernetes-client/read-objects.ts';
 import { podName } from '../../operator/resources/names.ts';
 import { assumedClusterId } from './assumed-members.ts';
 

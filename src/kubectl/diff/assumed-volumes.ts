@@ -6,7 +6,7 @@ import type { PlatformAction } from '../../operator/core/action.ts';
 import type { VolumePlan } from '../../operator/core/member-plan.ts';
 import type { ObservedVolume } from '../../operator/core/observed/storage.ts';
 import type { Observed } from '../../operator/core/observed.ts';
-import { readVolume } from '../../operator/kubernetes/read-objects.ts';
+import { readVolume } from '../../operator/kubernetes-client/read-objects.ts';
 import { addedRecord } from '../../operator/resources/added-metadata.ts';
 import { memberVolumeClaim, memberVolumePlan } from '../../operator/resources/claim.ts';
 

@@ -2,8 +2,8 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import type { RestoreSource } from '../api/cluster/restore.ts';
 import type { SecretPlan } from '../resources/secret-plan.ts';
 import type { MemberPlan, VolumePlan } from './member-plan.ts';
-import type { FollowerAction, PromotionAction } from './observed/replica.ts';
-import type { TakeoverAction } from './observed/takeover.ts';
+import type { FollowerAction, PromotionAction } from '../features/replica/observed.ts';
+import type { TakeoverAction } from '../features/takeover/observed.ts';
 import type { AccessChange } from './observed/users.ts';
 import type { ObservedWorkload } from './observed.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterOf, templateOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { doing, formed, run } from '../../../test/support/operator/reconcile-rows.ts';
-import { readWorkload } from '../kubernetes/read-objects.ts';
+import { readWorkload } from '../kubernetes-client/read-objects.ts';
 import { memberStatefulSet } from '../resources/member-stateful-set.ts';
 
 const cluster = clusterOf({ size: 3 }, formed);

@@ -25,11 +25,11 @@ import {
 import { contentHash } from '../resources/content-hash.ts';
 import { labelKeys } from '../resources/labels.ts';
 import { oncePer } from '../resources/memoize.ts';
-import { Informer, type InformerOptions, type ListWatchClient } from './informers.ts';
+import { Informer, type InformerOptions, type ListWatchClient } from '../kubernetes-client/informers.ts';
 import type { WriteCache } from './kubernetes-actions.ts';
-import type { ObjectChange } from './object-cache.ts';
+import type { ObjectChange } from '../kubernetes-client/object-cache.ts';
 import type { ClusterObjects } from './observe-kubernetes.ts';
-import { isPodReady, readWorkload } from './read-objects.ts';
+import { isPodReady, readWorkload } from '../kubernetes-client/read-objects.ts';
 
 type Change = ObjectChange<KubernetesObject>;
 

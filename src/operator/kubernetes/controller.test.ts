@@ -13,8 +13,8 @@ import { OperatorMetrics } from '../metrics.ts';
 import { labelKeys } from '../resources/labels.ts';
 import { Runner } from '../runner/runner.ts';
 import { Controller } from './controller.ts';
-import { EventRecorder } from './event-recorder.ts';
-import { readKeptVolumes } from './read-objects.ts';
+import { EventRecorder } from '../kubernetes-client/event-recorder.ts';
+import { readKeptVolumes } from '../kubernetes-client/read-objects.ts';
 
 const manifest = {
   apiVersion,

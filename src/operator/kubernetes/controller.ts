@@ -14,16 +14,16 @@ import { inNamespace, type ObjectClient } from '../kubernetes-client/namespaced-
 import { type Resource, resources } from '../kubernetes-client/resources.ts';
 import type { OperatorMetrics } from '../metrics.ts';
 import { BLOCKED_RETRY_MS, Runner, type RunnerOptions } from '../runner/runner.ts';
-import { CacheBudget } from './cache-budget.ts';
+import { CacheBudget } from '../kubernetes-client/cache-budget.ts';
 import { ClusterCaches, parseStored } from './cluster-caches.ts';
 import { CopyLimit } from './copy-limit.ts';
-import type { EventRecorder } from './event-recorder.ts';
-import type { ListWatchClient } from './informers.ts';
+import type { EventRecorder } from '../kubernetes-client/event-recorder.ts';
+import type { ListWatchClient } from '../kubernetes-client/informers.ts';
 import type { InstalledCrds } from './installed-crds.ts';
 import { cachingWrites, type KubernetesParts, KubernetesPlatform } from './kubernetes-platform.ts';
 import { invalidManifest, listForbidden, namespaceTooLarge, objectsTooLarge } from './obstacles.ts';
 import { hasUnreachableMembers, standbyReachesMore } from './standby-reachability.ts';
-import { queueOptions, WorkQueue } from './work-queue.ts';
+import { queueOptions, WorkQueue } from '../kubernetes-client/work-queue.ts';
 
 export type ControllerOptions = Pick<RunnerOptions, 'connect'> & {
   readonly client: ListWatchClient & ObjectClient;

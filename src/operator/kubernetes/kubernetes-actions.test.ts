@@ -20,7 +20,7 @@ import { memberVolumeClaim, memberVolumePlan } from '../resources/claim.ts';
 import { freshVolumeGate, ownerReference } from '../resources/labels.ts';
 import { memberStatefulSet, steadyStatePatch } from '../resources/member-stateful-set.ts';
 import { KubernetesActions, type ObjectWriter, type WriteCache } from './kubernetes-actions.ts';
-import { ObjectCache } from './object-cache.ts';
+import { ObjectCache } from '../kubernetes-client/object-cache.ts';
 
 const cluster = clusterOf({});
 

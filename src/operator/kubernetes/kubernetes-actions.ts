@@ -8,7 +8,7 @@ import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 import { omitUndefined } from '../api/schema.ts';
 import type { Permit, PlatformAction, SaveBackup, TrialAction } from '../core/action.ts';
 import type { MemberPlan, VolumePlan } from '../core/member-plan.ts';
-import type { FollowerAction } from '../core/observed/replica.ts';
+import type { FollowerAction } from '../features/replica/observed.ts';
 import type { ForeignObject } from '../core/observed.ts';
 import { isInMemory } from '../core/state.ts';
 import { secretOf } from '../features/tls/io/secret-of.ts';
@@ -41,8 +41,8 @@ import {
   steadyStatePatch,
 } from '../resources/member-stateful-set.ts';
 import { containerName, podName } from '../resources/names.ts';
-import type { Revocable } from '../runner/platform.ts';
-import { readInstance } from './read-objects.ts';
+import type { Revocable } from '../platform.ts';
+import { readInstance } from '../kubernetes-client/read-objects.ts';
 
 export type ObjectWriter = ApiVerbs<'get' | 'apply' | 'mergePatch' | 'jsonPatch' | 'delete'>;
 

@@ -36,7 +36,7 @@ import type {
   PlatformObserved,
   Revocable,
   Snapshot,
-} from '../runner/platform.ts';
+} from '../platform.ts';
 import type { ClusterCaches } from './cluster-caches.ts';
 import type { CopyLimit } from './copy-limit.ts';
 import { KubernetesActions } from './kubernetes-actions.ts';
@@ -44,7 +44,7 @@ import { findMissing } from './live-objects.ts';
 import { memberTargets, observeObjects } from './observe-kubernetes.ts';
 import { blockedByLeftovers } from './obstacles.ts';
 import { OtherWriters, secondOperator } from './other-writers.ts';
-import { PruneGuard } from './prune-guard.ts';
+import { PruneGuard } from '../kubernetes-client/prune-guard.ts';
 import { isWorthWriting, type StoredStatus, writeStatus } from './status-writer.ts';
 
 /** What the platforms of one namespace share. */

@@ -13,7 +13,7 @@ import {
 import { claimName, dataVolumeName, maybeOrdinal, podName } from '../resources/names.ts';
 import type { ObjectWriter, WriteCache } from './kubernetes-actions.ts';
 import type { ClusterObjects } from './observe-kubernetes.ts';
-import { readInstance } from './read-objects.ts';
+import { readInstance } from '../kubernetes-client/read-objects.ts';
 
 type Missing = { readonly resource: Resource; readonly name: string; readonly member: string };
 

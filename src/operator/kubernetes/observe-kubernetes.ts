@@ -11,7 +11,7 @@ import { isInMemory } from '../core/state.ts';
 import { annotationKeys, belongsTo, labelKeys } from '../resources/labels.ts';
 import { containerName, maybeOrdinal, podName, ports } from '../resources/names.ts';
 import { parseTlsText } from '../resources/tls-flags.ts';
-import type { MemberTarget, PlatformObserved } from '../runner/platform.ts';
+import type { MemberTarget, PlatformObserved } from '../platform.ts';
 import {
   readInstance,
   readKeptVolumes,
@@ -19,7 +19,7 @@ import {
   readReplacedVolumes,
   readVolume,
   readWorkload,
-} from './read-objects.ts';
+} from '../kubernetes-client/read-objects.ts';
 
 /** The objects of one namespace that carry the cluster's label, this cluster's or not. */
 export type ClusterObjects = {

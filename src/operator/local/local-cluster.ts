@@ -28,7 +28,7 @@ import type {
   Platform,
   PlatformObserved,
   Snapshot,
-} from '../runner/platform.ts';
+} from '../platform.ts';
 import { addressConflict, portConflict } from './address-check.ts';
 import { type ClientAccess, clientAccess } from './client-access.ts';
 import { DeclaredObjects } from './declared-objects.ts';

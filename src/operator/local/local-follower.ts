@@ -5,7 +5,7 @@ import { inShell } from '../../base/text/in-shell.ts';
 import { isReplica } from '../api/cluster/replica.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { lastExitReason } from '../core/member-health.ts';
-import type { FollowerAction, ObservedFollower } from '../core/observed/replica.ts';
+import type { FollowerAction, ObservedFollower } from '../features/replica/observed.ts';
 import { followerFlags } from '../features/replica/follower-deployment.ts';
 import { serverSecretName } from '../resources/tls-names.ts';
 import { recordFileOf } from './process-record.ts';

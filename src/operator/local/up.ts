@@ -10,7 +10,7 @@ import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { ReconcileResult } from '../core/pass.ts';
 import type { ClusterState } from '../core/state.ts';
 import { lostQuorumOf } from '../features/recovery/lost-quorum.ts';
-import { inPass, withPassFields } from '../runner/pass-log.ts';
+import { inPass, withPassFields } from '../pass-log.ts';
 import { ActionError, Runner } from '../runner/runner.ts';
 import { conditionNotices, localAdvice, quorumAdvice, statusNotices } from './advice.ts';
 import { runInBackground } from './background.ts';

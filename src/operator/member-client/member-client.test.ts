@@ -13,7 +13,7 @@ import {
   encodeStatusResponse,
 } from '../../etcd/proto/generated/etcdserverpb.ts';
 import { encodeObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
-import { observeMembers } from '../runner/observe-members.ts';
+import { observeMembers } from './observe-members.ts';
 import { MemberClient } from './member-client.ts';
 import type { ExpectedMember } from './member-identity.ts';
 

@@ -30,8 +30,8 @@ import { Failovers } from '../features/failover/io/failovers.ts';
 import { failoverBounds } from '../features/failover/rate-limit.ts';
 import { planUnready, type UnreadyAction } from '../features/failover/unready.ts';
 import { FleetWork, StoreWork } from '../features/maintenance/io/store-work.ts';
-import { drainMember } from '../features/membership/io/drain-member.ts';
-import { LateWrites } from '../features/membership/io/late-writes.ts';
+import { drainMember } from './drain-member.ts';
+import { LateWrites } from './late-writes.ts';
 import { readRole } from '../features/replica/io/read-role.ts';
 import { OutdatedPods } from '../features/rollout/io/outdated-pods.ts';
 import {
@@ -48,10 +48,10 @@ import type { OperatorMetrics } from '../metrics.ts';
 import { reconcile } from '../reconcile.ts';
 import { peerSecretName } from '../resources/tls-names.ts';
 import { BlockedBackoff, mayIdle } from './idle.ts';
-import { executeMemberAction } from './member-actions.ts';
-import { type ConnectionOptions, MemberConnections, type Members } from './member-connections.ts';
-import { inPass } from './pass-log.ts';
-import type { Platform, PlatformObserved, Snapshot } from './platform.ts';
+import { executeMemberAction } from '../member-client/member-actions.ts';
+import { type ConnectionOptions, MemberConnections, type Members } from '../member-client/member-connections.ts';
+import { inPass } from '../pass-log.ts';
+import type { Platform, PlatformObserved, Snapshot } from '../platform.ts';
 
 export type RunnerOptions = {
   readonly platform: Platform;

@@ -1,7 +1,7 @@
 /** The operator's own streams to the members. It neither reconciles nor sends ForgetLeader. */
 import { readFileSync } from 'node:fs';
 import { systemClock } from '../../../src/base/clock.ts';
-import { FailoverStreams } from '../../../src/operator/features/failover/io/failover-streams.ts';
+import { FailoverStreams } from '../../../src/operator/member-client/failover-streams.ts';
 import { TlsContexts } from '../../../src/operator/member-client/member-channel.ts';
 import { MemberClient } from '../../../src/operator/member-client/member-client.ts';
 import { UserTokens } from '../../../src/operator/member-client/user-tokens.ts';

@@ -14,7 +14,7 @@ import { volumeNamed } from '../../../src/operator/core/action.ts';
 import { isRefusal } from '../../../src/operator/features/admission/io/refused-writes.ts';
 import { clientService } from '../../../src/operator/features/membership/services.ts';
 import { KubernetesActions } from '../../../src/operator/kubernetes/kubernetes-actions.ts';
-import { readVolume } from '../../../src/operator/kubernetes/read-objects.ts';
+import { readVolume } from '../../../src/operator/kubernetes-client/read-objects.ts';
 import { KubernetesClient } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
 import { memberVolumePlan } from '../../../src/operator/resources/claim.ts';

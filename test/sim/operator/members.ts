@@ -23,8 +23,8 @@ import {
 import type {
   ConnectionOptions,
   Members,
-} from '../../../src/operator/runner/member-connections.ts';
-import type { MemberTarget } from '../../../src/operator/runner/platform.ts';
+} from '../../../src/operator/member-client/member-connections.ts';
+import type { MemberTarget } from '../../../src/operator/platform.ts';
 import { clientsOf } from './clients.ts';
 import type { World } from './cluster-model.ts';
 import { clusterHandlers } from './etcd-calls.ts';

@@ -13,7 +13,7 @@ import {
   templateIn,
 } from '../../../src/operator/core/member-plan.ts';
 import type { ListedMember, ObservedInstance } from '../../../src/operator/core/observed.ts';
-import { readWorkload } from '../../../src/operator/kubernetes/read-objects.ts';
+import { readWorkload } from '../../../src/operator/kubernetes-client/read-objects.ts';
 
 export type Workload = {
   uid: string;

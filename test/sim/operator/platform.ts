@@ -11,7 +11,7 @@ import {
   KubernetesActions,
   type ObjectWriter,
 } from '../../../src/operator/kubernetes/kubernetes-actions.ts';
-import { readWorkload } from '../../../src/operator/kubernetes/read-objects.ts';
+import { readWorkload } from '../../../src/operator/kubernetes-client/read-objects.ts';
 import {
   type DeleteOptions,
   hasStatus,
@@ -23,7 +23,7 @@ import type {
   PlatformObserved,
   Revocable,
   Snapshot,
-} from '../../../src/operator/runner/platform.ts';
+} from '../../../src/operator/platform.ts';
 import { volumeRefusal } from './admission.ts';
 import type { World } from './cluster-model.ts';
 import { nodeObject } from './nodes.ts';

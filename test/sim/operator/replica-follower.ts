@@ -5,7 +5,7 @@ import type {
   FollowerAction,
   FollowerPlan,
   ObservedFollower,
-} from '../../../src/operator/core/observed/replica.ts';
+} from '../../../src/operator/features/replica/observed.ts';
 import type { World } from './cluster-model.ts';
 import type { Stored } from './replica-model.ts';
 

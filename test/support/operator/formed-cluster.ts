@@ -10,7 +10,7 @@ import {
   type EtcdClusterStatus,
 } from '../../../src/operator/api/etcd-cluster.ts';
 import { Controller } from '../../../src/operator/kubernetes/controller.ts';
-import { EventRecorder } from '../../../src/operator/kubernetes/event-recorder.ts';
+import { EventRecorder } from '../../../src/operator/kubernetes-client/event-recorder.ts';
 import { objectPath, resources } from '../../../src/operator/kubernetes-client/resources.ts';
 import { OperatorMetrics } from '../../../src/operator/metrics.ts';
 import { podAddresses } from '../../../src/operator/resources/pod-settings.ts';

@@ -3,7 +3,7 @@ import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
 import type {
   ObservedFollower,
   ReplicaRecord,
-} from '../../../src/operator/core/observed/replica.ts';
+} from '../../../src/operator/features/replica/observed.ts';
 import type { ReconcileResult } from '../../../src/operator/core/pass.ts';
 import { clusterOf, type MemberOptions, startMs } from './operator-fixtures.ts';
 import { formed, run } from './reconcile-rows.ts';

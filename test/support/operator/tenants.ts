@@ -3,7 +3,7 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import { silentLog } from '../../../src/base/log.ts';
 import { apiVersion } from '../../../src/operator/api/etcd-cluster.ts';
 import { Controller } from '../../../src/operator/kubernetes/controller.ts';
-import { EventRecorder } from '../../../src/operator/kubernetes/event-recorder.ts';
+import { EventRecorder } from '../../../src/operator/kubernetes-client/event-recorder.ts';
 import { nameOf } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
 import {
   collectionPath,

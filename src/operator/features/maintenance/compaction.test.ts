@@ -10,7 +10,7 @@ import {
 import { Passes } from '../../../../test/support/operator/reconcile-rows.ts';
 import { parseServerCommand } from '../../../etcd/config/server-command.ts';
 import type { MemberReport } from '../../core/observed.ts';
-import { LastCompactions } from './io/last-compactions.ts';
+import { LastCompactions } from '../../member-client/last-compactions.ts';
 
 function serverSetting(spec: object): unknown {
   const parsed = parseServerCommand(clusterOf(spec).spec.etcdOptions, {}, () => '');

@@ -1,7 +1,7 @@
 import { warn } from '../../api/cluster/warnings.ts';
 import { type BareCondition, conditionIn } from '../../api/conditions.ts';
 import { event } from '../../core/action.ts';
-import type { ObservedMonitoring } from '../../core/observed/monitoring.ts';
+import type { ObservedMonitoring } from './observed.ts';
 import type { Reporter } from '../../core/step.ts';
 import type { Feature } from '../../feature.ts';
 import { deadlinesOf } from './deadlines.ts';

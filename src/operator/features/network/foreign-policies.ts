@@ -1,6 +1,6 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { whyTrimmed } from '../../api/oversize.ts';
-import type { ForeignPolicy } from '../../core/observed/network.ts';
+import type { ForeignPolicy } from './observed.ts';
 import { coversNamespace, matchesLabels } from '../../core/scheduling.ts';
 import { memberLabels } from '../../resources/labels.ts';
 import { memberName, podName, ports } from '../../resources/names.ts';

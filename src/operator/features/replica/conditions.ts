@@ -4,7 +4,7 @@ import { type BareCondition, type Cause, conditionIn, withRemedies } from '../..
 import { actionDescriptions } from '../../core/action.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import type { ReplicaRecord } from '../../core/observed/replica.ts';
+import type { ReplicaRecord } from './observed.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { problemRemedies, stopRemedies } from './remedies.ts';
 

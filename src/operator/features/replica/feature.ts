@@ -4,7 +4,7 @@ import type { Warning, WarningReason } from '../../api/cluster/warnings.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import { type Action, event } from '../../core/action.ts';
 import { requestedRestore } from '../../core/active-restore.ts';
-import type { ObservedRole, ReplicaRecord } from '../../core/observed/replica.ts';
+import type { ObservedRole, ReplicaRecord } from './observed.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';

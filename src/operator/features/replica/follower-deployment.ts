@@ -1,6 +1,6 @@
 import type { V1Deployment, V1Volume } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import type { FollowerPlan } from '../../core/observed/replica.ts';
+import type { FollowerPlan } from './observed.ts';
 import { annotationKeys, ownerReference } from '../../resources/labels.ts';
 import { literal } from '../../resources/literal-text.ts';
 import { streamStatusPort } from '../../resources/names.ts';

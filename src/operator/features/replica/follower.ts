@@ -2,7 +2,7 @@
 import { needsRootLogin, rootSecret } from '../../api/cluster/users.ts';
 import { event } from '../../core/action.ts';
 import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
-import type { FollowerPlan } from '../../core/observed/replica.ts';
+import type { FollowerPlan } from './observed.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { act, chore, type PlanInput, proceed } from '../../core/step.ts';
 import { isRollingOut, lastGoodOf } from '../../core/template/last-good.ts';

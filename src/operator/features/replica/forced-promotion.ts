@@ -4,7 +4,7 @@
  * they outlast the operator.
  */
 import { type Action, event } from '../../core/action.ts';
-import type { ReplicaRecord } from '../../core/observed/replica.ts';
+import type { ReplicaRecord } from './observed.ts';
 import { membersToCall } from '../../core/state.ts';
 import { act, type PlanInput, type StepOutcome, waitFor } from '../../core/step.ts';
 import { forcedId, forcedRequest, type Promote, promotionRequestId } from './requests.ts';

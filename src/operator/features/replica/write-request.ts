@@ -2,7 +2,7 @@ import type {
   PromotionAction,
   PromotionRequest,
   ReplicaRecord,
-} from '../../core/observed/replica.ts';
+} from './observed.ts';
 import { membersToCall } from '../../core/state.ts';
 import { act, type PlanInput, type StepOutcome } from '../../core/step.ts';
 

@@ -6,7 +6,7 @@ import { World } from '../../../../test/sim/operator/cluster-model.ts';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../../../base/random.ts';
-import { readInstance } from '../../kubernetes/read-objects.ts';
+import { readInstance } from '../../kubernetes-client/read-objects.ts';
 
 const limit = (memory: string) => ({ limits: { memory } });
 

@@ -13,7 +13,7 @@ import { doing, formed, run } from '../../../../test/support/operator/reconcile-
 import { conditionIn } from '../../api/conditions.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import type { ReconcileResult } from '../../core/pass.ts';
-import { readReplacedVolumes, readVolume } from '../../kubernetes/read-objects.ts';
+import { readReplacedVolumes, readVolume } from '../../kubernetes-client/read-objects.ts';
 import { labelKeys } from '../../resources/labels.ts';
 
 /** Volumes that are full, and drivers that refuse a size or expand only unused volumes. */

@@ -7,7 +7,7 @@ import {
   change,
   type ObservedTakeover,
   type TakeoverAction,
-} from '../../core/observed/takeover.ts';
+} from './observed.ts';
 import type { StepInput } from '../../core/step.ts';
 import { takeoverMark } from './names.ts';
 import { dryRunScaleActions, objectChanges } from './old-objects.ts';

@@ -8,7 +8,7 @@ import { event, type Permit, type StopOldMember } from '../../core/action.ts';
 import { alarmsOf } from '../../core/alarms.ts';
 import { isDown } from '../../core/liveness.ts';
 import { nodeDeletionRemedy } from '../../core/node-problem.ts';
-import { change, type TakeoverAction } from '../../core/observed/takeover.ts';
+import { change, type TakeoverAction } from './observed.ts';
 import { exempt, requestPermit } from '../../core/operations/gate.ts';
 import {
   addLearner,

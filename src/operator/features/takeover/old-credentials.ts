@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import type { OldSurface, SecretKey, Source } from '../../api/cluster/takeover.ts';
 import type { CertificateSource, TlsSurface } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import type { Survey } from '../../core/observed/takeover.ts';
+import type { Survey } from './observed.ts';
 import { tlsFiles } from '../../resources/tls-names.ts';
 import {
   isKeyFor,

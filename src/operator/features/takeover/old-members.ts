@@ -3,7 +3,7 @@
 import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import type { Source } from '../../api/cluster/takeover.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import type { ObservedTakeover } from '../../core/observed/takeover.ts';
+import type { ObservedTakeover } from './observed.ts';
 import { newestList, type ObservedOldMember, reportsIn } from '../../core/observed.ts';
 import type { StepInput } from '../../core/step.ts';
 import { labelKeys } from '../../resources/labels.ts';

@@ -1,7 +1,7 @@
 import type { KubernetesObject, V1StatefulSet } from '@kubernetes/client-node';
 import type { OldService } from '../../api/cluster/takeover.ts';
 import type { Permit, StopOldMember } from '../../core/action.ts';
-import { change, type ObjectPatch, type TakeoverAction } from '../../core/observed/takeover.ts';
+import { change, type ObjectPatch, type TakeoverAction } from './observed.ts';
 import { exempt } from '../../core/operations/gate.ts';
 import { memberSubject, operationsIn } from '../../core/operations/request.ts';
 import { hasQuorum } from '../../core/state.ts';

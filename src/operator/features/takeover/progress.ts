@@ -8,7 +8,7 @@ import type { Phase, Source } from '../../api/cluster/takeover.ts';
 import { withRemedies } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { isRunning } from '../../core/member-health.ts';
-import type { ObservedTakeover } from '../../core/observed/takeover.ts';
+import type { ObservedTakeover } from './observed.ts';
 import {
   type ClusterState,
   haltReasonOf,

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import type { TakeoverStatus } from '../../api/cluster/takeover.ts';
 import { clusterStatus, type EtcdCluster, type EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { oversizeReason } from '../../api/oversize.ts';
-import { change, type TakeoverAction } from '../../core/observed/takeover.ts';
+import { change, type TakeoverAction } from './observed.ts';
 import { clusterSelector, ownerReference } from '../../resources/labels.ts';
 import { takeoverBounds } from './bounds.ts';
 import { isTerminalPhase, takeoverOf } from './inherited-spec.ts';

@@ -3,7 +3,7 @@ import { optionError, optionValue } from '../../api/cluster/etcd-options.ts';
 import type { OldService, Source } from '../../api/cluster/takeover.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { bytesOf } from '../../api/quantity.ts';
-import type { Survey } from '../../core/observed/takeover.ts';
+import type { Survey } from './observed.ts';
 import { isInMemory } from '../../core/state.ts';
 import { clusterLabels, selects } from '../../resources/labels.ts';
 import { literal } from '../../resources/literal-text.ts';

@@ -5,7 +5,7 @@ import { conditionIn } from '../../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../../src/operator/api/etcd-cluster.ts';
 import { parseStored } from '../../../../src/operator/kubernetes/cluster-caches.ts';
 import { Controller } from '../../../../src/operator/kubernetes/controller.ts';
-import { EventRecorder } from '../../../../src/operator/kubernetes/event-recorder.ts';
+import { EventRecorder } from '../../../../src/operator/kubernetes-client/event-recorder.ts';
 import { OperatorMetrics } from '../../../../src/operator/metrics.ts';
 import { ManualClock, turns } from '../../../support/manual-clock.ts';
 import { clusterOf, podSettings } from '../../../support/operator/operator-fixtures.ts';

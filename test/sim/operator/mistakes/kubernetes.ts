@@ -13,7 +13,7 @@ import type {
   V1StatefulSet,
 } from '@kubernetes/client-node';
 import type { MemberPlan } from '../../../../src/operator/core/member-plan.ts';
-import { readWorkload } from '../../../../src/operator/kubernetes/read-objects.ts';
+import { readWorkload } from '../../../../src/operator/kubernetes-client/read-objects.ts';
 import {
   type DeleteOptions,
   nameOf,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { instanceOf } from '../../../../../test/support/operator/operator-fixtures.ts';
-import { readVolume } from '../../../kubernetes/read-objects.ts';
+import { readVolume } from '../../../kubernetes-client/read-objects.ts';
 import { podRefusalOf, withRefusals } from './read-refusals.ts';
 
 const job = { metadata: { namespace: 'db', uid: 'job' } };

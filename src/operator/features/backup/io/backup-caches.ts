@@ -7,8 +7,8 @@ import {
   Informer,
   type InformerOptions,
   type ListWatchClient,
-} from '../../../kubernetes/informers.ts';
-import type { ObjectCache, ObjectChange } from '../../../kubernetes/object-cache.ts';
+} from '../../../kubernetes-client/informers.ts';
+import type { ObjectCache, ObjectChange } from '../../../kubernetes-client/object-cache.ts';
 import { havingLabel, type Resource, resources } from '../../../kubernetes-client/resources.ts';
 import { backupLabel } from '../../../resources/labels.ts';
 

@@ -19,7 +19,7 @@ import {
   readEtcdBackupSchedule,
 } from '../../../api/backup/etcd-backup-schedule.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import { EventRecorder } from '../../../kubernetes/event-recorder.ts';
+import { EventRecorder } from '../../../kubernetes-client/event-recorder.ts';
 import { KubernetesError } from '../../../kubernetes-client/kubernetes-client.ts';
 import { objectPath, type Resource, resources } from '../../../kubernetes-client/resources.ts';
 import { backupLabel } from '../../../resources/labels.ts';

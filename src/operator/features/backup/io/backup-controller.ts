@@ -4,7 +4,7 @@ import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { SaveBackup, TrialAction } from '../../../core/action.ts';
 import type { Observed } from '../../../core/observed.ts';
 import { withRunningSettings } from '../../../core/template/last-good.ts';
-import { queueOptions, WorkQueue } from '../../../kubernetes/work-queue.ts';
+import { queueOptions, WorkQueue } from '../../../kubernetes-client/work-queue.ts';
 import { inNamespace, type ObjectClient } from '../../../kubernetes-client/namespaced-client.ts';
 import { type Resource, resources } from '../../../kubernetes-client/resources.ts';
 import { BackupCaches, type BackupCachesOptions } from './backup-caches.ts';

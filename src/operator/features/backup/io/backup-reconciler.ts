@@ -10,7 +10,7 @@ import { needsRootLogin, rootSecret } from '../../../api/cluster/users.ts';
 import { type Cause, isoSeconds } from '../../../api/conditions.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import { withRunningSettings } from '../../../core/template/last-good.ts';
-import type { EventRecorder } from '../../../kubernetes/event-recorder.ts';
+import type { EventRecorder } from '../../../kubernetes-client/event-recorder.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { isOwnedBy } from '../../../resources/labels.ts';
 import { podRefusalOf } from '../../admission/io/read-refusals.ts';

@@ -1,7 +1,7 @@
 /** Defragmentations and compactions take minutes, so a limited number run in the background. */
 
 import type { Action } from '../../../core/action.ts';
-import type { ObservedStoreWork } from '../../../core/observed/maintenance.ts';
+import type { ObservedStoreWork } from '../observed.ts';
 import type { ReconcileResult } from '../../../core/pass.ts';
 
 type StoreAction = Extract<Action, { kind: 'defragment' | 'compact' }>;

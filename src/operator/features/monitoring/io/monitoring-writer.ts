@@ -2,7 +2,7 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
 import { messageOf } from '../../../../base/text/error-text.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import type { MonitoringProblem, ObservedMonitoring } from '../../../core/observed/monitoring.ts';
+import type { MonitoringProblem, ObservedMonitoring } from '../observed.ts';
 import { haltReasonOf } from '../../../core/state.ts';
 import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resourceOf } from '../../../kubernetes-client/resources.ts';

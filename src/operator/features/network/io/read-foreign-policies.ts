@@ -1,6 +1,6 @@
 import type { V1NetworkPolicy } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import type { ForeignPolicy } from '../../../core/observed/network.ts';
+import type { ForeignPolicy } from '../observed.ts';
 import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { lackingLabel, resources } from '../../../kubernetes-client/resources.ts';
 import { labelKeys } from '../../../resources/labels.ts';

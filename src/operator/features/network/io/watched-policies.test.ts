@@ -12,7 +12,7 @@ import {
 import { silentLog } from '../../../../base/log.ts';
 import { apiVersion, clusterKind } from '../../../api/etcd-cluster.ts';
 import { Controller } from '../../../kubernetes/controller.ts';
-import { EventRecorder } from '../../../kubernetes/event-recorder.ts';
+import { EventRecorder } from '../../../kubernetes-client/event-recorder.ts';
 import { KubernetesError } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { OperatorMetrics } from '../../../metrics.ts';

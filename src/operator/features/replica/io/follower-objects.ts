@@ -3,7 +3,7 @@ import type { V1Deployment, V1Pod } from '@kubernetes/client-node';
 import { httpGet } from '../../../../base/net/http-get.ts';
 import { parseFollowerReport } from '../../../../base/reports/follower-report.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import type { FollowerAction, ObservedFollower } from '../../../core/observed/replica.ts';
+import type { FollowerAction, ObservedFollower } from '../observed.ts';
 import { type ApiVerbs, KubernetesError } from '../../../kubernetes-client/kubernetes-client.ts';
 import { matching, resources } from '../../../kubernetes-client/resources.ts';
 import { annotationKeys, isOwnedBy } from '../../../resources/labels.ts';

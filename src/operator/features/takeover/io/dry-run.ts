@@ -5,7 +5,7 @@ import type {
   ObservedTakeover,
   TakeoverAction,
   TakeoverChange,
-} from '../../../core/observed/takeover.ts';
+} from '../observed.ts';
 import type { StepInput } from '../../../core/step.ts';
 import { hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { childMetadata, clusterSelector } from '../../../resources/labels.ts';

@@ -20,11 +20,11 @@ import type {
   ObservedTakeover,
   TakeoverAction,
   TakeoverChange,
-} from '../../../core/observed/takeover.ts';
+} from '../observed.ts';
 import type { MemberView } from '../../../core/observed.ts';
 import { haltReasonOf } from '../../../core/state.ts';
 import type { ReconcileSettings } from '../../../core/step.ts';
-import { readInstance } from '../../../kubernetes/read-objects.ts';
+import { readInstance } from '../../../kubernetes-client/read-objects.ts';
 import { type ApiVerbs, hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
 import {
   matching,
@@ -37,8 +37,8 @@ import type { MemberCredentials } from '../../../member-client/member-credential
 import { isAuthRefusal } from '../../../member-client/user-tokens.ts';
 import { annotationKeys, clusterSelector, selects } from '../../../resources/labels.ts';
 import { ports } from '../../../resources/names.ts';
-import type { MemberTarget, Platform } from '../../../runner/platform.ts';
-import { readHash } from '../../recovery/io/store-comparison.ts';
+import type { MemberTarget, Platform } from '../../../platform.ts';
+import { readHash } from '../../../member-client/store-comparison.ts';
 import { assertWithin } from '../bounds.ts';
 import { isMoving, isPlanning, takeoverOf, withInheritedSpec } from '../inherited-spec.ts';
 import { isOldName, ownNames } from '../names.ts';

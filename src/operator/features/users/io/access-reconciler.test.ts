@@ -7,7 +7,7 @@ import { silentLog } from '../../../../base/log.ts';
 import { seededRandom } from '../../../../base/random.ts';
 import { conditionIn } from '../../../api/conditions.ts';
 import { readEtcdUser } from '../../../api/users/etcd-user.ts';
-import { EventRecorder } from '../../../kubernetes/event-recorder.ts';
+import { EventRecorder } from '../../../kubernetes-client/event-recorder.ts';
 import { objectPath, resources } from '../../../kubernetes-client/resources.ts';
 import { planAccess } from '../plan-access.ts';
 import { AccessObserver } from './access-observer.ts';

@@ -10,7 +10,7 @@ import { resources } from '../../../kubernetes-client/resources.ts';
 import { addedPatch } from '../../../resources/added-metadata.ts';
 import { contentHash } from '../../../resources/content-hash.ts';
 import { annotationKeys, clusterLabels } from '../../../resources/labels.ts';
-import type { Platform } from '../../../runner/platform.ts';
+import type { Platform } from '../../../platform.ts';
 import { SECRET_READ_MS } from '../../tls/io/read-secrets.ts';
 import type { UserConnection } from '../connection.ts';
 

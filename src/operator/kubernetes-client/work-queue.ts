@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/clock.ts';
-import { inPass } from '../runner/pass-log.ts';
+import { inPass } from '../pass-log.ts';
 
 export type WorkQueueOptions = {
   /** Keys worked on at the same time. */

@@ -8,9 +8,9 @@ import {
   type ObjectName,
   type Resource,
   resources,
-} from '../kubernetes-client/resources.ts';
+} from './resources.ts';
 import { fieldManager } from '../resources/names.ts';
-import type { EventNote, EventSubject } from '../runner/platform.ts';
+import type { EventNote, EventSubject } from '../platform.ts';
 
 export interface EventClient {
   create(resource: Resource, event: KubernetesObject): Promise<KubernetesObject>;

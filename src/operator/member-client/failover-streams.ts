@@ -1,11 +1,11 @@
-import type { Clock } from '../../../../base/clock.ts';
-import { whenAllIsRead } from '../../../../base/end-of-turn.ts';
-import { plainRandom } from '../../../../base/random.ts';
-import { isOutageCause } from '../../../../base/reports/outage.ts';
-import type { ObserveResponse } from '../../../../etcd/proto/generated/etcdtspb.ts';
-import type { FailoverReport, ObservedStream } from '../../../core/observed/failover.ts';
-import type { MemberClient } from '../../../member-client/member-client.ts';
-import { isAccessDenied, isAuthRefusal } from '../../../member-client/user-tokens.ts';
+import type { Clock } from '../../base/clock.ts';
+import { whenAllIsRead } from '../../base/end-of-turn.ts';
+import { plainRandom } from '../../base/random.ts';
+import { isOutageCause } from '../../base/reports/outage.ts';
+import type { ObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
+import type { FailoverReport, ObservedStream } from '../core/observed/failover.ts';
+import type { MemberClient } from './member-client.ts';
+import { isAccessDenied, isAuthRefusal } from './user-tokens.ts';
 import { RunningTime, TICK_MS } from './running-time.ts';
 import { ServingReports } from './serving-reports.ts';
 

@@ -1,8 +1,8 @@
-import { hashTimeoutMs, storeHashOf, tally } from '../../../../base/store-hashes.ts';
-import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
-import { alarmsIn } from '../../../core/alarms.ts';
-import type { MemberReport, MemberView } from '../../../core/observed.ts';
-import type { MemberCalls, MemberClient } from '../../../member-client/member-client.ts';
+import { hashTimeoutMs, storeHashOf, tally } from '../../base/store-hashes.ts';
+import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { alarmsIn } from '../core/alarms.ts';
+import type { MemberReport, MemberView } from '../core/observed.ts';
+import type { MemberCalls, MemberClient } from './member-client.ts';
 
 export function readHash(client: MemberCalls | undefined, revision: number, storeBytes = 0) {
   return client?.read(methods.Maintenance.HashKV, { revision }, hashTimeoutMs(storeBytes));

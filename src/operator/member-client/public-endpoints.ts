@@ -1,8 +1,8 @@
 import { httpGet } from '../../base/net/http-get.ts';
 import { maybeParseId, parseBigJson } from '../../etcd/proto/ids.ts';
 import type { ListedMember, PublicReport } from '../core/observed.ts';
-import { MEMBERS_MAX } from '../member-client/member-client.ts';
-import type { TlsCredentials } from '../member-client/member-credentials.ts';
+import { MEMBERS_MAX } from './member-client.ts';
+import type { TlsCredentials } from './member-credentials.ts';
 import { ports } from '../resources/names.ts';
 
 /** The same timeout as for gRPC calls; a member that exceeds it is unreachable. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clusterOf, observedOf } from '../../../../../test/support/operator/operator-fixtures.ts';
-import { yieldToLoop } from '../../../../base/end-of-turn.ts';
-import type { MemberClient } from '../../../member-client/member-client.ts';
+import { clusterOf, observedOf } from '../../../test/support/operator/operator-fixtures.ts';
+import { yieldToLoop } from '../../base/end-of-turn.ts';
+import type { MemberClient } from './member-client.ts';
 import { StoreComparison } from './store-comparison.ts';
 
 /** Returns the verdicts on the first members of three, which answer with these hashes. */

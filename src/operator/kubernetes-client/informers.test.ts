@@ -8,8 +8,8 @@ import {
   KubernetesError,
   type ObjectList,
   type WatchEvent,
-} from '../kubernetes-client/kubernetes-client.ts';
-import { resources } from '../kubernetes-client/resources.ts';
+} from './kubernetes-client.ts';
+import { resources } from './resources.ts';
 import { Informer, type ListWatchClient } from './informers.ts';
 
 type Event = WatchEvent<KubernetesObject>;

@@ -1,7 +1,7 @@
-import type { Clock } from '../../../../base/clock.ts';
-import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
-import type { ObserveResponse } from '../../../../etcd/proto/generated/etcdtspb.ts';
-import type { MemberClient } from '../../../member-client/member-client.ts';
+import type { Clock } from '../../base/clock.ts';
+import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import type { ObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
+import type { MemberClient } from './member-client.ts';
 
 /** A member whose stream is open, with its last report. */
 type Reporting = { readonly member: Pick<MemberClient, 'read'>; readonly last: ObserveResponse };

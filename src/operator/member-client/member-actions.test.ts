@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { turns } from '../../../test/support/manual-clock.ts';
 import type { MemberAction } from '../core/action.ts';
-import type { MemberClient } from '../member-client/member-client.ts';
+import type { MemberClient } from './member-client.ts';
 import { executeMemberAction } from './member-actions.ts';
 
 /** Members that answer every change with the given error, or carry it out. */

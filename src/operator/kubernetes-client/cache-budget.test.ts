@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import { declared, Tenants } from '../../../test/support/operator/tenants.ts';
-import { type Resource, resources } from '../kubernetes-client/resources.ts';
+import { type Resource, resources } from './resources.ts';
 import { backupLabel, labelKeys } from '../resources/labels.ts';
 import { CacheBudget } from './cache-budget.ts';
 import { ObjectCache } from './object-cache.ts';

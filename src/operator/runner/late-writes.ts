@@ -1,10 +1,10 @@
-import type { Clock } from '../../../../base/clock.ts';
-import type { Log } from '../../../../base/log.ts';
-import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import type { Action, PlatformAction } from '../../../core/action.ts';
-import { haltReasonOf } from '../../../core/state.ts';
-import { hasStatus, KubernetesError } from '../../../kubernetes-client/kubernetes-client.ts';
-import type { Platform } from '../../../runner/platform.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import type { EtcdCluster } from '../api/etcd-cluster.ts';
+import type { Action, PlatformAction } from '../core/action.ts';
+import { haltReasonOf } from '../core/state.ts';
+import { hasStatus, KubernetesError } from '../kubernetes-client/kubernetes-client.ts';
+import type { Platform } from '../platform.ts';
 
 /** The API server gives a request up after a minute. */
 const WRITE_MS_MAX = 65_000;

@@ -6,17 +6,17 @@ import {
   isSameTarget,
   type StreamListeners,
   type StreamTarget,
-} from '../features/failover/io/failover-streams.ts';
-import { withStalls } from '../features/failover/io/running-time.ts';
-import { LastCompactions } from '../features/maintenance/io/last-compactions.ts';
-import { StoreComparison } from '../features/recovery/io/store-comparison.ts';
-import { TlsContexts } from '../member-client/member-channel.ts';
-import { type ClientOf, MemberClient } from '../member-client/member-client.ts';
-import type { MemberCredentials } from '../member-client/member-credentials.ts';
-import type { ExpectedMember } from '../member-client/member-identity.ts';
-import type { UserTokens } from '../member-client/user-tokens.ts';
+} from './failover-streams.ts';
+import { withStalls } from './running-time.ts';
+import { LastCompactions } from './last-compactions.ts';
+import { StoreComparison } from './store-comparison.ts';
+import { TlsContexts } from './member-channel.ts';
+import { type ClientOf, MemberClient } from './member-client.ts';
+import type { MemberCredentials } from './member-credentials.ts';
+import type { ExpectedMember } from './member-identity.ts';
+import type { UserTokens } from './user-tokens.ts';
 import { mayHaveTimedOut, observeMembers } from './observe-members.ts';
-import type { MemberTarget } from './platform.ts';
+import type { MemberTarget } from '../platform.ts';
 import { peerListOf, publicReportOf } from './public-endpoints.ts';
 
 /** The runner's interface to the members; the simulation has its own implementation. */

@@ -5,8 +5,8 @@ import {
   type ApiVerbs,
   hasStatus,
   KubernetesError,
-} from '../kubernetes-client/kubernetes-client.ts';
-import { type Resource, type Selector } from '../kubernetes-client/resources.ts';
+} from './kubernetes-client.ts';
+import { type Resource, type Selector } from './resources.ts';
 import { CacheBudget, cachedBytes } from './cache-budget.ts';
 import { ObjectCache, type ObjectChange } from './object-cache.ts';
 

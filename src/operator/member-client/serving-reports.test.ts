@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ManualClock, turns } from '../../../../../test/support/manual-clock.ts';
+import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import {
   decodeObserveResponse,
   encodeObserveResponse,
   type ObserveResponseInit,
-} from '../../../../etcd/proto/generated/etcdtspb.ts';
-import type { MemberClient } from '../../../member-client/member-client.ts';
+} from '../../etcd/proto/generated/etcdtspb.ts';
+import type { MemberClient } from './member-client.ts';
 import { ServingReports } from './serving-reports.ts';
 
 const leads = { role: 'leader', leaderId: 1n, term: 2 };

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { Log, LogFields } from '../../base/log.ts';
-import { systemRandom } from '../../base/random.ts';
+import type { Log, LogFields } from '../base/log.ts';
+import { systemRandom } from '../base/random.ts';
 
 /** Gives every log line of one pass the same id, whichever module writes it. */
 

@@ -1,8 +1,8 @@
-import type { Clock } from '../../../../base/clock.ts';
-import type { Log } from '../../../../base/log.ts';
-import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
-import type { ObservedStream } from '../../../core/observed/failover.ts';
-import type { ClientOf } from '../../../member-client/member-client.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import type { ObservedStream } from '../core/observed/failover.ts';
+import type { ClientOf } from '../member-client/member-client.ts';
 
 /** A drain takes 2.5 s longer than the member's shutdown delay. */
 const DRAIN_TIMEOUT_MS = 30_000;

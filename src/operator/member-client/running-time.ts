@@ -1,4 +1,4 @@
-import type { Clock } from '../../../../base/clock.ts';
+import type { Clock } from '../../base/clock.ts';
 
 /** How often the time is read while it matters. */
 export const TICK_MS = 100;

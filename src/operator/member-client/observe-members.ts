@@ -3,8 +3,8 @@ import { messageOf } from '../../base/text/error-text.ts';
 import { loadingMessage } from '../../etcd/errors.ts';
 import { alarmsIn } from '../core/alarms.ts';
 import type { MemberList, MemberReport, MemberView } from '../core/observed.ts';
-import type { MemberClient } from '../member-client/member-client.ts';
-import { isAccessDenied, isAuthRefusal } from '../member-client/user-tokens.ts';
+import type { MemberClient } from './member-client.ts';
+import { isAccessDenied, isAuthRefusal } from './user-tokens.ts';
 import { maybeLeaderless, type PeerList, publicReportOf } from './public-endpoints.ts';
 
 type AskedMember = {

@@ -1,7 +1,7 @@
 import { getHeapStatistics } from 'node:v8';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import { apiVersion, clusterKind } from '../api/etcd-cluster.ts';
-import { heapBytes } from '../kubernetes-client/heap-bytes.ts';
+import { heapBytes } from './heap-bytes.ts';
 import { oncePer } from '../resources/memoize.ts';
 
 /** A cache, or a list in progress. On eviction it must drop all objects of the namespace. */

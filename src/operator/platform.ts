@@ -1,13 +1,13 @@
-import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import type { Action, PlatformAction } from '../core/action.ts';
-import type { MemberView, Observed } from '../core/observed.ts';
-import type { Obstacle } from '../core/status.ts';
-import type { StreamTarget } from '../features/failover/io/failover-streams.ts';
-import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
-import type { ApiVerbs } from '../kubernetes-client/kubernetes-client.ts';
-import type { ClientOf } from '../member-client/member-client.ts';
-import type { MemberCredentials } from '../member-client/member-credentials.ts';
-import type { ExpectedMember } from '../member-client/member-identity.ts';
+import type { EtcdCluster, EtcdClusterStatus } from './api/etcd-cluster.ts';
+import type { Action, PlatformAction } from './core/action.ts';
+import type { MemberView, Observed } from './core/observed.ts';
+import type { Obstacle } from './core/status.ts';
+import type { StreamTarget } from './member-client/failover-streams.ts';
+import type { DeclaredAccess } from './features/users/io/access-observer.ts';
+import type { ApiVerbs } from './kubernetes-client/kubernetes-client.ts';
+import type { ClientOf } from './member-client/member-client.ts';
+import type { MemberCredentials } from './member-client/member-credentials.ts';
+import type { ExpectedMember } from './member-client/member-identity.ts';
 
 /**
  * Where one cluster's members run: Kubernetes, the processes of `etcd-ts up`, or the tests' world.

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { jsonLog } from '../../base/log.ts';
+import { jsonLog } from '../base/log.ts';
 import { inPass, withPassFields } from './pass-log.ts';
 
 test('the lines of passes that overlap carry each their own id, also from a child log', async () => {

@@ -2,7 +2,7 @@ import { type EtcdErrorName, mentions } from '../../etcd/errors.ts';
 import { methods } from '../../etcd/proto/generated/descriptors.ts';
 import { AlarmRequest_AlarmAction, AlarmType } from '../../etcd/proto/generated/etcdserverpb.ts';
 import type { MemberAction } from '../core/action.ts';
-import type { ClientOf, MemberCalls } from '../member-client/member-client.ts';
+import type { ClientOf, MemberCalls } from './member-client.ts';
 
 /** Errors which mean that the action is already in effect, and so count as success. */
 const alreadyDone: Readonly<Partial<Record<MemberAction['kind'], EtcdErrorName>>> = {

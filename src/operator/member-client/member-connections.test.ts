@@ -7,8 +7,8 @@ import {
   decodeObserveResponse,
   encodeObserveResponse,
 } from '../../etcd/proto/generated/etcdtspb.ts';
-import { MemberClient } from '../member-client/member-client.ts';
-import { UserTokens } from '../member-client/user-tokens.ts';
+import { MemberClient } from './member-client.ts';
+import { UserTokens } from './user-tokens.ts';
 import { MemberConnections } from './member-connections.ts';
 
 /** One member that answers no ping, and whose first calls each end in a timeout after `wait`. */

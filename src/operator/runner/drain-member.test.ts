@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startMs, streamOf } from '../../../../../test/support/operator/operator-fixtures.ts';
-import { systemClock } from '../../../../base/clock.ts';
-import { silentLog } from '../../../../base/log.ts';
-import type { MemberCalls } from '../../../member-client/member-client.ts';
+import { startMs, streamOf } from '../../../test/support/operator/operator-fixtures.ts';
+import { systemClock } from '../../base/clock.ts';
+import { silentLog } from '../../base/log.ts';
+import type { MemberCalls } from '../member-client/member-client.ts';
 import { drainMember } from './drain-member.ts';
 
 const edge = { clock: { ...systemClock, wallMs: () => startMs }, log: silentLog };

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import type { MemberClient } from '../member-client/member-client.ts';
-import { foreignReason } from '../member-client/member-identity.ts';
+import type { MemberClient } from './member-client.ts';
+import { foreignReason } from './member-identity.ts';
 import { observeMembers } from './observe-members.ts';
 import { peerListOf, publicReportOf } from './public-endpoints.ts';
 
