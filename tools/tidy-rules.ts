@@ -2,6 +2,7 @@
  * The house rules as data: which module may import which, and where effects are allowed.
  * ARCHITECTURE.md explains them; this table is what is enforced.
  */
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path/posix';
 
 export type ImportRule = {
@@ -46,11 +47,6 @@ const kubernetes = '@kubernetes/client-node';
 const google = '@google-cloud/storage google-auth-library';
 const inCloud = (names: string): string => names.replace(/\S+/g, 'backup/cloud/$&.ts');
 const ctlCommand = 'ctl/failure.ts ctl/terminal ctl/session etcd/config/go-values.ts';
-const operatorFeatures =
-  'takeover ' +
-  'membership rollout failover storage tls users backup restore recovery maintenance hibernation ' +
-  'placement admission network ownership monitoring replica';
-const features = operatorFeatures.split(' ').map((name) => `features/${name}`);
 
 const outer = rules('src', '', {
   base: ['', 'node:crypto pino'],
@@ -113,7 +109,6 @@ const clients = rules('src', 'base version.ts command-line client etcd/proto etc
   'kubectl/diff': ['kubectl operator', 'node:util', kubernetes],
   operator: ['', '*'],
   'operator/local': ['operator', 'node:* yaml pino', kubernetes],
-  'operator/member-client': ['operator/api operator/core', '@grpc/grpc-js'],
 });
 
 const serverBasics =
@@ -193,35 +188,30 @@ const server = rules('src/etcd', serverBasics, {
   config: ['', 'node:* yaml'],
 });
 
-// A feature's `io` folder talks to the outside; everything else in these folders is pure.
-// The floors are api, then resources and core, then the features, then reconcile.ts.
-const operatorFloors = rules('src/operator', '../base ../version.ts api', {
+const featureEdges = readdirSync(new URL('../src/operator/features', import.meta.url)).flatMap(
+  (name) => [`features/${name}/io`, `features/${name}/feature.ts`],
+);
+const pureFloors = 'core resources';
+const wire = '../client ../etcd/proto ../etcd/errors.ts';
+const belowFeatures = `${pureFloors} ${wire} kubernetes-client member-client platform.ts feature.ts pass-log.ts`;
+
+// The operator's rows, from the bottom. A feature is pure, but for its folder `io`.
+const operator = rules('src/operator', '../base ../version.ts api', {
   api: ['', 'zod croner node:crypto node:net', kubernetes],
   // The server's own table of flags decides which options a manifest may have.
   'api/cluster/etcd-options.ts': ['../etcd/config'],
-  'core resources': ['core resources', 'zod', kubernetes],
-});
-const pureOperator = rules('src/operator', '../base ../version.ts api core resources features', {
-  'features reconcile.ts': ['', 'zod node:crypto node:net', kubernetes],
-  [features.map((name) => `${name}/io`).join(' ')]: [
-    '../client ../etcd/proto ../etcd/errors.ts kubernetes kubernetes-client member-client',
-    'node:*',
-    `${kubernetes} runner/platform.ts`,
-  ],
-  runner: [
-    '../client ../etcd/proto ../etcd/errors.ts member-client reconcile.ts',
-    'node:* @grpc/grpc-js',
-    'kubernetes-client metrics.ts',
-  ],
+  [pureFloors]: [pureFloors, 'zod node:crypto', kubernetes],
+  'pass-log.ts': ['', 'node:async_hooks'],
+  'kubernetes-client': [`${pureFloors} pass-log.ts`, '*'],
+  'member-client': [`${pureFloors} ${wire}`, 'node:* @grpc/grpc-js'],
+  'platform.ts feature.ts': ['', '', `${belowFeatures} metrics.ts`],
+  features: [pureFloors, 'zod node:crypto node:net', `${kubernetes} feature.ts`],
+  [featureEdges.join(' ')]: [`${belowFeatures} features`, 'node:*', kubernetes],
+  'reconcile.ts': ['core features', '', 'feature.ts'],
+  runner: [`${belowFeatures} reconcile.ts`],
 });
 
-export const importRules: readonly ImportRule[] = [
-  outer,
-  clients,
-  server,
-  operatorFloors,
-  pureOperator,
-].flat();
+export const importRules: readonly ImportRule[] = [outer, clients, server, operator].flat();
 
 /** Rows name their modules relative to `root`; each of them may also import `common`. */
 function rules(root: string, common: string, rows: Record<string, Row>): ImportRule[] {
@@ -250,7 +240,7 @@ export const rootModules: Readonly<Record<string, readonly string[]>> = {
 
 /** Only these may import a feature's `io` folder. */
 export const ioImporters =
-  /^src\/(kubectl\/diff|operator\/(runner|kubernetes|local|features\/\w+\/io))\//;
+  /^src\/(kubectl\/diff|operator\/(kubernetes|local|features\/\w+\/io))\/|\/feature\.ts$/;
 
 export type EffectRule = {
   readonly name: string;

@@ -82,6 +82,19 @@ test('wide lines, empty names and capital letters are refused', () => {
   assert.equal(checkSource('test/support/Bad.ts', '').length, 1);
 });
 
+test('no feature imports the runner or a platform, and the runner imports no feature', () => {
+  const complaints = (path: string, target: string) =>
+    checkSource(`src/operator/${path}`, `import type { A } from '${target}';\n`).length;
+  for (const above of ['runner/runner.ts', 'kubernetes/a.ts', 'local/a.ts', 'reconcile.ts']) {
+    assert.equal(complaints('features/tls/feature.ts', `../../${above}`), 1, above);
+    assert.equal(complaints('features/tls/io/a.ts', `../../../${above}`), 1, above);
+  }
+  for (const floor of ['runner', 'member-client', 'kubernetes-client'])
+    assert.equal(complaints(`${floor}/a.ts`, '../features/tls/a.ts'), 1, floor);
+  assert.equal(complaints('features/tls/feature.ts', './io/a.ts'), 0);
+  assert.equal(complaints('features/tls/a.ts', './io/a.ts'), 1);
+});
+
 test('the operator’s core imports no feature, and features form no cycle', () => {
   const importing = (path: string) => `import type { A } from '${path}';`;
   for (const floor of ['api', 'resources', 'core']) {

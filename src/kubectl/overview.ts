@@ -8,13 +8,13 @@ import { conditionIn, isoSeconds } from '../operator/api/conditions.ts';
 import { replaceAnnotation } from '../operator/core/operations/remedy.ts';
 import { isRollingOut } from '../operator/core/template/last-good.ts';
 import { hasSettingsOf } from '../operator/features/backup/backup-status.ts';
-import { readCertificates } from '../operator/features/tls/certificate-text.ts';
 import {
   mountedSecrets,
   securedSurfaces,
   withRecordedPeerTls,
 } from '../operator/features/tls/secret-names.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
+import { readCertificates } from '../operator/resources/certificate-text.ts';
 import { tlsFiles } from '../operator/resources/tls-names.ts';
 import {
   type Cluster,

@@ -8,8 +8,8 @@ import { gunzipSync } from 'node:zlib';
 import { clusterOf, startMs } from '../../test/support/operator/operator-fixtures.ts';
 import { healthy, quorumLoss, world } from '../../test/support/operator/plugin-world.ts';
 import { formed, run } from '../../test/support/operator/reconcile-rows.ts';
-import type { ReplicaRecord } from '../operator/features/replica/observed.ts';
 import { followerDeployment } from '../operator/features/replica/follower-deployment.ts';
+import type { ReplicaRecord } from '../operator/features/replica/observed.ts';
 
 const source = { endpoints: ['https://site-a:2379'], rootPasswordSecretRef: { name: 'source' } };
 const { clusterID } = healthy;

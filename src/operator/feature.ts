@@ -1,4 +1,88 @@
-import type { Steps } from './core/pass.ts';
+/** A feature is one value: its pure steps, and what it does outside for each cluster. */
 
-/** All that the runner knows of a feature. */
-export type Feature = Steps;
+import type { Clock } from '../base/clock.ts';
+import type { Log, LogFields } from '../base/log.ts';
+import type { EtcdCluster } from './api/etcd-cluster.ts';
+import type { Action, ActionOf, EmitEvent } from './core/action.ts';
+import type { DeclaredAccess } from './core/observed/users.ts';
+import type { Observed } from './core/observed.ts';
+import type { ReconcileResult, Steps } from './core/pass.ts';
+import type { ReconcileSettings } from './core/step.ts';
+import type { Members } from './member-client/member-connections.ts';
+import type { MemberCredentials } from './member-client/member-credentials.ts';
+import type { UserTokens } from './member-client/user-tokens.ts';
+import type { OperatorMetrics } from './metrics.ts';
+import type { Platform, Snapshot } from './platform.ts';
+
+export type Feature = Steps & { readonly io?: (context: Context) => FeatureIo };
+
+/** The runner calls these in the order in which they stand, each for all features in turn. */
+export type FeatureIo = {
+  /** Begins a pass, before anything else is read. */
+  begin?(declared: DeclaredAccess): Promise<void>;
+  /** Reads what `credentials` needs, before the members are asked. */
+  connect?(declared: DeclaredAccess, snapshot: Snapshot): Promise<void>;
+  credentials?(memberName: string): MemberCredentials;
+  /** Adds to what the platform, the members and the features before it have shown. */
+  observe?(soFar: Observed): Partial<Observed> | Promise<Partial<Observed>>;
+  /** Adds what the feature remembers. No `await` comes between this and `planned`. */
+  recall?(observed: Observed): Partial<Observed>;
+  /** Sees the plan before its status is written. A number ends the pass, with that delay. */
+  planned?(result: ReconcileResult): void | Promise<number | undefined>;
+  /** Whether the feature executes this batch itself: before the status, or beyond the pass. */
+  takes?(batch: readonly Action[]): boolean;
+  /** Each resolves to false if nothing was done. `byPlatform` is what happens without it. */
+  readonly execute?: { readonly [Kind in Action['kind']]?: Executor<ActionOf<Kind>> };
+  /** Whether it needs another pass soon, although this one had nothing to do. */
+  isBehind?(): boolean;
+  /** Ends a pass, also one that has failed. */
+  end?(): void;
+  /** Between passes, a member's stream or the platform has reported a change. */
+  changed?(): void;
+  /** Between passes, a heartbeat of the streams is due. */
+  tick?(): void;
+  close?(): void;
+};
+
+export type Executor<A> = (action: A, byPlatform: () => Promise<boolean>) => Promise<boolean>;
+
+export type Surroundings = {
+  readonly platform: Platform;
+  readonly settings: ReconcileSettings;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics?: Pick<OperatorMetrics, 'pass' | 'action' | 'failover' | 'failoverEnded'>;
+  /** Asks for a pass. */
+  readonly onChange: () => void;
+  /** Whether this operator lacks the lease, and so only watches the members. */
+  readonly isStandby?: boolean;
+};
+
+/** What a runner gives to the features of its cluster. */
+export type Context = Surroundings & {
+  /** The manifest of the latest pass, with its status. */
+  cluster(): EtcdCluster;
+  /** The fields that name the cluster in the log. */
+  readonly named: LogFields;
+  readonly members: Members;
+  readonly tokens: UserTokens;
+  readonly fleet: Fleet;
+  /** What is known without waiting. */
+  known(): Observed;
+  /** Stops at the first action that is premature, obsolete or not allowed, and resolves to false. */
+  executeAll(actions: readonly Action[]): Promise<boolean>;
+  /** Does not ask whether the operator may act. */
+  execute(action: Exclude<Action, EmitEvent>): Promise<boolean>;
+  /** Keeps an error in one cluster from ending the watch or timer that all clusters share. */
+  guarded(work: () => unknown): void;
+};
+
+/** The state that features share among all clusters of one operator. */
+export class Fleet {
+  readonly #shared = new Map<unknown, unknown>();
+
+  the<State>(Class: new () => State): State {
+    if (!this.#shared.has(Class)) this.#shared.set(Class, new Class());
+    return this.#shared.get(Class) as State;
+  }
+}

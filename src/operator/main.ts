@@ -6,8 +6,8 @@ import { systemClock } from '../base/clock.ts';
 import { jsonLog, type Log } from '../base/log.ts';
 import { messageOf } from '../base/text/error-text.ts';
 import { etcdTsVersion } from '../version.ts';
+import { backupSamples } from './backup-samples.ts';
 import { type OperatorConfig, operatorUsage, parseOperatorConfig } from './config.ts';
-import { backupSamples } from './features/backup/backup-samples.ts';
 import { type EndpointTable, serveEndpoints } from './http-endpoints.ts';
 import { Controller, type ControllerOptions } from './kubernetes/controller.ts';
 import { InstalledCrds } from './kubernetes/installed-crds.ts';
@@ -18,8 +18,8 @@ import { type ObjectName, resources } from './kubernetes-client/resources.ts';
 import { OperatorMetrics } from './metrics.ts';
 import { operatorPage } from './page/operator-page.ts';
 import { RecentEventRecorder } from './page/recent-events.ts';
-import { clusterDomainOf, kubectlAdvice, podAddresses } from './resources/pod-settings.ts';
 import { withPassFields } from './pass-log.ts';
+import { clusterDomainOf, kubectlAdvice, podAddresses } from './resources/pod-settings.ts';
 
 const namespaceFile = '/var/run/secrets/kubernetes.io/serviceaccount/namespace';
 

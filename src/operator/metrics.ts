@@ -1,7 +1,7 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { clusterPhases, type EtcdCluster } from './api/etcd-cluster.ts';
+import type { BackupSample } from './backup-samples.ts';
 import { clusterMetrics } from './cluster-metrics.ts';
-import type { BackupSample } from './features/backup/backup-samples.ts';
 
 /** The values that gauges read when they are scraped. */
 export type MetricsSource = {

@@ -1,13 +1,12 @@
 import type { EtcdCluster, EtcdClusterStatus } from './api/etcd-cluster.ts';
-import type { Action, PlatformAction } from './core/action.ts';
+import type { Action, EventNote, EventSubject, PlatformAction } from './core/action.ts';
+import type { DeclaredAccess } from './core/observed/users.ts';
 import type { MemberView, Observed } from './core/observed.ts';
 import type { Obstacle } from './core/status.ts';
-import type { StreamTarget } from './member-client/failover-streams.ts';
-import type { DeclaredAccess } from './features/users/io/access-observer.ts';
 import type { ApiVerbs } from './kubernetes-client/kubernetes-client.ts';
 import type { ClientOf } from './member-client/member-client.ts';
+import type { MemberTarget } from './member-client/member-connections.ts';
 import type { MemberCredentials } from './member-client/member-credentials.ts';
-import type { ExpectedMember } from './member-client/member-identity.ts';
 
 /**
  * Where one cluster's members run: Kubernetes, the processes of `etcd-ts up`, or the tests' world.
@@ -49,31 +48,8 @@ export interface Platform {
   record(subject: EventSubject, note: EventNote): Promise<void>;
 }
 
-export type PlatformObserved = Omit<Observed, 'views' | 'streams' | 'failovers' | 'tls' | 'access'>;
+export type PlatformObserved = Omit<Observed, 'views' | 'streams'>;
 
 export type Revocable = Pick<Observed, 'workloads' | 'volumes' | 'replacedVolumes'>;
 
 export type Snapshot = PlatformObserved & { readonly targets: readonly MemberTarget[] };
-
-export type MemberTarget = StreamTarget & {
-  /** Only running members are queried: the address of a deleted pod would delay every pass. */
-  readonly isRunning: boolean;
-  /** Who a foreign member must prove to be. Without it, its client only reads. */
-  readonly expected?: ExpectedMember | undefined;
-  /** Whether another program runs it, so that it has no stream for failovers. */
-  readonly isForeign?: boolean;
-  /** The probe address, if it cannot be derived from the endpoint. */
-  readonly probesUrl?: string;
-};
-
-export type EventNote = {
-  readonly type: 'Normal' | 'Warning';
-  readonly reason: string;
-  readonly message: string;
-};
-
-/** The resource that an event is about; the kind defaults to EtcdCluster. */
-export type EventSubject = {
-  readonly kind?: string;
-  readonly metadata: { readonly namespace: string; readonly name: string; readonly uid: string };
-};

@@ -5,18 +5,21 @@ import { KubeConfig, type KubernetesObject, type V1Deployment } from '@kubernete
 import { systemClock } from '../../src/base/clock.ts';
 import { consoleLog } from '../../src/base/log.ts';
 import { Informer } from '../../src/operator/kubernetes-client/informers.ts';
-import type { ObjectCache, ObjectChange } from '../../src/operator/kubernetes-client/object-cache.ts';
-import { WorkQueue } from '../../src/operator/kubernetes-client/work-queue.ts';
 import {
   hasStatus,
   KubernetesClient,
 } from '../../src/operator/kubernetes-client/kubernetes-client.ts';
+import type {
+  ObjectCache,
+  ObjectChange,
+} from '../../src/operator/kubernetes-client/object-cache.ts';
 import {
   type ObjectName,
   objectPath,
   type Resource,
   resources,
 } from '../../src/operator/kubernetes-client/resources.ts';
+import { WorkQueue } from '../../src/operator/kubernetes-client/work-queue.ts';
 import { type LoneApiServer, startLoneApiServer } from '../support/operator/lone-api-server.ts';
 import { repositoryRoot } from '../support/processes/peers.ts';
 

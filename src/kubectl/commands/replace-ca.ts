@@ -1,11 +1,11 @@
 import { replaceCaAnnotation, type TlsSurface } from '../../operator/api/cluster/tls.ts';
 import { conditionIn } from '../../operator/api/conditions.ts';
 import { readEtcdUser } from '../../operator/api/users/etcd-user.ts';
-import { readCertificates } from '../../operator/features/tls/certificate-text.ts';
 import { sourceSecrets, withRecordedPeerTls } from '../../operator/features/tls/secret-names.ts';
 import { caIds, caIdsToReplace } from '../../operator/features/tls/trust-record.ts';
 import { userCertificatesOf } from '../../operator/features/users/user-certificates.ts';
 import { resources } from '../../operator/kubernetes-client/resources.ts';
+import { readCertificates } from '../../operator/resources/certificate-text.ts';
 import { clientSecretName, tlsFiles } from '../../operator/resources/tls-names.ts';
 import {
   type Cluster,

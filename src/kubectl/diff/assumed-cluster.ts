@@ -128,14 +128,7 @@ export class AssumedCluster {
         return this.#switchAuthentication(action.change.do === 'enable');
       // Pods need no help here, no leader dies, takeovers are not forecast, and AssumedReplica
       // has the follower.
-      case 'start-instance':
-      case 'delete-instance':
-      case 'mark-unready':
-      case 'forget-leader':
-      case 'take-over':
-      case 'run-follower':
-      case 'stop-follower':
-      case 'emit-event':
+      default:
         return;
     }
   }

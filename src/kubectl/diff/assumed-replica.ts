@@ -4,10 +4,10 @@ import { replicaStatusOf } from '../../operator/api/cluster/replica.ts';
 import { seedOf } from '../../operator/api/cluster/restore.ts';
 import type { EtcdCluster } from '../../operator/api/etcd-cluster.ts';
 import type { Action } from '../../operator/core/action.ts';
-import type { ReplicaRecord } from '../../operator/features/replica/observed.ts';
 import type { Observed } from '../../operator/core/observed.ts';
 import type { PlanInput } from '../../operator/core/step.ts';
 import { followerPlan } from '../../operator/features/replica/follower.ts';
+import type { ReplicaRecord } from '../../operator/features/replica/observed.ts';
 import { contentHash } from '../../operator/resources/content-hash.ts';
 import type { AssumedMembers } from './assumed-members.ts';
 

@@ -2,9 +2,6 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import type { RestoreSource } from '../api/cluster/restore.ts';
 import type { SecretPlan } from '../resources/secret-plan.ts';
 import type { MemberPlan, VolumePlan } from './member-plan.ts';
-import type { FollowerAction, PromotionAction } from '../features/replica/observed.ts';
-import type { TakeoverAction } from '../features/takeover/observed.ts';
-import type { AccessChange } from './observed/users.ts';
 import type { ObservedWorkload } from './observed.ts';
 
 /**
@@ -13,14 +10,20 @@ import type { ObservedWorkload } from './observed.ts';
  * repeat: when its effect is already there (etcd answers «peer URL exists» or «member not found»;
  * Kubernetes answers 404 to a delete) it has succeeded.
  */
-export type Action =
-  | PlatformAction
-  | MemberAction
-  | { readonly kind: 'change-access'; readonly change: AccessChange }
-  | ForgetLeader
-  | TakeoverAction
-  | StopOldMember
-  | EmitEvent;
+export type Action = PlatformAction | MembershipAction | Described<FeatureActions> | EmitEvent;
+
+export type ActionOf<Kind extends Action['kind']> = Extract<Action, { readonly kind: Kind }>;
+
+/** A feature adds the fields of each action that it executes itself, under the action's kind. */
+export interface FeatureActions {}
+
+/** The same for its actions that every platform executes in its own way. */
+export interface PlatformActions {}
+
+/** `what` says what the action does, for conditions and events. */
+type Described<Kinds> = {
+  [Kind in keyof Kinds]: { readonly kind: Kind; readonly what: string } & Kinds[Kind];
+}[keyof Kinds];
 
 declare const madeByGate: unique symbol;
 
@@ -33,9 +36,6 @@ export type Permit = {
   readonly uid: string | undefined;
   readonly version: string | undefined;
 };
-
-/** Its precondition is the version of its object: the old StatefulSet, or an old pod. */
-export type StopOldMember = TakeoverAction & { readonly permit: Permit };
 
 /** A change to StatefulSets, claims and pods, or to the processes and folders of `etcd-ts up`. */
 export type PlatformAction =
@@ -101,7 +101,7 @@ export type PlatformAction =
   | ({ readonly kind: 'mark-unready' } & InstanceNamed)
   | SaveBackup
   | TrialAction
-  | FollowerAction;
+  | Described<PlatformActions>;
 
 /** Starts a verified backup. `place` is an EtcdBackupSchedule, or a folder for `etcd-ts up`. */
 export type SaveBackup = {
@@ -111,26 +111,23 @@ export type SaveBackup = {
 };
 
 /** A call to etcd. `via` names the members to ask, best first. */
-export type MemberAction = { readonly via: readonly string[] } & (
-  | { readonly kind: 'add-learner'; readonly memberName: string; readonly peerUrl: string }
-  | ({ readonly kind: 'promote-member' } & MemberNamed)
-  | ({ readonly kind: 'remove-member'; readonly permit: Permit } & MemberNamed)
-  | ({ readonly kind: 'update-member'; readonly peerUrls: readonly string[] } & MemberNamed)
-  /** Removes the versions of keys before this revision. */
-  | { readonly kind: 'compact'; readonly revision: number }
-  | ({ readonly kind: 'disarm-alarm' } & MemberNamed)
-  /** `memberId` is 0 if the alarm names no member. */
-  | ({ readonly kind: 'disarm-corrupt' } & MemberNamed)
-  | PromotionAction
-  | { readonly kind: 'defragment'; readonly memberName: string }
-  /** `via` must be the leader itself. */
-  | {
-      readonly kind: 'move-leader';
-      readonly fromName: string;
-      readonly toName: string;
-      readonly toId: bigint;
-    }
-);
+export type Call = { readonly via: readonly string[] };
+export type MemberAction = Extract<Action, Call>;
+
+export type MembershipAction = Call &
+  (
+    | { readonly kind: 'add-learner'; readonly memberName: string; readonly peerUrl: string }
+    | ({ readonly kind: 'promote-member' } & MemberNamed)
+    | ({ readonly kind: 'remove-member'; readonly permit: Permit } & MemberNamed)
+    | ({ readonly kind: 'update-member'; readonly peerUrls: readonly string[] } & MemberNamed)
+    /** `via` must be the leader itself. */
+    | {
+        readonly kind: 'move-leader';
+        readonly fromName: string;
+        readonly toName: string;
+        readonly toId: bigint;
+      }
+  );
 
 export type TrialAction =
   /** Starts a trial restore of a backup, which does not affect the running members. */
@@ -148,31 +145,22 @@ export type TrialAction =
   /** Removes the trial and what it has restored. */
   | { readonly kind: 'end-trial'; readonly uid: string };
 
-/**
- * Calls Failover.ForgetLeader on the `forgetters` in parallel, and once `needed` of them have
- * forgotten, on the candidate with `campaign`. It stops if the members have already moved on. The
- * runner always appends a FailoverRecord, so that the rate limit also counts failures.
- */
-export type ForgetLeader = {
-  readonly kind: 'forget-leader';
-  readonly leaderName: string;
-  readonly leaderId: bigint;
-  readonly term: number;
-  readonly evidence: string;
-  readonly candidate: string;
-  readonly forgetters: readonly string[];
-  readonly needed: number;
-};
-
 /** Recorded against the EtcdCluster after the actions before it have succeeded. */
-export type EmitEvent = {
-  readonly kind: 'emit-event';
+export type EmitEvent = EventNote & { readonly kind: 'emit-event' };
+
+export type EventNote = {
   readonly type: 'Normal' | 'Warning';
   readonly reason: string;
   readonly message: string;
 };
 
-type MemberNamed = { readonly memberName: string; readonly memberId: bigint };
+/** The resource that an event is about; the kind defaults to EtcdCluster. */
+export type EventSubject = {
+  readonly kind?: string;
+  readonly metadata: { readonly namespace: string; readonly name: string; readonly uid: string };
+};
+
+export type MemberNamed = { readonly memberName: string; readonly memberId: bigint };
 
 /** The name locates the object; the id guards against a recreated one. */
 type InstanceNamed = Readonly<Record<'memberName' | 'instanceName' | 'instanceUid', string>>;
@@ -191,9 +179,9 @@ export function event(type: EmitEvent['type'], reason: string, message: string):
   return { kind: 'emit-event', type, reason, message };
 }
 
-type Described = Exclude<Action['kind'], 'emit-event' | 'take-over'>;
+type CoreKind = Exclude<Action['kind'], 'emit-event' | keyof (FeatureActions & PlatformActions)>;
 
-export const actionDescriptions: Readonly<Record<Described, string>> = {
+const actionDescriptions: Readonly<Record<CoreKind, string>> = {
   'apply-object': 'applying',
   'delete-network-policy': 'deleting the NetworkPolicy',
   'label-volume': 'labelling the volume of',
@@ -220,30 +208,19 @@ export const actionDescriptions: Readonly<Record<Described, string>> = {
   'save-backup': 'starting the backup before the update',
   'try-restore': 'starting the trial restore',
   'end-trial': 'removing the trial restore',
-  'run-follower': 'starting the follower',
-  'stop-follower': 'stopping the follower',
-  'request-promotion': 'telling the follower of the promotion',
-  'refuse-promotion': 'closing the request for a promotion',
-  'force-promotion': 'promoting the replica by force',
   'add-learner': 'adding learner',
   'promote-member': 'promoting',
   'remove-member': 'removing member',
   'update-member': 'changing the peer URL of',
-  compact: 'compacting',
-  'disarm-alarm': 'disarming the NOSPACE alarm of',
-  'disarm-corrupt': 'disarming the CORRUPT alarm',
-  defragment: 'defragmenting',
   'move-leader': 'moving the leadership',
-  'change-access': 'changing users and roles',
-  'forget-leader': 'failing over',
 };
 
 /** Says what an action does, for conditions and events: `promoting main-3`. */
 export function describeAction(action: Exclude<Action, EmitEvent>): string {
-  if (action.kind === 'take-over') return action.what;
+  if ('what' in action) return action.what;
   const what = actionDescriptions[action.kind];
   if ('object' in action) return `${what} ${action.object.kind} ${action.object.metadata?.name}`;
   if ('member' in action) return `${what} ${action.member.name}`;
   if (action.kind === 'ensure-volume') return `${what} ${action.volume.memberName}`;
-  return 'memberName' in action ? `${what} ${action.memberName}`.trim() : what;
+  return 'memberName' in action ? `${what} ${action.memberName}` : what;
 }

@@ -1,4 +1,6 @@
 import type { Cause } from '../api/conditions.ts';
+import { defaultQuotaBytes } from '../resources/store-quota.ts';
+import type { MemberReport } from './observed.ts';
 import type { ClusterState } from './state.ts';
 
 export type RaisedAlarm = {
@@ -63,4 +65,9 @@ export function writeBlockingAlarm(state: ClusterState): Cause | undefined {
   if (full === '') return undefined;
   const message = `writes are refused: alarm NOSPACE of ${full}`;
   return { reason: 'AlarmNoSpace', message };
+}
+
+/** Whether a quarter of the quota is used. Without a quota, the default one is the measure. */
+export function isFilling({ dbSizeInUse, dbSizeQuota = 0 }: MemberReport): boolean {
+  return dbSizeInUse > (dbSizeQuota > 0 ? dbSizeQuota : defaultQuotaBytes) / 4;
 }

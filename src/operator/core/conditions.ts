@@ -1,10 +1,10 @@
 import { plural } from '../../base/text/plural.ts';
-import type { BareCondition, Cause } from '../api/conditions.ts';
+import { type BareCondition, type Cause, conditionIn } from '../api/conditions.ts';
+import type { Condition, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { writeBlockingAlarm } from './alarms.ts';
 import { describeMemberProblems, describeUnhealthy } from './member-reason.ts';
 import { type ClusterState, hasQuorum, voters } from './state.ts';
-import type { PlanInput, StepOutcome } from './step.ts';
-import { describeOutcome } from './step.ts';
+import { describeOutcome, type PlanInput, type StepOutcome } from './step.ts';
 
 /** Available, Progressing and Degraded. Every other condition belongs to a feature. */
 export function conditionsOf(input: PlanInput, outcome: StepOutcome): readonly BareCondition[] {
@@ -79,4 +79,9 @@ function degraded(
     return { status: 'True', reason: 'MembersMissing', message };
   }
   return { status: 'False', reason: 'ClusterHealthy', message: 'all voters are healthy' };
+}
+
+/** Whether the status has this condition, and it is false or unknown. */
+export function isUnmet(status: EtcdClusterStatus, type: Condition['type']): boolean {
+  return (conditionIn(status, type)?.status ?? 'True') !== 'True';
 }

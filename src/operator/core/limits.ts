@@ -8,6 +8,8 @@ export const defaultWaits = Object.freeze({
 
 /** Bounds and waiting times of reconcile, each with its reason. */
 export const reconcileLimits = Object.freeze({
+  /** etcd wants all members to have been connected for five seconds before the next change. */
+  notYetMs: 500,
   /** Entries a member may be behind the leader's log and still count as caught up. */
   lagEntriesMax: 5_000,
   /** etcd's own rule for promoting a learner: 90 % of the leader's log. */

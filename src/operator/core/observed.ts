@@ -5,15 +5,10 @@ import type { RestoredStatus } from '../api/etcd-cluster.ts';
 import type { MemberAddress, MemberBootstrap, MemberTemplate, MemberTls } from './member-plan.ts';
 import type { RefusedWrite } from './observed/admission.ts';
 import type { ObservedBackups } from './observed/backup.ts';
-import type { FailoverRecord, ObservedStream } from './observed/failover.ts';
-import type { ObservedStoreWork } from '../features/maintenance/observed.ts';
-import type { ObservedMonitoring } from '../features/monitoring/observed.ts';
-import type { ForeignPolicy } from '../features/network/observed.ts';
+import type { ObservedStream } from './observed/failover.ts';
 import type { ObservedPlacement } from './observed/placement.ts';
-import type { ObservedFollower, ObservedRole } from '../features/replica/observed.ts';
 import type { KeptData, ObservedTrial, ReplacedVolume, VolumeReading } from './observed/restore.ts';
 import type { KeptVolume, ObservedVolume } from './observed/storage.ts';
-import type { ObservedTakeover } from '../features/takeover/observed.ts';
 import type { ObservedTls } from './observed/tls.ts';
 import type { UpdateBackup } from './observed/upgrades.ts';
 import type { ObservedAccess } from './observed/users.ts';
@@ -30,8 +25,10 @@ import type { ObservedAccess } from './observed/users.ts';
  *   caches have caught up, or read live). The rule «never two members down» rests on it.
  * - Unknown is a value. A member that does not answer is `unreachable`, never an exception.
  * - Workloads, volumes and objects of this cluster's UID only, but `takenNames` of everything.
+ *
+ * A feature adds the fields that only it reads, in its own folder.
  */
-export type Observed = ObservedPlacement & {
+export interface Observed extends ObservedPlacement {
   readonly objects: readonly ObservedObject[];
   readonly workloads: readonly ObservedWorkload[];
   /** Includes Memory volumes, one for each pod (`readMemoryVolume`). */
@@ -53,29 +50,18 @@ export type Observed = ObservedPlacement & {
   /** Foreign objects that have names we need, found when a write was refused. */
   readonly foreignObjects: readonly ForeignObject[];
   readonly refusedWrites?: readonly RefusedWrite[] | undefined;
-  /** Undefined if the namespace's NetworkPolicies are not known. */
-  readonly foreignPolicies?: readonly ForeignPolicy[] | undefined;
   /** The resources that the namespace's policies settle; undefined if they were not read. */
   readonly governedResources?: readonly string[] | undefined;
   /** Whether as many other clusters are adding a member as the operator allows. */
   readonly isCopyHeldBack?: boolean | undefined;
-  /** The UIDs of the instances that their workloads should have replaced some seconds ago. */
-  readonly lingeringInstances?: readonly string[] | undefined;
-  readonly storeWork?: ObservedStoreWork | undefined;
   /** Each member's own report, including listed members without a workload. */
   readonly views: readonly MemberView[];
   readonly streams: readonly ObservedStream[];
-  /** Oldest first, at most `failoverBounds.recordsMax`; kept by the edge across passes. */
-  readonly failovers: readonly FailoverRecord[];
   /** undefined if the cluster neither uses nor wants TLS. */
   readonly tls?: ObservedTls | undefined;
   /** Absent if no users are declared or managed. */
   readonly access?: ObservedAccess | undefined;
-  readonly monitoring?: ObservedMonitoring | undefined;
-  /** Absent without `spec.bootstrap.adopt`. */
-  readonly takeover?: ObservedTakeover | undefined;
-  /** The pods of its StatefulSet, and the members that the takeover makes of them. */
-  readonly oldInstances?: readonly ObservedInstance[] | undefined;
+  /** The members that a takeover has found in a foreign StatefulSet. */
   readonly oldMembers?: readonly ObservedOldMember[] | undefined;
   /** Absent where backups are not managed. */
   readonly backups?: ObservedBackups | undefined;
@@ -85,10 +71,7 @@ export type Observed = ObservedPlacement & {
   readonly restorable?: readonly EtcdBackup[] | undefined;
   /** The trial restore of the backup that `spec.restore` names, if there is one. */
   readonly trial?: ObservedTrial | undefined;
-  /** Absent unless the cluster may be a replica, and a member has answered. */
-  readonly role?: ObservedRole | undefined;
-  readonly follower?: ObservedFollower | undefined;
-};
+}
 
 /** A member that the old StatefulSet runs. The operator may remove it, and never changes its pod. */
 export type ObservedOldMember = {

@@ -37,6 +37,8 @@ export type Steps = {
   readonly blocker?: Step<Cause | undefined>;
   /** Where two reports differ, the later one wins. */
   readonly reports?: readonly Reporter[];
+  /** Whether the cluster waits for something that wakes no pass, and so must not rest. */
+  readonly polls?: (input: StepInput, status: EtcdClusterStatus) => boolean;
 };
 
 const stepsOf = oncePer((features: readonly Steps[]) => ({

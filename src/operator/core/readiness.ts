@@ -1,6 +1,7 @@
 import { type Cause, conditionIn, type KstatusType, kstatusConditions } from '../api/conditions.ts';
 import type { Condition, EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { event } from './action.ts';
+import { isUnmet } from './conditions.ts';
 import { reconcileLimits } from './limits.ts';
 import {
   cannotRunReason,
@@ -149,4 +150,5 @@ export const summary: Steps = {
   hold: haltReconcile,
   requests: [awaitHealth, refuseImage],
   reports: [reportUnsupported, reportReadiness],
+  polls: (_, status) => isUnmet(status, 'Ready'),
 };

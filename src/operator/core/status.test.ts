@@ -10,9 +10,9 @@ import {
 } from '../../../test/support/operator/operator-fixtures.ts';
 import { Passes } from '../../../test/support/operator/reconcile-rows.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
+import type { FailoverRecord } from '../features/failover/rate-limit.ts';
 import { readInstance } from '../kubernetes-client/read-objects.ts';
 import { operatorFeatures } from '../reconcile.ts';
-import type { FailoverRecord } from './observed/failover.ts';
 import type { Observed } from './observed.ts';
 import { planInputOf } from './pass.ts';
 import { computeStatus } from './status.ts';

@@ -7,7 +7,6 @@ import { type Action, describeAction } from './action.ts';
 import { formedClusterId } from './active-restore.ts';
 import { reconcileLimits } from './limits.ts';
 import type { DefaultRequests, MemberAddress } from './member-plan.ts';
-import type { RefusedWrite } from './observed/admission.ts';
 import type { RequestedUpdate } from './observed/upgrades.ts';
 import type { Observed } from './observed.ts';
 import type { Ordered } from './precedence.ts';
@@ -16,16 +15,14 @@ import { type ClusterState, hasQuorum, isInMemory } from './state.ts';
 /** What the core and the features agree on: inputs, steps, outcomes and reports. */
 
 /** What a pass sees. No clock, no environment: the same input gives the same outcome. */
-export type StepInput = {
+export interface StepInput {
   readonly cluster: EtcdCluster;
   readonly observed: Observed;
   readonly nowMs: number;
   readonly settings: ReconcileSettings;
   /** Added by the upgrades feature, once a template has run well. */
   readonly requestedUpdate?: RequestedUpdate;
-  /** Moved here from `observed.refusedWrites` by the network feature. */
-  readonly policyRefusal?: RefusedWrite;
-};
+}
 
 /** The input with the state that is derived from it, once for all steps. */
 export type PlanInput = StepInput & { readonly state: ClusterState };

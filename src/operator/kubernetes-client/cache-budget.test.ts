@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import { declared, Tenants } from '../../../test/support/operator/tenants.ts';
-import { type Resource, resources } from './resources.ts';
 import { backupLabel, labelKeys } from '../resources/labels.ts';
 import { CacheBudget } from './cache-budget.ts';
 import { ObjectCache } from './object-cache.ts';
+import { type Resource, resources } from './resources.ts';
 
 const budgetBytes = 1_000_000;
 

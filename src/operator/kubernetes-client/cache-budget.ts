@@ -1,8 +1,8 @@
 import { getHeapStatistics } from 'node:v8';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import { apiVersion, clusterKind } from '../api/etcd-cluster.ts';
-import { heapBytes } from './heap-bytes.ts';
 import { oncePer } from '../resources/memoize.ts';
+import { heapBytes } from './heap-bytes.ts';
 
 /** A cache, or a list in progress. On eviction it must drop all objects of the namespace. */
 export type EvictableCache = { readonly evict: (namespace: string) => void };

@@ -3,14 +3,9 @@ import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { shortenedToBytes } from '../../base/text/shortened.ts';
 import { apiVersion, clusterKind } from '../api/etcd-cluster.ts';
-import {
-  microTime,
-  type ObjectName,
-  type Resource,
-  resources,
-} from './resources.ts';
+import type { EventNote, EventSubject } from '../core/action.ts';
 import { fieldManager } from '../resources/names.ts';
-import type { EventNote, EventSubject } from '../platform.ts';
+import { microTime, type ObjectName, type Resource, resources } from './resources.ts';
 
 export interface EventClient {
   create(resource: Resource, event: KubernetesObject): Promise<KubernetesObject>;

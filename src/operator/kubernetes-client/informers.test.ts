@@ -4,13 +4,9 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { FakeApiServer } from '../../../test/support/operator/fake-api-server.ts';
 import { silentLog } from '../../base/log.ts';
-import {
-  KubernetesError,
-  type ObjectList,
-  type WatchEvent,
-} from './kubernetes-client.ts';
-import { resources } from './resources.ts';
 import { Informer, type ListWatchClient } from './informers.ts';
+import { KubernetesError, type ObjectList, type WatchEvent } from './kubernetes-client.ts';
+import { resources } from './resources.ts';
 
 type Event = WatchEvent<KubernetesObject>;
 type Script = { list: (() => ObjectList<KubernetesObject>)[]; watch: (Event[] | Error)[] };

@@ -1,14 +1,10 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import {
-  type ApiVerbs,
-  hasStatus,
-  KubernetesError,
-} from './kubernetes-client.ts';
-import { type Resource, type Selector } from './resources.ts';
 import { CacheBudget, cachedBytes } from './cache-budget.ts';
+import { type ApiVerbs, hasStatus, KubernetesError } from './kubernetes-client.ts';
 import { ObjectCache, type ObjectChange } from './object-cache.ts';
+import { type Resource, type Selector } from './resources.ts';
 
 export type ListWatchClient = ApiVerbs<'list' | 'watch'>;
 

@@ -38,6 +38,12 @@ export class OwnerRefusedError extends KubernetesError {}
 class ResponseTooLarge extends Error {}
 class NoAnswer extends Error {}
 
+/** The timeout for one Secret. It is short because every pass reads them. */
+export const SECRET_READ_MS = 5_000;
+
+/** A refusal that passes by itself, and so is neither an event nor in the status. */
+export class TooEarlyError extends KubernetesError {}
+
 export function hasStatus(error: unknown, status: number): boolean {
   return error instanceof KubernetesError && error.status === status;
 }

@@ -259,3 +259,16 @@ function versionOf({ metadata }: KubernetesObject): bigint {
 function numberOf(resourceVersion: string): bigint {
   return /^\d+$/.test(resourceVersion) ? BigInt(resourceVersion) : 0n;
 }
+
+/** Our own status writes must not wake us up. */
+export function hasNonStatusChange({ before, after }: ObjectChange<KubernetesObject>): boolean {
+  if (before === undefined || after === undefined) return true;
+  const facts = ({ metadata }: KubernetesObject): string =>
+    JSON.stringify([
+      metadata?.uid,
+      metadata?.generation,
+      metadata?.deletionTimestamp,
+      metadata?.annotations,
+    ]);
+  return facts(before) !== facts(after);
+}

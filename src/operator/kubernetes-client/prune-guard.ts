@@ -2,10 +2,10 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
 import { messageOf } from '../../base/text/error-text.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
+import type { EventNote, EventSubject } from '../core/action.ts';
+import { pruneProtection } from '../resources/prune-protection.ts';
 import { type ApiVerbs, hasStatus, nameOf } from './kubernetes-client.ts';
 import type { Resource } from './resources.ts';
-import { pruneProtection } from '../resources/prune-protection.ts';
-import type { Platform } from '../platform.ts';
 
 /** A policy that refuses or removes the annotations causes one round of writes in this time. */
 const RETRY_MS = 600_000;
@@ -13,7 +13,7 @@ const RETRY_MS = 600_000;
 type Parts = {
   readonly client: ApiVerbs<'mergePatch'>;
   readonly clock: Clock;
-  readonly events: Pick<Platform, 'record'>;
+  readonly events: { record(subject: EventSubject, note: EventNote): Promise<void> };
 };
 
 /**

@@ -12,9 +12,16 @@ import { parseEtcdCluster } from '../api/parse.ts';
 import { readEtcdRole } from '../api/users/etcd-role.ts';
 import { readEtcdUser } from '../api/users/etcd-user.ts';
 import { type ObservedNode, readNode } from '../core/observed/placement.ts';
+import type { DeclaredAccess } from '../core/observed/users.ts';
 import { currentImage, memberImage } from '../core/template/image.ts';
 import { foreignPolicySelector } from '../features/network/io/read-foreign-policies.ts';
-import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
+import {
+  Informer,
+  type InformerOptions,
+  type ListWatchClient,
+} from '../kubernetes-client/informers.ts';
+import { hasNonStatusChange, type ObjectChange } from '../kubernetes-client/object-cache.ts';
+import { isPodReady, readWorkload } from '../kubernetes-client/read-objects.ts';
 import {
   havingLabel,
   type ObjectName,
@@ -25,11 +32,8 @@ import {
 import { contentHash } from '../resources/content-hash.ts';
 import { labelKeys } from '../resources/labels.ts';
 import { oncePer } from '../resources/memoize.ts';
-import { Informer, type InformerOptions, type ListWatchClient } from '../kubernetes-client/informers.ts';
 import type { WriteCache } from './kubernetes-actions.ts';
-import type { ObjectChange } from '../kubernetes-client/object-cache.ts';
 import type { ClusterObjects } from './observe-kubernetes.ts';
-import { isPodReady, readWorkload } from '../kubernetes-client/read-objects.ts';
 
 type Change = ObjectChange<KubernetesObject>;
 
@@ -270,19 +274,6 @@ const dispensable = new Set<Resource>([
   resources.etcdRole,
   resources.etcdUser,
 ]);
-
-/** Our own status writes must not wake us up. */
-export function hasNonStatusChange({ before, after }: Change): boolean {
-  if (before === undefined || after === undefined) return true;
-  const facts = ({ metadata }: KubernetesObject): string =>
-    JSON.stringify([
-      metadata?.uid,
-      metadata?.generation,
-      metadata?.deletionTimestamp,
-      metadata?.annotations,
-    ]);
-  return facts(before) !== facts(after);
-}
 
 function nameOf({ metadata }: KubernetesObject): string {
   return metadata?.name ?? '';

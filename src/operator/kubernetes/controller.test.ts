@@ -7,14 +7,14 @@ import { clusterOf, podSettings } from '../../../test/support/operator/operator-
 import { silentLog } from '../../base/log.ts';
 import { apiVersion, clusterKind, type EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { accessFinalizer } from '../api/users/declared-access.ts';
+import { EventRecorder } from '../kubernetes-client/event-recorder.ts';
 import { KubernetesError, OwnerRefusedError } from '../kubernetes-client/kubernetes-client.ts';
+import { readKeptVolumes } from '../kubernetes-client/read-objects.ts';
 import { objectPath, type Resource, resources } from '../kubernetes-client/resources.ts';
 import { OperatorMetrics } from '../metrics.ts';
 import { labelKeys } from '../resources/labels.ts';
 import { Runner } from '../runner/runner.ts';
 import { Controller } from './controller.ts';
-import { EventRecorder } from '../kubernetes-client/event-recorder.ts';
-import { readKeptVolumes } from '../kubernetes-client/read-objects.ts';
 
 const manifest = {
   apiVersion,

@@ -5,25 +5,25 @@ import type { Log } from '../../base/log.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { parseEtcdCluster } from '../api/parse.ts';
 import type { ReconcileSettings } from '../core/step.ts';
+import { Fleet } from '../feature.ts';
 import { BackupController } from '../features/backup/io/backup-controller.ts';
-import { FleetWork } from '../features/maintenance/io/store-work.ts';
 import { MonitoringWriter } from '../features/monitoring/io/monitoring-writer.ts';
 import { withTakeovers } from '../features/takeover/io/takeover-platform.ts';
 import { AccessReconciler } from '../features/users/io/access-reconciler.ts';
-import { inNamespace, type ObjectClient } from '../kubernetes-client/namespaced-client.ts';
-import { type Resource, resources } from '../kubernetes-client/resources.ts';
-import type { OperatorMetrics } from '../metrics.ts';
-import { BLOCKED_RETRY_MS, Runner, type RunnerOptions } from '../runner/runner.ts';
 import { CacheBudget } from '../kubernetes-client/cache-budget.ts';
-import { ClusterCaches, parseStored } from './cluster-caches.ts';
-import { CopyLimit } from './copy-limit.ts';
 import type { EventRecorder } from '../kubernetes-client/event-recorder.ts';
 import type { ListWatchClient } from '../kubernetes-client/informers.ts';
+import { inNamespace, type ObjectClient } from '../kubernetes-client/namespaced-client.ts';
+import { type Resource, resources } from '../kubernetes-client/resources.ts';
+import { queueOptions, WorkQueue } from '../kubernetes-client/work-queue.ts';
+import type { OperatorMetrics } from '../metrics.ts';
+import { BLOCKED_RETRY_MS, Runner, type RunnerOptions } from '../runner/runner.ts';
+import { ClusterCaches, parseStored } from './cluster-caches.ts';
+import { CopyLimit } from './copy-limit.ts';
 import type { InstalledCrds } from './installed-crds.ts';
 import { cachingWrites, type KubernetesParts, KubernetesPlatform } from './kubernetes-platform.ts';
 import { invalidManifest, listForbidden, namespaceTooLarge, objectsTooLarge } from './obstacles.ts';
 import { hasUnreachableMembers, standbyReachesMore } from './standby-reachability.ts';
-import { queueOptions, WorkQueue } from '../kubernetes-client/work-queue.ts';
 
 export type ControllerOptions = Pick<RunnerOptions, 'connect'> & {
   readonly client: ListWatchClient & ObjectClient;
@@ -58,8 +58,7 @@ export class Controller {
   readonly #queue: WorkQueue;
   readonly #copies: CopyLimit;
   readonly #runners = new Map<string, Runner>();
-  readonly #fleetWork = new FleetWork();
-  readonly #marks = { underWay: 0 };
+  readonly #fleet = new Fleet();
   #lastStart = Promise.resolve();
 
   constructor(options: ControllerOptions) {
@@ -268,8 +267,7 @@ export class Controller {
       ...options,
       platform: withTakeovers(platform, parts.client, parts.clock, options.settings),
       rests: true,
-      marks: this.#marks,
-      fleetWork: this.#fleetWork,
+      fleet: this.#fleet,
       onChange,
       onResult: () => monitoring.follow(runner.cluster),
     });

@@ -10,6 +10,7 @@ import { clusterOf, planOf } from '../../../test/support/operator/operator-fixtu
 import { exempt } from '../core/operations/gate.ts';
 import { clientService } from '../features/membership/services.ts';
 import { type DeleteOptions, KubernetesError } from '../kubernetes-client/kubernetes-client.ts';
+import { ObjectCache } from '../kubernetes-client/object-cache.ts';
 import {
   type ObjectName,
   objectPath,
@@ -20,7 +21,6 @@ import { memberVolumeClaim, memberVolumePlan } from '../resources/claim.ts';
 import { freshVolumeGate, ownerReference } from '../resources/labels.ts';
 import { memberStatefulSet, steadyStatePatch } from '../resources/member-stateful-set.ts';
 import { KubernetesActions, type ObjectWriter, type WriteCache } from './kubernetes-actions.ts';
-import { ObjectCache } from '../kubernetes-client/object-cache.ts';
 
 const cluster = clusterOf({});
 

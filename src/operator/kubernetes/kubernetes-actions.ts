@@ -8,9 +8,9 @@ import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 import { omitUndefined } from '../api/schema.ts';
 import type { Permit, PlatformAction, SaveBackup, TrialAction } from '../core/action.ts';
 import type { MemberPlan, VolumePlan } from '../core/member-plan.ts';
-import type { FollowerAction } from '../features/replica/observed.ts';
 import type { ForeignObject } from '../core/observed.ts';
 import { isInMemory } from '../core/state.ts';
+import type { FollowerAction } from '../features/replica/observed.ts';
 import { secretOf } from '../features/tls/io/secret-of.ts';
 import {
   type ApiVerbs,
@@ -18,12 +18,14 @@ import {
   KubernetesError,
   nameOf,
 } from '../kubernetes-client/kubernetes-client.ts';
+import { readInstance } from '../kubernetes-client/read-objects.ts';
 import {
   type ObjectName,
   type Resource,
   resourceOf,
   resources,
 } from '../kubernetes-client/resources.ts';
+import type { Revocable } from '../platform.ts';
 import { addedPatch } from '../resources/added-metadata.ts';
 import { memberVolumeClaim } from '../resources/claim.ts';
 import { driftOf } from '../resources/content-drift.ts';
@@ -41,8 +43,6 @@ import {
   steadyStatePatch,
 } from '../resources/member-stateful-set.ts';
 import { containerName, podName } from '../resources/names.ts';
-import type { Revocable } from '../platform.ts';
-import { readInstance } from '../kubernetes-client/read-objects.ts';
 
 export type ObjectWriter = ApiVerbs<'get' | 'apply' | 'mergePatch' | 'jsonPatch' | 'delete'>;
 

@@ -6,7 +6,8 @@ import {
   type EtcdClusterStatus,
   reconcileAnnotation,
 } from '../api/etcd-cluster.ts';
-import type { Action, PlatformAction } from '../core/action.ts';
+import type { Action, EventNote, EventSubject, PlatformAction } from '../core/action.ts';
+import type { DeclaredAccess } from '../core/observed/users.ts';
 import { haltReasonOf } from '../core/state.ts';
 import type { Obstacle } from '../core/status.ts';
 import type { ReconcileSettings } from '../core/step.ts';
@@ -25,18 +26,11 @@ import { VolumeAffinities } from '../features/placement/io/volume-affinities.ts'
 import { DeletedClaims } from '../features/recovery/io/deleted-claims.ts';
 import { changeFollower, readFollower } from '../features/replica/io/follower-objects.ts';
 import { readVolumes } from '../features/restore/io/read-volumes.ts';
-import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
 import { type NamespacedClient } from '../kubernetes-client/namespaced-client.ts';
+import { PruneGuard } from '../kubernetes-client/prune-guard.ts';
 import { resources } from '../kubernetes-client/resources.ts';
-import type {
-  EventNote,
-  EventSubject,
-  MemberTarget,
-  Platform,
-  PlatformObserved,
-  Revocable,
-  Snapshot,
-} from '../platform.ts';
+import type { MemberTarget } from '../member-client/member-connections.ts';
+import type { Platform, PlatformObserved, Revocable, Snapshot } from '../platform.ts';
 import type { ClusterCaches } from './cluster-caches.ts';
 import type { CopyLimit } from './copy-limit.ts';
 import { KubernetesActions } from './kubernetes-actions.ts';
@@ -44,7 +38,6 @@ import { findMissing } from './live-objects.ts';
 import { memberTargets, observeObjects } from './observe-kubernetes.ts';
 import { blockedByLeftovers } from './obstacles.ts';
 import { OtherWriters, secondOperator } from './other-writers.ts';
-import { PruneGuard } from '../kubernetes-client/prune-guard.ts';
 import { isWorthWriting, type StoredStatus, writeStatus } from './status-writer.ts';
 
 /** What the platforms of one namespace share. */

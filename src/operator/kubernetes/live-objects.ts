@@ -2,6 +2,7 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { recordedMember } from '../core/identity.ts';
 import { isInMemory } from '../core/state.ts';
+import { readInstance } from '../kubernetes-client/read-objects.ts';
 import { type ObjectName, type Resource, resources } from '../kubernetes-client/resources.ts';
 import {
   annotationKeys,
@@ -13,7 +14,6 @@ import {
 import { claimName, dataVolumeName, maybeOrdinal, podName } from '../resources/names.ts';
 import type { ObjectWriter, WriteCache } from './kubernetes-actions.ts';
 import type { ClusterObjects } from './observe-kubernetes.ts';
-import { readInstance } from '../kubernetes-client/read-objects.ts';
 
 type Missing = { readonly resource: Resource; readonly name: string; readonly member: string };
 

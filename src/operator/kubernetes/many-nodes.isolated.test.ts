@@ -8,9 +8,9 @@ import { KubeConfig } from '@kubernetes/client-node';
 import { until } from '../../../test/support/until.ts';
 import { systemClock } from '../../base/clock.ts';
 import { silentLog } from '../../base/log.ts';
+import { Informer } from '../kubernetes-client/informers.ts';
 import { KubernetesClient } from '../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../kubernetes-client/resources.ts';
-import { Informer } from '../kubernetes-client/informers.ts';
 
 const NODES = 4_000;
 /** A cached name costs a few hundred bytes; a whole node costs over a hundred times as much. */

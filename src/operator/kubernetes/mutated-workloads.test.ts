@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { V1Container, V1StatefulSet } from '@kubernetes/client-node';
 import { clusterOf, planOf } from '../../../test/support/operator/operator-fixtures.ts';
-import { memberStatefulSet } from '../resources/member-stateful-set.ts';
 import { readWorkload } from '../kubernetes-client/read-objects.ts';
+import { memberStatefulSet } from '../resources/member-stateful-set.ts';
 
 function mutated(change: (etcd: V1Container) => V1Container[]) {
   const cluster = clusterOf({ podTemplate: { spec: { resources: { requests: { cpu: '50m' } } } } });

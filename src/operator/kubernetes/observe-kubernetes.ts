@@ -8,10 +8,6 @@ import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { readObject } from '../core/apply-objects.ts';
 import type { Observed } from '../core/observed.ts';
 import { isInMemory } from '../core/state.ts';
-import { annotationKeys, belongsTo, labelKeys } from '../resources/labels.ts';
-import { containerName, maybeOrdinal, podName, ports } from '../resources/names.ts';
-import { parseTlsText } from '../resources/tls-flags.ts';
-import type { MemberTarget, PlatformObserved } from '../platform.ts';
 import {
   readInstance,
   readKeptVolumes,
@@ -20,6 +16,11 @@ import {
   readVolume,
   readWorkload,
 } from '../kubernetes-client/read-objects.ts';
+import type { MemberTarget } from '../member-client/member-connections.ts';
+import type { PlatformObserved } from '../platform.ts';
+import { annotationKeys, belongsTo, labelKeys } from '../resources/labels.ts';
+import { containerName, maybeOrdinal, podName, ports } from '../resources/names.ts';
+import { parseTlsText } from '../resources/tls-flags.ts';
 
 /** The objects of one namespace that carry the cluster's label, this cluster's or not. */
 export type ClusterObjects = {

@@ -1,5 +1,5 @@
 import { accessFinalizer, type DeclaredStatus } from '../api/users/declared-access.ts';
-import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
+import type { DeclaredAccess } from '../core/observed/users.ts';
 import type { AccessWriter } from '../features/users/io/access-reconciler.ts';
 import type { Declared } from '../features/users/parse-declared.ts';
 import { readRecord, replaceFile } from './folder-files.ts';

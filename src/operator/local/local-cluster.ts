@@ -9,26 +9,20 @@ import { invocationCommand } from '../../base/system/invocation-command.ts';
 import { needsRootLogin, rootSecret } from '../api/cluster/users.ts';
 import { isoSeconds } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import type { PlatformAction } from '../core/action.ts';
+import type { EventNote, EventSubject, PlatformAction } from '../core/action.ts';
 import { bootstrapSource, formedClusterId } from '../core/active-restore.ts';
 import { type MemberPlan, templateIn, type VolumePlan } from '../core/member-plan.ts';
+import type { DeclaredAccess } from '../core/observed/users.ts';
 import type { MemberView, ObservedWorkload } from '../core/observed.ts';
 import { secretOf } from '../features/tls/io/secret-of.ts';
 import { securedSurfaces, withPeerTls } from '../features/tls/secret-names.ts';
-import type { DeclaredAccess } from '../features/users/io/access-observer.ts';
+import type { Platform, PlatformObserved, Snapshot } from '../platform.ts';
 import { founderVariables } from '../resources/founder-password.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
 import { maybeOrdinal } from '../resources/names.ts';
 import { serverFlags } from '../resources/server-flags.ts';
 import { tlsFlags } from '../resources/tls-flags.ts';
 import { peerSecretName, serverSecretName } from '../resources/tls-names.ts';
-import type {
-  EventNote,
-  EventSubject,
-  Platform,
-  PlatformObserved,
-  Snapshot,
-} from '../platform.ts';
 import { addressConflict, portConflict } from './address-check.ts';
 import { type ClientAccess, clientAccess } from './client-access.ts';
 import { DeclaredObjects } from './declared-objects.ts';

@@ -5,9 +5,9 @@ import { isOutageCause } from '../../base/reports/outage.ts';
 import type { ObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
 import type { FailoverReport, ObservedStream } from '../core/observed/failover.ts';
 import type { MemberClient } from './member-client.ts';
-import { isAccessDenied, isAuthRefusal } from './user-tokens.ts';
 import { RunningTime, TICK_MS } from './running-time.ts';
 import { ServingReports } from './serving-reports.ts';
+import { isAccessDenied, isAuthRefusal } from './user-tokens.ts';
 
 /** One instance of a member's process, and its address. */
 export type StreamTarget = {

@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
+import { isFilling } from '../core/alarms.ts';
 import type { MemberReport, MemberView } from '../core/observed.ts';
-import { isFilling } from '../features/maintenance/compaction.ts';
 
 /** Only the metrics show compactions in every release, and they are too large for every pass. */
 const FRESH_MS = 300_000;

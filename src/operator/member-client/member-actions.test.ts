@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { turns } from '../../../test/support/manual-clock.ts';
-import type { MemberAction } from '../core/action.ts';
+import type { MembershipAction } from '../core/action.ts';
+import { changeMembership } from './member-actions.ts';
 import type { MemberClient } from './member-client.ts';
-import { executeMemberAction } from './member-actions.ts';
 
 /** Members that answer every change with the given error, or carry it out. */
 function changing(answers: Readonly<Record<string, string | undefined>>) {
@@ -20,38 +20,43 @@ function changing(answers: Readonly<Record<string, string | undefined>>) {
   return { asked, clientOf };
 }
 
-const add: MemberAction = {
+const add: MembershipAction = {
   kind: 'add-learner',
   memberName: 'n',
   peerUrl: 'http://n:2380',
   via: ['a', 'b'],
 };
-const promote: MemberAction = { kind: 'promote-member', memberName: 'n', memberId: 5n, via: ['a'] };
+const promote: MembershipAction = {
+  kind: 'promote-member',
+  memberName: 'n',
+  memberId: 5n,
+  via: ['a'],
+};
 
 test('members are asked in turn until one carries the change out', async () => {
   const { asked, clientOf } = changing({ a: '14 UNAVAILABLE: no leader', b: undefined });
-  await executeMemberAction(add, clientOf);
+  await changeMembership(add, clientOf);
   assert.deepEqual(asked, ['a', 'b']);
 });
 
 test('the last error is thrown if every member refuses', async () => {
   const { clientOf } = changing({ a: 'first', b: 'second' });
-  await assert.rejects(executeMemberAction(add, clientOf), /second/);
+  await assert.rejects(changeMembership(add, clientOf), /second/);
   const nobody = changing({});
-  await assert.rejects(executeMemberAction(add, nobody.clientOf), /no member is available/);
+  await assert.rejects(changeMembership(add, nobody.clientOf), /no member is available/);
 });
 
 test('a change that is already in effect counts as success', async () => {
   const { asked, clientOf } = changing({ a: 'etcdserver: Peer URLs already exists', b: undefined });
-  await executeMemberAction(add, clientOf);
+  await changeMembership(add, clientOf);
   assert.deepEqual(asked, ['a']);
   const promoted = changing({ a: 'etcdserver: can only promote a learner member' });
-  await executeMemberAction(promote, promoted.clientOf);
+  await changeMembership(promote, promoted.clientOf);
 });
 
 test('a learner that has not caught up is not taken for a promoted one', async () => {
   const words = 'etcdserver: can only promote a learner member which is in sync with leader';
   const { clientOf } = changing({ a: words });
-  await assert.rejects(executeMemberAction(promote, clientOf), /in sync with leader/);
+  await assert.rejects(changeMembership(promote, clientOf), /in sync with leader/);
   await turns(1);
 });

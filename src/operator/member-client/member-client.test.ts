@@ -13,9 +13,9 @@ import {
   encodeStatusResponse,
 } from '../../etcd/proto/generated/etcdserverpb.ts';
 import { encodeObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
-import { observeMembers } from './observe-members.ts';
 import { MemberClient } from './member-client.ts';
 import type { ExpectedMember } from './member-identity.ts';
+import { observeMembers } from './observe-members.ts';
 
 type Etcd = {
   readonly clusterId: bigint;

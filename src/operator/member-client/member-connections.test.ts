@@ -8,8 +8,8 @@ import {
   encodeObserveResponse,
 } from '../../etcd/proto/generated/etcdtspb.ts';
 import { MemberClient } from './member-client.ts';
-import { UserTokens } from './user-tokens.ts';
 import { MemberConnections } from './member-connections.ts';
+import { UserTokens } from './user-tokens.ts';
 
 /** One member that answers no ping, and whose first calls each end in a timeout after `wait`. */
 function connectionsTo(t: TestContext, timeouts: number, wait: 'advance' | 'standStill') {

@@ -7,17 +7,27 @@ import {
   type StreamListeners,
   type StreamTarget,
 } from './failover-streams.ts';
-import { withStalls } from './running-time.ts';
 import { LastCompactions } from './last-compactions.ts';
-import { StoreComparison } from './store-comparison.ts';
 import { TlsContexts } from './member-channel.ts';
 import { type ClientOf, MemberClient } from './member-client.ts';
 import type { MemberCredentials } from './member-credentials.ts';
 import type { ExpectedMember } from './member-identity.ts';
-import type { UserTokens } from './user-tokens.ts';
 import { mayHaveTimedOut, observeMembers } from './observe-members.ts';
-import type { MemberTarget } from '../platform.ts';
 import { peerListOf, publicReportOf } from './public-endpoints.ts';
+import { withStalls } from './running-time.ts';
+import { StoreComparison } from './store-comparison.ts';
+import type { UserTokens } from './user-tokens.ts';
+
+export type MemberTarget = StreamTarget & {
+  /** Only running members are queried: the address of a deleted pod would delay every pass. */
+  readonly isRunning: boolean;
+  /** Who a foreign member must prove to be. Without it, its client only reads. */
+  readonly expected?: ExpectedMember | undefined;
+  /** Whether another program runs it, so that it has no stream for failovers. */
+  readonly isForeign?: boolean;
+  /** The probe address, if it cannot be derived from the endpoint. */
+  readonly probesUrl?: string;
+};
 
 /** The runner's interface to the members; the simulation has its own implementation. */
 export type Members = Pick<

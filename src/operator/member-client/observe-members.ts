@@ -4,8 +4,8 @@ import { loadingMessage } from '../../etcd/errors.ts';
 import { alarmsIn } from '../core/alarms.ts';
 import type { MemberList, MemberReport, MemberView } from '../core/observed.ts';
 import type { MemberClient } from './member-client.ts';
-import { isAccessDenied, isAuthRefusal } from './user-tokens.ts';
 import { maybeLeaderless, type PeerList, publicReportOf } from './public-endpoints.ts';
+import { isAccessDenied, isAuthRefusal } from './user-tokens.ts';
 
 type AskedMember = {
   readonly memberName: string;

@@ -1,9 +1,9 @@
 import { httpGet } from '../../base/net/http-get.ts';
 import { maybeParseId, parseBigJson } from '../../etcd/proto/ids.ts';
 import type { ListedMember, PublicReport } from '../core/observed.ts';
+import { ports } from '../resources/names.ts';
 import { MEMBERS_MAX } from './member-client.ts';
 import type { TlsCredentials } from './member-credentials.ts';
-import { ports } from '../resources/names.ts';
 
 /** The same timeout as for gRPC calls; a member that exceeds it is unreachable. */
 const REQUEST_TIMEOUT_MS = 2_000;

@@ -1,8 +1,8 @@
 import type { Clock } from '../../base/clock.ts';
 import type { ShownEvent } from '../../base/page/operator-state.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
+import type { EventNote } from '../core/action.ts';
 import { EventRecorder } from '../kubernetes-client/event-recorder.ts';
-import type { EventNote } from '../platform.ts';
 
 const kept = 20;
 

@@ -1,7 +1,7 @@
 import type { KubernetesObject, V1Secret } from '@kubernetes/client-node';
 import { readEtcdRole } from '../../../src/operator/api/users/etcd-role.ts';
 import { readEtcdUser } from '../../../src/operator/api/users/etcd-user.ts';
-import type { DeclaredAccess } from '../../../src/operator/features/users/io/access-observer.ts';
+import type { DeclaredAccess } from '../../../src/operator/core/observed/users.ts';
 import { KubernetesError } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
 import { merged } from '../../support/operator/fake-api-server.ts';
 import { NamespaceObjects } from './namespace-objects.ts';

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import type { V1Secret } from '@kubernetes/client-node';
 import type { Random } from '../../../src/base/random.ts';
 import { replaceCaAnnotation } from '../../../src/operator/api/cluster/tls.ts';
-import { readCertificates } from '../../../src/operator/features/tls/certificate-text.ts';
 import { withRecordedPeerTls } from '../../../src/operator/features/tls/secret-names.ts';
 import { caIds, caIdsToReplace } from '../../../src/operator/features/tls/trust-record.ts';
+import { readCertificates } from '../../../src/operator/resources/certificate-text.ts';
 import type { World } from './cluster-model.ts';
 import { chance, pick } from './draw.ts';
 

@@ -9,6 +9,11 @@ import type {
   PublicReport,
 } from '../../../src/operator/core/observed.ts';
 import type { MemberCalls } from '../../../src/operator/member-client/member-client.ts';
+import type {
+  ConnectionOptions,
+  Members,
+  MemberTarget,
+} from '../../../src/operator/member-client/member-connections.ts';
 import type { UserCredentials } from '../../../src/operator/member-client/member-credentials.ts';
 import {
   foreignReason,
@@ -20,11 +25,6 @@ import {
   isWrongPassword,
   needsNewToken,
 } from '../../../src/operator/member-client/user-tokens.ts';
-import type {
-  ConnectionOptions,
-  Members,
-} from '../../../src/operator/member-client/member-connections.ts';
-import type { MemberTarget } from '../../../src/operator/platform.ts';
 import { clientsOf } from './clients.ts';
 import type { World } from './cluster-model.ts';
 import { clusterHandlers } from './etcd-calls.ts';

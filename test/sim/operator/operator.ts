@@ -4,8 +4,7 @@ import { yieldToLoop } from '../../../src/base/end-of-turn.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { describeAction } from '../../../src/operator/core/action.ts';
 import type { ReconcileResult } from '../../../src/operator/core/pass.ts';
-import type { Feature } from '../../../src/operator/feature.ts';
-import type { FleetWork } from '../../../src/operator/features/maintenance/io/store-work.ts';
+import type { Feature, Fleet } from '../../../src/operator/feature.ts';
 import { withTakeovers } from '../../../src/operator/features/takeover/io/takeover-platform.ts';
 import { ActionError, Runner } from '../../../src/operator/runner/runner.ts';
 import { podSettings } from '../../support/operator/operator-fixtures.ts';
@@ -34,7 +33,7 @@ export type OperatorOptions = Partial<Reach> & {
   readonly isStale?: () => boolean;
   /** Whether a second replica runs beside it, without the lease. */
   readonly hasStandby?: boolean;
-  readonly fleetWork?: FleetWork;
+  readonly fleet?: Fleet;
 };
 
 /** The API server gives a request up after a minute, and etcd a proposal after seven seconds. */
@@ -195,7 +194,7 @@ export class Operator {
         world instanceof OldWorld
           ? withTakeovers(platform, world.client(wire), world.clock, podSettings)
           : platform,
-      fleetWork: this.#options.fleetWork,
+      fleet: this.#options.fleet,
       connect: (given) => new WorldMembers(world, wire, { loginKind, isUnanswered }, given),
       log: {
         ...silentLog,

@@ -1,7 +1,11 @@
 /** The world as the runner's platform. */
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { EtcdCluster, EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
-import { describeAction, type PlatformAction } from '../../../src/operator/core/action.ts';
+import {
+  describeAction,
+  type EventNote,
+  type PlatformAction,
+} from '../../../src/operator/core/action.ts';
 import { readObject } from '../../../src/operator/core/apply-objects.ts';
 import { readNode } from '../../../src/operator/core/observed/placement.ts';
 import type { ObservedVolume } from '../../../src/operator/core/observed/storage.ts';
@@ -11,24 +15,22 @@ import {
   KubernetesActions,
   type ObjectWriter,
 } from '../../../src/operator/kubernetes/kubernetes-actions.ts';
-import { readWorkload } from '../../../src/operator/kubernetes-client/read-objects.ts';
 import {
   type DeleteOptions,
   hasStatus,
 } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
-import { restoreHash } from '../../../src/operator/resources/founder-restore.ts';
+import { readWorkload } from '../../../src/operator/kubernetes-client/read-objects.ts';
 import type {
-  EventNote,
   Platform,
   PlatformObserved,
   Revocable,
   Snapshot,
 } from '../../../src/operator/platform.ts';
+import { restoreHash } from '../../../src/operator/resources/founder-restore.ts';
 import { volumeRefusal } from './admission.ts';
 import type { World } from './cluster-model.ts';
 import { nodeObject } from './nodes.ts';
-import type { Workload } from './objects.ts';
-import { containerOf, type Instance, type Volume } from './objects.ts';
+import { containerOf, type Instance, type Volume, type Workload } from './objects.ts';
 import { noteStranded } from './placement.ts';
 import { conflict, execute } from './platform-actions.ts';
 import { fetchOf } from './restore-fetch.ts';

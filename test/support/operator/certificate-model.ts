@@ -5,15 +5,12 @@
 import { X509Certificate } from 'node:crypto';
 import { clusterStatus, type EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
 import type { ObservedSecret, UserCertificates } from '../../../src/operator/core/observed/tls.ts';
-import {
-  isTrusted,
-  readCertificates,
-} from '../../../src/operator/features/tls/certificate-text.ts';
 import { secretOf } from '../../../src/operator/features/tls/io/secret-of.ts';
 import {
   type CertificatePlan,
   planCertificates,
 } from '../../../src/operator/features/tls/plan-certificates.ts';
+import { isTrusted, readCertificates } from '../../../src/operator/resources/certificate-text.ts';
 import { tlsFiles } from '../../../src/operator/resources/tls-names.ts';
 import { startMs } from './operator-fixtures.ts';
 

@@ -1,10 +1,10 @@
 /** Passes over a replica of three members, whose record a test changes. */
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
+import type { ReconcileResult } from '../../../src/operator/core/pass.ts';
 import type {
   ObservedFollower,
   ReplicaRecord,
 } from '../../../src/operator/features/replica/observed.ts';
-import type { ReconcileResult } from '../../../src/operator/core/pass.ts';
 import { clusterOf, type MemberOptions, startMs } from './operator-fixtures.ts';
 import { formed, run } from './reconcile-rows.ts';
 

@@ -39,11 +39,3 @@ export type FailoverReport = {
   /** When the report was last known to hold; same clock as `nowMs`. */
   readonly receivedMs: number;
 };
-
-export type FailoverRecord = {
-  readonly atMs: number;
-  readonly leader: bigint;
-  readonly term: number;
-  readonly candidate: string;
-  readonly evidence: string;
-};

@@ -94,3 +94,5 @@ export function requiresAuth(
 ): boolean {
   return access?.found?.isEnabled ?? (isRefused || before?.enabled === true);
 }
+
+export type DeclaredAccess = Pick<ObservedAccess, 'roles' | 'users' | 'hasAllUsers'>;

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { type BackupPhase, type EtcdBackup, readEtcdBackup } from '../../api/backup/etcd-backup.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
-import { backupSamples } from './backup-samples.ts';
+import { backupSamples } from '../../backup-samples.ts';
 import { backupReady, clusterBackups } from './feature.ts';
 
 const clusterID = 'cdf8';

@@ -7,6 +7,7 @@ import { predecessorCopies } from '../../core/restore-advice.ts';
 import type { Reporter, StepInput } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 import type { Feature } from '../../feature.ts';
+import { awaitFirstList } from './io/first-list.ts';
 import { backupReasons } from './schedule-status.ts';
 import { sharedDestination } from './shared-destination.ts';
 
@@ -120,4 +121,4 @@ function endMs({ status }: EtcdBackup): number {
   return Date.parse(status?.completionTime ?? '') || 0;
 }
 
-export const backup: Feature = { reports: [report, sharedDestination] };
+export const backup: Feature = { reports: [report, sharedDestination], io: awaitFirstList };

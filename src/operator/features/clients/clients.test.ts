@@ -10,7 +10,7 @@ import {
 import { formed, Passes, run } from '../../../../test/support/operator/reconcile-rows.ts';
 import type { ClientGroup } from '../../../base/reports/client-summary.ts';
 import { conditionIn } from '../../api/conditions.ts';
-import { readCertificates } from '../tls/certificate-text.ts';
+import { readCertificates } from '../../resources/certificate-text.ts';
 import { caIds } from '../tls/trust-record.ts';
 import { clientsAtRisk, cutOffBy, describeRisks } from './at-risk.ts';
 

@@ -7,9 +7,9 @@ import { event } from '../../core/action.ts';
 import { reportedClients } from '../../core/reported-clients.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import type { Feature } from '../../feature.ts';
+import { tlsSecret } from '../../resources/certificate-text.ts';
 import { oncePer } from '../../resources/memoize.ts';
 import { clientSecretName } from '../../resources/tls-names.ts';
-import { tlsSecret } from '../tls/certificate-text.ts';
 import { certificatesOf } from '../tls/steps.ts';
 import { clientsAtRisk, describeRisks } from './at-risk.ts';
 
@@ -67,4 +67,10 @@ const nameAndTime = oncePer(({ raw }: X509Certificate): (readonly [string, numbe
 });
 
 /** Only reports: no operation waits for it. Clients that are not at risk never change the status. */
-export const clients: Feature = { reports: [report] };
+export const clients: Feature = {
+  reports: [report],
+  // Clients come and go without waking a pass. An outdated certificate may stay for months, which
+  // must not cost a whole fleet its rest.
+  polls: (_, { clientsAtRisk = [] }) =>
+    clientsAtRisk.some(({ reason }) => !reason.startsWith('Certificate')),
+};

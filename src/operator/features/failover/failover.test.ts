@@ -7,12 +7,12 @@ import {
   startMs,
   streamOf,
 } from '../../../../test/support/operator/operator-fixtures.ts';
-import type { FailoverRecord, ObservedStream } from '../../core/observed/failover.ts';
+import type { ObservedStream } from '../../core/observed/failover.ts';
 import type { Observed, ObservedInstance } from '../../core/observed.ts';
 import type { StepOutcome } from '../../core/step.ts';
 import { chooseCandidate } from './evidence.ts';
 import { planFailover } from './forget-dead-leader.ts';
-import { failoverBounds, failoverDelayMs } from './rate-limit.ts';
+import { type FailoverRecord, failoverBounds, failoverDelayMs } from './rate-limit.ts';
 
 const cluster = clusterOf({ size: 3 });
 const refused: ObservedStream['state'] = { kind: 'broken', sinceMs: startMs - 5, isRefused: true };
@@ -45,6 +45,7 @@ test('a killed leader is forgotten by the survivors, and the most advanced of th
   const [action, event] = outcome.then === 'act' ? outcome.actions : [];
   assert.deepEqual(action, {
     kind: 'forget-leader',
+    what: 'failing over',
     leaderName: 'main-0',
     leaderId: 1n,
     term: 2,

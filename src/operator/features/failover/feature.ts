@@ -3,18 +3,18 @@ import type { FailoverStatus } from '../../api/etcd-cluster.ts';
 import { chore, type PlanInput, type Reporter } from '../../core/step.ts';
 import type { Feature } from '../../feature.ts';
 import { planFailover } from './forget-dead-leader.ts';
+import { FailoverIo } from './io/failover-io.ts';
 
 const report: Reporter = (input) => ({ status: { failover: failoverStatus(input) } });
 
 /** The runner keeps recent records only, so the count goes on from the status. */
 function failoverStatus({ cluster, observed }: PlanInput): FailoverStatus | undefined {
   const before = cluster.status?.failover;
-  const last = observed.failovers.at(-1);
+  const { failovers = [] } = observed;
+  const last = failovers.at(-1);
   if (last === undefined) return before;
   const beforeMs = before === undefined ? -1 : Date.parse(before.lastTime);
-  const added = observed.failovers.filter(
-    ({ atMs }) => Math.floor(atMs / 1_000) * 1_000 > beforeMs,
-  ).length;
+  const added = failovers.filter(({ atMs }) => Math.floor(atMs / 1_000) * 1_000 > beforeMs).length;
   if (before !== undefined && added === 0) return before;
   return {
     count: (before?.count ?? 0) + added,
@@ -28,4 +28,8 @@ function failoverStatus({ cluster, observed }: PlanInput): FailoverStatus | unde
 
 const forgetDeadLeader = chore({ order: 'First', goesFirst: true }, planFailover);
 
-export const failover: Feature = { chores: [forgetDeadLeader], reports: [report] };
+export const failover: Feature = {
+  chores: [forgetDeadLeader],
+  reports: [report],
+  io: (context) => new FailoverIo(context),
+};

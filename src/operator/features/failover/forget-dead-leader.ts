@@ -2,13 +2,36 @@ import { optionValue } from '../../api/cluster/etcd-options.ts';
 import { event } from '../../core/action.ts';
 import { activeRestore } from '../../core/active-restore.ts';
 import type { FailoverReport, ObservedStream } from '../../core/observed/failover.ts';
-import type { ListedMember } from '../../core/observed.ts';
-import { newestList, reportsIn } from '../../core/observed.ts';
+import { type ListedMember, newestList, reportsIn } from '../../core/observed.ts';
 import { haltReasonOf, quorumOf } from '../../core/state.ts';
-import type { ChoreOutcome, Decision } from '../../core/step.ts';
-import { act, pauseUntil, proceed, type StepInput } from '../../core/step.ts';
+import {
+  act,
+  type ChoreOutcome,
+  type Decision,
+  pauseUntil,
+  proceed,
+  type StepInput,
+} from '../../core/step.ts';
 import { chooseCandidate, examineLeader } from './evidence.ts';
 import { failoverBounds, failoverDelayMs } from './rate-limit.ts';
+
+declare module '../../core/action.ts' {
+  interface FeatureActions {
+    /**
+     * Calls Failover.ForgetLeader on the `forgetters` in parallel, and once `needed` of them have
+     * forgotten, on the candidate with `campaign`. It stops if the members have already moved on.
+     */
+    'forget-leader': {
+      readonly leaderName: string;
+      readonly leaderId: bigint;
+      readonly term: number;
+      readonly evidence: string;
+      readonly candidate: string;
+      readonly forgetters: readonly string[];
+      readonly needed: number;
+    };
+  }
+}
 
 const heartbeatMsDefault = 100;
 
@@ -57,7 +80,7 @@ export function planFailover(input: StepInput): ChoreOutcome {
     nowMs,
   );
   if (!verdict.isDead) return proceed;
-  const delay = failoverDelayMs(observed.failovers, { leader: leaderId, term }, nowMs);
+  const delay = failoverDelayMs(observed.failovers ?? [], { leader: leaderId, term }, nowMs);
   if (delay > 0) {
     if (delay > failoverBounds.attemptIntervalMs) return proceed;
     const cause = { reason: 'FailingOver', message: 'next attempt is due soon' } as const;
@@ -92,7 +115,7 @@ function forget(
     needed,
   };
   return act('FailingOver', [
-    { kind: 'forget-leader', ...call },
+    { kind: 'forget-leader', what: 'failing over', ...call },
     event('Warning', 'LeaderForgotten', message),
   ]);
 }

@@ -1,4 +1,9 @@
-import type { FailoverRecord } from '../../core/observed/failover.ts';
+declare module '../../core/observed.ts' {
+  interface Observed {
+    /** Oldest first, at most `failoverBounds.recordsMax`. */
+    readonly failovers?: readonly FailoverRecord[];
+  }
+}
 
 /**
  * Returns the milliseconds until another attempt is allowed. Attempts older than one window do not
@@ -54,3 +59,11 @@ export const failoverBounds = Object.freeze({
   /** The delay before the survivors' reports are checked for the outcome of an attempt. */
   afterwardsMs: 100,
 });
+
+export type FailoverRecord = {
+  readonly atMs: number;
+  readonly leader: bigint;
+  readonly term: number;
+  readonly candidate: string;
+  readonly evidence: string;
+};

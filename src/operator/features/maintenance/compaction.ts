@@ -1,17 +1,11 @@
 import { optionValue } from '../../api/cluster/etcd-options.ts';
 import { isReplica } from '../../api/cluster/replica.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import type { MemberReport } from '../../core/observed.ts';
+import { isFilling } from '../../core/alarms.ts';
 import type { PlanInput } from '../../core/step.ts';
-import { defaultQuotaBytes } from '../../resources/store-quota.ts';
 
 /** kube-apiserver compacts every five minutes, and a nightly job is late only after this long. */
 const compactionAgeMsMax = 26 * 3_600_000;
-
-/** Whether a quarter of the quota is used. Without a quota, the default one is the measure. */
-export function isFilling({ dbSizeInUse, dbSizeQuota = 0 }: MemberReport): boolean {
-  return dbSizeInUse > (dbSizeQuota > 0 ? dbSizeQuota : defaultQuotaBytes) / 4;
-}
 
 /** Whether the members compact, by `spec.maintenance.compaction` or by their options. */
 export function hasAutoCompaction({ spec }: EtcdCluster): boolean {

@@ -95,7 +95,12 @@ export const defragment = requester({ order: 'Optional', needs: ['quorum', 'logi
       window:
         (needsDefragAfterAlarm(input.cluster, member) ? undefined : windowWait(input)) ?? others,
       outcome: act('Defragmenting', [
-        { kind: 'defragment', memberName: member.name, via: [member.name] },
+        {
+          kind: 'defragment',
+          what: `defragmenting ${member.name}`,
+          memberName: member.name,
+          via: [member.name],
+        },
         event('Normal', 'Defragmented', `${free} were unused and have been released`),
       ]),
     };

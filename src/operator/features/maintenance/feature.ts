@@ -8,6 +8,7 @@ import type { Feature } from '../../feature.ts';
 import { uncompactedWarning } from './compaction.ts';
 import { defragment, nextDefragMs } from './defragmentation.ts';
 import { explainAlarm } from './explain-alarm.ts';
+import { maintenanceIo } from './io/store-work.ts';
 import { reclaimSpace } from './reclaim-space.ts';
 import { refuseWindows } from './windows.ts';
 
@@ -75,4 +76,5 @@ export const maintenance: Feature = {
   chores: [reclaimSpace],
   requests: [defragment, refuseWindows],
   reports: [report],
+  io: maintenanceIo,
 };

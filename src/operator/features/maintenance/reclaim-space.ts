@@ -31,6 +31,7 @@ export const reclaimSpace = chore({ needs: ['quorum', 'login'] }, (input) => {
     const disarm = full.map(
       ({ memberName, memberId }): Action => ({
         kind: 'disarm-alarm',
+        what: `disarming the NOSPACE alarm of ${memberName}`,
         memberName,
         memberId,
         via: able,
@@ -67,7 +68,7 @@ export const reclaimSpace = chore({ needs: ['quorum', 'login'] }, (input) => {
   if (revision === compactedRevision || isTooSoon) return proceed;
   const message = `the store is full: compacted to revision ${revision}`;
   return act('MakingRoom', [
-    { kind: 'compact', revision, via: able },
+    { kind: 'compact', what: 'compacting', revision, via: able },
     event('Warning', 'Compacted', message),
   ]);
 });

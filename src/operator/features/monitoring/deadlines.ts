@@ -2,7 +2,7 @@ import { isoSeconds } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { omitUndefined, toMs } from '../../api/schema.ts';
 import type { StepInput } from '../../core/step.ts';
-import { tlsSecret } from '../tls/certificate-text.ts';
+import { tlsSecret } from '../../resources/certificate-text.ts';
 import { mountedSecrets, securedSurfaces } from '../tls/secret-names.ts';
 import { overdueMs } from '../tls/validate-secret.ts';
 

@@ -1,10 +1,11 @@
 import { warn } from '../../api/cluster/warnings.ts';
 import { type BareCondition, conditionIn } from '../../api/conditions.ts';
 import { event } from '../../core/action.ts';
-import type { ObservedMonitoring } from './observed.ts';
+import { isUnmet } from '../../core/conditions.ts';
 import type { Reporter } from '../../core/step.ts';
 import type { Feature } from '../../feature.ts';
 import { deadlinesOf } from './deadlines.ts';
+import type { ObservedMonitoring } from './observed.ts';
 
 const type = 'MonitoringReady';
 const pending: BareCondition = {
@@ -60,4 +61,7 @@ function verdictOf({ objects, problems }: ObservedMonitoring): BareCondition {
 }
 
 /** Only reports. It has no step, so that no trouble with monitoring can hold up a repair. */
-export const monitoring: Feature = { reports: [report] };
+export const monitoring: Feature = {
+  reports: [report],
+  polls: (_, status) => isUnmet(status, type),
+};

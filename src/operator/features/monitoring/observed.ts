@@ -1,3 +1,9 @@
+declare module '../../core/observed.ts' {
+  interface Observed {
+    readonly monitoring?: ObservedMonitoring | undefined;
+  }
+}
+
 /** The result of the last attempt to make the monitoring objects match the manifest. */
 export type ObservedMonitoring = {
   /** The generation of that manifest. */

@@ -1,6 +1,7 @@
 /** Says which clients the NetworkPolicies admit. It tells what is there, and not what is wanted. */
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { describeAction, event } from '../../core/action.ts';
+import type { RefusedWrite } from '../../core/observed/admission.ts';
 import type { PlanInput, Reporter, StepInput } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 import { ports } from '../../resources/names.ts';
@@ -12,6 +13,13 @@ import {
 } from './default-policy.ts';
 import { allowedPeers } from './policy-rules.ts';
 import { hasStartedEmpty } from './started-empty.ts';
+
+declare module '../../core/step.ts' {
+  interface StepInput {
+    /** The refusal of the default policy, which is taken out of `observed.refusedWrites`. */
+    readonly policyRefusal?: RefusedWrite;
+  }
+}
 
 type Admitted = Pick<NonNullable<EtcdClusterStatus['network']>, 'admits' | 'message'>;
 

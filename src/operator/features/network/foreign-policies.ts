@@ -1,9 +1,9 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { whyTrimmed } from '../../api/oversize.ts';
-import type { ForeignPolicy } from './observed.ts';
 import { coversNamespace, matchesLabels } from '../../core/scheduling.ts';
 import { memberLabels } from '../../resources/labels.ts';
 import { memberName, podName, ports } from '../../resources/names.ts';
+import type { ForeignPolicy } from './observed.ts';
 import { allowedPeers, type Policies, restricts } from './policy-rules.ts';
 
 /** Those of the policies that restrict ingress to a member. Undefined if one was too large to keep. */

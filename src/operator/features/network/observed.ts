@@ -1,3 +1,10 @@
+declare module '../../core/observed.ts' {
+  interface Observed {
+    /** Undefined if the namespace's NetworkPolicies are not known. */
+    readonly foreignPolicies?: readonly ForeignPolicy[] | undefined;
+  }
+}
+
 /** A NetworkPolicy that is not the operator's, and restricts ingress to the members' pods. */
 export type ForeignPolicy = {
   readonly name: string;

@@ -3,6 +3,13 @@ import { corruptAlarmsOf } from '../../core/alarms.ts';
 import { membersToCall, voters } from '../../core/state.ts';
 import { act, chore, proceed } from '../../core/step.ts';
 
+declare module '../../core/action.ts' {
+  interface FeatureActions {
+    /** `memberId` is 0 if the alarm names no member. */
+    'disarm-corrupt': Call & { readonly memberId: bigint };
+  }
+}
+
 /**
  * Disarms a CORRUPT alarm, which blocks the whole cluster, once its member has left or the
  * comparison of all stores shows that it names the wrong member.
@@ -19,7 +26,8 @@ export const disarmAlarms = chore({ needs: ['quorum'], goesFirst: true }, ({ sta
   });
   if (over.length === 0) return proceed;
   const actions = over.map((memberId): Action => {
-    return { kind: 'disarm-corrupt', memberName: '', memberId, via: membersToCall(state) };
+    const what = 'disarming the CORRUPT alarm';
+    return { kind: 'disarm-corrupt', what, memberId, via: membersToCall(state) };
   });
   const names = over.map((id) => id.toString(16)).join(', ');
   const message = `disarmed the alarm CORRUPT of ${names}: that store is gone or matches the others`;

@@ -1,3 +1,4 @@
+import { AlarmType } from '../../../etcd/proto/generated/etcdserverpb.ts';
 import {
   acceptLossAnnotation,
   type DataLossStatus,
@@ -21,6 +22,7 @@ import type { PlanInput, Reporter } from '../../core/step.ts';
 import { upgradeRemedy, withheldRecovery } from '../../core/unsupported-members.ts';
 import { awaitQuorum } from '../../core/waits.ts';
 import type { Feature } from '../../feature.ts';
+import { disarm } from '../../member-client/member-actions.ts';
 import { disarmAlarms } from './disarm-alarms.ts';
 import { unresponsiveMembers } from './lost-quorum.ts';
 import { deleteExpiredVolume, rebuildFailed } from './rebuild-failed.ts';
@@ -163,4 +165,7 @@ export const recovery: Feature = {
   chores: [disarmAlarms, deleteExpiredVolume],
   requests: [recoverQuorum, rebuildFailed, awaitSurvivors],
   reports: [report],
+  io: ({ members }) => ({
+    execute: { 'disarm-corrupt': (action) => disarm(action, AlarmType.CORRUPT, members.clientOf) },
+  }),
 };

@@ -1,11 +1,10 @@
 /** `Following`, `Verified` and `UsersMatch`. Their messages have no figure that keeps changing. */
 import { changedUsersText } from '../../../base/reports/different-users.ts';
 import { type BareCondition, type Cause, conditionIn, withRemedies } from '../../api/conditions.ts';
-import { actionDescriptions } from '../../core/action.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import type { ReplicaRecord } from './observed.ts';
 import type { PlanInput } from '../../core/step.ts';
+import { type ReplicaRecord, startingFollower } from './observed.ts';
 import { problemRemedies, stopRemedies } from './remedies.ts';
 
 const lagMsMax = reconcileLimits.replicaLagMsMax;
@@ -60,8 +59,8 @@ function troubleOf(input: PlanInput, record: ReplicaRecord): Cause | undefined {
   const { follower, refusedWrites = [] } = observed;
   const isLate = nowMs - record.completeMs > lagMsMax;
   if (record.reportMs > 0 && !isLate) return undefined;
-  const starting = actionDescriptions['run-follower'];
-  const obstacle = refusedWrites.find(({ what }) => what === starting)?.why ?? follower?.obstacle;
+  const obstacle =
+    refusedWrites.find(({ what }) => what === startingFollower)?.why ?? follower?.obstacle;
   const isHeard = nowMs - record.reportMs <= lagMsMax;
   if (obstacle) {
     const message = `the follower does not run: ${obstacle}`;

@@ -4,13 +4,14 @@ import type { Warning, WarningReason } from '../../api/cluster/warnings.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import { type Action, event } from '../../core/action.ts';
 import { requestedRestore } from '../../core/active-restore.ts';
-import type { ObservedRole, ReplicaRecord } from './observed.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 import type { Feature } from '../../feature.ts';
 import { replicaConditions, roleUnread } from './conditions.ts';
 import { ensureFollower } from './follower.ts';
+import { replicaIo } from './io/replica-io.ts';
+import type { ObservedRole, ReplicaRecord } from './observed.ts';
 import { promote, requestStatus } from './promotion.ts';
 import { failedSeed, refuseForReplica } from './refusals.ts';
 import { currentClusterId, observedRole, recordedRole, roleOf } from './role.ts';
@@ -170,4 +171,7 @@ export const replica: Feature = {
   requests: [promote, refuseForReplica],
   blocker: { plan: failedSeed },
   reports: [report],
+  // No stream tells of a follower that fails, or of writes at its former source.
+  polls: ({ observed }) => observed.follower !== undefined,
+  io: replicaIo,
 };

@@ -1,12 +1,12 @@
 import type { V1Deployment, V1Volume } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import type { FollowerPlan } from './observed.ts';
 import { annotationKeys, ownerReference } from '../../resources/labels.ts';
 import { literal } from '../../resources/literal-text.ts';
 import { streamStatusPort } from '../../resources/names.ts';
 import { sourceAccess, sourceFlags } from '../../resources/replica-source.ts';
 import { serverSecretName, tlsFiles, tlsMountPath } from '../../resources/tls-names.ts';
 import { backupLabels, backupPod } from '../backup/backup-pod.ts';
+import type { FollowerPlan } from './observed.ts';
 
 /** Selects a follower's pod; the value is the name of its cluster. */
 export const followerLabel = 'etcd-ts.dev/follower-of';

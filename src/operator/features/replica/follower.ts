@@ -2,11 +2,11 @@
 import { needsRootLogin, rootSecret } from '../../api/cluster/users.ts';
 import { event } from '../../core/action.ts';
 import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
-import type { FollowerPlan } from './observed.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { act, chore, type PlanInput, proceed } from '../../core/step.ts';
 import { isRollingOut, lastGoodOf } from '../../core/template/last-good.ts';
 import { contentHash } from '../../resources/content-hash.ts';
+import { type FollowerPlan, startingFollower } from './observed.ts';
 import { roleOf } from './role.ts';
 
 /** It needs no quorum: the follower waits for one by itself, and two may run at once. */
@@ -18,11 +18,16 @@ export const ensureFollower = chore({ order: 'Last' }, (input) => {
     // A lost status must not interrupt the copying.
     const isUnsure = isWanted(input) && roleOf(input) !== 'Primary';
     if (present === undefined || isUnsure) return proceed;
-    const stop = { kind: 'stop-follower', uid: present.uid } as const;
+    const stop = {
+      kind: 'stop-follower',
+      what: 'stopping the follower',
+      uid: present.uid,
+    } as const;
     const stopped = event('Normal', 'FollowerStopped', 'stopped the follower');
     return isBackingOff(input, stop) ? proceed : act('ApplyingServices', [stop, stopped]);
   }
-  const run = { kind: 'run-follower', follower, hash: contentHash(follower) } as const;
+  const hash = contentHash(follower);
+  const run = { kind: 'run-follower', what: startingFollower, follower, hash } as const;
   if (present?.hash === run.hash || isBackingOff(input, run)) return proceed;
   const message = `${present ? 'restarted' : 'started'} the follower of ${cluster.spec.replica?.source.endpoints.join(', ')}`;
   return act('ApplyingServices', [run, event('Normal', 'FollowerStarted', message)]);

@@ -4,9 +4,9 @@
  * they outlast the operator.
  */
 import { type Action, event } from '../../core/action.ts';
-import type { ReplicaRecord } from './observed.ts';
 import { membersToCall } from '../../core/state.ts';
 import { act, type PlanInput, type StepOutcome, waitFor } from '../../core/step.ts';
+import type { ReplicaRecord } from './observed.ts';
 import { forcedId, forcedRequest, type Promote, promotionRequestId } from './requests.ts';
 import { lookMs, writeRequest } from './write-request.ts';
 
@@ -52,7 +52,13 @@ function followerRuns({ observed: { follower }, nowMs }: PlanInput, record: Repl
 export function force({ cluster, state, nowMs }: PlanInput, what: string): StepOutcome {
   const seenRevision = cluster.status?.highestRevision ?? 0;
   const actions: Action[] = [
-    { kind: 'force-promotion', seenRevision, atMs: nowMs, via: membersToCall(state) },
+    {
+      kind: 'force-promotion',
+      what: 'promoting the replica by force',
+      seenRevision,
+      atMs: nowMs,
+      via: membersToCall(state),
+    },
     event('Warning', 'PromotionForced', what),
   ];
   return act('Promoting', actions);

@@ -2,6 +2,31 @@ import type { FollowerReport } from '../../../base/reports/follower-report.ts';
 import type { BackupPodSettings } from '../../api/backup/backup-pod-settings.ts';
 import type { ReplicaSource } from '../../api/cluster/replica.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { ActionOf } from '../../core/action.ts';
+
+declare module '../../core/action.ts' {
+  interface PlatformActions {
+    'run-follower': { readonly follower: FollowerPlan; readonly hash: string };
+    'stop-follower': { readonly uid: string };
+  }
+  /** Calls to the replica. Each is one log entry, which has no effect a second time. */
+  interface FeatureActions {
+    /** Asks the follower for a planned promotion, or for its objection to a forced one. */
+    'request-promotion': Call & { readonly sourceId: string; readonly request: PromotionRequest };
+    /** Closes an open request, so that it can never promote. */
+    'refuse-promotion': FeatureActions['request-promotion'];
+    /** The bump counts from `seenRevision`, if both sides' revisions are lower. */
+    'force-promotion': Call & { readonly seenRevision: number; readonly atMs: number };
+  }
+}
+
+declare module '../../core/observed.ts' {
+  interface Observed {
+    /** Absent unless the cluster may be a replica, and a member has answered. */
+    readonly role?: ObservedRole | undefined;
+    readonly follower?: ObservedFollower | undefined;
+  }
+}
 
 /** What one member says of its cluster's role. */
 export type ObservedRole = {
@@ -74,23 +99,6 @@ export type ObservedFollower = {
   readonly report: FollowerReport | undefined;
 };
 
-export type FollowerAction =
-  | { readonly kind: 'run-follower'; readonly follower: FollowerPlan; readonly hash: string }
-  | { readonly kind: 'stop-follower'; readonly uid: string };
+export type FollowerAction = ActionOf<'run-follower' | 'stop-follower'>;
 
-/** Calls to the replica. Each is one log entry, which has no effect a second time. */
-export type PromotionAction =
-  /** Asks the follower for a planned promotion, or for its objection to a forced one. */
-  | {
-      readonly kind: 'request-promotion';
-      readonly sourceId: string;
-      readonly request: PromotionRequest;
-    }
-  /** Closes an open request, so that it can never promote. */
-  | {
-      readonly kind: 'refuse-promotion';
-      readonly sourceId: string;
-      readonly request: PromotionRequest;
-    }
-  /** The bump counts from `seenRevision`, if that is later than the replica's and its source's. */
-  | { readonly kind: 'force-promotion'; readonly seenRevision: number; readonly atMs: number };
+export const startingFollower = 'starting the follower';

@@ -6,7 +6,6 @@ import type { Suggestion } from '../../api/cluster/remedies.ts';
 import type { PromotionStatus } from '../../api/cluster/replica.ts';
 import { isoSeconds, timeOf, withRemedies } from '../../api/conditions.ts';
 import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
-import type { PromotionRequest, ReplicaRecord } from './observed.ts';
 import { withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { requested, requester } from '../../core/operations/request.ts';
 import { hasQuorum } from '../../core/state.ts';
@@ -19,6 +18,7 @@ import {
   waitFor,
 } from '../../core/step.ts';
 import { force, planForced } from './forced-promotion.ts';
+import type { PromotionRequest, ReplicaRecord } from './observed.ts';
 import {
   forcedRequest,
   mayNeedForce,

@@ -3,8 +3,8 @@
  * lists the earlier values of `spec.replica.promote` that asked for a planned one, newest first.
  */
 import type { ReplicaSpec } from '../../api/cluster/replica.ts';
-import type { ReplicaRecord } from './observed.ts';
 import { contentHash } from '../../resources/content-hash.ts';
+import type { ReplicaRecord } from './observed.ts';
 
 export type Promote = NonNullable<ReplicaSpec['promote']>;
 

@@ -1,8 +1,8 @@
 /** The cluster's role. The members' data decides it, and the status remembers it while they are silent. */
 import { type ReplicaStatus, replicaStatusOf } from '../../api/cluster/replica.ts';
 import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
-import type { ObservedRole } from './observed.ts';
 import type { PlanInput } from '../../core/step.ts';
+import type { ObservedRole } from './observed.ts';
 
 /** The ID that the status of this pass has; '' while the cluster has not formed. */
 export function currentClusterId({ cluster, state }: PlanInput): string {

@@ -1,20 +1,22 @@
-import type {
-  PromotionAction,
-  PromotionRequest,
-  ReplicaRecord,
-} from './observed.ts';
 import { membersToCall } from '../../core/state.ts';
 import { act, type PlanInput, type StepOutcome } from '../../core/step.ts';
+import type { PromotionRequest, ReplicaRecord } from './observed.ts';
 
 /** How soon the operator looks for the follower's answer. Writes pause meanwhile. */
 export const lookMs = 100;
+
+const descriptions = {
+  'request-promotion': 'telling the follower of the promotion',
+  'refuse-promotion': 'closing the request for a promotion',
+};
 
 /** Puts a request into the replica's record, or closes the one that is there. */
 export function writeRequest(
   { state }: PlanInput,
   { sourceId }: ReplicaRecord,
-  kind: Exclude<PromotionAction['kind'], 'force-promotion'>,
+  kind: keyof typeof descriptions,
   request: PromotionRequest,
 ): StepOutcome {
-  return act('Promoting', [{ kind, sourceId, request, via: membersToCall(state) }]);
+  const what = descriptions[kind];
+  return act('Promoting', [{ kind, what, sourceId, request, via: membersToCall(state) }]);
 }

@@ -8,6 +8,13 @@ import { pendingRestartPermit } from '../../core/operations/gate.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { act, chore, type PlanInput } from '../../core/step.ts';
 
+declare module '../../core/observed.ts' {
+  interface Observed {
+    /** The UIDs of the instances that their workloads should have replaced some seconds ago. */
+    readonly lingeringInstances?: readonly string[] | undefined;
+  }
+}
+
 export const deleteLingeringPods = chore({ order: 'Pods' }, (input) => {
   const actions = deletionsDue(input).flatMap((deletion) => {
     const message = `deleted the outdated pod ${deletion.instanceName}, which its StatefulSet did not replace`;

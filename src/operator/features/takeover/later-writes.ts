@@ -3,13 +3,9 @@
 import type { Phase, Source } from '../../api/cluster/takeover.ts';
 import { clusterStatus, type EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { stateOf } from '../../core/derive-state.ts';
-import {
-  change,
-  type ObservedTakeover,
-  type TakeoverAction,
-} from './observed.ts';
 import type { StepInput } from '../../core/step.ts';
 import { takeoverMark } from './names.ts';
+import { change, type ObservedTakeover, type TakeoverAction } from './observed.ts';
 import { dryRunScaleActions, objectChanges } from './old-objects.ts';
 import { type Progress, progressOf } from './progress.ts';
 import { returnPod } from './return-pod.ts';

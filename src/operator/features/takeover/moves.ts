@@ -4,11 +4,10 @@ import type { OperationPhase } from '../../api/cluster/operation.ts';
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { conditionIn, withRemedies } from '../../api/conditions.ts';
 import { apiVersion } from '../../api/etcd-cluster.ts';
-import { event, type Permit, type StopOldMember } from '../../core/action.ts';
+import { event, type Permit } from '../../core/action.ts';
 import { alarmsOf } from '../../core/alarms.ts';
 import { isDown } from '../../core/liveness.ts';
 import { nodeDeletionRemedy } from '../../core/node-problem.ts';
-import { change, type TakeoverAction } from './observed.ts';
 import { exempt, requestPermit } from '../../core/operations/gate.ts';
 import {
   addLearner,
@@ -24,6 +23,7 @@ import { act, blockedBy, fail, type StepOutcome, waitFor } from '../../core/step
 import { ownerReference } from '../../resources/labels.ts';
 import { peerSecretName, serverSecretName } from '../../resources/tls-names.ts';
 import { ownNames } from './names.ts';
+import { change, type StopOldMember, type TakeoverAction } from './observed.ts';
 import { certificateMismatch } from './old-credentials.ts';
 import { removeGateAction, scaleDownAction, scaleUpAction, stopPodAction } from './old-objects.ts';
 import {

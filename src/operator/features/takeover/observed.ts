@@ -8,6 +8,22 @@ import type {
   V1StatefulSet,
 } from '@kubernetes/client-node';
 import type { Source, TakeoverStatus } from '../../api/cluster/takeover.ts';
+import type { Permit } from '../../core/action.ts';
+
+declare module '../../core/action.ts' {
+  interface FeatureActions {
+    'take-over': TakeoverChange | (TakeoverChange & { readonly permit: Permit });
+  }
+}
+
+declare module '../../core/observed.ts' {
+  interface Observed {
+    /** Absent without `spec.bootstrap.adopt`. */
+    readonly takeover?: ObservedTakeover | undefined;
+    /** The pods of its StatefulSet. */
+    readonly oldInstances?: readonly ObservedInstance[] | undefined;
+  }
+}
 
 /** What the old objects show about the source. `source` is absent if they cannot be interpreted. */
 export type Survey = Pick<
@@ -69,8 +85,10 @@ export type ObjectPatch = {
   readonly endpoints?: object;
 };
 
-/** `what` describes it for conditions and events. */
 export type TakeoverAction = { readonly kind: 'take-over'; readonly what: string } & TakeoverChange;
+
+/** Its precondition is the version of its object: the old StatefulSet, or an old pod. */
+export type StopOldMember = TakeoverAction & { readonly permit: Permit };
 
 export function change(what: string, how: TakeoverChange): TakeoverAction {
   return { kind: 'take-over', what, ...how };

@@ -2,8 +2,6 @@ import { isIP } from 'node:net';
 import type { OldSurface, SecretKey, Source } from '../../api/cluster/takeover.ts';
 import type { CertificateSource, TlsSurface } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import type { Survey } from './observed.ts';
-import { tlsFiles } from '../../resources/tls-names.ts';
 import {
   isKeyFor,
   isSelfSigned,
@@ -11,8 +9,10 @@ import {
   readCertificates,
   verificationError,
   without,
-} from '../tls/certificate-text.ts';
+} from '../../resources/certificate-text.ts';
+import { tlsFiles } from '../../resources/tls-names.ts';
 import { ownNames, tokenKeysPath } from './names.ts';
+import type { Survey } from './observed.ts';
 import { type Contents, isOn, type OldSettings } from './old-settings.ts';
 
 /** Finds root's password, the keys of tokens and the certificates of a source. */

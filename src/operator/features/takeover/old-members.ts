@@ -3,10 +3,10 @@
 import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import type { Source } from '../../api/cluster/takeover.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import type { ObservedTakeover } from './observed.ts';
 import { newestList, type ObservedOldMember, reportsIn } from '../../core/observed.ts';
 import type { StepInput } from '../../core/step.ts';
 import { labelKeys } from '../../resources/labels.ts';
+import type { ObservedTakeover } from './observed.ts';
 import { isDeleted, isRecovering, type Progress, slotsOf } from './progress.ts';
 
 export function oldMembersOf(

@@ -1,7 +1,6 @@
 import type { KubernetesObject, V1StatefulSet } from '@kubernetes/client-node';
 import type { OldService } from '../../api/cluster/takeover.ts';
-import type { Permit, StopOldMember } from '../../core/action.ts';
-import { change, type ObjectPatch, type TakeoverAction } from './observed.ts';
+import type { Permit } from '../../core/action.ts';
 import { exempt } from '../../core/operations/gate.ts';
 import { memberSubject, operationsIn } from '../../core/operations/request.ts';
 import { hasQuorum } from '../../core/state.ts';
@@ -18,6 +17,7 @@ import { oncePer } from '../../resources/memoize.ts';
 import { clientServiceName, fieldManager, ports } from '../../resources/names.ts';
 import { isMoving, isTerminalPhase } from './inherited-spec.ts';
 import { ownNames, replicasAnnotation, takeoverMark } from './names.ts';
+import { change, type ObjectPatch, type StopOldMember, type TakeoverAction } from './observed.ts';
 import { hasRetainedLabel } from './old-members.ts';
 import { fieldManagerOf, isDeleted, isGated, isRecovering, type Progress } from './progress.ts';
 import { reconcileAnchor, savedRecord } from './safeguards.ts';

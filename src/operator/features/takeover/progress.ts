@@ -8,7 +8,6 @@ import type { Phase, Source } from '../../api/cluster/takeover.ts';
 import { withRemedies } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { isRunning } from '../../core/member-health.ts';
-import type { ObservedTakeover } from './observed.ts';
 import {
   type ClusterState,
   haltReasonOf,
@@ -23,6 +22,7 @@ import { oncePer } from '../../resources/memoize.ts';
 import { fieldManager } from '../../resources/names.ts';
 import { isTerminalPhase, takeoverOf } from './inherited-spec.ts';
 import { isMarked, oldName, replicasAnnotation, returnPodName, takeoverMark } from './names.ts';
+import type { ObservedTakeover } from './observed.ts';
 import { mountOf } from './old-settings.ts';
 
 /** The progress of a confirmed takeover. Only its phase is stored; each pass derives the rest. */

@@ -3,11 +3,11 @@ import * as z from 'zod';
 import type { TakeoverStatus } from '../../api/cluster/takeover.ts';
 import { clusterStatus, type EtcdCluster, type EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { oversizeReason } from '../../api/oversize.ts';
-import { change, type TakeoverAction } from './observed.ts';
 import { clusterSelector, ownerReference } from '../../resources/labels.ts';
 import { takeoverBounds } from './bounds.ts';
 import { isTerminalPhase, takeoverOf } from './inherited-spec.ts';
 import { isMarked, ownNames } from './names.ts';
+import { change, type TakeoverAction } from './observed.ts';
 import { isDeleted, type Progress } from './progress.ts';
 
 /** Two objects without an owner, which protect a takeover from what happens to its EtcdCluster. */

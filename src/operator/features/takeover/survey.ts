@@ -3,7 +3,6 @@ import { optionError, optionValue } from '../../api/cluster/etcd-options.ts';
 import type { OldService, Source } from '../../api/cluster/takeover.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { bytesOf } from '../../api/quantity.ts';
-import type { Survey } from './observed.ts';
 import { isInMemory } from '../../core/state.ts';
 import { clusterLabels, selects } from '../../resources/labels.ts';
 import { literal } from '../../resources/literal-text.ts';
@@ -11,6 +10,7 @@ import { clientServiceName, peerServiceName, ports } from '../../resources/names
 import { volumeBytesFor } from '../../resources/store-quota.ts';
 import { isMarked } from './names.ts';
 import { checkPolicies } from './network-policies.ts';
+import type { Survey } from './observed.ts';
 import {
   type CredentialSearch,
   type Findings,

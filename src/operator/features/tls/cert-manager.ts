@@ -2,9 +2,9 @@ import { isIP } from 'node:net';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { IssuerRef, SurfaceSpec } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { TlsSecret } from '../../resources/certificate-text.ts';
 import { childMetadata } from '../../resources/labels.ts';
 import { issuedSecretName } from '../../resources/tls-names.ts';
-import type { TlsSecret } from './certificate-text.ts';
 import type { TlsProblem } from './validate-secret.ts';
 
 /**

@@ -4,6 +4,7 @@ import { warn } from '../../api/cluster/warnings.ts';
 import { type BareCondition, conditionIn, isoSeconds } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
+import { isUnmet } from '../../core/conditions.ts';
 import { isStuckTerminating } from '../../core/member-health.ts';
 import { haltReasonOf } from '../../core/state.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
@@ -13,6 +14,7 @@ import type { Feature } from '../../feature.ts';
 import { tlsText } from '../../resources/tls-flags.ts';
 import { clientAuthorities } from './awaited-clients.ts';
 import { markVolumes, openPeerPort, openPortWarning, withDefaultPeers } from './default-peers.ts';
+import { tlsIo } from './io/tls-io.ts';
 import type { RotationStep } from './rotation.ts';
 import { securedSurfaces } from './secret-names.ts';
 import {
@@ -275,4 +277,9 @@ export const tls: Feature = {
   chores: [ensureCertificates, deliverCertificates, markVolumes],
   requests: [awaitCertificates, changePeerUrls],
   reports: [report, openPeerPort],
+  // Clients come and go without waking a pass, and a rotation waits for them.
+  polls: (_, status) =>
+    isUnmet(status, type) ||
+    !['Secured', 'PeerPortOpen'].includes(conditionIn(status, type)?.reason ?? 'Secured'),
+  io: tlsIo,
 };

@@ -5,6 +5,7 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { defaultWaits } from '../../core/limits.ts';
 import type { ObservedSecret, ObservedTls } from '../../core/observed/tls.ts';
 import type { ObservedInstance } from '../../core/observed.ts';
+import { isSelfSigned, tlsSecret, union, without } from '../../resources/certificate-text.ts';
 import { peerServiceName } from '../../resources/names.ts';
 import type { CertificateOrder, PairPlan, SecretPlan } from '../../resources/secret-plan.ts';
 import {
@@ -19,7 +20,6 @@ import {
   renewalFailure,
   withIssuanceStatus,
 } from './cert-manager.ts';
-import { isSelfSigned, tlsSecret, union, without } from './certificate-text.ts';
 import type { Delivery } from './delivery.ts';
 import type { AwaitedClients, Rotation } from './rotation.ts';
 import { mountedSecrets, securedSurfaces, sourceSecrets } from './secret-names.ts';

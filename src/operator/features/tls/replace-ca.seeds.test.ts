@@ -8,8 +8,8 @@ import { seededRandom } from '../../../base/random.ts';
 import { replaceCaAnnotation } from '../../api/cluster/tls.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { reconcileAnnotation } from '../../api/etcd-cluster.ts';
+import { isTrusted, readCertificates } from '../../resources/certificate-text.ts';
 import { secretAnnotations } from '../../resources/tls-names.ts';
-import { isTrusted, readCertificates } from './certificate-text.ts';
 import { caIds } from './trust-record.ts';
 
 const [ca, server, user] = ['main-client-ca', 'main-server-tls', 'main-app-certificate'];

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { CertificateWorld } from '../../../../test/support/operator/certificate-model.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { replaceCaAnnotation } from '../../api/cluster/tls.ts';
-import { isTrusted, readCertificates } from './certificate-text.ts';
+import { isTrusted, readCertificates } from '../../resources/certificate-text.ts';
 
 const [minute, day] = [60_000, 86_400_000];
 const [server, user] = ['main-server-tls', 'main-app-certificate'];

@@ -1,8 +1,5 @@
 import type { X509Certificate } from 'node:crypto';
 import type { TrustRecord } from '../../api/cluster/tls.ts';
-import { contentHash } from '../../resources/content-hash.ts';
-import type { PairPlan, SecretPlan } from '../../resources/secret-plan.ts';
-import { secretAnnotations } from '../../resources/tls-names.ts';
 import {
   isKeyFor,
   isTrusted,
@@ -11,7 +8,10 @@ import {
   type TlsSecret,
   union,
   without,
-} from './certificate-text.ts';
+} from '../../resources/certificate-text.ts';
+import { contentHash } from '../../resources/content-hash.ts';
+import type { PairPlan, SecretPlan } from '../../resources/secret-plan.ts';
+import { secretAnnotations } from '../../resources/tls-names.ts';
 import { type Delivery, deliveryOf, type Readers } from './delivery.ts';
 import {
   type AwaitedClients,

@@ -13,9 +13,9 @@ import {
 } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { ObservedSecret } from '../../core/observed/tls.ts';
+import { CERTIFICATES_MAX, type TlsSecret, tlsSecret } from '../../resources/certificate-text.ts';
 import { oncePer } from '../../resources/memoize.ts';
 import { caSecretName, secretAnnotations } from '../../resources/tls-names.ts';
-import { CERTIFICATES_MAX, type TlsSecret, tlsSecret } from './certificate-text.ts';
 import { mountedSecrets } from './secret-names.ts';
 
 /** A CA is identified by its key: that is what leaks, and a renewed certificate may keep it. */

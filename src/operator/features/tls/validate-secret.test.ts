@@ -4,7 +4,7 @@ import { rootCertificates } from 'node:tls';
 import { CertificateWorld } from '../../../../test/support/operator/certificate-model.ts';
 import { clusterOf, startMs } from '../../../../test/support/operator/operator-fixtures.ts';
 import { type CertificateOptions, issueCertificate } from '../../../base/x509/issue-certificate.ts';
-import { readCertificates } from './certificate-text.ts';
+import { readCertificates } from '../../resources/certificate-text.ts';
 
 const hour = 3_600_000;
 const times = {

@@ -1,13 +1,13 @@
 import type { X509Certificate } from 'node:crypto';
 import type { usageIds } from '../../../base/x509/verify.ts';
-import { tlsFiles } from '../../resources/tls-names.ts';
 import {
   isKeyFor,
   isSelfSigned,
   isTrusted,
   type TlsSecret,
   verificationError,
-} from './certificate-text.ts';
+} from '../../resources/certificate-text.ts';
+import { tlsFiles } from '../../resources/tls-names.ts';
 
 export type LeafRequirements = {
   /** The hosts that the certificate must cover: a name to test, and its form for messages. */

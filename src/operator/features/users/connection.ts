@@ -2,8 +2,8 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { EtcdUser } from '../../api/users/etcd-user.ts';
 import type { ObservedAccess } from '../../core/observed/users.ts';
 import type { Observed } from '../../core/observed.ts';
+import { readCertificates } from '../../resources/certificate-text.ts';
 import { tlsFiles } from '../../resources/tls-names.ts';
-import { readCertificates } from '../tls/certificate-text.ts';
 import { type DesiredUser, desiredAccess } from './desired-access.ts';
 
 /** The inputs that determine whether the client ports use TLS. */

@@ -1,7 +1,14 @@
 import { userRecordRole } from '../../api/cluster/users.ts';
+import type { Action } from '../../core/action.ts';
 import type { AccessChange } from '../../core/observed/users.ts';
 import { describePermission } from './permissions.ts';
 import { describeEntry } from './user-record.ts';
+
+declare module '../../core/action.ts' {
+  interface FeatureActions {
+    'change-access': { readonly change: AccessChange };
+  }
+}
 
 /** Describes a change for a status or an event. */
 export function describeChange(change: AccessChange): string {
@@ -35,4 +42,8 @@ export function describeChange(change: AccessChange): string {
     case 'disable':
       return 'turn authentication off';
   }
+}
+
+export function accessAction(change: AccessChange): Action {
+  return { kind: 'change-access', what: 'changing users and roles', change };
 }

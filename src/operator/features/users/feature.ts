@@ -1,6 +1,8 @@
+import { optionValue } from '../../api/cluster/etcd-options.ts';
 import { type Warning, warn } from '../../api/cluster/warnings.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { event } from '../../core/action.ts';
+import { isUnmet } from '../../core/conditions.ts';
 import {
   act,
   type ChoreOutcome,
@@ -13,7 +15,8 @@ import {
 import type { Feature } from '../../feature.ts';
 import { authCondition } from './auth-ready.ts';
 import { authStatus, hasRootPassword, rootPasswordState } from './auth-status.ts';
-import { describeChange } from './describe-change.ts';
+import { accessAction, describeChange } from './describe-change.ts';
+import { usersIo } from './io/users-io.ts';
 import { planAccess } from './plan-access.ts';
 import { withPublicReports } from './public-reports.ts';
 
@@ -60,7 +63,7 @@ export const changeUsers = chore({ needs: ['quorum'] }, (input) => {
   const change = observed.access && planAccess(cluster, observed.access).change;
   if (change === undefined) return proceed;
   const notice = event('Normal', 'AccessChanged', describeChange(change));
-  return act('ChangingAccess', [{ kind: 'change-access', change }, notice]);
+  return act('ChangingAccess', [accessAction(change), notice]);
 });
 
 /** The operator knows four passwords at most, and each pass tries one. */
@@ -80,4 +83,12 @@ export const users: Feature = {
   prepare: withPublicReports,
   chores: [changeUsers],
   reports: [report],
+  polls: ({ cluster, observed }, status) =>
+    isUnmet(status, 'AuthReady') ||
+    [...(observed.access?.passwords.values() ?? [])].some(({ kind }) => kind !== 'current') ||
+    // A failover needs a valid token. Only etcd's default one outlasts a rest.
+    ['auth-token', 'auth-token-ttl'].some(
+      (flag) => optionValue(cluster.spec.etcdOptions, flag) !== undefined,
+    ),
+  io: usersIo,
 };

@@ -1,6 +1,7 @@
 import { foundsWithAuth, rootSecret, rootUser } from '../../api/cluster/users.ts';
 import { changeId, passwordId } from '../../core/observed/users.ts';
 import { act, fail, type PlanInput, type StepOutcome, waitFor } from '../../core/step.ts';
+import { accessAction } from './describe-change.ts';
 import { lockoutOf, planAccess } from './plan-access.ts';
 
 /** Founders enable authentication with the password in root's Secret, so that comes before them. */
@@ -21,5 +22,5 @@ export function rootPasswordFirst({
   const change = { do: 'make-secret', user: rootUser, secret } as const;
   const refusal = access.refused.get(changeId(change));
   if (refusal !== undefined) return waitFor('Bootstrapping', `Secret ${secret.name}: ${refusal}`);
-  return act('Bootstrapping', [{ kind: 'change-access', change }]);
+  return act('Bootstrapping', [accessAction(change)]);
 }

@@ -13,11 +13,11 @@ import type {
   V1StatefulSet,
 } from '@kubernetes/client-node';
 import type { MemberPlan } from '../../../../src/operator/core/member-plan.ts';
-import { readWorkload } from '../../../../src/operator/kubernetes-client/read-objects.ts';
 import {
   type DeleteOptions,
   nameOf,
 } from '../../../../src/operator/kubernetes-client/kubernetes-client.ts';
+import { readWorkload } from '../../../../src/operator/kubernetes-client/read-objects.ts';
 import {
   type ObjectName,
   objectPath,

@@ -5,8 +5,8 @@ import { describeAction, type PlatformAction } from '../../../core/action.ts';
 import type { RefusedWrite } from '../../../core/observed/admission.ts';
 import {
   hasStatus,
-  KubernetesError,
   OwnerRefusedError,
+  TooEarlyError,
 } from '../../../kubernetes-client/kubernetes-client.ts';
 
 /** 500 is the answer for a webhook that is down, and for an unknown field in an applied object. */
@@ -23,9 +23,6 @@ const REFUSED_MAX = 16;
  * until then accepts no EtcdCluster as an owner.
  */
 const DISCOVERY_MS = 40_000;
-
-/** A refusal that passes by itself, and so is neither an event nor in the status. */
-export class TooEarlyError extends KubernetesError {}
 
 /** Remembers one cluster's refused writes until they succeed or its manifest changes. */
 export class RefusedWrites {

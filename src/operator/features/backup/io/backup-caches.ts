@@ -2,13 +2,16 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
 import type { Log } from '../../../../base/log.ts';
 import { scheduleLabel } from '../../../api/backup/etcd-backup.ts';
-import { hasNonStatusChange } from '../../../kubernetes/cluster-caches.ts';
 import {
   Informer,
   type InformerOptions,
   type ListWatchClient,
 } from '../../../kubernetes-client/informers.ts';
-import type { ObjectCache, ObjectChange } from '../../../kubernetes-client/object-cache.ts';
+import {
+  hasNonStatusChange,
+  type ObjectCache,
+  type ObjectChange,
+} from '../../../kubernetes-client/object-cache.ts';
 import { havingLabel, type Resource, resources } from '../../../kubernetes-client/resources.ts';
 import { backupLabel } from '../../../resources/labels.ts';
 

@@ -6,7 +6,7 @@ import {
   encodeForgetLeaderResponse,
   ForgetLeaderResponse_Outcome as Outcome,
 } from '../../../../etcd/proto/generated/etcdtspb.ts';
-import type { ForgetLeader } from '../../../core/action.ts';
+import type { ActionOf } from '../../../core/action.ts';
 import type { MemberClient } from '../../../member-client/member-client.ts';
 import { executeForgetLeader } from './failovers.ts';
 
@@ -32,8 +32,9 @@ function survivors(answers: Readonly<Record<string, Answer>>) {
   return { asked, clientOf };
 }
 
-const forget = (forgetters: readonly string[], needed: number): ForgetLeader => ({
+const forget = (forgetters: readonly string[], needed: number): ActionOf<'forget-leader'> => ({
   kind: 'forget-leader',
+  what: 'failing over',
   leaderName: 'dead',
   leaderId: 9n,
   term: 4,

@@ -3,11 +3,11 @@ import type { Log } from '../../../../base/log.ts';
 import { messageOf } from '../../../../base/text/error-text.ts';
 import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
 import { ForgetLeaderResponse_Outcome } from '../../../../etcd/proto/generated/etcdtspb.ts';
-import type { ForgetLeader } from '../../../core/action.ts';
-import type { FailoverRecord, ObservedStream } from '../../../core/observed/failover.ts';
+import type { ActionOf } from '../../../core/action.ts';
+import type { ObservedStream } from '../../../core/observed/failover.ts';
 import type { ClientOf } from '../../../member-client/member-client.ts';
 import { leaderSilenceMs } from '../evidence.ts';
-import { failoverBounds } from '../rate-limit.ts';
+import { type FailoverRecord, failoverBounds } from '../rate-limit.ts';
 
 /** An election that takes longer than this is not attributed to the failover. */
 const ELECTION_MS_MAX = 60_000;
@@ -46,7 +46,7 @@ export class Failovers {
    * Resolves to whether the candidate was asked to campaign. The attempt is recorded first, because
    * the rate limit also counts failures.
    */
-  async run(action: ForgetLeader, clientOf: ClientOf, log: Log): Promise<boolean> {
+  async run(action: ActionOf<'forget-leader'>, clientOf: ClientOf, log: Log): Promise<boolean> {
     if (this.isUnderWay) return false;
     this.isUnderWay = true;
     const { leaderId: leader, term, candidate, evidence } = action;
@@ -90,7 +90,7 @@ export type ForgetLeaderResult = {
  * election timeout. Members that already have a newer leader or term are left alone.
  */
 export async function executeForgetLeader(
-  action: ForgetLeader,
+  action: ActionOf<'forget-leader'>,
   clientOf: ClientOf,
   log: Log,
 ): Promise<ForgetLeaderResult> {
@@ -117,7 +117,7 @@ export async function executeForgetLeader(
 }
 
 async function askOne(
-  action: ForgetLeader,
+  action: ActionOf<'forget-leader'>,
   name: string,
   campaign: boolean,
   clientOf: ClientOf,

@@ -15,10 +15,10 @@ import {
   type ObserveResponse,
   type ObserveResponseInit,
 } from '../../../../etcd/proto/generated/etcdtspb.ts';
-import { planFailover } from '../forget-dead-leader.ts';
-import { planUnready } from '../unready.ts';
 import { FailoverStreams } from '../../../member-client/failover-streams.ts';
 import { withStalls } from '../../../member-client/running-time.ts';
+import { planFailover } from '../forget-dead-leader.ts';
+import { planUnready } from '../unready.ts';
 
 const cluster = clusterOf({ size: 3 });
 const names = ['main-0', 'main-1', 'main-2'];

@@ -5,17 +5,14 @@ import { Operator } from '../../../../../test/sim/operator/operator.ts';
 import { clusterOf } from '../../../../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../../../../base/random.ts';
 import type { EtcdClusterStatus } from '../../../api/etcd-cluster.ts';
+import { Fleet } from '../../../feature.ts';
 import { FleetWork, StoreWork } from './store-work.ts';
 
 /** A cluster whose calls on whole stores last until `disk` is settled. */
-async function slowCluster(
-  size: number,
-  work: 'Defragment' | 'Compact',
-  fleetWork = new FleetWork(),
-) {
+async function slowCluster(size: number, work: 'Defragment' | 'Compact', fleet = new Fleet()) {
   const world = new World(clusterOf({}), seededRandom(1));
   world.change({ size });
-  const operator = new Operator(world, { fleetWork });
+  const operator = new Operator(world, { fleet });
   await operator.settle();
   const disk = Promise.withResolvers<void>();
   world.store.slowDisk = disk.promise;
@@ -60,7 +57,7 @@ for (const [work, event] of [
 }
 
 test('a cluster beyond the limit says so, and gets the place of a call that fails', async () => {
-  const fleet = new FleetWork();
+  const fleet = new Fleet();
   const clusters = await Promise.all(
     Array.from({ length: 5 }, () => slowCluster(1, 'Defragment', fleet)),
   );
@@ -83,7 +80,7 @@ test('a namespace leaves places to others, and a pass that fails passes its plac
       status,
       actions: isHeldBack.defragment
         ? []
-        : [{ kind: 'defragment', memberName: namespace, via: [] }],
+        : [{ kind: 'defragment', what: '', memberName: namespace, via: [] }],
     });
     return work;
   });

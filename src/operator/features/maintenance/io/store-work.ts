@@ -1,10 +1,15 @@
 /** Defragmentations and compactions take minutes, so a limited number run in the background. */
 
-import type { Action } from '../../../core/action.ts';
-import type { ObservedStoreWork } from '../observed.ts';
+import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
+import { AlarmType } from '../../../../etcd/proto/generated/etcdserverpb.ts';
+import type { Action, ActionOf } from '../../../core/action.ts';
 import type { ReconcileResult } from '../../../core/pass.ts';
+import type { Context, FeatureIo } from '../../../feature.ts';
+import { callMembers, disarm } from '../../../member-client/member-actions.ts';
+import type { MemberCalls } from '../../../member-client/member-client.ts';
+import type { ObservedStoreWork } from '../observed.ts';
 
-type StoreAction = Extract<Action, { kind: 'defragment' | 'compact' }>;
+type StoreAction = ActionOf<'defragment' | 'compact'>;
 type Kind = StoreAction['kind'];
 
 /**
@@ -20,6 +25,36 @@ export class FleetWork {
   readonly jobs = new Set<Job>();
   /** Those with a defragmentation that is held back, the earliest first. */
   readonly waiting = new Set<StoreWork>();
+}
+
+/** The timeout for work on a whole store, which allows for a slow disk. */
+const STORE_TIMEOUT_MS = 600_000;
+
+export function maintenanceIo(context: Context): FeatureIo {
+  const { fleet, log, named, members, onChange } = context;
+  const { KV, Maintenance } = methods;
+  const work = new StoreWork(fleet.the(FleetWork), context.cluster().metadata.namespace, onChange);
+  // No pass is left to report the failure.
+  const failed = (error: unknown) => log.warn('maintenance failed', { ...named, error });
+  return {
+    recall: () => ({ storeWork: work.observe() }),
+    planned: (result) => work.reserve(result),
+    takes: (batch) => work.start(batch, () => context.executeAll(batch).catch(failed)),
+    execute: {
+      compact: (action) => {
+        const request = { revision: action.revision, physical: true };
+        const call = (one: MemberCalls) => one.change(KV.Compact, request, STORE_TIMEOUT_MS);
+        return callMembers(action, members.clientOf, call, 'Compacted');
+      },
+      defragment: (action) =>
+        callMembers(action, members.clientOf, (one) =>
+          one.change(Maintenance.Defragment, {}, STORE_TIMEOUT_MS),
+        ),
+      'disarm-alarm': (action) => disarm(action, AlarmType.NOSPACE, members.clientOf),
+    },
+    end: () => work.releaseUnused(),
+    close: () => work.close(),
+  };
 }
 
 /** Runs one cluster's defragmentations and compactions. */

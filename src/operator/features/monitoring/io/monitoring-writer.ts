@@ -2,7 +2,6 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
 import { messageOf } from '../../../../base/text/error-text.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import type { MonitoringProblem, ObservedMonitoring } from '../observed.ts';
 import { haltReasonOf } from '../../../core/state.ts';
 import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resourceOf } from '../../../kubernetes-client/resources.ts';
@@ -10,6 +9,7 @@ import { driftOf } from '../../../resources/content-drift.ts';
 import { annotationKeys, belongsTo } from '../../../resources/labels.ts';
 import { childAdoption } from '../../ownership/restored-objects.ts';
 import { type MonitoringObject, monitoringObjects } from '../objects.ts';
+import type { MonitoringProblem, ObservedMonitoring } from '../observed.ts';
 
 export type MonitoringWriterOptions = {
   readonly client: ApiVerbs<'get' | 'apply' | 'delete'>;

@@ -1,10 +1,10 @@
 import type { V1NetworkPolicy } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import type { ForeignPolicy } from '../observed.ts';
 import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { lackingLabel, resources } from '../../../kubernetes-client/resources.ts';
 import { labelKeys } from '../../../resources/labels.ts';
 import { foreignPoliciesOf } from '../foreign-policies.ts';
+import type { ForeignPolicy } from '../observed.ts';
 
 export const foreignPolicySelector = lackingLabel(labelKeys.clusterUid);
 

@@ -4,9 +4,12 @@ import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { EtcdUser } from '../../../api/users/etcd-user.ts';
 import type { Obstacle } from '../../../core/status.ts';
 import { takeFieldOwnership } from '../../../kubernetes-client/field-ownership.ts';
-import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import {
+  type ApiVerbs,
+  hasStatus,
+  SECRET_READ_MS,
+} from '../../../kubernetes-client/kubernetes-client.ts';
 import { type Resource, resourceOf, resources } from '../../../kubernetes-client/resources.ts';
-import { SECRET_READ_MS } from '../../tls/io/read-secrets.ts';
 import { mountedSecrets, secretNames, securedSurfaces } from '../../tls/secret-names.ts';
 import { userCertificatesOf } from '../../users/user-certificates.ts';
 import { type Adoption, childAdoption, planAdoption } from '../restored-objects.ts';

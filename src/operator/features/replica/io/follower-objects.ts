@@ -3,7 +3,6 @@ import type { V1Deployment, V1Pod } from '@kubernetes/client-node';
 import { httpGet } from '../../../../base/net/http-get.ts';
 import { parseFollowerReport } from '../../../../base/reports/follower-report.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import type { FollowerAction, ObservedFollower } from '../observed.ts';
 import { type ApiVerbs, KubernetesError } from '../../../kubernetes-client/kubernetes-client.ts';
 import { matching, resources } from '../../../kubernetes-client/resources.ts';
 import { annotationKeys, isOwnedBy } from '../../../resources/labels.ts';
@@ -11,6 +10,7 @@ import { streamStatusPort } from '../../../resources/names.ts';
 import { containerOf } from '../../backup/backup-pod.ts';
 import { unresponsiveStream } from '../../backup/schedule-status.ts';
 import { followerDeployment, followerLabel, followerName } from '../follower-deployment.ts';
+import type { FollowerAction, ObservedFollower } from '../observed.ts';
 
 /** A pass waits for the report, so a pod on a dead node must not hold a promotion up for long. */
 const TIMEOUT_MS = 1_000;

@@ -5,9 +5,9 @@ import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
 import type { ReplicaRecord as StoredRecord } from '../../../../etcd/proto/generated/replicapb.ts';
 import { isReplica, replicaStatusOf } from '../../../api/cluster/replica.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import type { ObservedRole, ReplicaRecord } from '../observed.ts';
 import type { Observed } from '../../../core/observed.ts';
 import type { ClientOf } from '../../../member-client/member-client.ts';
+import type { ObservedRole, ReplicaRecord } from '../observed.ts';
 
 const textLengthMax = 1_024;
 

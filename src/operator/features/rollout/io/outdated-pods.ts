@@ -1,5 +1,7 @@
+import type { Clock } from '../../../../base/clock.ts';
 import { hasOutdatedRevision } from '../../../core/member-health.ts';
 import type { Observed } from '../../../core/observed.ts';
+import type { FeatureIo } from '../../../feature.ts';
 
 /** A StatefulSet's controller deletes a pod as soon as it has seen the change. Caches lag a little. */
 const CONTROLLER_MS_MAX = 10_000;
@@ -8,18 +10,21 @@ const CONTROLLER_MS_MAX = 10_000;
  * Times the pods that their StatefulSet's controller should have deleted. No object records when it
  * saw the change, so a new operator begins to count again.
  */
-export class OutdatedPods {
+export class OutdatedPods implements FeatureIo {
+  readonly #clock: Clock;
   #sinceMs: ReadonlyMap<string, number> = new Map();
 
-  /** The UIDs of those that have outlasted the controller's time. */
-  lingering(
-    { workloads, instances }: Pick<Observed, 'workloads' | 'instances'>,
-    nowMs: number,
-  ): readonly string[] {
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  recall({ workloads, instances }: Observed): Partial<Observed> {
+    const nowMs = this.#clock.monotonicMs();
     const outdated = instances.filter((pod) =>
       workloads.some((set) => set.memberName === pod.memberName && hasOutdatedRevision(pod, set)),
     );
     this.#sinceMs = new Map(outdated.map(({ uid }) => [uid, this.#sinceMs.get(uid) ?? nowMs]));
-    return [...this.#sinceMs].flatMap(([uid, ms]) => (nowMs - ms >= CONTROLLER_MS_MAX ? uid : []));
+    const late = [...this.#sinceMs].filter(([, ms]) => nowMs - ms >= CONTROLLER_MS_MAX);
+    return { lingeringInstances: late.map(([uid]) => uid) };
   }
 }

@@ -1,17 +1,13 @@
 import type { KubernetesObject, V1Service } from '@kubernetes/client-node';
 import { messageOf } from '../../../../base/text/error-text.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import type {
-  ObservedTakeover,
-  TakeoverAction,
-  TakeoverChange,
-} from '../observed.ts';
 import type { StepInput } from '../../../core/step.ts';
 import { hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { childMetadata, clusterSelector } from '../../../resources/labels.ts';
 import { clientServiceName, ports } from '../../../resources/names.ts';
 import { isRefusal } from '../../admission/io/refused-writes.ts';
 import { laterWrites } from '../later-writes.ts';
+import type { ObservedTakeover, TakeoverAction, TakeoverChange } from '../observed.ts';
 
 /** Resolves to the object as it would be stored. */
 type DryRun = (write: TakeoverChange) => Promise<KubernetesObject | undefined>;

@@ -16,16 +16,11 @@ import { rootUser } from '../../../api/cluster/users.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import { isName } from '../../../api/name-rules.ts';
 import { oversizeReason } from '../../../api/oversize.ts';
-import type {
-  ObservedTakeover,
-  TakeoverAction,
-  TakeoverChange,
-} from '../observed.ts';
 import type { MemberView } from '../../../core/observed.ts';
 import { haltReasonOf } from '../../../core/state.ts';
 import type { ReconcileSettings } from '../../../core/step.ts';
-import { readInstance } from '../../../kubernetes-client/read-objects.ts';
 import { type ApiVerbs, hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
+import { readInstance } from '../../../kubernetes-client/read-objects.ts';
 import {
   matching,
   type Resource,
@@ -33,15 +28,17 @@ import {
   resources,
 } from '../../../kubernetes-client/resources.ts';
 import type { ClientOf } from '../../../member-client/member-client.ts';
+import type { MemberTarget } from '../../../member-client/member-connections.ts';
 import type { MemberCredentials } from '../../../member-client/member-credentials.ts';
+import { readHash } from '../../../member-client/store-comparison.ts';
 import { isAuthRefusal } from '../../../member-client/user-tokens.ts';
+import type { Platform } from '../../../platform.ts';
 import { annotationKeys, clusterSelector, selects } from '../../../resources/labels.ts';
 import { ports } from '../../../resources/names.ts';
-import type { MemberTarget, Platform } from '../../../platform.ts';
-import { readHash } from '../../../member-client/store-comparison.ts';
 import { assertWithin } from '../bounds.ts';
 import { isMoving, isPlanning, takeoverOf, withInheritedSpec } from '../inherited-spec.ts';
 import { isOldName, ownNames } from '../names.ts';
+import type { ObservedTakeover, TakeoverAction, TakeoverChange } from '../observed.ts';
 import { otherSecrets, secretText } from '../old-credentials.ts';
 import { referencesOf } from '../old-settings.ts';
 import { slotsOf } from '../progress.ts';
@@ -97,7 +94,7 @@ export function withTakeovers(
       const seen = await old.observe(views, clientOf);
       const own = await inner.observe(cluster, views, clientOf);
       if ('reason' in own) return own;
-      const observed = { ...own, views: [], streams: [], failovers: [] };
+      const observed = { ...own, views: [], streams: [] };
       const input = { cluster, observed, nowMs: clock.wallMs(), settings };
       const takeover =
         seen?.survey && !haltReasonOf(cluster)

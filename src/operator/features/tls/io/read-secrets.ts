@@ -7,16 +7,17 @@ import type {
   SecretRefusal,
   UserCertificates,
 } from '../../../core/observed/tls.ts';
-import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import {
+  type ApiVerbs,
+  hasStatus,
+  SECRET_READ_MS,
+} from '../../../kubernetes-client/kubernetes-client.ts';
 import { matching, resources } from '../../../kubernetes-client/resources.ts';
 import type { TlsCredentials } from '../../../member-client/member-credentials.ts';
 import { belongsTo, clusterSelector } from '../../../resources/labels.ts';
 import { podHost } from '../../../resources/names.ts';
 import { serverSecretName, tlsFiles } from '../../../resources/tls-names.ts';
 import { secretNames } from '../secret-names.ts';
-
-/** The timeout for one Secret. It is short because every pass reads them. */
-export const SECRET_READ_MS = 5_000;
 
 const noUsers: UserCertificates = { wanted: [], warnings: [] };
 

@@ -8,28 +8,30 @@ import type { EtcdUser } from '../../../api/users/etcd-user.ts';
 import { reconcileLimits } from '../../../core/limits.ts';
 import {
   type AccessChange,
+  type DeclaredAccess,
   type ObservedAccess,
   type PasswordState,
   passwordId,
   type SecretSource,
   secretId,
 } from '../../../core/observed/users.ts';
-import { hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import {
+  type ApiVerbs,
+  hasStatus,
+  SECRET_READ_MS,
+} from '../../../kubernetes-client/kubernetes-client.ts';
 import { InvalidNameError, resources } from '../../../kubernetes-client/resources.ts';
 import type { MemberCalls } from '../../../member-client/member-client.ts';
 import type { UserCredentials } from '../../../member-client/member-credentials.ts';
 import { UserTokens } from '../../../member-client/user-tokens.ts';
 import { fieldManager } from '../../../resources/names.ts';
-import { SECRET_READ_MS, type SecretReader } from '../../tls/io/read-secrets.ts';
 import { type DesiredUser, desiredAccess, operatorSecret, withRoot } from '../desired-access.ts';
 import { type PasswordText, passwordText } from '../password-text.ts';
 import { EtcdAccess } from './etcd-access.ts';
 import { OperatorLogins } from './operator-logins.ts';
 import { readAuthStatus } from './read-access.ts';
 
-export type PasswordReader = Pick<SecretReader, 'get'>;
-
-export type DeclaredAccess = Pick<ObservedAccess, 'roles' | 'users' | 'hasAllUsers'>;
+export type PasswordReader = ApiVerbs<'get'>;
 
 /** A Secret that the operator made. */
 type MadeSecret = {
@@ -58,10 +60,10 @@ export class AccessObserver {
   #declaration = '';
   #users: readonly DesiredUser[] = [];
 
-  constructor(reader: PasswordReader, clock: Clock) {
+  constructor(reader: PasswordReader, clock: Clock, tokens = new UserTokens(clock)) {
     this.#reader = reader;
     this.#clock = clock;
-    this.tokens = new UserTokens(clock);
+    this.tokens = tokens;
     this.logins = new OperatorLogins(this.tokens);
   }
 

@@ -5,13 +5,12 @@ import type { Cause } from '../../../api/conditions.ts';
 import { apiVersion, type EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { EtcdRole } from '../../../api/users/etcd-role.ts';
 import type { EtcdUser } from '../../../api/users/etcd-user.ts';
-import type { ApiVerbs } from '../../../kubernetes-client/kubernetes-client.ts';
+import { type ApiVerbs, SECRET_READ_MS } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
+import type { Platform } from '../../../platform.ts';
 import { addedPatch } from '../../../resources/added-metadata.ts';
 import { contentHash } from '../../../resources/content-hash.ts';
 import { annotationKeys, clusterLabels } from '../../../resources/labels.ts';
-import type { Platform } from '../../../platform.ts';
-import { SECRET_READ_MS } from '../../tls/io/read-secrets.ts';
 import type { UserConnection } from '../connection.ts';
 
 /** Marks a Secret as that of the named EtcdUser. Unlike an owner, it survives a namespace's restore. */

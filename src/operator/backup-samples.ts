@@ -1,5 +1,5 @@
-import { conditionIn } from '../../api/conditions.ts';
-import type { EtcdCluster, SavedBackup } from '../../api/etcd-cluster.ts';
+import { conditionIn } from './api/conditions.ts';
+import type { EtcdCluster, SavedBackup } from './api/etcd-cluster.ts';
 
 export type BackupSample = {
   readonly namespace: string;

@@ -1,11 +1,11 @@
 import { createPrivateKey, hash, X509Certificate } from 'node:crypto';
-import { messageOf } from '../../../base/text/error-text.ts';
-import { parseCertificate } from '../../../base/x509/certificate.ts';
-import { anchorsOf, type Demands, trustProblem } from '../../../base/x509/verify.ts';
-import type { ObservedSecret } from '../../core/observed/tls.ts';
-import { memoized, oncePer } from '../../resources/memoize.ts';
-import type { Pair } from '../../resources/secret-plan.ts';
-import { secretAnnotations, tlsFiles } from '../../resources/tls-names.ts';
+import { messageOf } from '../../base/text/error-text.ts';
+import { parseCertificate } from '../../base/x509/certificate.ts';
+import { anchorsOf, type Demands, trustProblem } from '../../base/x509/verify.ts';
+import type { ObservedSecret } from '../core/observed/tls.ts';
+import { memoized, oncePer } from './memoize.ts';
+import type { Pair } from './secret-plan.ts';
+import { secretAnnotations, tlsFiles } from './tls-names.ts';
 
 const block = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 
