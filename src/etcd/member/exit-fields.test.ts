@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { createRequire } from 'node:module';
 import { test } from 'node:test';
 import { type ExitReason, exitError } from '../../base/reports/exit-reason.ts';
 import { exitFields } from './exit-fields.ts';
@@ -23,3 +24,20 @@ for (const [name, error, reason] of rows) {
     assert.deepEqual(exitFields(error), { error, 'exit-reason': reason });
   });
 }
+
+test("three of lmdb's own errors mean damage", () => {
+  const { nativeAddon } = createRequire(import.meta.url)('lmdb') as {
+    nativeAddon: { lmdbError(status: number): void };
+  };
+  const names: string[] = [];
+  // lmdb numbers its errors upwards from here.
+  for (let status = -30_799; status < -30_700; status++) {
+    try {
+      nativeAddon.lmdbError(status);
+    } catch (error) {
+      if (exitFields(error)['exit-reason'] !== 'DamagedData') continue;
+      names.push((error as Error).message.replace(/:.*/s, ''));
+    }
+  }
+  assert.deepEqual(names, ['MDB_PAGE_NOTFOUND', 'MDB_CORRUPTED', 'MDB_INVALID']);
+});

@@ -124,6 +124,21 @@ test('a large value finds a long run behind newer, short ones', async (t) => {
   await backend.close();
 });
 
+test('a transaction loads only the newest records', async (t) => {
+  const dir = folder(t);
+  const first = await openAt(dir);
+  put(first, 5_000, (at) => at, 3_000);
+  remove(first, 500, (at) => at);
+  remove(first, 2_000, (at) => 1_000 + 2 * at);
+  await first.close();
+  // A store that has not grown since it was opened does not sort its list.
+  const backend = await openAt(dir);
+  const sizeBytes = backend.sizeBytes();
+  put(backend, 1, () => keys, 500_000);
+  assert.ok(backend.sizeBytes() >= sizeBytes + 500_000, 'the old, long run is not found');
+  await backend.close();
+});
+
 test('the pages of a pin stay out of a sorted list until it is closed', async (t) => {
   const dir = folder(t);
   const backend = await openAt(dir);
