@@ -302,7 +302,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
    * Every transaction begins without a free list in the binding's memory, and so saves all that it
    * loads. Of a list that it has kept, the binding saves only a part, and can then abort
    * over a missing record. It keeps an exhausted list whatever the options say, but not past a
-   * transaction that was rolled back (docs/adr/0013-write-behind.md). Returns the writes that must
+   * transaction that was rolled back (docs/internals/lmdb.md). Returns the writes that must
    * precede the transaction.
    */
   #prepareTransaction(changes?: Changes): readonly PageWrite[] {

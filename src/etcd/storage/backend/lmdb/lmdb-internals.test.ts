@@ -1,4 +1,4 @@
-/** Holds the real lmdb against what our code assumes of it and no other test shows. */
+/** Holds the real lmdb against those points of docs/internals/lmdb.md that no other test shows. */
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { tmpdir } from 'node:os';

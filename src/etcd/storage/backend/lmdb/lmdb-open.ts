@@ -23,7 +23,7 @@ import { mappingOf } from './file-mapping.ts';
 import { newestMeta } from './lmdb-page.ts';
 import { fileMode, metaBytes, pageBytes } from './prepare-file.ts';
 
-/** docs/adr/0013-write-behind.md lists what to check before changing it. */
+/** docs/internals/lmdb.md lists what to check before changing it. */
 export const bindingVersion = '3.5.6';
 
 /** Headroom that covers one transaction's growth, and the process's other address space needs. */
