@@ -4,7 +4,7 @@ import type { Suggestion } from '../api/cluster/remedies.ts';
 import { isReplica } from '../api/cluster/replica.ts';
 import { type Cause, withRemedies } from '../api/conditions.ts';
 import { formedClusterId, requestedRestore } from './active-restore.ts';
-import { exitsWithoutData } from './member-health.ts';
+import { exitsWithoutData } from './pod-state.ts';
 import { reseedRemedy, restoreSuggestions } from './restore-advice.ts';
 import { hasQuorum, type MemberState } from './state.ts';
 import type { PlanInput } from './step.ts';

@@ -1,4 +1,4 @@
-import { lastExitReason, notRunningReason } from './member-health.ts';
+import { lastExitReason, notRunningReason } from './pod-state.ts';
 import type { ClusterState, MemberState } from './state.ts';
 
 /**

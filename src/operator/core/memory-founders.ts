@@ -1,5 +1,5 @@
 import { formedClusterId } from './active-restore.ts';
-import { awaitsRestart } from './member-health.ts';
+import { awaitsRestart } from './pod-state.ts';
 import type { ObservedWorkload } from './observed.ts';
 import { isInMemory, quorumOf } from './state.ts';
 import type { StepInput } from './step.ts';

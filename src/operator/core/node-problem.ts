@@ -2,8 +2,8 @@
 
 import type { Suggestion } from '../api/cluster/remedies.ts';
 import { isoSeconds } from '../api/conditions.ts';
-import type { MemberFacts } from './member-health.ts';
-import { isUnschedulable } from './member-health.ts';
+import type { MemberFacts } from './pod-state.ts';
+import { isUnschedulable } from './pod-state.ts';
 import type { ObservedNode } from './observed/placement.ts';
 import type { Observed } from './observed.ts';
 import { hasAntiAffinityConflict, isEligible, matches } from './scheduling.ts';

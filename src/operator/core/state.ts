@@ -2,7 +2,7 @@ import type { OutageCause } from '../../base/reports/outage.ts';
 import type { Suggestion } from '../api/cluster/remedies.ts';
 import type { MemberStatus } from '../api/etcd-cluster.ts';
 import { type EtcdCluster, reconcileAnnotation } from '../api/etcd-cluster.ts';
-import type { Health, MemberFacts } from './member-health.ts';
+import type { Health, MemberFacts } from './pod-state.ts';
 import type { MemberAddress, MemberTemplate, TlsState } from './member-plan.ts';
 import type { Membership } from './membership.ts';
 import type { ObservedNode } from './observed/placement.ts';

@@ -4,7 +4,7 @@ import { type FollowerReport, parseFollowerReport } from '../../base/reports/fol
 import { inShell } from '../../base/text/in-shell.ts';
 import { isReplica } from '../api/cluster/replica.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
-import { lastExitReason } from '../core/member-health.ts';
+import { lastExitReason } from '../core/pod-state.ts';
 import { followerFlags } from '../features/replica/follower-deployment.ts';
 import type { FollowerAction, ObservedFollower } from '../features/replica/observed.ts';
 import { serverSecretName } from '../resources/tls-names.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { restoreTimeoutSeconds, seedOf } from '../api/cluster/restore.ts';
 import type { TrialAction } from '../core/action.ts';
-import { fullRestoreError } from '../core/member-health.ts';
+import { fullRestoreError } from '../core/pod-state.ts';
 import type { ObservedTrial } from '../core/observed/restore.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
 import { fetchArguments } from './local-backup.ts';

@@ -1,6 +1,6 @@
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import { lastExitReason } from '../core/member-health.ts';
+import { lastExitReason } from '../core/pod-state.ts';
 import type { ObservedInstance } from '../core/observed.ts';
 
 /** What `etcd-ts up -d` waits for. */

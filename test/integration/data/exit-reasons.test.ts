@@ -13,7 +13,7 @@ import {
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { ExitReason } from '../../../src/base/reports/exit-reason.ts';
-import * as health from '../../../src/operator/core/member-health.ts';
+import * as health from '../../../src/operator/core/pod-state.ts';
 import { type MemberConfig, MemberProcess } from '../../support/processes/member-process.ts';
 import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
 import { changeStoredBytes } from '../../support/storage/damage.ts';

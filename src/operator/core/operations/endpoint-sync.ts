@@ -5,7 +5,7 @@
 
 import { isoSeconds } from '../../api/conditions.ts';
 import { defaultWaits } from '../limits.ts';
-import { isOnTerminatingClaim } from '../member-health.ts';
+import { isOnTerminatingClaim } from '../pod-state.ts';
 import { type MemberState, voters } from '../state.ts';
 import { type PlanInput, type StepOutcome, waitFor } from '../step.ts';
 

@@ -3,8 +3,8 @@
  * removal each need a permit. Only this file issues one, after its checks or for a named exemption.
  */
 import type { Permit } from '../action.ts';
-import { cannotStart } from '../liveness.ts';
-import { hasOutdatedRevision } from '../member-health.ts';
+import { cannotStart } from '../verdict.ts';
+import { hasOutdatedRevision } from '../pod-state.ts';
 import type { ObservedWorkload } from '../observed.ts';
 import { reschedulingBlocker } from '../scheduling.ts';
 import type { MemberState } from '../state.ts';

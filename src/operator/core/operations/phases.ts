@@ -4,7 +4,7 @@ import type { Reason } from '../../api/reasons.ts';
 import type { Action, Permit } from '../action.ts';
 import { event, workloadNamed } from '../action.ts';
 import { reconcileLimits } from '../limits.ts';
-import { isStuckTerminating } from '../member-health.ts';
+import { isStuckTerminating } from '../pod-state.ts';
 import {
   freeNames,
   joiningBootstrap,

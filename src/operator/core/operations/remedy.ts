@@ -11,7 +11,7 @@ import {
 } from '../../api/conditions.ts';
 import { activeRestore, isOfRestoredCluster } from '../active-restore.ts';
 import { reconcileLimits } from '../limits.ts';
-import { isDown } from '../liveness.ts';
+import { isDown } from '../verdict.ts';
 import { lossOfAllData } from '../lost-data.ts';
 import {
   awaitsRestart,
@@ -21,7 +21,7 @@ import {
   isOutOfMemory,
   isStuckTerminating,
   mayHaveServed,
-} from '../member-health.ts';
+} from '../pod-state.ts';
 import { unhealthyReason } from '../member-reason.ts';
 import { nodeDeletionRemedy } from '../node-problem.ts';
 import { cordonKey, matches } from '../scheduling.ts';

@@ -4,7 +4,7 @@ import { defaultRecovery } from '../../api/cluster/recovery.ts';
 import type { Action } from '../action.ts';
 import { event, volumeNamed } from '../action.ts';
 import { reconcileLimits } from '../limits.ts';
-import { hasData } from '../member-health.ts';
+import { hasData } from '../pod-state.ts';
 import { volumeLostWithNode } from '../node-problem.ts';
 import { hasAntiAffinityConflict, isEligible, matches } from '../scheduling.ts';
 import type { MemberState } from '../state.ts';

@@ -1,6 +1,6 @@
 /** Scales the cluster to its target size, which depends on what the features have requested. */
 
-import { isDown, mayNeedNewTemplate } from '../liveness.ts';
+import { isDown, mayNeedNewTemplate } from '../verdict.ts';
 import { isServing, ownMembers } from '../state.ts';
 import type { PlanInput } from '../step.ts';
 import { meetsPreconditions } from '../step.ts';

@@ -1,6 +1,6 @@
 import { etcdTsVersion, newerFormatExitCode } from '../../../version.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
-import { cannotPullImage, isOnTerminatingClaim } from '../member-health.ts';
+import { cannotPullImage, isOnTerminatingClaim } from '../pod-state.ts';
 import type { MemberPlan } from '../member-plan.ts';
 import type { ObservedInstance } from '../observed.ts';
 import { isInMemory, type MemberState } from '../state.ts';

@@ -1,5 +1,5 @@
 import { event, volumeNamed } from '../../core/action.ts';
-import { isStuckTerminating } from '../../core/member-health.ts';
+import { isStuckTerminating } from '../../core/pod-state.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { phaseRequester } from '../../core/operations/request.ts';
 import { act, proceed, waitFor } from '../../core/step.ts';

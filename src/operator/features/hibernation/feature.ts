@@ -2,7 +2,7 @@ import { type BareCondition, type Cause, conditionIn, withMessage } from '../../
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { event } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { isRunning } from '../../core/member-health.ts';
+import { isRunning } from '../../core/pod-state.ts';
 import { unfenceRemedy } from '../../core/operations/remedy.ts';
 import { haltReasonOf, hasQuorum } from '../../core/state.ts';
 import type { PlanInput, Report, StepOutcome } from '../../core/step.ts';

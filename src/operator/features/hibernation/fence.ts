@@ -1,5 +1,5 @@
 import { event, workloadNamed } from '../../core/action.ts';
-import { isRunning } from '../../core/member-health.ts';
+import { isRunning } from '../../core/pod-state.ts';
 import { gated } from '../../core/operations/phases.ts';
 import { memberSubject, requester } from '../../core/operations/request.ts';
 import { hasQuorum, type MemberState, quorumOf, voters } from '../../core/state.ts';

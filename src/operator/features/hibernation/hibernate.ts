@@ -1,6 +1,6 @@
 import { event } from '../../core/action.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
-import { isRunning } from '../../core/member-health.ts';
+import { isRunning } from '../../core/pod-state.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { requester } from '../../core/operations/request.ts';
 import { firstBy, type MemberState } from '../../core/state.ts';

@@ -9,8 +9,8 @@ import {
 } from '../../core/active-restore.ts';
 import { identityOf } from '../../core/identity.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { cannotStart } from '../../core/liveness.ts';
-import { awaitsRestart, isStuck, isStuckTerminating } from '../../core/member-health.ts';
+import { cannotStart } from '../../core/verdict.ts';
+import { awaitsRestart, isStuck, isStuckTerminating } from '../../core/pod-state.ts';
 import type { MemberBootstrap } from '../../core/member-plan.ts';
 import { freeNames, joiningIdentity, memberPlan, volumePlan } from '../../core/member-plans.ts';
 import { describeMemberProblems } from '../../core/member-reason.ts';

@@ -3,7 +3,7 @@ import { isoSeconds } from '../../api/conditions.ts';
 import type { ClientEndpoints, MemberPhase, MemberStatus } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
-import { isStuck } from '../../core/member-health.ts';
+import { isStuck } from '../../core/pod-state.ts';
 import { securedUrl } from '../../core/member-plan.ts';
 import { unhealthyReason } from '../../core/member-reason.ts';
 import { promotedTimeOf } from '../../core/operations/endpoint-sync.ts';

@@ -1,4 +1,4 @@
-import { isDown } from '../../core/liveness.ts';
+import { isDown } from '../../core/verdict.ts';
 import { replaceAnnotation } from '../../core/operations/remedy.ts';
 import { rebuildMember, replaceMember } from '../../core/operations/replace-member.ts';
 import { requester } from '../../core/operations/request.ts';

@@ -1,6 +1,6 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { type Action, event, volumeNamed, workloadNamed } from '../../core/action.ts';
-import { isStuckTerminating } from '../../core/member-health.ts';
+import { isStuckTerminating } from '../../core/pod-state.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import { start, stopAll } from '../../core/operations/phases.ts';
 import {

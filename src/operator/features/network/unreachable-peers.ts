@@ -4,7 +4,7 @@
  */
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { conditionIn, withRemedies } from '../../api/conditions.ts';
-import { foundNoPeer } from '../../core/member-health.ts';
+import { foundNoPeer } from '../../core/pod-state.ts';
 import { hasQuorum, type MemberState, quorumOf, recordedVoters } from '../../core/state.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import { ports } from '../../resources/names.ts';

@@ -2,8 +2,8 @@
 
 import { type Warning, warn } from '../../api/cluster/warnings.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { isDown } from '../../core/liveness.ts';
-import { isUnschedulable } from '../../core/member-health.ts';
+import { isDown } from '../../core/verdict.ts';
+import { isUnschedulable } from '../../core/pod-state.ts';
 import type { ObservedNode } from '../../core/observed/placement.ts';
 import { forMember, replaceAnnotation, withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { replaceMember } from '../../core/operations/replace-member.ts';

@@ -1,5 +1,5 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { exitsCleanly } from '../../core/member-health.ts';
+import { exitsCleanly } from '../../core/pod-state.ts';
 import type { LogEnd } from '../../core/observed.ts';
 import { type ClusterState, type MemberState, quorumOf } from '../../core/state.ts';
 import { isAlive, listedVoters, type Voter } from '../../core/voting-status.ts';

@@ -1,5 +1,5 @@
 import { type Action, event, volumeNamed } from '../../core/action.ts';
-import { awaitsRestart, isCrashLooping, lastExitReason } from '../../core/member-health.ts';
+import { awaitsRestart, isCrashLooping, lastExitReason } from '../../core/pod-state.ts';
 import { healthyCount } from '../../core/operations/gate.ts';
 import { rebuildMember } from '../../core/operations/replace-member.ts';
 import { requester } from '../../core/operations/request.ts';

@@ -1,6 +1,6 @@
 import { event } from '../../core/action.ts';
-import { mayNeedNewTemplate } from '../../core/liveness.ts';
-import { isRunning } from '../../core/member-health.ts';
+import { mayNeedNewTemplate } from '../../core/verdict.ts';
+import { isRunning } from '../../core/pod-state.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { exempt } from '../../core/operations/gate.ts';
 import { stopAll } from '../../core/operations/phases.ts';

@@ -8,7 +8,7 @@ import {
   formedClusterId,
   requestedRestore,
 } from '../../core/active-restore.ts';
-import { lastExitReason } from '../../core/member-health.ts';
+import { lastExitReason } from '../../core/pod-state.ts';
 import { otherImagePatch, withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { requested, requester } from '../../core/operations/request.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';

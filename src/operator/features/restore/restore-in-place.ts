@@ -4,7 +4,7 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { activeRestore, isOfRestoredCluster } from '../../core/active-restore.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { isRunning, isStuck, isUnschedulable, mayHaveServed } from '../../core/member-health.ts';
+import { isRunning, isStuck, isUnschedulable, mayHaveServed } from '../../core/pod-state.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import type { Observed, ObservedWorkload } from '../../core/observed.ts';
 import { stopAll } from '../../core/operations/phases.ts';

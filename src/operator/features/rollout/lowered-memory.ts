@@ -5,7 +5,7 @@
 
 import { isoSeconds } from '../../api/conditions.ts';
 import { event } from '../../core/action.ts';
-import { awaitsRestart } from '../../core/member-health.ts';
+import { awaitsRestart } from '../../core/pod-state.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { gated } from '../../core/operations/phases.ts';
 import { replaceMember } from '../../core/operations/replace-member.ts';

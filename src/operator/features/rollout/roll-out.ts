@@ -3,7 +3,7 @@ import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { defaultUpdateStrategy } from '../../api/cluster/upgrades.ts';
 import { type Action, event, type Permit, workloadNamed } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { cannotStart, isDown } from '../../core/liveness.ts';
+import { cannotStart, isDown } from '../../core/verdict.ts';
 import type { MemberPlan, MemberTemplate } from '../../core/member-plan.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { mayRemove, nonVotingPermit } from '../../core/operations/gate.ts';

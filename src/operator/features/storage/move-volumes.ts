@@ -2,7 +2,7 @@ import { withRemedies } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { event } from '../../core/action.ts';
 import { isOutOfSpace } from '../../core/alarms.ts';
-import { isOnTerminatingClaim } from '../../core/member-health.ts';
+import { isOnTerminatingClaim } from '../../core/pod-state.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import { withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { replaceMember } from '../../core/operations/replace-member.ts';

@@ -6,7 +6,7 @@ import { conditionIn, withRemedies } from '../../api/conditions.ts';
 import { apiVersion } from '../../api/etcd-cluster.ts';
 import { event, type Permit } from '../../core/action.ts';
 import { alarmsOf } from '../../core/alarms.ts';
-import { isDown } from '../../core/liveness.ts';
+import { isDown } from '../../core/verdict.ts';
 import { nodeDeletionRemedy } from '../../core/node-problem.ts';
 import { exempt, requestPermit } from '../../core/operations/gate.ts';
 import {

@@ -7,7 +7,7 @@ import type {
 import type { Phase, Source } from '../../api/cluster/takeover.ts';
 import { withRemedies } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { isRunning } from '../../core/member-health.ts';
+import { isRunning } from '../../core/pod-state.ts';
 import {
   type ClusterState,
   haltReasonOf,

@@ -5,7 +5,7 @@ import { type BareCondition, conditionIn, isoSeconds } from '../../api/condition
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
 import { isUnmet } from '../../core/conditions.ts';
-import { isStuckTerminating } from '../../core/member-health.ts';
+import { isStuckTerminating } from '../../core/pod-state.ts';
 import { haltReasonOf } from '../../core/state.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import { commonStage, hasCertificates, wantedStage } from '../../core/template/tls-stages.ts';

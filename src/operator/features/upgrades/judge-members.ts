@@ -7,7 +7,7 @@ import {
   isStuck,
   isStuckTerminating,
   isUnschedulable,
-} from '../../core/member-health.ts';
+} from '../../core/pod-state.ts';
 import { unhealthyReason } from '../../core/member-reason.ts';
 import { hasQuorum, isServing, type MemberState, quorumOf } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';

@@ -1,7 +1,7 @@
 import { defaultUpdateStrategy, type UpdateStatus } from '../../api/cluster/upgrades.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { isOutOfSpace } from '../../core/alarms.ts';
-import { mayNeedNewTemplate } from '../../core/liveness.ts';
+import { mayNeedNewTemplate } from '../../core/verdict.ts';
 import type { UpdateBackup } from '../../core/observed/upgrades.ts';
 import { haltReasonOf, hasQuorum, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';

@@ -1,7 +1,7 @@
 import { activeRestore, formedClusterId, isOfRestoredCluster } from '../../core/active-restore.ts';
 import { identityOf } from '../../core/identity.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { exitsAsRemoved } from '../../core/member-health.ts';
+import { exitsAsRemoved } from '../../core/pod-state.ts';
 import {
   type ListedMember,
   leaderOf,

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../../base/clock.ts';
-import { hasOutdatedRevision } from '../../../core/member-health.ts';
+import { hasOutdatedRevision } from '../../../core/pod-state.ts';
 import type { Observed } from '../../../core/observed.ts';
 import type { FeatureIo } from '../../../feature.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ExitReason } from '../../base/reports/exit-reason.ts';
-import { exitReasonOf } from './member-health.ts';
+import { exitReasonOf } from './pod-state.ts';
 
 const line = (error: string, code?: string): string =>
   `${JSON.stringify({ level: 'error', error, 'exit-reason': code, msg: 'failed to start' })}\n`;

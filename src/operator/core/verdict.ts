@@ -10,7 +10,7 @@ import {
   isOutOfMemory,
   isStuck,
   isUnschedulable,
-} from './member-health.ts';
+} from './pod-state.ts';
 import type { ObservedInstance } from './observed.ts';
 import type { AssessedMember, Liveness, MemberState } from './state.ts';
 import { isServing } from './state.ts';
