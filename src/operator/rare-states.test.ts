@@ -276,7 +276,7 @@ test('the claim of a removed old member is forgotten, because its pod may join a
 });
 
 test('an old member that has joined again between two passes has not lost its claim', () => {
-  assert.equal(withNewClaim(2n).loss, 'its volume is lost');
+  assert.equal(withNewClaim(2n).loss, 'VolumeLost');
   const { loss, noted } = withNewClaim(9n);
   assert.deepEqual([loss, noted], [undefined, undefined]);
 });

@@ -109,7 +109,7 @@ const canaries: readonly (RunOptions & { fault: string; found: RegExp })[] = [
     canary: misled(rollOut, (input) => {
       const members = input.state.members.map((one) => ({
         ...one,
-        health: { isHealthy: true } as const,
+        verdict: { ...one.verdict, state: 'Healthy' } as const,
       }));
       return { ...input, state: { ...input.state, members } };
     }),
@@ -148,7 +148,9 @@ const canaries: readonly (RunOptions & { fault: string; found: RegExp })[] = [
     fault: 'a verdict that takes a silent voter for lost',
     canary: misjudging(recovery, recoverQuorum, (input) => {
       const members = input.state.members.map((one) =>
-        one.hasData === 'unknown' ? ({ ...one, hasData: 'no', votes: 'no' } as const) : one,
+        one.verdict.hasData === 'unknown'
+          ? { ...one, verdict: { ...one.verdict, hasData: 'no', votes: 'no' } as const }
+          : one,
       );
       return { ...input, state: { ...input.state, members } };
     }),

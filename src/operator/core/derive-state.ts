@@ -4,30 +4,34 @@ import { memberName } from '../resources/names.ts';
 import { activeRestore, bootstrapSource, formedClusterId } from './active-restore.ts';
 import { identityOf } from './identity.ts';
 import { reconcileLimits } from './limits.ts';
-import { livenessOf } from './verdict.ts';
-import { dataLossOf, exitsCleanly, healthOf, isUnschedulable } from './pod-state.ts';
 import { plainUrl } from './member-plan.ts';
 import { type Membership, membershipOf } from './membership.ts';
 import { withoutAbortedBootstrap } from './memory-founders.ts';
-import { nodeProblemOf, volumeLostWithNode } from './node-problem.ts';
 import type { ObservedVolume } from './observed/storage.ts';
 import {
   isLoginRefused,
   type ListedMember,
   leaderOf,
   type MemberReport,
-  type MemberView,
   type Observed,
   type ObservedInstance,
   type ObservedWorkload,
   reportsIn,
 } from './observed.ts';
-import type { AssessedMember, ClusterState, MemberState } from './state.ts';
-import { isInMemory, isServing, quorumOf } from './state.ts';
+import { exitsCleanly, isUnschedulable } from './pod-state.ts';
+import {
+  type ClusterState,
+  isInMemory,
+  isServing,
+  type MemberFacts,
+  type MemberState,
+  quorumOf,
+} from './state.ts';
 import type { StepInput } from './step.ts';
 import { desiredTemplate, isUpdated, templateHash } from './template/template.ts';
 import { tlsStateOf } from './template/tls-stages.ts';
-import { votingStatusOf } from './voting-status.ts';
+import { judgeMembers } from './verdict.ts';
+import { localEntryOf } from './voting-status.ts';
 
 /** Joins the observations by member.  */
 export function stateOf(seen: StepInput): ClusterState {
@@ -42,10 +46,9 @@ export function stateOf(seen: StepInput): ClusterState {
   const tls = tlsStateOf(input, list, hasFormed);
   const template = desiredTemplate(input, tls);
   const wanted = { template, templateHash: templateHash(cluster, template) };
-  const around = { hasList: list !== undefined, term, leaderId, leaderIndex, nowMs };
   const hasLeader = list !== undefined && leaderId !== 0n;
   const electing = !hasLeader && isElecting(input, membership);
-  const judged = [...memberNames(input, list)].map(([name, listed]): AssessedMember => {
+  const facts = [...memberNames(input, list)].map(([name, listed]): MemberFacts => {
     const isOfMember = ({ memberName }: { readonly memberName: string }) => memberName === name;
     const view = observed.views.find(isOfMember);
     const report = view?.kind === 'reported' ? view.report : undefined;
@@ -55,20 +58,11 @@ export function stateOf(seen: StepInput): ClusterState {
     const newest = old?.instance ?? newestInstance(observed.instances.filter(isOfMember), workload);
     const isNew = !hasFormed || listed?.name === '' || volume?.state === 'pending';
     const instance = isNew && volume?.refusal === undefined ? withGrace(newest, nowMs) : newest;
-    const facts = { listed, workload, volume, instance, report, old };
     const identity = identityOf(input, name);
-    const loss = identity
-      ? (dataLossOf(facts, cluster.spec.storageSpec.medium) ?? volumeLostWithNode(input, facts))
-      : old?.loss;
-    const nodeProblem = nodeProblemOf(input, facts);
-    const unreachable = whyNoReport(view, observed.nodes && instance?.nodeName);
     const streamed = openStreamReportOf(observed, instance);
-    const member = Object.assign(facts, {
-      name,
-      identity,
-      unreachable,
-      loss,
-      nodeProblem,
+    return {
+      ...{ name, listed, workload, volume, instance, view, report, old, identity },
+      entry: listed ?? localEntryOf({ name, report, identity, old }, membership),
       isRemoved: list !== undefined && listed === undefined,
       logEnd: streamed ? { term: streamed.lastTerm, index: streamed.lastIndex } : report?.logEnd,
       outage: streamed?.outage,
@@ -76,12 +70,11 @@ export function stateOf(seen: StepInput): ClusterState {
       isLeader: listed !== undefined && leaderId !== 0n && listed.id === leaderId,
       isLearner: listed?.isLearner ?? report?.isLearner ?? false,
       isUpdated: workload !== undefined && isUpdated(cluster, wanted, workload, volume),
-    });
-    const known = Object.assign(member, { health: healthOf(member, around) });
-    return Object.assign(known, { liveness: livenessOf(input, known, hasLeader || electing) });
+    };
   });
-  const all = { membership, tls, leaderId, members: judged.sort(byOrdinal) };
-  const members = judged.map((one) => Object.assign(one, votingStatusOf(input, one, all)));
+  const hasQuorumOrElection = hasLeader || electing;
+  const around = { membership, tls, term, leaderId, leaderIndex, hasQuorumOrElection };
+  const members = judgeMembers(input, facts.sort(byOrdinal), around);
   const restored = observed.instances.find((one) => one.restored !== undefined)?.restored;
   return {
     ...{ hasFormed, membership, list, members, term, leaderIndex, tls },
@@ -131,12 +124,6 @@ function openStreamReportOf({ streams }: Observed, instance: ObservedInstance | 
   return streams.find(
     ({ instanceUid, state }) => instanceUid === instance?.uid && state.kind === 'connected',
   )?.last;
-}
-
-function whyNoReport(view: MemberView | undefined, node: string | undefined): string {
-  if (view?.kind === 'foreign') return view.reason;
-  if (view?.kind !== 'unreachable') return 'the operator has not connected to it yet';
-  return `does not answer${node ? ` on node ${node}` : ''}: ${view.reason}`;
 }
 
 function hasFormedBefore({ cluster, observed }: StepInput): boolean {
@@ -225,7 +212,7 @@ function newestInstance(
   return [...instances].sort((a, b) => rank(b) - rank(a))[0];
 }
 
-function byOrdinal(a: AssessedMember, b: AssessedMember): number {
+function byOrdinal(a: MemberFacts, b: MemberFacts): number {
   const difference = (a.identity?.ordinal ?? Infinity) - (b.identity?.ordinal ?? Infinity);
   return Number.isFinite(difference) && difference !== 0 ? difference : a.name < b.name ? -1 : 1;
 }
@@ -256,9 +243,7 @@ function isUnseen(membership: Membership, members: readonly MemberState[]): bool
   );
   const ready = members.filter(
     (one) =>
-      isServing(one) &&
-      ['Unseen', 'Unready'].includes(one.liveness.state) &&
-      !denying.includes(one),
+      isServing(one) && ['Unseen', 'Unready'].includes(one.verdict.state) && !denying.includes(one),
   );
   // A learner may give no list. The size in the spec would be too large while the cluster grows.
   // A member that has been removed exits cleanly at every start.

@@ -59,7 +59,7 @@ export function lossOfAllData(input: PlanInput): Cause | undefined {
 
 /** A pod keeps its deleted claim, and the data on it, for as long as it runs. */
 function isWithoutData(member: MemberState, nowMs: number): boolean {
-  const { loss, report, volume, workload, instance, nodeProblem } = member;
+  const { verdict, report, volume, workload, instance } = member;
   // No recovery starts from a store that differed from a quorum of others.
   if (exitsWithoutData(member, nowMs) || report?.store === 'alone') return true;
   // No leader has reached this learner yet.
@@ -69,8 +69,8 @@ function isWithoutData(member: MemberState, nowMs: number): boolean {
     volume.id === workload?.volumeId &&
     instance?.container.state === 'running' &&
     !instance.isBeingDeleted &&
-    !nodeProblem;
-  return loss !== undefined && report === undefined && !holdsClaim;
+    !verdict.nodeProblem;
+  return verdict.state === 'Lost' && report === undefined && !holdsClaim;
 }
 
 /** Stored backups outlive their EtcdBackups, and others may never have had one. */

@@ -1,37 +1,65 @@
+/** Puts a member's verdict into words. Nothing decides by them. */
+
+import { isoSeconds } from '../api/conditions.ts';
 import { lastExitReason, notRunningReason } from './pod-state.ts';
-import type { ClusterState, MemberState } from './state.ts';
+import { type Sentence, sentences } from './problem-kinds.ts';
+import { type ClusterState, isHealthy, isLost, type MemberState } from './state.ts';
+
+/** The member's problem in words; '' if it is healthy. */
+export function describeProblem(member: MemberState): string {
+  const { problem } = member.verdict;
+  if (problem === undefined) return '';
+  if (problem.kind === 'Node') return describeNodeProblem(member);
+  if (problem.kind === 'NotRunning')
+    return (member.instance && notRunningReason(member.instance)) ?? '';
+  const sentence: Sentence = sentences[problem.kind];
+  return typeof sentence === 'string' ? sentence : sentence(member, problem.detail);
+}
+
+export function describeNodeProblem({ verdict, volume }: MemberState): string {
+  const { kind, node, rival } = verdict.nodeProblem ?? {};
+  if (kind === 'Silent')
+    return `node ${node?.name} has not responded since ${isoSeconds(node?.silentSinceMs ?? 0)}`;
+  if (kind === 'AntiAffinity')
+    return `the anti-affinity of ${rival?.memberName} keeps it off the nodes that reach its volume`;
+  const cause = node === undefined ? '' : `: node ${node.name} does not respond`;
+  return `no ready node can reach its volume ${volume?.name}${cause}`;
+}
+
+/** `main-1`, or `main-1: not ready` for an unhealthy member. */
+export function withReason(member: MemberState): string {
+  return isHealthy(member) ? member.name : `${member.name}: ${describeProblem(member)}`;
+}
 
 /**
  * Why a member is unhealthy; '' if it is healthy. A process that cannot run takes precedence,
  * because without a quorum the only other reason would be that the member is not listed.
  */
 export function unhealthyReason(member: MemberState): string {
-  const { health, instance, loss, report, volume, workload } = member;
-  if (health.isHealthy) return '';
-  if (member.nodeProblem) return health.reason;
+  const { instance, report, volume, workload, verdict } = member;
+  const problem = describeProblem(member);
+  if (isHealthy(member) || isLost(member) || verdict.nodeProblem) return problem;
   const refusal = workload?.refusal ?? volume?.refusal;
-  if (refusal !== undefined && !loss) return refusal;
-  if (instance === undefined || instance.isBeingDeleted || loss) return health.reason;
+  if (refusal !== undefined) return refusal;
+  if (instance === undefined || instance.isBeingDeleted) return problem;
   const obstacle = notRunningReason(instance);
   if (obstacle !== undefined) return obstacle;
   // A crashing process runs briefly between failures; its last failure is still the reason.
   const isRetrying = report === undefined && !instance.isReady && instance.lastEnd !== '';
-  return isRetrying ? `restarting after: ${lastExitReason(instance)}` : health.reason;
+  return isRetrying ? `restarting after: ${lastExitReason(instance)}` : problem;
 }
 
 /** `name: reason` for each unhealthy member. */
 export function describeUnhealthy(members: readonly MemberState[]): readonly string[] {
-  return members.flatMap((one) =>
-    one.health.isHealthy ? [] : `${one.name}: ${unhealthyReason(one)}`,
-  );
+  return members.flatMap((one) => (isHealthy(one) ? [] : `${one.name}: ${unhealthyReason(one)}`));
 }
 
 /** The same, but only for problems that a missing quorum does not explain. */
 export function describeMemberProblems({ members }: ClusterState): readonly string[] {
   return describeUnhealthy(
     members.filter(
-      ({ liveness, instance, report }) =>
-        (liveness.cause ?? 'Network') !== 'Network' ||
+      ({ verdict, instance, report }) =>
+        (verdict.cause ?? 'Network') !== 'Network' ||
         instance?.isBeingDeleted ||
         instance?.container.state === 'terminated' ||
         (!report && instance?.lastEnd),

@@ -1,19 +1,18 @@
 /** Derives the effect of a node's failure on a member, from Nodes and volume affinities. */
 
 import type { Suggestion } from '../api/cluster/remedies.ts';
-import { isoSeconds } from '../api/conditions.ts';
-import type { MemberFacts } from './pod-state.ts';
-import { isUnschedulable } from './pod-state.ts';
 import type { ObservedNode } from './observed/placement.ts';
 import type { Observed } from './observed.ts';
+import { isUnschedulable } from './pod-state.ts';
+import type { NodeProblem } from './problem-kinds.ts';
 import { hasAntiAffinityConflict, isEligible, matches } from './scheduling.ts';
-import type { NodeProblem } from './state.ts';
+import type { MemberFacts, MemberState } from './state.ts';
 import type { StepInput } from './step.ts';
 
 type Placed = Pick<MemberFacts, 'instance' | 'volume' | 'report'>;
 
-/** Returns a message if the volume is local to a deleted Node. Zonal volumes are unaffected. */
-export function volumeLostWithNode(
+/** The deleted Node that the volume is local to. Zonal volumes are unaffected. */
+export function deletedNodeOf(
   { observed }: StepInput,
   { volume, report }: Placed,
 ): string | undefined {
@@ -32,7 +31,7 @@ export function volumeLostWithNode(
   );
   if (pins.includes(undefined) || someNode(observed, (node) => matches(node, terms)))
     return undefined;
-  return `its volume was lost with node ${pins[0]?.values?.[0]}`;
+  return pins[0]?.values?.[0];
 }
 
 /** Why a member's node or volume keeps it from serving, until a node returns. */
@@ -42,13 +41,7 @@ export function nodeProblemOf(
 ): NodeProblem | undefined {
   const { observed } = input;
   const node = observed.nodes?.get(instance?.nodeName ?? '');
-  if (node?.silentSinceMs !== undefined) {
-    return {
-      node,
-      remedy: nodeDeletionRemedy(node),
-      why: `node ${node.name} has not responded since ${isoSeconds(node.silentSinceMs)}`,
-    };
-  }
+  if (node?.silentSinceMs !== undefined) return { kind: 'Silent', node };
   if (observed.nodes === undefined || volume === undefined || instance?.nodeName !== '')
     return undefined;
   const terms = observed.volumeAffinities?.get(volume.id);
@@ -61,17 +54,12 @@ export function nodeProblemOf(
   const ready = near.filter(({ silentSinceMs }) => silentSinceMs === undefined);
   if (ready.length > 0) return crowdingOf(input, ready);
   const [last] = near.sort((a, b) => (b.silentSinceMs ?? 0) - (a.silentSinceMs ?? 0));
-  const cause = last === undefined ? '' : `: node ${last.name} does not respond`;
-  return {
-    node: last,
-    remedy: last && nodeDeletionRemedy(last),
-    why: `no ready node can reach its volume ${volume.name}${cause}`,
-  };
+  return { kind: 'NoReadyNode', node: last };
 }
 
 /** While a pod is away, other members may take all nodes that reach its volume. */
 function crowdingOf(input: StepInput, near: readonly ObservedNode[]): NodeProblem | undefined {
-  const { cluster, observed } = input;
+  const { observed } = input;
   const rivalOn = (node: ObservedNode) =>
     observed.instances.find((one) => hasAntiAffinityConflict(input, one, node));
   // A cordon ends, so such a node is waited for.
@@ -79,15 +67,18 @@ function crowdingOf(input: StepInput, near: readonly ObservedNode[]): NodeProble
   const [rival] = rivals;
   if (rival === undefined || rivals.includes(undefined)) return undefined;
   if (!someNode(observed, (one) => isEligible(input, one) && !rivalOn(one))) return undefined;
+  return { kind: 'AntiAffinity', rival };
+}
+
+/** What helps when the member cannot be replaced. */
+export function nodeRemedy({ cluster }: StepInput, member: MemberState): Suggestion | undefined {
+  const { node, rival } = member.verdict.nodeProblem ?? {};
+  if (rival === undefined) return node && nodeDeletionRemedy(node);
   return {
-    node: undefined,
-    why: `the anti-affinity of ${rival.memberName} keeps it off the nodes that reach its volume`,
-    remedy: {
-      cause: 'AntiAffinity',
-      object: `pod/${rival.name}`,
-      action: 'If both need that node, remove the required anti-affinity; then',
-      command: `kubectl delete pod -n ${cluster.metadata.namespace} ${rival.name}`,
-    },
+    cause: 'AntiAffinity',
+    object: `pod/${rival.name}`,
+    action: 'If both need that node, remove the required anti-affinity; then',
+    command: `kubectl delete pod -n ${cluster.metadata.namespace} ${rival.name}`,
   };
 }
 

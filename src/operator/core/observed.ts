@@ -79,7 +79,7 @@ export type ObservedOldMember = {
   readonly peerUrl: string;
   readonly instance: ObservedInstance | undefined;
   readonly volumeName: string;
-  readonly loss: string | undefined;
+  readonly loss: 'VolumeRetained' | 'VolumeLost' | 'StoppedForRecovery' | 'Uninstalled' | undefined;
 };
 
 export type ForeignObject = { readonly kind: string; readonly name: string };

@@ -1,41 +1,18 @@
+/** What a member's pod, volume and last log lines show. */
+
 import { type ExitReason, exitReasonField, exitReasons } from '../../base/reports/exit-reason.ts';
-import { type OutageCause, outageReasons } from '../../base/reports/outage.ts';
 import { shortened } from '../../base/text/shortened.ts';
 import { reconcileLimits } from './limits.ts';
-import type { ObservedVolume } from './observed/storage.ts';
-import type { ListedMember, MemberReport, ObservedInstance, ObservedWorkload } from './observed.ts';
-
-export type Health =
-  | { readonly isHealthy: true }
-  | { readonly isHealthy: false; readonly reason: string };
-
-export type MemberFacts = {
-  readonly listed: ListedMember | undefined;
-  readonly workload: ObservedWorkload | undefined;
-  readonly volume: ObservedVolume | undefined;
-  readonly instance: ObservedInstance | undefined;
-  readonly report: MemberReport | undefined;
-};
-
-/**
- * Returns how the member lost its data, or undefined if it has not. A member's identity is bound to
- * one disk and must never return on an empty one, which lacks its votes and acknowledged entries. A
- * learner that never started holds nothing yet and may begin on a new disk.
- */
-export function dataLossOf(facts: MemberFacts, medium: '' | 'Memory'): string | undefined {
-  if (isVolumeGone(facts, medium)) return 'its volume is lost';
-  if (endsWith(facts, 'NoData')) return 'its volume is unexpectedly empty';
-  if (endsWith(facts, 'DamagedData')) return 'its data cannot be read';
-  return facts.report?.store === 'alone' ? 'its hash differs from the majority' : undefined;
-}
+import type { ObservedInstance, ObservedWorkload } from './observed.ts';
+import type { MemberFacts } from './state.ts';
 
 /** Whether the volume still exists and holds data, however damaged. */
-export function hasData(facts: MemberFacts): boolean {
+export function volumeHasData(facts: MemberFacts): boolean {
   if (facts.volume?.state !== 'bound' || isVolumeGone(facts, '')) return false;
   return !endsWith(facts, 'NoData');
 }
 
-function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean {
+export function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean {
   const { listed, workload, volume } = facts;
   if (isOnTerminatingClaim(facts)) return false;
   const isGone = volume === undefined || volume.state === 'lost' || volume.state === 'deleting';
@@ -64,7 +41,7 @@ export function isOnTerminatingClaim({ instance, report, volume, workload }: Mem
  * member on an empty or unreadable disk. One refusal is not enough, because the file system may be
  * mounted late.
  */
-function endsWith({ workload, instance, report }: MemberFacts, reason: ExitReason): boolean {
+export function endsWith({ workload, instance, report }: MemberFacts, reason: ExitReason): boolean {
   if (workload === undefined || instance === undefined || report !== undefined) return false;
   if (instance.isBeingDeleted || instance.container.state === 'running') return false;
   if (instance.restartCount < reconcileLimits.emptyStartsMin) return false;
@@ -121,75 +98,6 @@ export function exitReasonOf({ lastOutput }: Pick<ObservedInstance, 'lastOutput'
   return exitReasons.find((known) => known === code) ?? 'Other';
 }
 
-type Trouble = {
-  readonly loss: string | undefined;
-  readonly old?: object | undefined;
-  readonly unreachable: string;
-  readonly outage?: OutageCause | undefined;
-  readonly nodeProblem: { readonly why: string } | undefined;
-};
-
-/** `hasList`: a quorum has confirmed a member list. */
-type Around = Readonly<
-  Record<'term' | 'leaderIndex' | 'nowMs', number> & { hasList: boolean; leaderId: bigint }
->;
-
-/**
- * Healthy means: a quorum lists it, its process runs the template asked for, it follows the leader
- * of the newest term, has caught up, and (for a voter) kubelet calls it ready. Everything the
- * operator does to one member requires that all others are healthy in this sense.
- */
-export function healthOf(facts: MemberFacts & Trouble, around: Around): Health {
-  const { listed, instance, report, workload, outage } = facts;
-  const cause = facts.loss ?? facts.nodeProblem?.why;
-  if (cause !== undefined) return unhealthy(cause);
-  const obstacle = instance?.isBeingDeleted === false ? notRunningReason(instance) : undefined;
-  // Without a quorum no member is listed, so the member's own problem is the better reason.
-  if (listed === undefined) {
-    const own =
-      obstacle ?? (instance && !report && !around.hasList ? facts.unreachable : undefined);
-    return unhealthy(own ?? (around.hasList ? 'not in the member list' : 'has no quorum'));
-  }
-  // A member that the operator does not run is judged by its report alone. The pod of a deleted
-  // workload answers until the garbage collector gets to it.
-  if (!workload && !facts.old)
-    return report && !instance
-      ? reportHealth(around, report, listed)
-      : unhealthy('has no workload');
-  if (workload?.isBeingDeleted) return unhealthy('its workload is being deleted');
-  if (instance === undefined) return unhealthy(workload ? 'no process yet' : 'its pod has stopped');
-  if (instance.isBeingDeleted) return unhealthy(stoppingReason(instance, around.nowMs));
-  if (workload && awaitsRestart(instance, workload)) {
-    return unhealthy('waits for its restart');
-  }
-  if (obstacle !== undefined) return unhealthy(obstacle);
-  if (report?.isLoading === true) return unhealthy('is loading a snapshot');
-  // The checks below say more about a member without a leader.
-  if (outage && outage !== 'NoLeader') {
-    return unhealthy(`cannot serve, because ${outageReasons[outage]}: check ${suspects[outage]}`);
-  }
-  if (report === undefined) return unhealthy(facts.unreachable);
-  if (!listed.isLearner && !instance.isReady && !isWronglyAlarmed(report)) {
-    return unhealthy(instance.heldBy ?? whyUnready(instance, report, around));
-  }
-  return reportHealth(around, report, listed);
-}
-
-const suspects = {
-  Unheard: 'the network between the peer ports, in both directions',
-  LogStalled: 'its disk',
-  ApplyStalled: 'its disk and its log',
-  CommitStalled: "the other members' disks",
-};
-
-/** A member that has just started has no leader either, and that needs no advice. */
-function whyUnready({ container }: ObservedInstance, report: MemberReport, around: Around): string {
-  const ranMs = container.state === 'running' ? around.nowMs - container.startedMs : 0;
-  if (report.leader !== 0n || around.leaderId === 0n || ranMs < reconcileLimits.downMsMin)
-    return 'not ready';
-  return "has no leader, although the others have one: check the cluster's DNS and the network to their peer port; its log names the error";
-}
-
 /** Whether the process is older than its workload's template, and is about to be replaced. */
 export function awaitsRestart(instance: ObservedInstance, workload: ObservedWorkload): boolean {
   if (workload.isRestartAsked) return false;
@@ -204,16 +112,6 @@ export function hasOutdatedRevision(
 ): boolean {
   if (instance.isBeingDeleted || workload.isBeingDeleted || !workload.revision) return false;
   return instance.revision !== workload.revision;
-}
-
-/** Explains a terminating pod. Only its node can confirm the end, and a dead node never does. */
-function stoppingReason({ endsByMs, nodeName }: ObservedInstance, nowMs: number): string {
-  const isLate = endsByMs !== undefined && nowMs > endsByMs + reconcileLimits.nodeSilenceMs;
-  if (!isLate) return 'its process is stopping';
-  return (
-    `node ${nodeName} does not confirm that its process has ended; if the node is permanently lost, ` +
-    `kubectl delete node ${nodeName} reschedules or replaces the member`
-  );
 }
 
 /** Why the process is not running, as kubelet or the server reports it; undefined if it runs. */
@@ -350,29 +248,6 @@ const lastingReasons: ReadonlySet<string> = new Set([
   'RunContainerError',
   'Unschedulable',
 ]);
-
-function reportHealth(around: Around, report: MemberReport, listed: ListedMember): Health {
-  if (report.memberId !== listed.id) return unhealthy('answers with another member id');
-  if (report.leader === 0n) return unhealthy('knows no leader');
-  if (report.leader !== around.leaderId || report.term !== around.term) {
-    return unhealthy('follows an older leader');
-  }
-  const lag = around.leaderIndex - report.raftAppliedIndex;
-  if (lag > reconcileLimits.lagEntriesMax) return unhealthy(`${lag} entries behind the leader`);
-  if (report.alarms.includes('CORRUPT') && !isWronglyAlarmed(report)) {
-    return unhealthy('alarm CORRUPT');
-  }
-  return { isHealthy: true };
-}
-
-/** Whether the member is unready only because of an alarm that another member's store caused. */
-function isWronglyAlarmed({ alarms, store }: MemberReport): boolean {
-  return store === 'as-the-others' && alarms.includes('CORRUPT');
-}
-
-function unhealthy(reason: string): Health {
-  return { isHealthy: false, reason };
-}
 
 /** Whether a process that is being deleted should have ended by now. */
 export function isStuckTerminating(

@@ -93,11 +93,11 @@ export function reschedulingBlocker(
   member: MemberState,
 ): SchedulingBlocker | undefined {
   const { cluster, observed } = input;
-  const { instance, volume, votes, nodeProblem } = member;
+  const { instance, volume, verdict } = member;
   const present = observed.nodes?.get(instance?.nodeName ?? '');
-  if (votes === 'no' || instance === undefined || present === undefined) return undefined;
+  if (verdict.votes === 'no' || instance === undefined || present === undefined) return undefined;
   // The taint of a silent node is not for a person to remove, and that node has its own remedy.
-  if (nodeProblem && votes !== 'yes') return undefined;
+  if (verdict.nodeProblem && verdict.votes !== 'yes') return undefined;
   const others = observed.instances.filter(({ memberName }) => memberName !== member.name);
   const suitsTemplate = (node: ObservedNode): boolean =>
     isSelected(input, node) &&

@@ -1,27 +1,18 @@
 import type { OutageCause } from '../../base/reports/outage.ts';
-import type { Suggestion } from '../api/cluster/remedies.ts';
-import type { MemberStatus } from '../api/etcd-cluster.ts';
-import { type EtcdCluster, reconcileAnnotation } from '../api/etcd-cluster.ts';
-import type { Health, MemberFacts } from './pod-state.ts';
+import { type EtcdCluster, type MemberStatus, reconcileAnnotation } from '../api/etcd-cluster.ts';
 import type { MemberAddress, MemberTemplate, TlsState } from './member-plan.ts';
 import type { Membership } from './membership.ts';
-import type { ObservedNode } from './observed/placement.ts';
-import type { ListedMember, LogEnd, ObservedOldMember } from './observed.ts';
-
-/** See liveness.ts. The member's status explains the states. */
-export type Liveness = {
-  readonly state: NonNullable<MemberStatus['state']>;
-  readonly cause?: MemberStatus['cause'];
-  readonly sinceMs: number;
-};
-
-export type NodeProblem = {
-  readonly why: string;
-  /** Its silent node, or the last to fall silent of those that reach its volume. */
-  readonly node: ObservedNode | undefined;
-  /** What helps when the member cannot be replaced. */
-  readonly remedy: Suggestion | undefined;
-};
+import type { ObservedVolume } from './observed/storage.ts';
+import type {
+  ListedMember,
+  LogEnd,
+  MemberReport,
+  MemberView,
+  ObservedInstance,
+  ObservedOldMember,
+  ObservedWorkload,
+} from './observed.ts';
+import type { NodeProblem, Problem } from './problem-kinds.ts';
 
 /** A managed member's identity. The URLs use http here; the real scheme follows the TLS stage. */
 export type MemberIdentity = MemberAddress & {
@@ -62,46 +53,64 @@ export type ClusterState = {
   readonly tls: TlsState;
 };
 
+export type MemberState = MemberFacts & { readonly verdict: Verdict };
+
+/** What is observed of one member. */
+export type MemberFacts = {
+  readonly name: string;
+  /** Its entry in a confirmed membership. */
+  readonly listed: ListedMember | undefined;
+  /** Its entry in any membership, also in a local one. */
+  readonly entry: ListedMember | undefined;
+  readonly workload: ObservedWorkload | undefined;
+  readonly volume: ObservedVolume | undefined;
+  readonly instance: ObservedInstance | undefined;
+  readonly view: MemberView | undefined;
+  readonly report: MemberReport | undefined;
+  /** Undefined for a foreign member. */
+  readonly identity: MemberIdentity | undefined;
+  /** Set for a foreign member that is being taken over. */
+  readonly old: ObservedOldMember | undefined;
+  /** Whether a quorum no longer lists it, so that its workload and volume go. */
+  readonly isRemoved: boolean;
+  /** The last log entry, committed or not; undefined if neither stream nor metrics show it. */
+  readonly logEnd: LogEnd | undefined;
+  /** The size of its file system, if its pod last reported that as nearly full. */
+  readonly fullVolumeBytes: number | undefined;
+  /** Why it cannot serve, by its own diagnosis. */
+  readonly outage: OutageCause | undefined;
+  readonly isLeader: boolean;
+  readonly isLearner: boolean;
+  /** Whether the workload has the current template and quota, and was not edited by hand. */
+  readonly isUpdated: boolean;
+};
+
 export type Tristate = 'yes' | 'no' | 'unknown';
 
-/** See voting-status.ts. */
-export type VotingStatus = {
-  /** Its entry in the membership. Unlike `listed`, that may be a local one. */
-  readonly entry: ListedMember | undefined;
+/** The one judgement of a member, which all steps share. member-reason.ts puts it into words. */
+export type Verdict = {
+  /** The member's status explains the states and the causes. */
+  readonly state: NonNullable<MemberStatus['state']>;
+  readonly cause: MemberStatus['cause'];
+  readonly sinceMs: number;
+  /** The first condition of health that it fails; undefined if it is healthy. */
+  readonly problem: Problem | undefined;
+  /** Why it waits for a node. A member that has lost its data may have this too. */
+  readonly nodeProblem: NodeProblem | undefined;
   /** Whether it takes part in elections and commits now. */
   readonly votes: Tristate;
   /** Whether it has a copy of the data that the cluster could go on with. */
   readonly hasData: Tristate;
 };
 
-export type MemberState = AssessedMember & VotingStatus;
+export function isHealthy({ verdict }: MemberState): boolean {
+  return verdict.state === 'Healthy';
+}
 
-export type AssessedMember = MemberFacts & {
-  readonly name: string;
-  /** Undefined for a foreign member. */
-  readonly identity: MemberIdentity | undefined;
-  /** Set for a foreign member that is being taken over. */
-  readonly old?: ObservedOldMember | undefined;
-  /** Whether a quorum no longer lists it, so that its workload and volume go. */
-  readonly isRemoved: boolean;
-  /** The last log entry, committed or not; undefined if neither stream nor metrics show it. */
-  readonly logEnd: LogEnd | undefined;
-  /** The size of its file system, if its pod last reported that as nearly full. */
-  readonly fullVolumeBytes?: number | undefined;
-  /** Why it cannot serve, by its own diagnosis. */
-  readonly outage?: OutageCause | undefined;
-  readonly unreachable: string;
-  readonly isLeader: boolean;
-  readonly isLearner: boolean;
-  /** Whether the workload has the current template and quota, and was not edited by hand. */
-  readonly isUpdated: boolean;
-  /** How the member permanently lost its data, if it has. */
-  readonly loss: string | undefined;
-  /** Why it waits for a node, which is then the reason of its health. */
-  readonly nodeProblem: NodeProblem | undefined;
-  readonly health: Health;
-  readonly liveness: Liveness;
-};
+/** Whether the member has permanently lost its data. */
+export function isLost({ verdict }: MemberState): boolean {
+  return verdict.state === 'Lost';
+}
 
 /** Voters of the confirmed list, foreign ones included: they count for every quorum. */
 export function voters(state: ClusterState): readonly MemberState[] {
@@ -146,8 +155,8 @@ export function isInMemory({ spec }: EtcdCluster): boolean {
 }
 
 /** Whether clients can use the member. A ready pod outweighs an answer that the operator missed. */
-export function isServing({ health, instance }: MemberState): boolean {
-  return health.isHealthy || instance?.isReady === true;
+export function isServing({ verdict, instance }: MemberState): boolean {
+  return verdict.state === 'Healthy' || instance?.isReady === true;
 }
 
 /** The first member by rank, and within a rank from the highest ordinal down. */
@@ -159,11 +168,6 @@ export function firstBy(
   return members.toSorted((a, b) => rank(b) - rank(a) || ordinal(b) - ordinal(a))[0];
 }
 
-/** `main-1`, or `main-1: not ready` for an unhealthy member. */
-export function withReason({ name, health }: MemberState): string {
-  return health.isHealthy ? name : `${name}: ${health.reason}`;
-}
-
 /** Why the operator must change nothing: the cluster is paused or being deleted. */
 export function haltReasonOf({ metadata }: EtcdCluster): 'Deleting' | 'Paused' | undefined {
   if (metadata.isBeingDeleted) return 'Deleting';
@@ -172,5 +176,5 @@ export function haltReasonOf({ metadata }: EtcdCluster): 'Deleting' | 'Paused' |
 
 /** The members that the operator runs or would run. Without a quorum that is all with a trace. */
 export function keptMembers({ members }: ClusterState): readonly MemberState[] {
-  return members.filter((one) => one.identity && !one.isRemoved && !one.loss);
+  return members.filter((one) => one.identity && !one.isRemoved && !isLost(one));
 }

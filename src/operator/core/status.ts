@@ -24,7 +24,7 @@ import { alarmsOf, writeBlockingAlarm } from './alarms.ts';
 import { conditionsOf } from './conditions.ts';
 import { reconcileLimits } from './limits.ts';
 import type { ArbiterResult } from './operations/arbiter.ts';
-import { haltReasonOf, hasQuorum, type MemberState, voters } from './state.ts';
+import { haltReasonOf, hasQuorum, isHealthy, isLost, type MemberState, voters } from './state.ts';
 import type { PlanInput, Report, Reporter, StepOutcome } from './step.ts';
 import { warningStatus } from './warnings.ts';
 
@@ -152,13 +152,11 @@ function phaseOf(input: PlanInput, outcome: StepOutcome): ClusterPhase {
   if (!hasQuorum(state)) return 'QuorumLost';
   if (writeBlockingAlarm(state) !== undefined || outcome.then === 'fail') return 'Degraded';
   if (outcome.then === 'continue') return 'Healthy';
-  const hasUnhealthyVoter = voters(state).some(
-    (one) => !one.health.isHealthy && !isStarting(input, one),
-  );
+  const hasUnhealthyVoter = voters(state).some((one) => !isHealthy(one) && !isStarting(input, one));
   const isPlannedRestart = outcome.reason === 'RollingOut' || outcome.reason === 'ChangingTls';
   const isShort =
     voters(state).length < cluster.spec.size &&
-    state.members.some(({ isLearner, liveness }) => isLearner && liveness.state === 'Down');
+    state.members.some(({ isLearner, verdict }) => isLearner && verdict.state === 'Down');
   return (hasUnhealthyVoter && !isPlannedRestart) || isShort ? 'Degraded' : 'Progressing';
 }
 
@@ -171,10 +169,10 @@ function isStarting({ cluster, nowMs }: PlanInput, member: MemberState): boolean
   const { instance } = member;
   if (status?.phase !== 'Creating' && status?.phase !== 'Progressing') return false;
   const before = status.members.find(({ name }) => name === member.name);
-  if (before === undefined || member.loss) return false;
+  if (before === undefined || isLost(member)) return false;
   const isCurrent = instance?.templateHash === member.workload?.templateHash;
   if (isCurrent && instance?.isBeingDeleted === false) {
-    if (member.liveness.state === 'Down' || instance.lastEnd !== '') return false;
+    if (member.verdict.state === 'Down' || instance.lastEnd !== '') return false;
   }
   if (!before.isHealthy) {
     return nowMs - Date.parse(before.lastTransitionTime) < reconcileLimits.startingMs;

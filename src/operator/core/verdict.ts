@@ -1,47 +1,59 @@
-/** Derives a member's liveness for all features: its state, the cause, and since when. */
+/** Gives each member its one verdict. */
 
 import { defaultUpdateStrategy } from '../api/cluster/upgrades.ts';
 import type { MemberStatus } from '../api/etcd-cluster.ts';
 import { reconcileLimits } from './limits.ts';
+import { type Leadership, lossOf, problemOf } from './member-problem.ts';
+import { nodeProblemOf } from './node-problem.ts';
+import type { ObservedInstance } from './observed.ts';
 import {
   cannotPullImage,
-  hasData,
   isDiskFull,
   isOutOfMemory,
   isStuck,
   isUnschedulable,
+  volumeHasData,
 } from './pod-state.ts';
-import type { ObservedInstance } from './observed.ts';
-import type { AssessedMember, Liveness, MemberState } from './state.ts';
-import { isServing } from './state.ts';
+import type { Problem } from './problem-kinds.ts';
+import {
+  isServing,
+  type MemberFacts,
+  type MemberState,
+  type Tristate,
+  type Verdict,
+} from './state.ts';
 import type { StepInput } from './step.ts';
 import { isUnproven } from './template/last-good.ts';
+import { dataOf, voteOf } from './voting-status.ts';
 
-type Unjudged = Omit<AssessedMember, 'liveness'>;
-type Symptom = Omit<Liveness, 'sinceMs'>;
+type Symptom = Pick<Verdict, 'state' | 'cause'>;
 
-export function livenessOf(
+/** Whether a member votes depends on the others' states, so that is judged last. */
+export function judgeMembers(
   input: StepInput,
-  member: Unjudged,
-  hasQuorumOrElection: boolean,
-): Liveness {
-  const seen = symptomOf(input, member);
-  const mayHang =
-    !member.old &&
-    (seen.state === 'Starting' || seen.state === 'Unready') &&
-    member.instance?.isBeingDeleted === false &&
-    !member.instance.isReady;
-  const hung = { state: 'Down', cause: seen.cause ?? 'Hang' } as const;
-  const symptom = mayHang && hasFailedUpdate(input, member, hasQuorumOrElection) ? hung : seen;
-  const sinceMs = sinceOf(input, member, symptom, hasQuorumOrElection);
-  return { ...(mayHang && isSilentTooLong(input, member, sinceMs) ? hung : symptom), sinceMs };
+  members: readonly MemberFacts[],
+  around: Leadership & { readonly hasQuorumOrElection: boolean },
+): readonly MemberState[] {
+  const judged = members.map((member) => {
+    const loss = lossOf(input, member);
+    const nodeProblem = nodeProblemOf(input, member);
+    const problem = loss ?? (nodeProblem ? { kind: 'Node' } : problemOf(input, member, around));
+    const seen: Symptom = loss
+      ? { state: 'Lost', cause: volumeHasData(member) ? 'Data' : 'Volume' }
+      : symptomOf(input, member, problem);
+    const { state, cause, sinceMs } = withHang(input, member, seen, around.hasQuorumOrElection);
+    const hasData = dataOf(input.cluster, member, { state, nodeProblem });
+    const votes = 'unknown' as Tristate;
+    return { ...member, verdict: { state, cause, sinceMs, problem, nodeProblem, hasData, votes } };
+  });
+  for (const one of judged) one.verdict.votes = voteOf(input, one, judged, around);
+  return judged;
 }
 
-function symptomOf({ observed }: StepInput, member: Unjudged): Symptom {
-  const { health, loss, instance, report, workload, volume, identity, nodeProblem } = member;
-  if (health.isHealthy) return { state: 'Healthy' };
-  if (loss !== undefined) return { state: 'Lost', cause: hasData(member) ? 'Data' : 'Volume' };
-  if (nodeProblem) return { state: 'Down', cause: 'Node' };
+function symptomOf({ observed }: StepInput, member: MemberFacts, problem?: Problem): Symptom {
+  const { instance, report, workload, volume, identity } = member;
+  if (problem === undefined) return { state: 'Healthy', cause: undefined };
+  if (problem.kind === 'Node') return { state: 'Down', cause: 'Node' };
   const isRefused = workload
     ? workload.refusal !== undefined
     : identity && observed.refusedWrites?.some(({ what }) => what.endsWith(` ${member.name}`));
@@ -58,7 +70,25 @@ function symptomOf({ observed }: StepInput, member: Unjudged): Symptom {
   return { state: member.logEnd === undefined ? 'Starting' : 'Unready', cause };
 }
 
-function failureOf(instance: ObservedInstance): Liveness['cause'] {
+/** Adds since when the symptom has lasted. A start that an update or the time has given up hangs. */
+function withHang(
+  input: StepInput,
+  member: MemberFacts,
+  seen: Symptom,
+  hasQuorumOrElection: boolean,
+) {
+  const mayHang =
+    !member.old &&
+    (seen.state === 'Starting' || seen.state === 'Unready') &&
+    member.instance?.isBeingDeleted === false &&
+    !member.instance.isReady;
+  const hung = { state: 'Down', cause: seen.cause ?? 'Hang' } as const;
+  const symptom = mayHang && hasFailedUpdate(input, member, hasQuorumOrElection) ? hung : seen;
+  const sinceMs = sinceOf(input, member, symptom, hasQuorumOrElection);
+  return { ...(mayHang && isSilentTooLong(input, member, sinceMs) ? hung : symptom), sinceMs };
+}
+
+function failureOf(instance: ObservedInstance): Verdict['cause'] {
   const { container, restartCount } = instance;
   if (cannotPullImage(instance)) return 'Image';
   if (isUnschedulable(instance)) return 'Scheduling';
@@ -75,7 +105,7 @@ function failureOf(instance: ObservedInstance): Liveness['cause'] {
 /** Whether the update has given the member up, and its process does no work for the cluster. */
 function hasFailedUpdate(
   input: StepInput,
-  member: Unjudged,
+  member: MemberFacts,
   hasQuorumOrElection: boolean,
 ): boolean {
   const { failedMember, phase } = input.cluster.status?.update ?? {};
@@ -89,7 +119,7 @@ function hasFailedUpdate(
  * No update judges a member after a manual edit, or on a template that the spec has left. On a
  * proven template silence is no evidence: a member opens its port only once it has heard a leader.
  */
-function isSilentTooLong(input: StepInput, member: Unjudged, sinceMs: number): boolean {
+function isSilentTooLong(input: StepInput, member: MemberFacts, sinceMs: number): boolean {
   const { report, logEnd, workload, instance } = member;
   if ((report ?? logEnd ?? instance?.restoringSinceMs) !== undefined) return false;
   const { deadlineMs } = input.cluster.spec.updateStrategy ?? defaultUpdateStrategy;
@@ -100,12 +130,12 @@ function isSilentTooLong(input: StepInput, member: Unjudged, sinceMs: number): b
 /** A crash loop alternates between Starting and Down. A new template or node gets a new chance. */
 function sinceOf(
   { cluster: { status }, nowMs }: StepInput,
-  { name, workload, health }: Unjudged,
+  { name, workload }: MemberFacts,
   now: Symptom,
   hasQuorumOrElection: boolean,
 ): number {
   const before = status?.members.find((one) => one.name === name);
-  if (before?.isHealthy !== health.isHealthy) return nowMs;
+  if (before?.isHealthy !== (now.state === 'Healthy')) return nowMs;
   // 0.3.0 and earlier recorded only the phase.
   if (before.since === undefined) return Date.parse(before.lastTransitionTime);
   // Without a leader every member is unready.
@@ -117,24 +147,8 @@ function sinceOf(
   return isSame ? Date.parse(before.since) : nowMs;
 }
 
-/** Whether a different template may fix the member. */
-export function mayNeedNewTemplate({
-  liveness: { state, cause },
-  instance,
-  old,
-}: AssessedMember): boolean {
-  if (old || state === 'Lost' || cause === undefined || cause === 'Network') return false;
-  if (cause !== 'Node' && cause !== 'Volume') return true;
-  return instance?.isBeingDeleted === false && isUnschedulable(instance);
-}
-
-/** Whether the member stays down until its template changes, so a restart costs no vote. */
-export function cannotStart(member: AssessedMember): boolean {
-  return member.liveness.state === 'Down' && mayNeedNewTemplate(member);
-}
-
 /** Whether it has served nothing for longer than a restart or a probe takes. */
 export function isDown({ cluster, nowMs }: StepInput, member: MemberState): boolean {
   if (isServing(member) || cluster.status?.leaderID === '') return false;
-  return nowMs - member.liveness.sinceMs >= reconcileLimits.downMsMin;
+  return nowMs - member.verdict.sinceMs >= reconcileLimits.downMsMin;
 }

@@ -93,7 +93,7 @@ test('a voter has the voting status of its state, and a learner never has a vote
     const expected = voters.map((state) => states[state].slice(1));
     // A local list may lack the learner's promotion.
     if (learner) expected.push([hasLeader ? 'no' : 'unknown', states[learner][2]]);
-    const found = input.state.members.map(({ votes, hasData }) => [votes, hasData]);
+    const found = input.state.members.map(({ verdict }) => [verdict.votes, verdict.hasData]);
     assert.deepEqual(found, expected, name);
   }
 });
@@ -158,7 +158,7 @@ test('no status changes who votes, or whether a quorum is lost', () => {
   );
   const judged = ({ state, cluster }: ReturnType<typeof inputFor>) => [
     state.membership,
-    state.members.map(({ votes, hasData }) => [votes, hasData]),
+    state.members.map(({ verdict }) => [verdict.votes, verdict.hasData]),
     lostQuorumOf(state, cluster),
   ];
   for (const one of all)

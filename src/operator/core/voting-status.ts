@@ -7,32 +7,19 @@ import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { maybeOrdinal } from '../resources/names.ts';
 import { recordedMember } from './identity.ts';
 import { reconcileLimits } from './limits.ts';
-import { cannotStart } from './verdict.ts';
-import { awaitsRestart, isStuckTerminating } from './pod-state.ts';
 import { plainUrl } from './member-plan.ts';
+import type { Leadership } from './member-problem.ts';
 import type { Membership } from './membership.ts';
 import type { ListedMember } from './observed.ts';
-import type { AssessedMember, ClusterState, MemberState, Tristate, VotingStatus } from './state.ts';
+import { awaitsRestart, isStuckTerminating, isUnschedulable } from './pod-state.ts';
+import type { ClusterState, MemberFacts, MemberState, Tristate, Verdict } from './state.ts';
 import type { StepInput } from './step.ts';
 
-type Around = Pick<ClusterState, 'membership' | 'tls'> & {
-  readonly members: readonly AssessedMember[];
-  /** 0n without a leader. */
-  readonly leaderId: bigint;
-};
-
-export function votingStatusOf(
-  input: StepInput,
-  member: AssessedMember,
-  around: Around,
-): VotingStatus {
-  const entry = member.listed ?? entryOf(member, around.membership);
-  const hasData = dataOf(input.cluster, member, entry);
-  return { entry, hasData, votes: voteOf(input, { ...member, entry, hasData }, around) };
-}
-
 /** A member that answers is found by its ID, because an outdated list may have an earlier namesake. */
-function entryOf({ name, report, identity, old }: AssessedMember, { kind, members }: Membership) {
+export function localEntryOf(
+  { name, report, identity, old }: Pick<MemberFacts, 'name' | 'report' | 'identity' | 'old'>,
+  { kind, members }: Membership,
+) {
   if (kind !== 'local') return undefined;
   if (report !== undefined) return members.find(({ id }) => id === report.memberId);
   const peerUrl = plainUrl((identity ?? old)?.peerUrl ?? '');
@@ -41,16 +28,20 @@ function entryOf({ name, report, identity, old }: AssessedMember, { kind, member
   );
 }
 
-function dataOf(cluster: EtcdCluster, member: AssessedMember, entry?: ListedMember): Tristate {
-  const { report, loss, volume, workload, instance, nodeProblem, old } = member;
+export function dataOf(
+  cluster: EtcdCluster,
+  member: MemberFacts,
+  { state, nodeProblem }: Pick<Verdict, 'state' | 'nodeProblem'>,
+): Tristate {
+  const { report, volume, workload, instance, old, entry } = member;
   if (report !== undefined) {
-    if (loss !== undefined) return 'no';
+    if (state === 'Lost') return 'no';
     const isSuspect = report.alarms.includes('CORRUPT') && report.store !== 'as-the-others';
     return isSuspect ? 'unknown' : 'yes';
   }
   const runs = instance?.container.state === 'running' && !instance.isBeingDeleted && !nodeProblem;
   // A running pod holds its deleted claim, and with it the data, until it ends.
-  if (loss !== undefined)
+  if (state === 'Lost')
     return runs && volume?.state === 'deleting' && volume.id === workload?.volumeId
       ? 'unknown'
       : 'no';
@@ -68,21 +59,23 @@ function hasStarted({ status }: EtcdCluster, id: bigint): boolean {
   return recorded !== undefined && (!recorded.isLearner || Boolean(recorded.version));
 }
 
-function voteOf(
+export function voteOf(
   { nowMs }: StepInput,
-  member: AssessedMember & Omit<VotingStatus, 'votes'>,
-  { membership, members, tls, leaderId }: Around,
+  member: MemberState,
+  members: readonly MemberState[],
+  { membership, tls, leaderId }: Leadership,
 ): Tristate {
-  const { name, entry, hasData, report, instance, workload, liveness } = member;
+  const { name, entry, verdict, report, instance, workload } = member;
   const isVoter = entry?.isLearner === false;
   if (membership.kind === 'confirmed' && !isVoter) return 'no';
   // A member whose store differs has no data to recover from, but it still votes.
-  if ((hasData === 'no' && report?.store !== 'alone') || tls.cutOff.includes(name)) return 'no';
+  if ((verdict.hasData === 'no' && report?.store !== 'alone') || tls.cutOff.includes(name))
+    return 'no';
   // Kubelet reports late, so an answer outweighs the pod's status. A member that answers and has
   // missed its deadline may lack only a quorum, which a restart that is under way may bring.
   // An open stream shows that as well as an answer.
   const isIdle =
-    liveness.cause === 'Hang' && (report ?? member.logEnd) !== undefined
+    verdict.cause === 'Hang' && (report ?? member.logEnd) !== undefined
       ? !members.some((one) => isRestarting(one, nowMs))
       : report === undefined;
   if (isIdle && staysDown(member, nowMs)) return 'no';
@@ -95,7 +88,7 @@ function voteOf(
 }
 
 /** A pod whose process has not started for long counts, whatever kubelet says. */
-function staysDown(member: AssessedMember, nowMs: number): boolean {
+function staysDown(member: MemberState, nowMs: number): boolean {
   const { isBeingDeleted, waitingSinceMs = Infinity } = member.instance ?? {};
   const isLate = !isBeingDeleted && nowMs - waitingSinceMs > reconcileLimits.downMsMin;
   return isLate || cannotStart(member);
@@ -105,14 +98,14 @@ function staysDown(member: AssessedMember, nowMs: number): boolean {
  * A restart lasts until the next process answers. A pod that a finalizer holds beyond its grace
  * period may never restart, and a process may never answer without a leader.
  */
-function isRestarting({ instance, workload, liveness }: AssessedMember, nowMs: number): boolean {
-  const isRecent = nowMs - liveness.sinceMs < reconcileLimits.startingMs;
-  if (workload !== undefined && liveness.state === 'Starting' && isRecent) return true;
-  if (instance === undefined || workload === undefined || liveness.state === 'Down') return false;
+function isRestarting({ instance, workload, verdict }: MemberState, nowMs: number): boolean {
+  const isRecent = nowMs - verdict.sinceMs < reconcileLimits.startingMs;
+  if (workload !== undefined && verdict.state === 'Starting' && isRecent) return true;
+  if (instance === undefined || workload === undefined || verdict.state === 'Down') return false;
   return awaitsRestart(instance, workload) && !isStuckTerminating(instance, nowMs);
 }
 
-export type Voter = Omit<VotingStatus, 'entry'> & {
+export type Voter = Pick<Verdict, 'votes' | 'hasData'> & {
   readonly entry: ListedMember;
   readonly member: MemberState | undefined;
 };
@@ -127,7 +120,9 @@ export function listedVoters(
 ): readonly Voter[] {
   const voters = membership.members.filter(({ isLearner }) => !isLearner);
   // A voter of which only the ID is known may be any silent member that the list does not name.
-  const unlisted = members.filter((one) => !one.entry && !one.report && one.hasData !== 'no');
+  const unlisted = members.filter(
+    (one) => !one.entry && !one.report && one.verdict.hasData !== 'no',
+  );
   return voters.map((entry) => {
     const { name } = entry;
     const member =
@@ -135,11 +130,25 @@ export function listedVoters(
     const isOurs =
       !name || (recordedMember(cluster, name) ?? maybeOrdinal(cluster, name)) !== undefined;
     const unseen = isOurs ? 'no' : 'unknown';
-    return { entry, member, votes: member?.votes ?? unseen, hasData: member?.hasData ?? unseen };
+    const { votes = unseen, hasData = unseen } = member?.verdict ?? {};
+    return { entry, member, votes, hasData };
   });
 }
 
 /** Whether the voter is part of a quorum that may still return. */
 export function isAlive({ votes, hasData }: Voter): boolean {
   return votes !== 'no' || hasData !== 'no';
+}
+
+/** Whether a different template may fix the member. */
+export function mayNeedNewTemplate({ verdict, instance, old }: MemberState): boolean {
+  const { state, cause } = verdict;
+  if (old || state === 'Lost' || cause === undefined || cause === 'Network') return false;
+  if (cause !== 'Node' && cause !== 'Volume') return true;
+  return instance?.isBeingDeleted === false && isUnschedulable(instance);
+}
+
+/** Whether the member stays down until its template changes, so a restart costs no vote. */
+export function cannotStart(member: MemberState): boolean {
+  return member.verdict.state === 'Down' && mayNeedNewTemplate(member);
 }

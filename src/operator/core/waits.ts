@@ -1,8 +1,8 @@
 import { reconcileAnnotation } from '../api/etcd-cluster.ts';
 import { reconcileLimits } from './limits.ts';
-import { describeMemberProblems } from './member-reason.ts';
+import { describeMemberProblems, withReason } from './member-reason.ts';
 import { memberSubject, phaseRequester, requester } from './operations/request.ts';
-import { haltReasonOf, hasQuorum, withReason } from './state.ts';
+import { haltReasonOf, hasQuorum } from './state.ts';
 import { blockedBy, fail, type PlanInput, proceed, type StepOutcome, waitFor } from './step.ts';
 
 /** The steps that take no action, and only report what the cluster waits for. */
@@ -42,7 +42,7 @@ export const awaitQuorum = phaseRequester({ ...waiting, cause: 'Quorum' }, {}, (
 /** Gives every unhealthy member a deadline, also if no feature has anything to do for it. */
 export const awaitHealth = requester({ order: 'Health' }, (input) =>
   input.state.members
-    .filter(({ listed, health }) => listed !== undefined && !health.isHealthy)
+    .filter(({ listed, verdict }) => listed !== undefined && verdict.state !== 'Healthy')
     .map((member) => ({
       ...{ ...waiting, cause: 'Health', ...memberSubject(member) },
       outcome: blockedBy('WaitingForHealth', withReason(member)),

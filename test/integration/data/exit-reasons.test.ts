@@ -13,7 +13,10 @@ import {
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { ExitReason } from '../../../src/base/reports/exit-reason.ts';
-import * as health from '../../../src/operator/core/pod-state.ts';
+import { lossOf } from '../../../src/operator/core/member-problem.ts';
+import { exitsWithoutData } from '../../../src/operator/core/pod-state.ts';
+import type { MemberFacts } from '../../../src/operator/core/state.ts';
+import type { StepInput } from '../../../src/operator/core/step.ts';
 import { type MemberConfig, MemberProcess } from '../../support/processes/member-process.ts';
 import { type ProcessCluster, withCluster } from '../../support/processes/process-cluster.ts';
 import { changeStoredBytes } from '../../support/storage/damage.ts';
@@ -38,6 +41,7 @@ async function exitOf(member: MemberProcess, cluster: string, state: 'new' | 'ex
 /** What the operator concludes about a member that keeps exiting like this. */
 function verdictOf({ code, output }: Exit) {
   const facts = {
+    identity: {},
     workload: { volumeId: 'v' },
     volume: { state: 'bound', id: 'v' },
     instance: {
@@ -46,13 +50,14 @@ function verdictOf({ code, output }: Exit) {
       lastOutput: output,
       lastEnd: `Error (exit code ${code})`,
     },
-  } as health.MemberFacts;
-  return { loss: health.dataLossOf(facts, ''), lacksData: health.exitsWithoutData(facts, 0) };
+  } as MemberFacts;
+  const input = { cluster: { spec: { storageSpec: { medium: '' } } }, observed: {} } as StepInput;
+  return { loss: lossOf(input, facts)?.kind, lacksData: exitsWithoutData(facts, 0) };
 }
 
 const verdicts = {
-  NoData: { loss: 'its volume is unexpectedly empty', lacksData: true },
-  DamagedData: { loss: 'its data cannot be read', lacksData: true },
+  NoData: { loss: 'VolumeEmpty', lacksData: true },
+  DamagedData: { loss: 'DataDamaged', lacksData: true },
   NoPeer: { loss: undefined, lacksData: true },
   Other: { loss: undefined, lacksData: false },
 } satisfies Record<ExitReason, unknown>;

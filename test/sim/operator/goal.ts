@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { ReconcileResult } from '../../../src/operator/core/pass.ts';
-import { ownMembers } from '../../../src/operator/core/state.ts';
+import { isHealthy, ownMembers } from '../../../src/operator/core/state.ts';
 import { checkAccess, checkBackupLogin } from './access.ts';
 import { checkAuthorities } from './authorities.ts';
 import type { World } from './cluster-model.ts';
@@ -32,9 +32,7 @@ export function checkStopped({
 export function checkGoal(world: World, { state }: ReconcileResult, asked: number): void {
   const { spec, status } = world.cluster;
   const { size } = spec;
-  const done = ownMembers(state).filter(
-    (one) => one.health.isHealthy && one.isUpdated && !one.isLearner,
-  );
+  const done = ownMembers(state).filter((one) => isHealthy(one) && one.isUpdated && !one.isLearner);
   // The pod of a removed member stays on a dead node, and so does its volume.
   const isHeld = (name: string): boolean => world.instances.get(name)?.endsByMs !== undefined;
   const used = [...world.volumes].filter(([name, { retained }]) => !retained && !isHeld(name));

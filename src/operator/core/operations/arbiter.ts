@@ -4,16 +4,19 @@ import type { Operation } from '../../api/cluster/operation.ts';
 import { formatRemedy, type Remedy } from '../../api/cluster/remedies.ts';
 import { defaultUpdateStrategy } from '../../api/cluster/upgrades.ts';
 import { isoSeconds, joinSentences } from '../../api/conditions.ts';
-import type { Action } from '../action.ts';
-import { event } from '../action.ts';
+import { type Action, event } from '../action.ts';
 import { reconcileLimits } from '../limits.ts';
 import { withKnownRefusals } from '../refusals.ts';
 import { hasQuorum, isServing, recordedVoters, voters } from '../state.ts';
-import type { PlanInput, StepOutcome } from '../step.ts';
-import { describeOutcome, proceed } from '../step.ts';
+import { describeOutcome, type PlanInput, proceed, type StepOutcome } from '../step.ts';
 import { overdueRemedies } from './remedy.ts';
-import type { OperationRequest, Subject } from './request.ts';
-import { operationsIn, operationTable, subjectOf } from './request.ts';
+import {
+  type OperationRequest,
+  operationsIn,
+  operationTable,
+  type Subject,
+  subjectOf,
+} from './request.ts';
 import { isFenced, sizeRequests } from './size.ts';
 
 export type ArbiterResult = {
@@ -90,7 +93,7 @@ function dueNow(input: PlanInput, wanted: readonly Entry[]): readonly Entry[] {
   const urgent = [...pressing, ...scaling];
   const isAtRest =
     urgent.every(({ rank }) => rank === 'Last') &&
-    input.state.members.every(({ health, isRemoved }) => health.isHealthy || isRemoved);
+    input.state.members.every(({ verdict, isRemoved }) => verdict.state === 'Healthy' || isRemoved);
   if (!isAtRest) return urgent;
   return [...urgent, ...wanted.filter((entry) => canWait(entry) && !entry.window)];
 }
@@ -116,7 +119,7 @@ function contenders(input: PlanInput, due: readonly Entry[]): readonly Entry[] {
 /** A member that is about to leave is not restarted, unless it may keep its successor off a node. */
 function restartsLeavingMember({ state }: PlanInput, entry: Entry, due: readonly Entry[]): boolean {
   if (entry.kind !== 'Update' || entry.phase !== 'Starting') return false;
-  if (state.members.some(({ liveness }) => liveness.cause === 'Scheduling')) return false;
+  if (state.members.some(({ verdict }) => verdict.cause === 'Scheduling')) return false;
   const isUp = state.members.some((member) => member.name === entry.member && isServing(member));
   return (
     isUp && due.some(({ needsSuccessor, member }) => needsSuccessor && member === entry.member)

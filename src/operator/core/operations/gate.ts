@@ -3,13 +3,21 @@
  * removal each need a permit. Only this file issues one, after its checks or for a named exemption.
  */
 import type { Permit } from '../action.ts';
-import { cannotStart } from '../verdict.ts';
-import { hasOutdatedRevision } from '../pod-state.ts';
+import { withReason } from '../member-reason.ts';
 import type { ObservedWorkload } from '../observed.ts';
+import { hasOutdatedRevision } from '../pod-state.ts';
 import { reschedulingBlocker } from '../scheduling.ts';
-import type { MemberState } from '../state.ts';
-import { hasQuorum, isServing, ownMembers, quorumOf, voters, withReason } from '../state.ts';
+import {
+  hasQuorum,
+  isHealthy,
+  isServing,
+  type MemberState,
+  ownMembers,
+  quorumOf,
+  voters,
+} from '../state.ts';
 import type { PlanInput } from '../step.ts';
+import { cannotStart } from '../voting-status.ts';
 
 export type Change =
   | { readonly kind: 'add' }
@@ -95,7 +103,8 @@ function permitFor(
  * fix. A learner that can start takes its turn like any member.
  */
 export function nonVotingPermit(member: MemberState): Permit | undefined {
-  if (member.votes !== 'no' || (member.listed?.isLearner && !cannotStart(member))) return undefined;
+  if (member.verdict.votes !== 'no' || (member.listed?.isLearner && !cannotStart(member)))
+    return undefined;
   return permitFor('NoVote', member.workload);
 }
 
@@ -114,7 +123,7 @@ export function mayRemove(input: PlanInput, member: MemberState): boolean {
 }
 
 function learnerIsHealthy({ member }: Case): string | undefined {
-  return member.health.isHealthy ? undefined : `learner ${withReason(member)}`;
+  return isHealthy(member) ? undefined : `learner ${withReason(member)}`;
 }
 
 /** One more voter may raise the quorum by one. */
@@ -130,8 +139,7 @@ function mayGrow(present: readonly MemberState[]): boolean {
 function otherVotersAreHealthy({ member, others }: Case): string | undefined {
   // Members that only a sidecar keeps unready do vote, and would wait for each other for ever.
   const ill = others.find(
-    (voter) =>
-      !voter.health.isHealthy && !(isUnreadyBySidecar(voter) && isUnreadyBySidecar(member)),
+    (voter) => !isHealthy(voter) && !(isUnreadyBySidecar(voter) && isUnreadyBySidecar(member)),
   );
   return ill && `the next member waits for ${withReason(ill)}`;
 }
@@ -150,7 +158,7 @@ function learnerHasProvedTemplate(restart: Case): string | undefined {
 function mayOvertake({ input, member, others }: Case, learner: MemberState): boolean {
   // A guessed list may lack the learner's promotion, and the restart would take a second vote.
   if (input.state.membership.isGuessed) return false;
-  const { cause } = learner.liveness;
+  const { cause } = learner.verdict;
   const canBeSpared = others.length >= 2;
   if (cause === 'Scheduling') {
     // The voter's old anti-affinity may be what keeps the learner off the nodes.
@@ -164,7 +172,7 @@ function mayOvertake({ input, member, others }: Case, learner: MemberState): boo
 
 /** A cordon or a taint spares the running pod, but not its replacement. No rollback would help. */
 function nextPodHasNode({ input, member }: Case): string | undefined {
-  if (input.observed.isPlacementUnread && member.votes !== 'no')
+  if (input.observed.isPlacementUnread && member.verdict.votes !== 'no')
     return `${member.name} is not restarted until the nodes and PersistentVolumes have been read`;
   const lack = reschedulingBlocker(input, member);
   if (lack === undefined) return undefined;
@@ -184,29 +192,31 @@ function quorumSurvivesStop({ member, others }: Case): string | undefined {
 /** A serving voter does not leave while another is unhealthy, which may have to leave instead. */
 function noFailedVoterStays({ member, others }: Case): string | undefined {
   if (member.isLearner || !isServing(member)) return undefined;
-  const ill = others.find(({ health }) => !health.isHealthy);
+  const ill = others.find((one) => !isHealthy(one));
   return ill && `waiting for ${ill.name} before removing a member`;
 }
 
 function quorumSurvivesRemoval({ member, others }: Case): string | undefined {
   if (member.isLearner) return undefined;
   // A voter whose store differs still votes, and could otherwise never leave beside a lost one.
-  const differing = others.filter(({ votes, hasData }) => votes === 'yes' && hasData !== 'yes');
+  const differing = others.filter(
+    ({ verdict }) => verdict.votes === 'yes' && verdict.hasData !== 'yes',
+  );
   const voting = reliableVotes(others) + (member.report === undefined ? differing.length : 0);
   if (voting >= quorumOf(others.length)) return undefined;
   return `${member.name} cannot be removed yet: the others would have no quorum`;
 }
 
 /** Whether the server runs, and only another container keeps its pod unready. */
-export function isUnreadyBySidecar({ liveness: { state, cause }, report }: MemberState): boolean {
+export function isUnreadyBySidecar({ verdict: { state, cause }, report }: MemberState): boolean {
   return state === 'Unready' && cause === 'Pod' && report !== undefined && !report.isLoading;
 }
 
 /** A voter that lags or is unready does vote, but no change relies on it. */
 function reliableVotes(members: readonly MemberState[]): number {
-  return healthyCount(members.filter(({ votes }) => votes === 'yes'));
+  return healthyCount(members.filter(({ verdict }) => verdict.votes === 'yes'));
 }
 
 export function healthyCount(members: readonly MemberState[]): number {
-  return members.filter(({ health }) => health.isHealthy).length;
+  return members.filter(isHealthy).length;
 }

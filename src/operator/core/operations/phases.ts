@@ -1,10 +1,8 @@
 /** The phases that operations are made of. Each change of a member passes the gate here. */
 
 import type { Reason } from '../../api/reasons.ts';
-import type { Action, Permit } from '../action.ts';
-import { event, workloadNamed } from '../action.ts';
+import { type Action, event, type Permit, workloadNamed } from '../action.ts';
 import { reconcileLimits } from '../limits.ts';
-import { isStuckTerminating } from '../pod-state.ts';
 import {
   freeNames,
   joiningBootstrap,
@@ -12,16 +10,30 @@ import {
   memberPlan,
   volumePlan,
 } from '../member-plans.ts';
+import { withReason } from '../member-reason.ts';
 import type { ObservedWorkload } from '../observed.ts';
-import type { ClusterState, MemberState } from '../state.ts';
-import { isInMemory, membersToCall, ownMembers, voters, withReason } from '../state.ts';
-import type { PlanInput, StepOutcome } from '../step.ts';
-import { act, blockedBy, fail, waitFor } from '../step.ts';
+import { isStuckTerminating } from '../pod-state.ts';
+import {
+  type ClusterState,
+  isHealthy,
+  isInMemory,
+  type MemberState,
+  membersToCall,
+  ownMembers,
+  voters,
+} from '../state.ts';
+import { act, blockedBy, fail, type PlanInput, type StepOutcome, waitFor } from '../step.ts';
 import { isRestartDue } from '../template/data-format.ts';
 import { newVolumeSize } from '../template/volume-growth.ts';
 import { withheldRemoval } from '../unsupported-members.ts';
-import type { Change, Exemption } from './gate.ts';
-import { exempt, gate, isUnreadyBySidecar, requestPermit } from './gate.ts';
+import {
+  type Change,
+  type Exemption,
+  exempt,
+  gate,
+  isUnreadyBySidecar,
+  requestPermit,
+} from './gate.ts';
 import type { Turn } from './request.ts';
 
 /** Checks the gate. A leader first transfers leadership, and is disrupted in a later pass. */
@@ -64,7 +76,7 @@ export function planLeaderTransfer(
   reason: Reason,
 ): StepOutcome {
   const [target] = voters(state)
-    .filter((member) => member !== leader && member.health.isHealthy)
+    .filter((member) => member !== leader && isHealthy(member))
     .sort(
       (a, b) =>
         Number(b.isUpdated) - Number(a.isUpdated) ||
@@ -123,7 +135,7 @@ export function removal(
   why: string,
   permit: Permit,
 ): readonly Action[] {
-  const { name, loss } = member;
+  const { name, verdict } = member;
   const memberId = member.listed?.id ?? 0n;
   const message = `removed member ${name} (${memberId.toString(16)}): ${why}`;
   return [
@@ -134,8 +146,8 @@ export function removal(
       permit,
       via: membersToCall(state).filter((one) => one !== name),
     },
-    ...(loss ? [event('Warning', 'VolumeLost', `${name}: ${why}`)] : []),
-    event(loss ? 'Warning' : 'Normal', 'MemberRemoved', message),
+    ...(verdict.state === 'Lost' ? [event('Warning', 'VolumeLost', `${name}: ${why}`)] : []),
+    event(verdict.state === 'Lost' ? 'Warning' : 'Normal', 'MemberRemoved', message),
   ];
 }
 
@@ -167,10 +179,10 @@ export function join(input: PlanInput, predecessor?: string): Turn {
 }
 
 function catchUp(input: PlanInput, learner: MemberState, predecessor?: string): StepOutcome {
-  const { name, workload, report, health, isUpdated, liveness, loss } = learner;
-  if (workload === undefined && !loss) return start(input, learner, predecessor);
-  if (!health.isHealthy) {
-    const wait = isUpdated && liveness.cause === undefined ? waitFor : blockedBy;
+  const { name, workload, report, verdict, isUpdated } = learner;
+  if (workload === undefined && verdict.state !== 'Lost') return start(input, learner, predecessor);
+  if (verdict.state !== 'Healthy') {
+    const wait = isUpdated && verdict.cause === undefined ? waitFor : blockedBy;
     return wait('PromotingMember', `learner ${withReason(learner)}`);
   }
   // As the second voter it could not restart without an outage.

@@ -11,8 +11,9 @@ import {
 } from '../../api/conditions.ts';
 import { activeRestore, isOfRestoredCluster } from '../active-restore.ts';
 import { reconcileLimits } from '../limits.ts';
-import { isDown } from '../verdict.ts';
 import { lossOfAllData } from '../lost-data.ts';
+import { unhealthyReason } from '../member-reason.ts';
+import { nodeDeletionRemedy, nodeRemedy } from '../node-problem.ts';
 import {
   awaitsRestart,
   exitsAsRemoved,
@@ -22,13 +23,11 @@ import {
   isStuckTerminating,
   mayHaveServed,
 } from '../pod-state.ts';
-import { unhealthyReason } from '../member-reason.ts';
-import { nodeDeletionRemedy } from '../node-problem.ts';
 import { cordonKey, matches } from '../scheduling.ts';
-import type { Liveness, MemberState } from '../state.ts';
-import { hasQuorum } from '../state.ts';
+import { hasQuorum, type MemberState, type Verdict } from '../state.ts';
 import { describeOutcome, type PlanInput, type StepInput } from '../step.ts';
 import { isGrowing } from '../template/volume-growth.ts';
+import { isDown } from '../verdict.ts';
 import { listedVoters } from '../voting-status.ts';
 import { mayRemove } from './gate.ts';
 import type { OperationRequest } from './request.ts';
@@ -43,7 +42,7 @@ export const otherImagePatch = { image: 'IMAGE', version: null, imageRegistry: n
 export const largerVolumesPatch = { storageSpec: { volumeSizeRequest: 'SIZE' } };
 
 /** The causes that a new member would have too. */
-const corrections: Partial<Record<NonNullable<Liveness['cause']>, Correction>> = {
+const corrections: Partial<Record<NonNullable<Verdict['cause']>, Correction>> = {
   Image: ['correct the pull secrets in spec.podTemplate, or spec.image', otherImagePatch],
   Memory: [
     'raise spec.podTemplate.spec.resources.limits.memory',
@@ -145,8 +144,8 @@ export function urgentRemedies(input: PlanInput): readonly Remedy[] {
   if (lossOfAllData(input) !== undefined) return [];
   const isOut = state.hasFormed && !hasQuorum(state) && !state.isElecting;
   return state.members
-    .filter(({ liveness, old }) => liveness.state === 'Down' && !old)
-    .filter(({ liveness: { cause } }) => cause !== 'Crash' && cause !== 'Hang')
+    .filter(({ verdict, old }) => verdict.state === 'Down' && !old)
+    .filter(({ verdict: { cause } }) => cause !== 'Crash' && cause !== 'Hang')
     .flatMap((member) => memberRemedies(input, member))
     .filter(({ cause }) => isOut || ['Memory', 'VolumeFull', 'NodeCordoned'].includes(cause));
 }
@@ -160,8 +159,8 @@ export const cannotRunReason = 'MemberCannotRun';
 export function persistentFailure(input: PlanInput): Cause | undefined {
   const remedies = input.state.members.flatMap((member) => {
     const cause = lastingCauseOf(input, member);
-    const liveness = { ...member.liveness, state: 'Down', cause } as const;
-    return cause === undefined ? [] : memberRemedies(input, { ...member, liveness });
+    const verdict = { ...member.verdict, state: 'Down', cause } as const;
+    return cause === undefined ? [] : memberRemedies(input, { ...member, verdict });
   });
   if (remedies.length === 0) return undefined;
   const problems = [...new Set(remedies.map(({ problem }) => problem))].join('; ');
@@ -172,9 +171,9 @@ export function persistentFailure(input: PlanInput): Cause | undefined {
   };
 }
 
-function lastingCauseOf({ cluster, nowMs }: PlanInput, member: MemberState): Liveness['cause'] {
-  const { instance, workload, volume, report, isUpdated, loss } = member;
-  if (!instance || !workload || report || loss || !isUpdated) return undefined;
+function lastingCauseOf({ cluster, nowMs }: PlanInput, member: MemberState): Verdict['cause'] {
+  const { instance, workload, volume, report, isUpdated, verdict } = member;
+  if (!instance || !workload || report || verdict.state === 'Lost' || !isUpdated) return undefined;
   if (instance.isBeingDeleted || awaitsRestart(instance, workload)) return undefined;
   const { container } = instance;
   if (container.state === 'waiting' && container.reason === 'InvalidImageName') return 'Image';
@@ -192,9 +191,9 @@ export function forMember(
   member: MemberState,
   ...suggestions: readonly Suggestion[]
 ): readonly Remedy[] {
-  const { name, liveness } = member;
+  const { name, verdict } = member;
   const trouble = {
-    reason: liveness.cause ?? liveness.state,
+    reason: verdict.cause ?? verdict.state,
     message: `${name}: ${unhealthyReason(member)}`,
   };
   return remediesFor(trouble, ...suggestions).map((remedy) => ({ ...remedy, member: name }));
@@ -224,22 +223,22 @@ export function retainVolumeRemedy(
 }
 
 function memberRemedies(input: PlanInput, member: MemberState): readonly Remedy[] {
-  const { name, health, isRemoved, liveness } = member;
-  if (health.isHealthy || isRemoved) return [];
+  const { name, verdict, isRemoved } = member;
+  if (verdict.state === 'Healthy' || isRemoved) return [];
   if (input.cluster.status?.fencedMembers?.includes(name)) return [unfenceRemedy(input, name)];
-  return liveness.state === 'Lost' ? [] : forMember(member, ...suggestionsFor(input, member));
+  return verdict.state === 'Lost' ? [] : forMember(member, ...suggestionsFor(input, member));
 }
 
 function suggestionsFor(input: PlanInput, member: MemberState): readonly Suggestion[] {
   const { cluster, settings, state, nowMs } = input;
-  const { name, old, report, liveness } = member;
-  const isUnreached = liveness.cause === 'Network';
+  const { name, old, report, verdict } = member;
+  const isUnreached = verdict.cause === 'Network';
   // An operator that is cut off knows nothing against any member.
   if (old && !(isUnreached && state.isUnseen)) {
     // Without a quorum, one that answers is a survivor.
     if (hasQuorum(state) ? !mayRemove(input, member) : report) return [];
     // One missed answer is no reason to give a member up.
-    if (isUnreached && nowMs - liveness.sinceMs < reconcileLimits.downMsMin) return [];
+    if (isUnreached && nowMs - verdict.sinceMs < reconcileLimits.downMsMin) return [];
     const repair = isUnreached ? 'let the operator reach it' : 'repair its pod';
     return [
       retainVolumeRemedy(input, old.volumeName, `For ${name}, ${repair}, or abandon the member`),
@@ -254,8 +253,8 @@ function suggestionsFor(input: PlanInput, member: MemberState): readonly Suggest
 
 function ownSuggestions(input: PlanInput, member: MemberState): readonly Suggestion[] {
   const { cluster, settings, state, nowMs } = input;
-  const { name, instance, report, nodeProblem } = member;
-  const { cause } = member.liveness;
+  const { name, instance, report } = member;
+  const { cause } = member.verdict;
   const edit = (what: string, spec?: object) => ({
     action: `For ${name}, ${what}`,
     command: spec ? settings.advice.patch(cluster, spec) : settings.advice.edit(cluster),
@@ -280,11 +279,13 @@ function ownSuggestions(input: PlanInput, member: MemberState): readonly Suggest
     return [edit('allow it more time with spec.updateStrategy.progressDeadline', spec)];
   }
   // A new member cures a crash only if the template runs elsewhere.
-  const isProven = state.members.some(({ isUpdated, health }) => isUpdated && health.isHealthy);
+  const isProven = state.members.some(
+    ({ isUpdated, verdict }) => isUpdated && verdict.state === 'Healthy',
+  );
   const replacement =
     isProven || cause === undefined || cause === 'Node' ? replacing(input, member) : [];
   if (replacement.length > 0) return replacement;
-  if (cause === 'Node') return nodeProblem?.remedy ? [nodeProblem.remedy] : [];
+  if (cause === 'Node') return [nodeRemedy(input, member) ?? []].flat();
   if (cause !== undefined)
     return [
       edit(

@@ -1,20 +1,17 @@
 /** The two ways to replace a member: add first, or remove first. Both need a quorum. */
 
 import { defaultRecovery } from '../../api/cluster/recovery.ts';
-import type { Action } from '../action.ts';
-import { event, volumeNamed } from '../action.ts';
+import { type Action, event, volumeNamed } from '../action.ts';
 import { reconcileLimits } from '../limits.ts';
-import { hasData } from '../pod-state.ts';
-import { volumeLostWithNode } from '../node-problem.ts';
+import { deletedNodeOf } from '../node-problem.ts';
+import { volumeHasData } from '../pod-state.ts';
 import { hasAntiAffinityConflict, isEligible, matches } from '../scheduling.ts';
-import type { MemberState } from '../state.ts';
-import { ownMembers, voters } from '../state.ts';
+import { isHealthy, type MemberState, ownMembers, voters } from '../state.ts';
 import type { PlanInput } from '../step.ts';
 import { withheldRemoval } from '../unsupported-members.ts';
 import { awaitEndpointSync } from './endpoint-sync.ts';
 import { gated, join, removal, retire } from './phases.ts';
-import type { OperationRequest, Turn } from './request.ts';
-import { memberSubject } from './request.ts';
+import { memberSubject, type OperationRequest, type Turn } from './request.ts';
 
 type Exchange = Omit<OperationRequest, keyof Turn> & { readonly why?: string };
 
@@ -34,7 +31,7 @@ export function replaceMember(
   const { length } = ownMembers(state).filter(({ isLearner }) => !isLearner);
   if (length > cluster.spec.size) {
     const { phase, outcome } = retire(input, member, why);
-    const canWait = outcome.then === 'act' && member.health.isHealthy;
+    const canWait = outcome.then === 'act' && isHealthy(member);
     const wait = canWait ? awaitEndpointSync(input, member) : undefined;
     return { ...request, phase, outcome: wait ?? outcome };
   }
@@ -54,8 +51,8 @@ export function replaceMember(
 function holdsLastNode(input: PlanInput, member: MemberState): boolean {
   const { observed, state, nowMs } = input;
   const learner = ownMembers(state).find(({ isLearner }) => isLearner);
-  if (!learner?.isUpdated || learner.liveness.cause !== 'Scheduling') return false;
-  if (voters(state).length < 3 || nowMs - learner.liveness.sinceMs < reconcileLimits.newNodeMsMax)
+  if (!learner?.isUpdated || learner.verdict.cause !== 'Scheduling') return false;
+  if (voters(state).length < 3 || nowMs - learner.verdict.sinceMs < reconcileLimits.newNodeMsMax)
     return false;
   const terms = observed.volumeAffinities?.get(learner.volume?.id ?? '') ?? [];
   const rivals = [...(observed.nodes?.values() ?? [])]
@@ -102,10 +99,10 @@ function keepDamagedVolume(input: PlanInput, member: MemberState, why: string): 
   const { name: memberName, volume } = member;
   const { recovery = defaultRecovery, storageSpec } = cluster.spec;
   const isClaim = volume?.isOwned !== undefined;
-  if (!isClaim || !hasData(member) || recovery.keepDamagedVolumeMs === 0) return [];
+  if (!isClaim || !volumeHasData(member) || recovery.keepDamagedVolumeMs === 0) return [];
   if (storageSpec.retentionPolicy.whenScaled === 'Retain') return [];
   // A claim whose node was deleted can be mounted nowhere. It stays until the cluster is whole.
-  const keptMs = volumeLostWithNode(input, member) === undefined ? recovery.keepDamagedVolumeMs : 0;
+  const keptMs = deletedNodeOf(input, member) === undefined ? recovery.keepDamagedVolumeMs : 0;
   const until = new Date(Math.min(nowMs + keptMs, LATEST_MS)).toISOString();
   return [
     { kind: 'retain-volume', ...volumeNamed(volume), until },

@@ -1,13 +1,18 @@
 /** Scales the cluster to its target size, which depends on what the features have requested. */
 
-import { isDown, mayNeedNewTemplate } from '../verdict.ts';
 import { isServing, ownMembers } from '../state.ts';
-import type { PlanInput } from '../step.ts';
-import { meetsPreconditions } from '../step.ts';
+import { meetsPreconditions, type PlanInput } from '../step.ts';
+import { isDown } from '../verdict.ts';
+import { mayNeedNewTemplate } from '../voting-status.ts';
 import { join, retire } from './phases.ts';
 import { withdrawalRemedy } from './remedy.ts';
-import type { OperationRequest, Subject } from './request.ts';
-import { memberSubject, operationsIn, subjectOf } from './request.ts';
+import {
+  memberSubject,
+  type OperationRequest,
+  operationsIn,
+  type Subject,
+  subjectOf,
+} from './request.ts';
 
 export function sizeRequests(
   input: PlanInput,

@@ -5,8 +5,8 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import { parseTemplate } from '../../resources/member-stateful-set.ts';
 import { memoized, oncePer } from '../../resources/memoize.ts';
-import type { MemberFacts } from '../pod-state.ts';
 import type { MemberTemplate } from '../member-plan.ts';
+import type { MemberFacts } from '../state.ts';
 import type { StepInput } from '../step.ts';
 
 export function lastGoodOf({ status }: EtcdCluster): MemberTemplate | undefined {

@@ -1,8 +1,15 @@
 import { event, workloadNamed } from '../../core/action.ts';
-import { isRunning } from '../../core/pod-state.ts';
 import { gated } from '../../core/operations/phases.ts';
 import { memberSubject, requester } from '../../core/operations/request.ts';
-import { hasQuorum, type MemberState, quorumOf, voters } from '../../core/state.ts';
+import { isRunning } from '../../core/pod-state.ts';
+import {
+  hasQuorum,
+  isHealthy,
+  isLost,
+  type MemberState,
+  quorumOf,
+  voters,
+} from '../../core/state.ts';
 import {
   blockedBy,
   meetsPreconditions,
@@ -53,7 +60,7 @@ function refusalOf(
   // Without a quorum a running member may be needed for one. A stopped one, as after a hibernation,
   // is not if enough others have their data.
   const able = state.members.filter((one) =>
-    hasQuorum(state) ? one.health.isHealthy : !member.workload && one.volume && !one.loss,
+    hasQuorum(state) ? isHealthy(one) : !member.workload && one.volume && !isLost(one),
   );
   return able.filter(isOther).length >= quorumOf(all.length)
     ? undefined

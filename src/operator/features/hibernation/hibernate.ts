@@ -1,8 +1,8 @@
 import { event } from '../../core/action.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
-import { isRunning } from '../../core/pod-state.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { requester } from '../../core/operations/request.ts';
+import { isRunning } from '../../core/pod-state.ts';
 import { firstBy, type MemberState } from '../../core/state.ts';
 import { act, type PlanInput, proceed, type StepOutcome, waitFor } from '../../core/step.ts';
 import { unsettledFounders } from '../membership/bootstrap.ts';
@@ -19,9 +19,9 @@ export function isHibernating({ cluster, observed, state }: PlanInput): boolean 
 }
 
 /** A deleted claim lasts only as long as its pod, whether or not that has just answered. */
-function holdsDeletedClaim({ volume, instance, report, nodeProblem }: MemberState): boolean {
+function holdsDeletedClaim({ volume, instance, report, verdict }: MemberState): boolean {
   if (volume?.state !== 'deleting' || instance?.isBeingDeleted !== false) return false;
-  return report !== undefined || (instance.container.state === 'running' && !nodeProblem);
+  return report !== undefined || (instance.container.state === 'running' && !verdict.nodeProblem);
 }
 
 /**

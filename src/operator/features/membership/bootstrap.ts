@@ -9,8 +9,6 @@ import {
 } from '../../core/active-restore.ts';
 import { identityOf } from '../../core/identity.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { cannotStart } from '../../core/verdict.ts';
-import { awaitsRestart, isStuck, isStuckTerminating } from '../../core/pod-state.ts';
 import type { MemberBootstrap } from '../../core/member-plan.ts';
 import { freeNames, joiningIdentity, memberPlan, volumePlan } from '../../core/member-plans.ts';
 import { describeMemberProblems } from '../../core/member-reason.ts';
@@ -18,10 +16,12 @@ import type { Observed, ObservedWorkload } from '../../core/observed.ts';
 import { exempt } from '../../core/operations/gate.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { phaseRequester, requested, requester } from '../../core/operations/request.ts';
-import { isInMemory, type MemberState, quorumOf } from '../../core/state.ts';
+import { awaitsRestart, isStuck, isStuckTerminating } from '../../core/pod-state.ts';
+import { isInMemory, isLost, type MemberState, quorumOf } from '../../core/state.ts';
 import { act, fail, type PlanInput, proceed, type StepOutcome, waitFor } from '../../core/step.ts';
 import { keptImage } from '../../core/template/data-format.ts';
 import { hasTemplate } from '../../core/template/template.ts';
+import { cannotStart } from '../../core/voting-status.ts';
 import { restoreHash } from '../../resources/founder-restore.ts';
 import { peerProblem } from '../network/unreachable-peers.ts';
 import { seedRefusal } from '../replica/refusals.ts';
@@ -55,7 +55,7 @@ export const restartBootstrap = phaseRequester(
     const [first] = observed.workloads;
     if (first === undefined) return proceed;
     const founders = first.bootstrap.initialCluster.length;
-    const { length: lost } = state.members.filter(({ loss }) => loss);
+    const { length: lost } = state.members.filter(isLost);
     if (founders - lost >= quorumOf(founders)) return proceed;
     const why = `${lost} of ${founders} initial members lost their in-memory data before the cluster had formed`;
     return act('Bootstrapping', [
@@ -168,7 +168,7 @@ function mayBeForming(input: PlanInput, member: MemberState | undefined): boolea
   const { isGated, container } = member.instance;
   // An update may have given up an earlier pod of this name, so a hang counts only if it lasts.
   const ranMs = container.state === 'running' ? input.nowMs - container.startedMs : 0;
-  if (member.liveness.cause === 'Hang' && ranMs < reconcileLimits.downMsMin) return !isGated;
+  if (member.verdict.cause === 'Hang' && ranMs < reconcileLimits.downMsMin) return !isGated;
   return !isGated && !isStuck(member.instance) && !cannotStart(member);
 }
 

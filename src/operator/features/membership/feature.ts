@@ -3,11 +3,11 @@ import { isoSeconds } from '../../api/conditions.ts';
 import type { ClientEndpoints, MemberPhase, MemberStatus } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
-import { isStuck } from '../../core/pod-state.ts';
 import { securedUrl } from '../../core/member-plan.ts';
 import { unhealthyReason } from '../../core/member-reason.ts';
 import { promotedTimeOf } from '../../core/operations/endpoint-sync.ts';
-import type { ClusterState, MemberState } from '../../core/state.ts';
+import { isStuck } from '../../core/pod-state.ts';
+import { type ClusterState, isHealthy, type MemberState } from '../../core/state.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import type { Feature } from '../../feature.ts';
 import { clientSecretName } from '../../resources/tls-names.ts';
@@ -28,7 +28,9 @@ const report: Reporter = (input) => {
   const now = isoSeconds(input.nowMs);
   const members = state.members.filter(({ identity, listed, old }) => identity ?? listed ?? old);
   const present = state.members.filter(({ workload }) => workload !== undefined);
-  const ready = present.filter(({ health, isLearner }) => health.isHealthy && !isLearner);
+  const ready = present.filter(
+    ({ verdict, isLearner }) => verdict.state === 'Healthy' && !isLearner,
+  );
   const even =
     spec.size % 2 === 0 && !isMoving(status?.takeover?.phase)
       ? [`size ${spec.size} is even: it survives no more failures than ${spec.size - 1}`]
@@ -80,9 +82,15 @@ function recordedClusterId({ cluster, state }: PlanInput): string {
 /** An event for each member that cannot start, when that begins or its cause changes. */
 function memberNotices({ state, cluster }: PlanInput): readonly Action[] {
   return state.members.flatMap((member): readonly Action[] => {
-    const { name, instance, loss, isRemoved } = member;
+    const { name, instance, verdict, isRemoved } = member;
     // A member that is given up has events of its own, and its volume may only be retained.
-    if (instance?.isBeingDeleted !== false || !isStuck(instance) || loss || isRemoved) return [];
+    if (
+      instance?.isBeingDeleted !== false ||
+      !isStuck(instance) ||
+      verdict.state === 'Lost' ||
+      isRemoved
+    )
+      return [];
     const reason = unhealthyReason(member);
     const before = cluster.status?.members.find((one) => one.name === name)?.reason;
     if (before === reason) return [];
@@ -93,8 +101,7 @@ function memberNotices({ state, cluster }: PlanInput): readonly Action[] {
 
 function memberStatus(input: PlanInput, member: MemberState, now: string): MemberStatus {
   const { state } = input;
-  const { listed, report, volume, instance, workload, health, isLeader, isLearner, liveness } =
-    member;
+  const { listed, report, volume, instance, workload, verdict, isLeader, isLearner } = member;
   const before = input.cluster.status?.members.find(({ name }) => name === member.name);
   const isRemoved = state.list === undefined && before?.phase === 'Removing';
   const phase = isRemoved ? 'Removing' : memberPhase(state, member);
@@ -102,7 +109,7 @@ function memberStatus(input: PlanInput, member: MemberState, now: string): Membe
   const known = state.list === undefined && report === undefined ? before : undefined;
   const node = input.observed.nodes?.get(instance?.nodeName ?? '');
   const zone = node?.labels['topology.kubernetes.io/zone'];
-  const isSame = before?.phase === phase && before.isHealthy === health.isHealthy;
+  const isSame = before?.phase === phase && before.isHealthy === isHealthy(member);
   const promotedTime = promotedTimeOf(input, member);
   return {
     name: member.name,
@@ -110,7 +117,7 @@ function memberStatus(input: PlanInput, member: MemberState, now: string): Membe
     phase,
     role: roleOf(member),
     version: report?.version ?? known?.version ?? '',
-    isHealthy: health.isHealthy,
+    isHealthy: isHealthy(member),
     isLearner: known?.isLearner ?? isLearner,
     isLeader,
     revision: report?.revision ?? 0,
@@ -126,9 +133,9 @@ function memberStatus(input: PlanInput, member: MemberState, now: string): Membe
     node: instance?.nodeName ?? '',
     ...(zone && { zone }),
     reason: unhealthyReason(member),
-    state: liveness.state,
+    state: verdict.state,
     ...causeOf(member),
-    since: isoSeconds(liveness.sinceMs),
+    since: isoSeconds(verdict.sinceMs),
     lastTransitionTime: isSame ? before.lastTransitionTime : now,
     ...(promotedTime && { promotedTime }),
   };
@@ -160,11 +167,11 @@ function roleOf({ isLeader, isLearner, listed, report }: MemberState): MemberSta
 }
 
 function memberPhase(state: ClusterState, member: MemberState): MemberPhase {
-  const { listed, instance, health, isLearner, loss, report } = member;
+  const { listed, instance, verdict, isLearner, report } = member;
   if (state.list !== undefined && listed === undefined) return 'Removing';
-  if (loss) return 'Replacing';
+  if (verdict.state === 'Lost') return 'Replacing';
   if (instance === undefined || instance.container.state === 'waiting') return 'Pending';
-  if (health.isHealthy) return isLearner ? 'Learner' : 'Ready';
+  if (verdict.state === 'Healthy') return isLearner ? 'Learner' : 'Ready';
   return report === undefined && (listed?.name ?? '') === '' ? 'Joining' : 'Unhealthy';
 }
 
@@ -188,9 +195,9 @@ function identityStatus({ tls }: ClusterState, { identity, listed }: MemberState
 }
 
 /** `Disk` is for people only: a disk may recover, so the operator treats the member as unready. */
-function causeOf({ liveness, outage, report }: MemberState): Pick<MemberStatus, 'cause'> {
+function causeOf({ verdict, outage, report }: MemberState): Pick<MemberStatus, 'cause'> {
   const hangs = outage === 'LogStalled' && report?.isLoading !== true;
-  const cause = hangs && (liveness.cause ?? 'Network') === 'Network' ? 'Disk' : liveness.cause;
+  const cause = hangs && (verdict.cause ?? 'Network') === 'Network' ? 'Disk' : verdict.cause;
   return cause === undefined ? {} : { cause };
 }
 

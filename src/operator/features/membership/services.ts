@@ -1,7 +1,7 @@
 import type { KubernetesObject, V1Service } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { planObjects } from '../../core/apply-objects.ts';
-import { isInMemory, managedMembers, voters } from '../../core/state.ts';
+import { isHealthy, isInMemory, managedMembers, voters } from '../../core/state.ts';
 import { chore, type PlanInput, proceed } from '../../core/step.ts';
 import { annotationKeys, childMetadata, memberSelector } from '../../resources/labels.ts';
 import { clientServiceName, peerServiceName, ports } from '../../resources/names.ts';
@@ -34,7 +34,7 @@ export const ensureDisruptionBudget = chore({ order: 'Objects', goesFirst: true 
   const isUnsure = state.hasFormed && state.list === undefined;
   if (isUnsure && hasBudget(input) && adopted.length <= cluster.spec.size) return proceed;
   // A healthy learner is about to vote, and the budget must be ready for that.
-  const isGrowing = managedMembers(state).some((one) => one.isLearner && one.health.isHealthy);
+  const isGrowing = managedMembers(state).some((one) => one.isLearner && isHealthy(one));
   // All founders vote, also if the size was lowered meanwhile.
   const { length } = state.hasFormed ? voters(state) : observed.workloads;
   const count = Math.max(cluster.spec.size, length + Number(isGrowing), adopted.length);

@@ -81,12 +81,12 @@ function describeMinority(input: PlanInput): string | undefined {
 }
 
 /** Whether its process has been running and unhealthy for a while, without a known cause. */
-function isWaiting({ nowMs }: PlanInput, { instance, liveness, report }: MemberState): boolean {
+function isWaiting({ nowMs }: PlanInput, { instance, verdict, report }: MemberState): boolean {
   if (instance?.container.state !== 'running' || instance.isBeingDeleted) return false;
-  if (liveness.state === 'Healthy' || report?.isLoading) return false;
+  if (verdict.state === 'Healthy' || report?.isLoading) return false;
   // An update takes any member that does not come up for hung.
-  if ((liveness.cause ?? 'Hang') !== 'Hang') return false;
-  return nowMs - Math.max(instance.container.startedMs, liveness.sinceMs) >= APART_MS;
+  if ((verdict.cause ?? 'Hang') !== 'Hang') return false;
+  return nowMs - Math.max(instance.container.startedMs, verdict.sinceMs) >= APART_MS;
 }
 
 /** A member opens its peer port after loading its data, and its client port after joining. */

@@ -2,15 +2,15 @@
 
 import { type Warning, warn } from '../../api/cluster/warnings.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { isDown } from '../../core/verdict.ts';
-import { isUnschedulable } from '../../core/pod-state.ts';
 import type { ObservedNode } from '../../core/observed/placement.ts';
 import { forMember, replaceAnnotation, withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { replaceMember } from '../../core/operations/replace-member.ts';
 import { hasBegun, operationsIn, requester } from '../../core/operations/request.ts';
+import { isUnschedulable } from '../../core/pod-state.ts';
 import { cordonKey, matches, untoleratedTaints } from '../../core/scheduling.ts';
 import { firstBy, isServing, type MemberState, ownMembers, voters } from '../../core/state.ts';
 import { meetsPreconditions, type PlanInput, type Report } from '../../core/step.ts';
+import { isDown } from '../../core/verdict.ts';
 import { lacksRoom } from './spread.ts';
 
 const cause = 'NodeCordoned';
@@ -49,7 +49,7 @@ export function blocksDrains(input: PlanInput): boolean {
   if (!movesMembers(input)) return false;
   const isStuck = state.members.some(
     (one) =>
-      one.isLearner && lacksRoom(one) && nowMs - one.liveness.sinceMs >= reconcileLimits.joinMsMax,
+      one.isLearner && lacksRoom(one) && nowMs - one.verdict.sinceMs >= reconcileLimits.joinMsMax,
   );
   return !isStuck || voters(state).length < 3;
 }

@@ -1,6 +1,8 @@
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import { reconcileLimits } from '../../core/limits.ts';
+import { describeNodeProblem, withReason } from '../../core/member-reason.ts';
+import { nodeRemedy } from '../../core/node-problem.ts';
 import { mayRemove } from '../../core/operations/gate.ts';
 import { retainVolumeRemedy } from '../../core/operations/remedy.ts';
 import { rebuildMember } from '../../core/operations/replace-member.ts';
@@ -8,11 +10,11 @@ import { requester } from '../../core/operations/request.ts';
 import {
   hasQuorum,
   isInMemory,
+  isLost,
   type MemberState,
   managedMembers,
-  withReason,
 } from '../../core/state.ts';
-import { blockedBy, meetsPreconditions, type PlanInput, type StepInput } from '../../core/step.ts';
+import { blockedBy, type PlanInput, type StepInput } from '../../core/step.ts';
 import { upgradeRemedy, withheldRemoval } from '../../core/unsupported-members.ts';
 /** Decides when a member that its node keeps from serving is given up. */
 import { risksOf } from './spread.ts';
@@ -35,18 +37,18 @@ export function strandedOutcome(
   | { readonly dueMs?: number; readonly text: string; readonly remedy?: Suggestion | undefined }
   | undefined {
   const { cluster, observed, state } = input;
-  const trouble = member.nodeProblem;
+  const trouble = member.verdict.nodeProblem;
   if (trouble === undefined || !(member.identity ?? member.old)) return undefined;
   if (hasQuorum(state) && member.listed === undefined) {
     // The scheduler's anti-affinity counts a terminating pod, and this one never ends.
     const text = 'it is removed, but its pod keeps new members out of that zone';
     const isBlockingZone =
       member.instance?.nodeName && risksOf(input).some((one) => one.isAvoidable);
-    return isBlockingZone ? { text, remedy: trouble.remedy } : undefined;
+    return isBlockingZone ? { text, remedy: nodeRemedy(input, member) } : undefined;
   }
-  if (hasQuorum(state) && member.loss !== undefined) return undefined;
+  if (hasQuorum(state) && isLost(member)) return undefined;
   if (!mayRemove(input, member)) {
-    return { text: 'removing it would lose quorum', remedy: trouble.remedy };
+    return { text: 'removing it would lose quorum', remedy: nodeRemedy(input, member) };
   }
   if (withheldRemoval(input, member))
     return { text: 'it is not replaced before an upgrade', remedy: upgradeRemedy(input) };
@@ -82,11 +84,11 @@ export function strandedOutcome(
   return { dueMs, text: `it is replaced at ${isoSeconds(dueMs)}` };
 }
 
-export const rebuildStranded = requester({ order: 'Node' }, (input) =>
-  (meetsPreconditions(input, 'quorum') ? managedMembers(input.state) : []).flatMap((member) => {
+export const rebuildStranded = requester({ order: 'Node', needs: ['quorum'] }, (input) =>
+  managedMembers(input.state).flatMap((member) => {
     const dueMs = strandedOutcome(input, member)?.dueMs;
     if (dueMs === undefined) return [];
-    const request = rebuildMember(input, member, 'Node', member.nodeProblem?.why ?? '');
+    const request = rebuildMember(input, member, 'Node', describeNodeProblem(member));
     if (input.nowMs >= dueMs) return [request];
     const outcome = blockedBy('WaitingForHealth', withReason(member));
     const limitMs = dueMs - input.nowMs + reconcileLimits.nodeSilenceMs;

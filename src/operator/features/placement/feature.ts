@@ -2,11 +2,12 @@ import { warn } from '../../api/cluster/warnings.ts';
 import { type BareCondition, isoSeconds } from '../../api/conditions.ts';
 import type { Reason } from '../../api/reasons.ts';
 import { event } from '../../core/action.ts';
+import { withReason } from '../../core/member-reason.ts';
 import { planLeaderTransfer } from '../../core/operations/phases.ts';
 import { forMember } from '../../core/operations/remedy.ts';
 import { hasBegun, operationsIn } from '../../core/operations/request.ts';
 import { isCordonedOrTainted } from '../../core/scheduling.ts';
-import { hasQuorum, isServing, type MemberState, voters, withReason } from '../../core/state.ts';
+import { hasQuorum, isHealthy, isServing, type MemberState, voters } from '../../core/state.ts';
 import { chore, type PlanInput, proceed, type Reporter } from '../../core/step.ts';
 import { withRunningSettings } from '../../core/template/last-good.ts';
 import type { Feature } from '../../feature.ts';
@@ -39,7 +40,7 @@ const report: Reporter = (input, _, soFar) => {
     const fate = cluster.status?.fencedMembers?.includes(one.name)
       ? undefined
       : strandedOutcome(input, one);
-    if (fate === undefined || one.health.isHealthy) return [];
+    if (fate === undefined || isHealthy(one)) return [];
     const problem = `${withReason(one)}; ${fate.text}`;
     const remedies = fate.remedy ? forMember(one, { ...fate.remedy, problem }) : [];
     return { reason: 'MemberStranded', message: problem, member: one.name, remedies } as const;
@@ -51,7 +52,7 @@ const report: Reporter = (input, _, soFar) => {
   const isRestoring = cluster.status?.restoring !== undefined;
   const members = soFar.members.map(({ strandedSince: ___, ...one }) => {
     const isStranded =
-      !isRestoring && state.members.some((its) => its.name === one.name && its.nodeProblem);
+      !isRestoring && state.members.some((its) => its.name === one.name && its.verdict.nodeProblem);
     return isStranded ? { ...one, strandedSince: strandedSince(input, one.name) } : one;
   });
   const cordons = cordonReport(input);
@@ -86,7 +87,7 @@ function faultTolerant(input: PlanInput): BareCondition | undefined {
     !one.instance?.isNodeGone &&
     // Without a login the list may be a guess, and a member that is down may have been removed.
     (!state.isLoginRefused || isServing(one)) &&
-    !one.nodeProblem;
+    !one.verdict.nodeProblem;
   if (all.some(({ old }) => old))
     return tolerance('Unknown', 'NotPlaced', 'the takeover has not placed the members yet');
   // Without a login, a learner that is down may have been promoted.

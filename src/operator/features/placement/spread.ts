@@ -60,8 +60,8 @@ const calmMs = 60_000;
 const pauseMs = { first: 60_000, longest: 86_400_000 };
 
 /** Any other cause would keep a lost member's successor down too, so it is reported. */
-export function lacksRoom({ liveness }: MemberState): boolean {
-  return ['Scheduling', 'Node', 'Volume', 'Admission'].includes(liveness.cause ?? '');
+export function lacksRoom({ verdict }: MemberState): boolean {
+  return ['Scheduling', 'Node', 'Volume', 'Admission'].includes(verdict.cause ?? '');
 }
 
 /** A new member joins where the scheduler finds room. The move is undone if there is none. */
@@ -96,7 +96,7 @@ export function movingMember(input: PlanInput): MemberState | undefined {
   const sinceMs = nowMs - Date.parse(lastMoveTime ?? '1970');
   if (moves > 0 && sinceMs < Math.min(pauseMs.first * 4 ** moves, pauseMs.longest))
     return undefined;
-  const isSettled = ownMembers(state).every(({ liveness }) => nowMs - liveness.sinceMs >= calmMs);
+  const isSettled = ownMembers(state).every(({ verdict }) => nowMs - verdict.sinceMs >= calmMs);
   if (!isSettled || state.isLoginRefused) return undefined;
   const crowded = risksOf(input).find(({ isAvoidable }) => isAvoidable)?.members ?? [];
   return firstBy(

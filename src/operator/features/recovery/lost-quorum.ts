@@ -1,6 +1,6 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { exitsCleanly } from '../../core/pod-state.ts';
 import type { LogEnd } from '../../core/observed.ts';
+import { exitsCleanly } from '../../core/pod-state.ts';
 import { type ClusterState, type MemberState, quorumOf } from '../../core/state.ts';
 import { isAlive, listedVoters, type Voter } from '../../core/voting-status.ts';
 import { numerically } from '../../resources/names.ts';
@@ -43,7 +43,7 @@ function assess(state: ClusterState, cluster: EtcdCluster) {
   );
   if (voters.length === 0 || voters.filter(isAlive).length >= quorumOf(voters.length))
     return undefined;
-  const withData = state.members.filter(({ hasData }) => hasData !== 'no');
+  const withData = state.members.filter(({ verdict }) => verdict.hasData !== 'no');
   const living = withData.flatMap((member) => {
     const logEnd = logEndOf(member);
     return logEnd === undefined ? [] : [{ member, logEnd }];
@@ -110,8 +110,8 @@ function mayCompleteQuorum(
  * exits at every start, so a quorum that counts on it would be awaited forever. A liveness probe
  * ends a server in the same way, so its data still counts, and only a person can give it up.
  */
-function exitsAsRemoved({ instance, liveness }: MemberState): boolean {
-  return liveness.cause === 'Crash' && instance !== undefined && exitsCleanly(instance);
+function exitsAsRemoved({ instance, verdict }: MemberState): boolean {
+  return verdict.cause === 'Crash' && instance !== undefined && exitsCleanly(instance);
 }
 
 /** Returns undefined if the member is silent or still follows a leader, because its log may change. */

@@ -1,18 +1,19 @@
 import { type Action, event, volumeNamed } from '../../core/action.ts';
-import { awaitsRestart, isCrashLooping, lastExitReason } from '../../core/pod-state.ts';
+import { describeProblem } from '../../core/member-reason.ts';
 import { healthyCount } from '../../core/operations/gate.ts';
 import { rebuildMember } from '../../core/operations/replace-member.ts';
 import { requester } from '../../core/operations/request.ts';
-import { type MemberState, managedMembers, voters } from '../../core/state.ts';
+import { awaitsRestart, isCrashLooping, lastExitReason } from '../../core/pod-state.ts';
+import { isLost, type MemberState, managedMembers, voters } from '../../core/state.ts';
 import { act, chore, type PlanInput, proceed } from '../../core/step.ts';
 
 /** Replaces a member whose data is lost or unusable by one with a new ID on a new disk. */
 export const rebuildFailed = requester({ order: 'Data', needs: ['quorum'] }, (input) =>
   managedMembers(input.state).flatMap((member) => {
-    const why = member.loss ?? lastingCrashOf(input, member);
+    const why = isLost(member) ? describeProblem(member) : lastingCrashOf(input, member);
     return why === undefined
       ? []
-      : [rebuildMember(input, member, member.liveness.cause ?? 'Data', why)];
+      : [rebuildMember(input, member, member.verdict.cause ?? 'Data', why)];
   }),
 );
 
@@ -46,8 +47,8 @@ function lastingCrashOf(
   { cluster, state, nowMs }: PlanInput,
   member: MemberState,
 ): string | undefined {
-  const { instance, workload, isLearner, isUpdated, liveness, report, old } = member;
-  const isRepairable = liveness.cause === 'Crash' || liveness.cause === 'Volume';
+  const { instance, workload, isLearner, isUpdated, verdict, report, old } = member;
+  const isRepairable = verdict.cause === 'Crash' || verdict.cause === 'Volume';
   if (!isRepairable || !instance || report || isLearner || !(old ?? isUpdated)) return undefined;
   // An old pod that crashes on fresh data would be retired and brought back without end.
   if (old && cluster.status?.takeover?.phase === 'GivingBack') return undefined;

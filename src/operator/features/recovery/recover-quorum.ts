@@ -1,13 +1,14 @@
 import { event } from '../../core/action.ts';
-import { mayNeedNewTemplate } from '../../core/verdict.ts';
-import { isRunning } from '../../core/pod-state.ts';
 import { memberPlan } from '../../core/member-plans.ts';
+import { describeProblem, withReason } from '../../core/member-reason.ts';
 import { exempt } from '../../core/operations/gate.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { phaseRequester } from '../../core/operations/request.ts';
-import { isServing, withReason } from '../../core/state.ts';
+import { isRunning } from '../../core/pod-state.ts';
+import { isHealthy, isServing } from '../../core/state.ts';
 import { act, proceed, waitFor } from '../../core/step.ts';
 import { isRestartDue, isUpdatedExceptImage } from '../../core/template/data-format.ts';
+import { mayNeedNewTemplate } from '../../core/voting-status.ts';
 import { retention } from '../storage/retention.ts';
 import { bumpFromOf } from './recovered-revision.ts';
 import { recoveryOf } from './recovery.ts';
@@ -58,7 +59,7 @@ export const recoverQuorum = phaseRequester(
     }
     // A recovery needs a survivor that answers, so the rollout first updates one that is stuck.
     if (isRestartDue(input, survivor) && mayNeedNewTemplate(survivor)) return proceed;
-    const why = survivor.health.isHealthy ? '' : `: ${survivor.health.reason}`;
+    const why = isHealthy(survivor) ? '' : `: ${describeProblem(survivor)}`;
     return waitFor('RecoveringQuorum', `${name} is restarting as the only member${why}`);
   },
 );

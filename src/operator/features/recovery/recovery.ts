@@ -83,7 +83,7 @@ function isWanted(input: PlanInput, loss: QuorumLossStatus): boolean {
 }
 
 function hasSurvivor({ members }: ClusterState, { survivor }: QuorumLossStatus): boolean {
-  return members.some(({ name, loss }) => name === survivor && !loss);
+  return members.some(({ name, verdict }) => name === survivor && verdict.state !== 'Lost');
 }
 
 /**

@@ -55,10 +55,10 @@ export const tryRestore = chore({ order: 'Objects', goesFirst: true }, (input) =
 function exclusiveNodes({ members, template }: ClusterState): readonly string[] {
   return members
     .toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader))
-    .flatMap(({ instance, workload, nodeProblem }) => {
+    .flatMap(({ instance, workload, verdict }) => {
       const affinity: V1Affinity = (workload?.template ?? template).podTemplate.spec.affinity ?? {};
       const rules = affinity.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
-      const isPlaced = instance?.nodeName && !instance.isBeingDeleted && !nodeProblem;
+      const isPlaced = instance?.nodeName && !instance.isBeingDeleted && !verdict.nodeProblem;
       return rules?.length && isPlaced ? [instance.nodeName] : [];
     });
 }

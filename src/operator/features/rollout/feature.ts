@@ -11,7 +11,9 @@ import { holdRestarts, rollOut } from './roll-out.ts';
 const report: Reporter = (input) => {
   const { cluster, state } = input;
   const { spec, status } = cluster;
-  const good = ownMembers(state).filter(({ isUpdated, health }) => isUpdated && health.isHealthy);
+  const good = ownMembers(state).filter(
+    ({ isUpdated, verdict }) => isUpdated && verdict.state === 'Healthy',
+  );
   const { template, templateHash: hash } = state;
   const isRolledOut = good.length === ownMembers(state).length && good.length >= spec.size;
   const lastGoodTemplate = isRolledOut

@@ -5,11 +5,11 @@
 
 import { isoSeconds } from '../../api/conditions.ts';
 import { event } from '../../core/action.ts';
-import { awaitsRestart } from '../../core/pod-state.ts';
 import { memberPlan } from '../../core/member-plans.ts';
 import { gated } from '../../core/operations/phases.ts';
 import { replaceMember } from '../../core/operations/replace-member.ts';
 import { memberSubject, requester } from '../../core/operations/request.ts';
+import { awaitsRestart } from '../../core/pod-state.ts';
 import { firstBy, isInMemory, type MemberState, ownMembers } from '../../core/state.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 
@@ -48,8 +48,8 @@ export const restartForLoweredMemory = requester(
   { order: 'Template', needs: ['quorum'] },
   (input) => {
     const due = ownMembers(input.state).filter((one) => isDue(input, one));
-    const member = firstBy(due, ({ isLeader, health }) =>
-      health.isHealthy ? Number(!isLeader) : 2,
+    const member = firstBy(due, ({ isLeader, verdict }) =>
+      verdict.state === 'Healthy' ? Number(!isLeader) : 2,
     );
     if (!member?.workload) return [];
     const { name, workload, instance } = member;

@@ -3,9 +3,9 @@ import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { defaultUpdateStrategy } from '../../api/cluster/upgrades.ts';
 import { type Action, event, type Permit, workloadNamed } from '../../core/action.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { cannotStart, isDown } from '../../core/verdict.ts';
 import type { MemberPlan, MemberTemplate } from '../../core/member-plan.ts';
 import { memberPlan } from '../../core/member-plans.ts';
+import { withReason } from '../../core/member-reason.ts';
 import { mayRemove, nonVotingPermit } from '../../core/operations/gate.ts';
 import { gated } from '../../core/operations/phases.ts';
 import { rebuildMember, replaceMember } from '../../core/operations/replace-member.ts';
@@ -21,13 +21,13 @@ import { isBackingOff } from '../../core/refusals.ts';
 import { reschedulingBlocker } from '../../core/scheduling.ts';
 import {
   firstBy,
+  isHealthy,
   isInMemory,
   isServing,
   keptMembers,
   type MemberState,
   ownMembers,
   voters,
-  withReason,
 } from '../../core/state.ts';
 import { act, blockedBy, chore, meetsPreconditions, type PlanInput } from '../../core/step.ts';
 import {
@@ -39,6 +39,8 @@ import {
 } from '../../core/template/data-format.ts';
 import { isRollingOut } from '../../core/template/last-good.ts';
 import { hasTemplate } from '../../core/template/template.ts';
+import { isDown } from '../../core/verdict.ts';
+import { cannotStart } from '../../core/voting-status.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import { hasRestoreSettings, usesRestoreIdentity } from '../../resources/founder-restore.ts';
 import { staysDown } from '../upgrades/judge-members.ts';
@@ -126,11 +128,11 @@ function nextRestart(
   const isRestart = operation?.phase === 'Starting' && operation.kind !== 'Defragment';
   const begun = isRestart ? operation.member : undefined;
   const member = firstBy(due, (candidate) => {
-    const { name, isLeader, isLearner, health } = candidate;
+    const { name, isLeader, isLearner, verdict } = candidate;
     // A member that waits for its node holds no other one up.
     if (reschedulingBlocker(input, candidate) !== undefined) return -2;
     if (isLeader) return -1;
-    return name === begun ? 2 : Number(isLearner || !health.isHealthy);
+    return name === begun ? 2 : Number(isLearner || verdict.state !== 'Healthy');
   });
   if (member === undefined) return [];
   const outcome = gated(input, { kind: 'restart', member }, 'RollingOut', (permit) =>
@@ -177,7 +179,7 @@ function awaitRestart(
   return operationsIn(cluster.status).flatMap((one) => {
     const member = members.find(({ name }) => name === one.member);
     if (one.cause !== 'Template' || one.phase !== 'Starting' || one.kind === 'Repair') return [];
-    if (!member?.isUpdated || member.health.isHealthy) return [];
+    if (!member?.isUpdated || isHealthy(member)) return [];
     const outcome = hasNext
       ? blockedBy('RollingOut', `the next member waits for ${withReason(member)}`)
       : blockedBy('WaitingForHealth', withReason(member));

@@ -2,7 +2,7 @@ import { withRemedies } from '../../api/conditions.ts';
 import { type Action, event, volumeNamed, workloadNamed } from '../../core/action.ts';
 import type { KeptVolume } from '../../core/observed/storage.ts';
 import { phaseRequester } from '../../core/operations/request.ts';
-import { quorumOf, voters } from '../../core/state.ts';
+import { isLost, quorumOf, voters } from '../../core/state.ts';
 import { act, chore, fail, proceed, type StepOutcome, waitFor } from '../../core/step.ts';
 import { awaitChoice } from './outdated-volumes.ts';
 
@@ -56,7 +56,7 @@ export const acceptRestoredClaims = chore(
   { order: 'Volumes', needs: ['disks', 'quorum'] },
   ({ state }) => {
     const all = voters(state);
-    if (all.filter(({ loss }) => loss === undefined).length >= quorumOf(all.length)) return proceed;
+    if (all.filter((one) => !isLost(one)).length >= quorumOf(all.length)) return proceed;
     const actions = all.flatMap(({ name, workload, volume, listed, report }): Action[] => {
       if (!workload || volume?.state !== 'bound' || volume.id === workload.volumeId) return [];
       if (report?.memberList?.isConfirmed !== true || report.memberId !== listed?.id) return [];

@@ -1,6 +1,6 @@
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import type { ResizeFailure } from '../../core/observed/storage.ts';
-import { firstBy, hasQuorum, keptMembers, voters } from '../../core/state.ts';
+import { firstBy, hasQuorum, isHealthy, keptMembers, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 
 /** Twice the longest pause between the retries of Kubernetes' resizer. */
@@ -20,7 +20,9 @@ export function offlineExpansion({ cluster, state, settings }: PlanInput): reado
   const isCertain = failing('in-use').length > 0;
   const due = failing(isCertain ? 'in-use' : 'unclear');
   // A member that is down goes first, and the leader last.
-  const next = firstBy(due, ({ health, isLeader }) => (health.isHealthy ? Number(!isLeader) : 2));
+  const next = firstBy(due, ({ verdict, isLeader }) =>
+    verdict.state === 'Healthy' ? Number(!isLeader) : 2,
+  );
   if (next === undefined) return [];
   const command = (field: string, value: unknown, stopped: typeof due): string => {
     const claims = stopped.map(({ volume }) => `pvc/${volume?.name}`).join(' ');
@@ -40,7 +42,7 @@ export function offlineExpansion({ cluster, state, settings }: PlanInput): reado
   }
   // The member before this one may still be starting.
   const others = voters(state).filter(({ name }) => name !== next.name);
-  if (!hasQuorum(state) || others.some(({ health }) => !health.isHealthy)) return [];
+  if (!hasQuorum(state) || others.some((one) => !isHealthy(one))) return [];
   const action = `${why}. To stop ${next.name} until its volume has grown`;
   return [{ action, member: next.name, command: command('fencedMembers', [next.name], [next]) }];
 }

@@ -14,6 +14,7 @@ import {
   firstBy,
   haltReasonOf,
   hasQuorum,
+  isHealthy,
   isServing,
   type MemberState,
   ownMembers,
@@ -257,14 +258,14 @@ function oldReadiness({ cluster, state }: PlanInput) {
   const old = state.members.filter((one) => one.old);
   const isOurs =
     takeoverOf(cluster)?.phase !== 'Leaving' &&
-    voters(state).some(({ identity, health }) => identity && health.isHealthy);
+    voters(state).some(({ identity, verdict }) => identity && verdict.state === 'Healthy');
   return old.length > 0 && !isOurs && { ready: `${healthyCount(old)}/${old.length}` };
 }
 
 /** Whether the only unhealthy voter is the old one that the takeover stops or starts. */
 function isPlannedStop({ state, nowMs }: PlanInput, { operation }: EtcdClusterStatus): boolean {
-  const [ill, other] = voters(state).filter(({ health }) => !health.isHealthy);
-  if (!ill?.old || other || ill.liveness.cause || !hasQuorum(state) || writeBlockingAlarm(state))
+  const [ill, other] = voters(state).filter((one) => !isHealthy(one));
+  if (!ill?.old || other || ill.verdict.cause || !hasQuorum(state) || writeBlockingAlarm(state))
     return false;
   const isMoved = operation?.cause === 'GiveBack' || operation?.phase !== 'Verifying';
   return (

@@ -6,7 +6,6 @@ import { conditionIn, withRemedies } from '../../api/conditions.ts';
 import { apiVersion } from '../../api/etcd-cluster.ts';
 import { event, type Permit } from '../../core/action.ts';
 import { alarmsOf } from '../../core/alarms.ts';
-import { isDown } from '../../core/verdict.ts';
 import { nodeDeletionRemedy } from '../../core/node-problem.ts';
 import { exempt, requestPermit } from '../../core/operations/gate.ts';
 import {
@@ -18,8 +17,16 @@ import {
   removal,
 } from '../../core/operations/phases.ts';
 import { memberSubject, type OperationRequest } from '../../core/operations/request.ts';
-import { firstBy, type MemberState, ownMembers, voters } from '../../core/state.ts';
+import {
+  firstBy,
+  isHealthy,
+  isLost,
+  type MemberState,
+  ownMembers,
+  voters,
+} from '../../core/state.ts';
 import { act, blockedBy, fail, type StepOutcome, waitFor } from '../../core/step.ts';
+import { isDown } from '../../core/verdict.ts';
 import { ownerReference } from '../../resources/labels.ts';
 import { peerSecretName, serverSecretName } from '../../resources/tls-names.ts';
 import { ownNames } from './names.ts';
@@ -89,7 +96,7 @@ export function restartVoter(progress: Progress): Move | undefined {
   const votes =
     lists.length > 0 &&
     lists.every(({ members }) => members.some((one) => one.name === next?.name && !one.isLearner));
-  if (!set || !next || next.instance || next.loss || !votes) return undefined;
+  if (!set || !next || next.instance || isLost(next) || !votes) return undefined;
   return move('Starting', scaleUp(progress, set), next);
 }
 
@@ -147,9 +154,9 @@ function hindered(progress: Progress, hindrance: string | undefined): Move | und
 /** While one of our members is unhealthy, the update or replacement that cures it may pass. */
 function blocked(progress: Progress, hindrance: string): Move {
   const isOurs = voters(progress.state).some(
-    ({ identity, health }) => identity && !health.isHealthy,
+    ({ identity, verdict }) => identity && verdict.state !== 'Healthy',
   );
-  const { member } = progress.old.find((one) => one.member?.health.isHealthy === false) ?? {};
+  const { member } = progress.old.find((one) => one.member && !isHealthy(one.member)) ?? {};
   const outcome = blockedBy(progress.reason, `waiting: ${hindrance}`);
   return { ...move('Verifying', outcome, member), ...(isOurs && { rank: 'Scale' }) };
 }
@@ -352,7 +359,7 @@ function bringBack(progress: Progress, set: V1StatefulSet, next: OldMember): Mov
     !pod.spec?.containers.some((one) => hasSetting(one, initialCluster(progress, next)));
   if (isOutdated || isDeleted(pod) || ['Failed', 'Succeeded'].includes(pod.status?.phase ?? ''))
     return stop(progress, member, pod);
-  if (hasStarted && member.health.isHealthy)
+  if (hasStarted && isHealthy(member))
     return move('Joining', promote(progress, member, 'GivingBack'));
   return awaiting(
     progress,
@@ -384,8 +391,8 @@ function hasSetting({ args = [], env = [] }: V1Container, list: string): boolean
 
 function leave(progress: Progress): Move {
   const { state } = progress;
-  const next = firstBy(ownMembers(state), ({ isLearner, health }) =>
-    Number(isLearner || !health.isHealthy),
+  const next = firstBy(ownMembers(state), ({ isLearner, verdict }) =>
+    Number(isLearner || verdict.state !== 'Healthy'),
   );
   if (next === undefined) return awaiting(progress, 'Stopping', 'the new members are stopping');
   // A voter that is down keeps an old one from joining again. One missed answer does not show that.

@@ -4,6 +4,7 @@ import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import type { Source } from '../../api/cluster/takeover.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { newestList, type ObservedOldMember, reportsIn } from '../../core/observed.ts';
+import { isHealthy } from '../../core/state.ts';
 import type { StepInput } from '../../core/step.ts';
 import { labelKeys } from '../../resources/labels.ts';
 import type { ObservedTakeover } from './observed.ts';
@@ -35,12 +36,14 @@ export function oldMembersOf(
     );
     const id = newestList(reportsIn(observed))?.find((one) => one.peerUrls.includes(peerUrl))?.id;
     const mayLackData = !hasLog && !hasRejoined(cluster, name, id);
-    const [loss] = [
-      hasRetainedLabel(claim) && `its volume has the label ${labelKeys.retained}`,
-      mayLackData && isLost(claim, claimUid, found?.isReady) && 'its volume is lost',
-      isRetired && isRecovering(cluster) && 'it is stopped for the recovery',
-      !set && !found && 'its pod and its StatefulSet are deleted',
-    ].filter((one) => one !== false);
+    const [loss] = (
+      [
+        hasRetainedLabel(claim) && 'VolumeRetained',
+        mayLackData && isClaimLost(claim, claimUid, found?.isReady) && 'VolumeLost',
+        isRetired && isRecovering(cluster) && 'StoppedForRecovery',
+        !set && !found && 'Uninstalled',
+      ] as const
+    ).filter((one) => one !== false);
     const instance = found && {
       ...found,
       ...(isRetired && { isBeingDeleted: true, isReady: false }),
@@ -54,7 +57,7 @@ export function hasRetainedLabel(claim: V1PersistentVolumeClaim | undefined): bo
 }
 
 /** A deleted claim keeps its data for as long as its pod runs. */
-function isLost(
+function isClaimLost(
   claim: V1PersistentVolumeClaim | undefined,
   uid: string | undefined,
   isInUse = false,
@@ -69,7 +72,7 @@ function isLost(
 export function withClaims({ cluster, source, old, state }: Progress): Source {
   const members = source.members.map(({ claimUid: before, ...one }, ordinal) => {
     const { name = '', member, claim } = old[ordinal] ?? {};
-    const claimUid = member?.health.isHealthy ? claim?.metadata?.uid : before;
+    const claimUid = member && isHealthy(member) ? claim?.metadata?.uid : before;
     const hasLeft = state.list && (!member || hasRejoined(cluster, name, member.listed?.id));
     return claimUid && !hasLeft ? { ...one, claimUid } : one;
   });

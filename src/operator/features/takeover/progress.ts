@@ -7,15 +7,16 @@ import type {
 import type { Phase, Source } from '../../api/cluster/takeover.ts';
 import { withRemedies } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { withReason } from '../../core/member-reason.ts';
 import { isRunning } from '../../core/pod-state.ts';
 import {
   type ClusterState,
   haltReasonOf,
   hasQuorum,
+  isHealthy,
   type MemberState,
   ownMembers,
   voters,
-  withReason,
 } from '../../core/state.ts';
 import { type Decision, fail, type PlanInput } from '../../core/step.ts';
 import { oncePer } from '../../resources/memoize.ts';
@@ -101,7 +102,7 @@ export const progressOf = oncePer((input: PlanInput): Progress | undefined => {
   const kept = phase === 'Held' ? 0 : noted;
   const old = slots.map((slot): OldMember => {
     const judged = input.state.members.find(({ name }) => name === slot.name);
-    const { state, sinceMs = 0 } = judged?.liveness ?? {};
+    const { state, sinceMs = 0 } = judged?.verdict ?? {};
     const staysAway = state === 'Lost' || state === 'Down' || input.nowMs - sinceMs >= rejoinMsMax;
     return {
       ...slot,
@@ -175,7 +176,7 @@ function reachedPhase(progress: Progress): Phase | undefined {
 
 /** Names an old pod that should serve and does not, or any unhealthy voter. */
 export function blockerOf(progress: Progress): string | undefined {
-  const ill = voters(progress.state).find(({ health }) => !health.isHealthy);
+  const ill = voters(progress.state).find((one) => !isHealthy(one));
   return oldMemberBlockerOf(progress) ?? (ill && withReason(ill));
 }
 
@@ -183,7 +184,7 @@ export function oldMemberBlockerOf({ old, kept }: Progress): string | undefined 
   for (const { name, member, hasFailed } of old.slice(0, kept)) {
     if (hasFailed) continue;
     if (member === undefined || member.isLearner) return `pod ${name} is not a voter`;
-    if (!member.health.isHealthy) return withReason(member);
+    if (!isHealthy(member)) return withReason(member);
   }
   return undefined;
 }

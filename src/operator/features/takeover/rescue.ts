@@ -11,7 +11,7 @@ import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { needsRestore } from '../../core/lost-data.ts';
 import { newestList, reportsIn } from '../../core/observed.ts';
 import { restoreSuggestions } from '../../core/restore-advice.ts';
-import { firstBy, type MemberState, quorumOf, recordedVoters } from '../../core/state.ts';
+import { firstBy, isLost, type MemberState, quorumOf, recordedVoters } from '../../core/state.ts';
 import type { PlanInput, Report } from '../../core/step.ts';
 import { hasOldPassword } from './inherited-spec.ts';
 import { oldName } from './names.ts';
@@ -65,7 +65,9 @@ function rescueSteps(
     return [{ object: `statefulset/${source.name}`, action, command }];
   }
   const when = isPermanent ? '' : 'Only if the quorum cannot return. ';
-  const survivors = state.members.filter(({ report, loss }) => report && !loss);
+  const survivors = state.members.filter(
+    ({ report, verdict }) => report && verdict.state !== 'Lost',
+  );
   const best = firstBy(survivors, ({ report }) => report?.raftIndex ?? 0);
   const saved = (observed.backups?.backups ?? [])
     .filter(({ status }) => status?.phase === 'Completed')
@@ -87,7 +89,7 @@ function rescueSteps(
     command: `${command} --wait=false`,
   }));
   if (best === undefined) {
-    const silent = state.members.filter(({ loss }) => !loss).map(({ name }) => name);
+    const silent = state.members.filter((one) => !isLost(one)).map(({ name }) => name);
     const keep =
       silent.length > 0 ? `${silent.join(', ')} may still have the data: keep their volumes. ` : '';
     const [

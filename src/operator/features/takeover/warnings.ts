@@ -1,7 +1,7 @@
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { type Cause, withRemedies } from '../../api/conditions.ts';
-import { unhealthyReason } from '../../core/member-reason.ts';
-import { quorumOf, voters, withReason } from '../../core/state.ts';
+import { unhealthyReason, withReason } from '../../core/member-reason.ts';
+import { quorumOf, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { isMoving } from './inherited-spec.ts';
 import { isDeleted, type Progress, progressOf } from './progress.ts';
@@ -18,10 +18,10 @@ export function failedJoin(input: PlanInput): Cause | undefined {
   const progress = progressOf(input);
   const { phase, old = [] } = progress ?? {};
   const learner = state.members.find(
-    ({ isLearner, report, nodeProblem }) => isLearner && !report && !nodeProblem,
+    ({ isLearner, report, verdict }) => isLearner && !report && !verdict.nodeProblem,
   );
   if (learner === undefined || !isMoving(phase)) return undefined;
-  const silentMs = nowMs - learner.liveness.sinceMs;
+  const silentMs = nowMs - learner.verdict.sinceMs;
   if (silentMs < joinMax.ms && (learner.instance?.restartCount ?? 0) < joinMax.restarts)
     return undefined;
   const { returnPod, claimName } = old.find(({ member }) => member === learner) ?? {};

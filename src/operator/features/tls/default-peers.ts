@@ -8,7 +8,7 @@ import { requestedRestore } from '../../core/active-restore.ts';
 import { writeBlockingAlarm } from '../../core/alarms.ts';
 import { stateOf } from '../../core/derive-state.ts';
 import { isBackingOff } from '../../core/refusals.ts';
-import { haltReasonOf, hasQuorum, voters } from '../../core/state.ts';
+import { haltReasonOf, hasQuorum, isHealthy, voters } from '../../core/state.ts';
 import {
   act,
   chore,
@@ -112,7 +112,7 @@ function beginsWithUpdate(input: StepInput): boolean {
   const state = stateOf(input);
   if (!hasQuorum(state) || state.isLoginRefused || writeBlockingAlarm(state)) return false;
   const hasForeign = state.members.some(({ listed, identity }) => listed && !identity);
-  return !hasForeign && voters(state).every(({ health }) => health.isHealthy);
+  return !hasForeign && voters(state).every(isHealthy);
 }
 
 /** Undefined unless the default has yet to close the peer port of a cluster that is due for it. */

@@ -1,6 +1,7 @@
 import { type Action, event } from '../../core/action.ts';
 import { planObjects } from '../../core/apply-objects.ts';
 import { plainUrl, securedUrl } from '../../core/member-plan.ts';
+import { describeProblem } from '../../core/member-reason.ts';
 import { phaseRequester } from '../../core/operations/request.ts';
 import { membersToCall, ownMembers } from '../../core/state.ts';
 import {
@@ -38,12 +39,12 @@ export const changePeerUrls = phaseRequester(
     );
     if (next?.listed === undefined) return proceed;
     const hindrance = state.members.find(
-      ({ listed, health, isUpdated, isLearner, identity }) =>
+      ({ listed, verdict, isUpdated, isLearner, identity }) =>
         listed !== undefined &&
-        (!health.isHealthy || isLearner || (identity !== undefined && !isUpdated)),
+        (verdict.state !== 'Healthy' || isLearner || (identity !== undefined && !isUpdated)),
     );
     if (hindrance !== undefined && !isClosed) {
-      const why = hindrance.health.isHealthy ? 'changes' : hindrance.health.reason;
+      const why = describeProblem(hindrance) || 'changes';
       return blockedBy('ChangingTls', `new peer URLs wait for ${hindrance.name}: ${why}`);
     }
     const member = { memberName: next.name, memberId: next.listed.id };

@@ -1,5 +1,6 @@
 import { type ChangedMember, defaultUpdateStrategy } from '../../api/cluster/upgrades.ts';
 import { reconcileLimits } from '../../core/limits.ts';
+import { unhealthyReason } from '../../core/member-reason.ts';
 import {
   awaitsRestart,
   cannotPullImage,
@@ -8,7 +9,6 @@ import {
   isStuckTerminating,
   isUnschedulable,
 } from '../../core/pod-state.ts';
-import { unhealthyReason } from '../../core/member-reason.ts';
 import { hasQuorum, isServing, type MemberState, quorumOf } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { requiredImage } from '../../core/template/data-format.ts';
@@ -40,10 +40,11 @@ export function changedMembers(
   const isLearner = (name: string) => recorded.some((one) => one.name === name && one.isLearner);
   const mayReturn =
     state.membership.kind === 'unknown'
-      ? state.members.some(({ name, hasData }) => hasData !== 'no' && !isLearner(name))
+      ? state.members.some(({ name, verdict }) => verdict.hasData !== 'no' && !isLearner(name))
       : voters.filter(isAlive).length >= quorumOf(voters.length);
   const mayJoin = !startsAlone(input) && mayReturn;
-  return judged.flatMap(({ name, instance, report, health: { isHealthy } }) => {
+  return judged.flatMap(({ name, instance, report, verdict }) => {
+    const isHealthy = verdict.state === 'Healthy';
     // Without a quorum a voter answers but does not get ready, and a new member exits.
     const isJoining = mayJoin && isLearner(name);
     const isWaitingForQuorum =
@@ -66,20 +67,21 @@ export function startsAlone({ cluster, state }: PlanInput): boolean {
 /** A member that must keep its image can fail the rest of the template, but is no canary. */
 function isChanged(input: PlanInput, member: MemberState): boolean {
   const { template } = input.state;
-  const { workload, isUpdated, health } = member;
-  if (workload?.isAltered && !health.isHealthy) return false;
+  const { workload, isUpdated, verdict } = member;
+  if (workload?.isAltered && verdict.state !== 'Healthy') return false;
   if (isUpdated || workload?.template === undefined) return isUpdated;
-  const image = (health.isHealthy ? undefined : requiredImage(input, member)) ?? template.image;
+  const image =
+    (verdict.state === 'Healthy' ? undefined : requiredImage(input, member)) ?? template.image;
   return isUnproven(input, member) && hasSameSettings(workload.template, { ...template, image });
 }
 
 /** A dead node, a lost, full or refused volume, a stop, loading data, or an operator that is cut off. */
 function hasOtherCause(input: PlanInput, member: MemberState): boolean {
-  const { workload, instance, report, isRemoved, health, liveness } = member;
-  if (health.isHealthy) return false;
+  const { workload, instance, report, isRemoved, verdict } = member;
+  if (verdict.state === 'Healthy') return false;
   if (isRemoved || input.state.isUnseen || report?.isLoading === true) return true;
   if (workload?.isBeingDeleted !== false) return true;
-  if (liveness.state === 'Lost' || liveness.cause === 'Node' || liveness.cause === 'Volume')
+  if (verdict.state === 'Lost' || verdict.cause === 'Node' || verdict.cause === 'Volume')
     return true;
   if (instance === undefined) return false;
   const isRestoring = instance.restoringSinceMs !== undefined && !cannotPullImage(instance);
@@ -127,10 +129,10 @@ function isUnstartable({ workload, instance }: MemberState): boolean {
 
 /** Whether the present pod has had its chance. A missing node or mount is not the image's fault. */
 export function staysDown(input: PlanInput, member: MemberState): boolean {
-  const { instance, report, liveness } = member;
+  const { instance, report, verdict } = member;
   if (!instance || report || isServing(member) || isUnschedulable(instance)) return false;
   if (hasOtherCause(input, member)) return false;
   const { deadlineMs } = input.cluster.spec.updateStrategy ?? defaultUpdateStrategy;
-  const hangs = liveness.cause === 'Hang' && input.nowMs - liveness.sinceMs >= deadlineMs;
+  const hangs = verdict.cause === 'Hang' && input.nowMs - verdict.sinceMs >= deadlineMs;
   return isStuck(instance) || instance.lastEnd !== '' || hangs;
 }

@@ -1,13 +1,12 @@
 import { defaultUpdateStrategy, type UpdateStatus } from '../../api/cluster/upgrades.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { isOutOfSpace } from '../../core/alarms.ts';
-import { mayNeedNewTemplate } from '../../core/verdict.ts';
 import type { UpdateBackup } from '../../core/observed/upgrades.ts';
-import { haltReasonOf, hasQuorum, voters } from '../../core/state.ts';
-import type { PlanInput } from '../../core/step.ts';
-import { meetsPreconditions } from '../../core/step.ts';
+import { haltReasonOf, hasQuorum, isHealthy, isLost, voters } from '../../core/state.ts';
+import { meetsPreconditions, type PlanInput } from '../../core/step.ts';
 import { refusesData, requiredImage } from '../../core/template/data-format.ts';
 import { hasSameSettings, isRollingOut, lastGoodOf } from '../../core/template/last-good.ts';
+import { mayNeedNewTemplate } from '../../core/voting-status.ts';
 import { oncePer } from '../../resources/memoize.ts';
 import { windowWait } from '../maintenance/windows.ts';
 import { changedMembers, failureOf, startsAlone } from './judge-members.ts';
@@ -82,7 +81,7 @@ export function startWaitReason(input: PlanInput): string | undefined {
   // While the template in force cannot start, a lost voter's successor may need the update.
   const isNeeded = state.members.some(mayNeedNewTemplate);
   const absent = voters(state).find(
-    (one) => !one.health.isHealthy && !mayNeedNewTemplate(one) && !(isNeeded && one.loss),
+    (one) => !isHealthy(one) && !mayNeedNewTemplate(one) && !(isNeeded && isLost(one)),
   );
   // So may a successor that a hibernation waits for.
   const staysUp = isNeeded && conditionIn(cluster.status, 'Hibernated')?.reason === 'Waiting';

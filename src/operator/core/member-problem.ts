@@ -1,0 +1,93 @@
+/** The conditions of a member's health, in the order in which they are checked. */
+
+import { reconcileLimits } from './limits.ts';
+import { deletedNodeOf } from './node-problem.ts';
+import type { ListedMember, MemberReport } from './observed.ts';
+import { awaitsRestart, endsWith, isStuckTerminating, isVolumeGone } from './pod-state.ts';
+import type { Problem } from './problem-kinds.ts';
+import type { ClusterState, MemberFacts } from './state.ts';
+import type { StepInput } from './step.ts';
+
+export type Leadership = Pick<ClusterState, 'term' | 'leaderIndex' | 'membership' | 'tls'> & {
+  /** 0n without a leader. */
+  readonly leaderId: bigint;
+};
+
+/**
+ * How the member lost its data, or undefined if it has not. A member's identity is bound to one
+ * disk and must never return on an empty one, which lacks its votes and acknowledged entries. A
+ * learner that never started holds nothing yet and may begin on a new disk.
+ */
+export function lossOf(input: StepInput, member: MemberFacts): Problem | undefined {
+  if (!member.identity) return member.old?.loss && { kind: member.old.loss };
+  if (isVolumeGone(member, input.cluster.spec.storageSpec.medium)) return { kind: 'VolumeLost' };
+  if (endsWith(member, 'NoData')) return { kind: 'VolumeEmpty' };
+  if (endsWith(member, 'DamagedData')) return { kind: 'DataDamaged' };
+  if (member.report?.store === 'alone') return { kind: 'StoreDiffers' };
+  const detail = deletedNodeOf(input, member);
+  return detail === undefined ? undefined : { kind: 'LostWithNode', detail };
+}
+
+/**
+ * Healthy means: a quorum lists it, its process runs the template asked for, it follows the leader
+ * of the newest term, has caught up, and (for a voter) kubelet calls it ready. Everything the
+ * operator does to one member requires that all others are healthy in this sense.
+ */
+export function problemOf(
+  { observed, nowMs }: StepInput,
+  member: MemberFacts,
+  around: Leadership,
+): Problem | undefined {
+  const { listed, instance, report, workload, outage, old, isRemoved } = member;
+  const silent = { kind: 'Silent', detail: observed.nodes && instance?.nodeName } as const;
+  const isStopped = instance?.isBeingDeleted === false && instance.container.state !== 'running';
+  // Without a quorum no member is listed, so the member's own problem is the better reason.
+  if (listed === undefined) {
+    if (isStopped) return { kind: 'NotRunning' };
+    if (isRemoved) return { kind: 'Unlisted' };
+    return instance && !report ? silent : { kind: 'NoQuorum' };
+  }
+  // A member that the operator does not run is judged by its report alone. The pod of a deleted
+  // workload answers until the garbage collector gets to it.
+  if (!workload && !old)
+    return report && !instance ? raftProblemOf(around, report, listed) : { kind: 'NoWorkload' };
+  if (workload?.isBeingDeleted) return { kind: 'WorkloadDeleted' };
+  if (instance === undefined) return { kind: workload ? 'NoProcess' : 'PodStopped' };
+  // Only its node can confirm the end of a pod, and a dead node never does.
+  const isLate = isStuckTerminating(instance, nowMs - reconcileLimits.nodeSilenceMs);
+  if (instance.isBeingDeleted) return { kind: isLate ? 'StopUnconfirmed' : 'Stopping' };
+  if (workload && awaitsRestart(instance, workload)) return { kind: 'AwaitsRestart' };
+  if (isStopped) return { kind: 'NotRunning' };
+  if (report?.isLoading === true) return { kind: 'Loading' };
+  // The checks below say more about a member without a leader.
+  if (outage && outage !== 'NoLeader') return { kind: outage };
+  if (report === undefined) return silent;
+  if (listed.isLearner || instance.isReady || isWronglyAlarmed(report))
+    return raftProblemOf(around, report, listed);
+  // A member that has just started has no leader either, and that needs no advice.
+  const { container, heldBy } = instance;
+  const hasRun =
+    container.state === 'running' && nowMs - container.startedMs >= reconcileLimits.downMsMin;
+  const isCutOff = report.leader === 0n && around.leaderId !== 0n && hasRun;
+  return { kind: isCutOff && heldBy === undefined ? 'CutOff' : 'Unready' };
+}
+
+function raftProblemOf(
+  around: Leadership,
+  report: MemberReport,
+  listed: ListedMember,
+): Problem | undefined {
+  if (report.memberId !== listed.id) return { kind: 'OtherId' };
+  if (report.leader === 0n) return { kind: 'NoLeader' };
+  if (report.leader !== around.leaderId || report.term !== around.term)
+    return { kind: 'OldLeader' };
+  const lag = around.leaderIndex - report.raftAppliedIndex;
+  if (lag > reconcileLimits.lagEntriesMax) return { kind: 'Lagging', detail: lag };
+  const isCorrupt = report.alarms.includes('CORRUPT') && !isWronglyAlarmed(report);
+  return isCorrupt ? { kind: 'Corrupt' } : undefined;
+}
+
+/** Whether the member is unready only because of an alarm that another member's store caused. */
+function isWronglyAlarmed({ alarms, store }: MemberReport): boolean {
+  return store === 'as-the-others' && alarms.includes('CORRUPT');
+}
