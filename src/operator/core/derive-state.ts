@@ -3,6 +3,7 @@ import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { memberName } from '../resources/names.ts';
 import { activeRestore, bootstrapSource, formedClusterId } from './active-restore.ts';
 import { identityOf } from './identity.ts';
+import { lifecycleOf, takeoverPhaseOf } from './lifecycle.ts';
 import { reconcileLimits } from './limits.ts';
 import { plainUrl } from './member-plan.ts';
 import { type Membership, membershipOf } from './membership.ts';
@@ -78,6 +79,8 @@ export function stateOf(seen: StepInput): ClusterState {
   const restored = observed.instances.find((one) => one.restored !== undefined)?.restored;
   return {
     ...{ hasFormed, membership, list, members, term, leaderIndex, tls },
+    lifecycle: lifecycleOf(input, members, hasFormed),
+    takeover: takeoverPhaseOf(cluster),
     ...wanted,
     ...clusterIds(cluster, reports, restored?.clusterID ?? ''),
     isElecting: electing,

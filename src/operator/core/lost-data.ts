@@ -4,6 +4,7 @@ import type { Suggestion } from '../api/cluster/remedies.ts';
 import { isReplica } from '../api/cluster/replica.ts';
 import { type Cause, withRemedies } from '../api/conditions.ts';
 import { formedClusterId, requestedRestore } from './active-restore.ts';
+import { isBeingTakenOver } from './lifecycle.ts';
 import { exitsWithoutData } from './pod-state.ts';
 import { reseedRemedy, restoreSuggestions } from './restore-advice.ts';
 import { hasQuorum, type MemberState } from './state.ts';
@@ -19,7 +20,7 @@ export function lossOfAllData(input: PlanInput): Cause | undefined {
   if (id === '' || hasQuorum(state) || requestedRestore(cluster) || spec.hibernate)
     return undefined;
   // The old members of a takeover have volumes too, and that feature names the way to them.
-  if (status?.takeover && status.takeover.phase !== 'Finished') return undefined;
+  if (isBeingTakenOver(state.takeover)) return undefined;
   const hasOtherVolumes =
     observed.keptVolumes.length > 0 ||
     observed.replacedVolumes?.some(({ clusterId }) => clusterId === id);

@@ -1,4 +1,5 @@
 import type { OutageCause } from '../../base/reports/outage.ts';
+import type { Phase } from '../api/cluster/takeover.ts';
 import { type EtcdCluster, type MemberStatus, reconcileAnnotation } from '../api/etcd-cluster.ts';
 import type { MemberAddress, MemberTemplate, TlsState } from './member-plan.ts';
 import type { Membership } from './membership.ts';
@@ -26,6 +27,9 @@ export type MemberIdentity = MemberAddress & {
  * share. Every pass rebuilds it from scratch.
  */
 export type ClusterState = {
+  readonly lifecycle: Lifecycle;
+  /** A takeover may go on in any part of the lifecycle. */
+  readonly takeover: TakeoverPhase;
   /**
    * Whether a quorum has ever existed, as shown by a leader or its entries, the recorded cluster
    * id, a joining member or an adopted volume. From then on no member starts with state `new`.
@@ -52,6 +56,10 @@ export type ClusterState = {
   readonly templateHash: string;
   readonly tls: TlsState;
 };
+
+/** See lifecycle.ts. `Hibernated` begins when the members may stop. */
+export type Lifecycle = 'Restoring' | 'Recovering' | 'Hibernated' | 'Bootstrapping' | 'Running';
+export type TakeoverPhase = Phase | 'None';
 
 export type MemberState = MemberFacts & { readonly verdict: Verdict };
 
@@ -166,6 +174,11 @@ export function firstBy(
 ): MemberState | undefined {
   const ordinal = ({ identity }: MemberState): number => identity?.ordinal ?? 0;
   return members.toSorted((a, b) => rank(b) - rank(a) || ordinal(b) - ordinal(a))[0];
+}
+
+/** Whether old and new members may be in the cluster together. */
+export function isMoving(phase: TakeoverPhase | undefined): boolean {
+  return ['Joining', 'Retiring', 'GivingBack', 'Leaving'].includes(phase ?? '');
 }
 
 /** Why the operator must change nothing: the cluster is paused or being deleted. */

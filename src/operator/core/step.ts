@@ -10,7 +10,7 @@ import type { DefaultRequests, MemberAddress } from './member-plan.ts';
 import type { RequestedUpdate } from './observed/upgrades.ts';
 import type { Observed } from './observed.ts';
 import type { Ordered } from './precedence.ts';
-import { type ClusterState, hasQuorum, isInMemory } from './state.ts';
+import { type ClusterState, hasQuorum, isInMemory, isMoving, type Lifecycle } from './state.ts';
 
 /** What the core and the features agree on: inputs, steps, outcomes and reports. */
 
@@ -148,6 +148,9 @@ const needs = {
   noQuorum: ({ state }) => !hasQuorum(state) && state.clusterIdConflict === undefined,
   /** etcd accepts the operator's privileged calls. */
   login: ({ state }) => !state.isLoginRefused,
+  /** A takeover has old and new members in the cluster. */
+  moving: ({ state }) => isMoving(state.takeover),
+  takenOver: ({ state }) => state.takeover === 'Finished',
   disks: ({ cluster }) => !isInMemory(cluster),
   memory: ({ cluster }) => isInMemory(cluster),
 } satisfies Record<string, (input: PlanInput) => boolean>;
@@ -161,9 +164,16 @@ export function meetsPreconditions(input: PlanInput, ...wanted: readonly Precond
 /** A part of a feature that plans, with its place in the order and where it runs. */
 export type Step<Result> = StepOptions & { readonly plan: (input: PlanInput) => Result };
 
-export type StepOptions = Ordered & { readonly needs?: readonly Precondition[] };
+/** Without these a step runs everywhere, and the arbiter keeps it from disturbing a restore. */
+export type StepOptions = Ordered & {
+  readonly during?: Lifecycle;
+  readonly notDuring?: Lifecycle;
+  readonly needs?: readonly Precondition[];
+};
 
-export function mayRun(input: PlanInput, { needs = [] }: StepOptions): boolean {
+export function mayRun(input: PlanInput, { during, notDuring, needs = [] }: StepOptions): boolean {
+  const { lifecycle } = input.state;
+  if (lifecycle === notDuring || lifecycle !== (during ?? lifecycle)) return false;
   return meetsPreconditions(input, ...needs);
 }
 

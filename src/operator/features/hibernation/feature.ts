@@ -1,15 +1,15 @@
 import { type BareCondition, type Cause, conditionIn, withMessage } from '../../api/conditions.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { event } from '../../core/action.ts';
+import { isPlanning } from '../../core/lifecycle.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { isRunning } from '../../core/pod-state.ts';
 import { unfenceRemedy } from '../../core/operations/remedy.ts';
+import { isRunning } from '../../core/pod-state.ts';
 import { haltReasonOf, hasQuorum } from '../../core/state.ts';
 import type { PlanInput, Report, StepOutcome } from '../../core/step.ts';
 import type { Feature } from '../../feature.ts';
-import { isPlanning } from '../takeover/inherited-spec.ts';
 import { fence, fencesOf } from './fence.ts';
-import { hibernate, isHibernating } from './hibernate.ts';
+import { hibernate } from './hibernate.ts';
 
 function fenceReport(input: PlanInput, _: StepOutcome, soFar: EtcdClusterStatus): Report {
   const { granted, refusals } = fencesOf(input);
@@ -62,7 +62,7 @@ function hibernationReport(input: PlanInput, _: StepOutcome, soFar: EtcdClusterS
       : []),
   ];
   if (haltReasonOf(cluster) !== undefined) return { conditions: [before] };
-  if (isHibernating(input) && !isPlanning(cluster)) {
+  if (state.lifecycle === 'Hibernated' && !isPlanning(cluster)) {
     const isDone = !state.members.some((one) => isRunning(one, nowMs));
     const cause: Cause = isDone
       ? {

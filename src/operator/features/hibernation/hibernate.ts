@@ -1,38 +1,17 @@
 import { event } from '../../core/action.ts';
-import { formedClusterId } from '../../core/active-restore.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { requester } from '../../core/operations/request.ts';
 import { isRunning } from '../../core/pod-state.ts';
-import { firstBy, type MemberState } from '../../core/state.ts';
+import { firstBy } from '../../core/state.ts';
 import { act, type PlanInput, proceed, type StepOutcome, waitFor } from '../../core/step.ts';
-import { unsettledFounders } from '../membership/bootstrap.ts';
-
-/** Whether the members should stop now. Work that must not be interrupted finishes first. */
-export function isHibernating({ cluster, observed, state }: PlanInput): boolean {
-  const { spec, status } = cluster;
-  if (spec.hibernate !== true || status?.restoring !== undefined) return false;
-  if (status?.recovery?.quorumLoss?.phase === 'Recovering') return false;
-  if (state.members.some(holdsDeletedClaim) || unsettledFounders(observed).length > 0) return false;
-  return (
-    formedClusterId(cluster) !== '' || observed.workloads.length + observed.volumes.length === 0
-  );
-}
-
-/** A deleted claim lasts only as long as its pod, whether or not that has just answered. */
-function holdsDeletedClaim({ volume, instance, report, verdict }: MemberState): boolean {
-  if (volume?.state !== 'deleting' || instance?.isBeingDeleted !== false) return false;
-  return report !== undefined || (instance.container.state === 'running' && !verdict.nodeProblem);
-}
 
 /**
  * Stops one member after the other and the leader last, so no election disturbs the last writes.
  * Only workloads are deleted. Waking needs no step: members with a volume get a workload.
  */
-export const hibernate = requester({}, (input) =>
-  isHibernating(input)
-    ? [{ kind: 'Hibernate', cause: 'Requested', phase: 'Stopping', outcome: stopNext(input) }]
-    : [],
-);
+export const hibernate = requester({ during: 'Hibernated' }, (input) => [
+  { kind: 'Hibernate', cause: 'Requested', phase: 'Stopping', outcome: stopNext(input) },
+]);
 
 function stopNext({ cluster, state, nowMs }: PlanInput): StepOutcome {
   const running = state.members.filter((one) => isRunning(one, nowMs));

@@ -1,18 +1,18 @@
 import { restoreRequest, restoreTimeoutSeconds, seedOf } from '../../api/cluster/restore.ts';
 import { type Action, event, workloadNamed } from '../../core/action.ts';
 import {
-  activeRestore,
   bootstrapSource,
   formedClusterId,
   initialClusterToken,
   restoreLimitMs,
 } from '../../core/active-restore.ts';
 import { identityOf } from '../../core/identity.ts';
+import { isFounding, unsettledFounders } from '../../core/lifecycle.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import type { MemberBootstrap } from '../../core/member-plan.ts';
 import { freeNames, joiningIdentity, memberPlan, volumePlan } from '../../core/member-plans.ts';
 import { describeMemberProblems } from '../../core/member-reason.ts';
-import type { Observed, ObservedWorkload } from '../../core/observed.ts';
+import type { ObservedWorkload } from '../../core/observed.ts';
 import { exempt } from '../../core/operations/gate.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { phaseRequester, requested, requester } from '../../core/operations/request.ts';
@@ -37,7 +37,7 @@ export const restartBootstrap = phaseRequester(
   { kind: 'Bootstrap', cause: 'NewCluster', phase: 'Stopping' },
   { needs: ['unformed', 'memory'] },
   (input) => {
-    const { cluster, state, observed, nowMs } = input;
+    const { state, observed, nowMs } = input;
     // A restart that has begun is always finished, even after an operator crash.
     if (observed.workloads.some(({ isBeingDeleted }) => isBeingDeleted)) {
       const rest = stopAll('NotFormed', observed.workloads);
@@ -46,7 +46,7 @@ export const restartBootstrap = phaseRequester(
     }
     // A restore has stopped all members. It takes a name that no pod on a dead node holds.
     const awaited = observed.instances.filter(
-      (one) => activeRestore(cluster) === undefined || !isStuckTerminating(one, nowMs),
+      (one) => state.lifecycle !== 'Restoring' || !isStuckTerminating(one, nowMs),
     );
     const stopping = awaited.some(
       ({ memberName }) => !observed.workloads.some((one) => one.memberName === memberName),
@@ -200,10 +200,6 @@ function announce({ cluster }: PlanInput, founders: readonly string[]): Action {
   );
 }
 
-function isFounding({ bootstrap }: ObservedWorkload): boolean {
-  return bootstrap.initialClusterState === 'new';
-}
-
 function foundersOf(input: PlanInput): readonly string[] {
   const { cluster, observed, nowMs } = input;
   const frozen = observed.workloads.find(isFounding)?.bootstrap.initialCluster;
@@ -288,13 +284,3 @@ export const switchFoundersToExisting = phaseRequester(
       unsettledFounders(observed).map((one) => ({ kind: 'settle-member', ...workloadNamed(one) })),
     ),
 );
-
-/** The workloads whose template or pod would found the cluster on an empty disk. */
-export function unsettledFounders({ workloads, instances }: Observed): readonly ObservedWorkload[] {
-  return workloads.filter(
-    (workload) =>
-      !workload.isBeingDeleted &&
-      (isFounding(workload) ||
-        instances.some((one) => one.memberName === workload.memberName && one.isFounder)),
-  );
-}

@@ -7,11 +7,10 @@ import { securedUrl } from '../../core/member-plan.ts';
 import { unhealthyReason } from '../../core/member-reason.ts';
 import { promotedTimeOf } from '../../core/operations/endpoint-sync.ts';
 import { isStuck } from '../../core/pod-state.ts';
-import { type ClusterState, isHealthy, type MemberState } from '../../core/state.ts';
+import { type ClusterState, isHealthy, isMoving, type MemberState } from '../../core/state.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import type { Feature } from '../../feature.ts';
 import { clientSecretName } from '../../resources/tls-names.ts';
-import { isMoving } from '../takeover/inherited-spec.ts';
 import {
   awaitRecordedClusterId,
   bootstrapMembers,
@@ -32,7 +31,7 @@ const report: Reporter = (input) => {
     ({ verdict, isLearner }) => verdict.state === 'Healthy' && !isLearner,
   );
   const even =
-    spec.size % 2 === 0 && !isMoving(status?.takeover?.phase)
+    spec.size % 2 === 0 && !isMoving(state.takeover)
       ? [`size ${spec.size} is even: it survives no more failures than ${spec.size - 1}`]
       : [];
   const isNewGeneration =

@@ -51,7 +51,7 @@ function lastingCrashOf(
   const isRepairable = verdict.cause === 'Crash' || verdict.cause === 'Volume';
   if (!isRepairable || !instance || report || isLearner || !(old ?? isUpdated)) return undefined;
   // An old pod that crashes on fresh data would be retired and brought back without end.
-  if (old && cluster.status?.takeover?.phase === 'GivingBack') return undefined;
+  if (old && state.takeover === 'GivingBack') return undefined;
   // A pod that is about to be restarted, as for a larger volume, says nothing about the next one.
   if (!old && (!workload || awaitsRestart(instance, workload))) return undefined;
   const others = voters(state).filter((one) => one !== member);

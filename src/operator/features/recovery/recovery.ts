@@ -5,7 +5,6 @@ import {
 } from '../../api/cluster/recovery.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { activeRestore } from '../../core/active-restore.ts';
 import { type ClusterState, hasQuorum } from '../../core/state.ts';
 import type { PlanInput, StepInput } from '../../core/step.ts';
 import { withheldRecovery } from '../../core/unsupported-members.ts';
@@ -26,7 +25,7 @@ export type Recovery = {
 export function recoveryOf(input: PlanInput): Recovery | undefined {
   const { cluster, state, nowMs } = input;
   // A cluster that a restore is replacing no longer needs a quorum.
-  if (activeRestore(cluster) !== undefined) return undefined;
+  if (state.lifecycle === 'Restoring') return undefined;
   // Both are checked, because a member may confirm the list just after reporting no leader.
   if (hasQuorum(state)) return undefined;
   const before = cluster.status?.recovery?.quorumLoss;

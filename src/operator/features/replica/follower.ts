@@ -1,7 +1,8 @@
 /** Runs the follower while the cluster is a replica, and after its promotion to watch the source. */
+
 import { needsRootLogin, rootSecret } from '../../api/cluster/users.ts';
 import { event } from '../../core/action.ts';
-import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
+import { formedClusterId } from '../../core/active-restore.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { act, chore, type PlanInput, proceed } from '../../core/step.ts';
 import { isRollingOut, lastGoodOf } from '../../core/template/last-good.ts';
@@ -33,10 +34,10 @@ export const ensureFollower = chore({ order: 'Last' }, (input) => {
   return act('ApplyingServices', [run, event('Normal', 'FollowerStarted', message)]);
 });
 
-function isWanted({ cluster }: PlanInput): boolean {
+function isWanted({ cluster, state }: PlanInput): boolean {
   const { replica, hibernate } = cluster.spec;
   const isAsleep = hibernate === true && cluster.status?.phase === 'Hibernated';
-  return replica !== undefined && !isAsleep && !activeRestore(cluster);
+  return replica !== undefined && !isAsleep && state.lifecycle !== 'Restoring';
 }
 
 export function followerPlan(input: PlanInput): FollowerPlan | undefined {

@@ -5,7 +5,7 @@
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import type { PromotionStatus } from '../../api/cluster/replica.ts';
 import { isoSeconds, timeOf, withRemedies } from '../../api/conditions.ts';
-import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
+import { formedClusterId } from '../../core/active-restore.ts';
 import { withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { requested, requester } from '../../core/operations/request.ts';
 import { hasQuorum } from '../../core/state.ts';
@@ -85,8 +85,7 @@ function obstacleOf(input: PlanInput, promote: Promote): Refusal | undefined {
   return { reason: 'RestorePending', message };
 }
 
-export const promote = requester({ order: 'First' }, (input) => {
-  if (activeRestore(input.cluster)) return [];
+export const promote = requester({ order: 'First', notDuring: 'Restoring' }, (input) => {
   const asked = askedPromotion(input);
   const withdrawal = withdrawalRemedy(input, 'remove spec.replica.promote', {
     replica: { promote: null },

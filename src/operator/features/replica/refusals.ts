@@ -2,15 +2,10 @@
 import { isReplica } from '../../api/cluster/replica.ts';
 import { seedOf } from '../../api/cluster/restore.ts';
 import { type Cause, withRemedies } from '../../api/conditions.ts';
-import {
-  activeRestore,
-  bootstrapSource,
-  formedClusterId,
-  requestedRestore,
-} from '../../core/active-restore.ts';
-import { lastExitReason } from '../../core/pod-state.ts';
+import { bootstrapSource, formedClusterId, requestedRestore } from '../../core/active-restore.ts';
 import { otherImagePatch, withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { requested, requester } from '../../core/operations/request.ts';
+import { lastExitReason } from '../../core/pod-state.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
 import type { PlanInput, StepInput } from '../../core/step.ts';
 import { askedImage, hasUnsupportedTag } from '../../core/template/image.ts';
@@ -90,7 +85,7 @@ export function isReseedRefused(input: PlanInput): boolean {
 export function seedRefusal(input: PlanInput): Cause | undefined {
   const { cluster, settings, state } = input;
   if (seedOf(bootstrapSource(cluster)) === undefined) return undefined;
-  if (!cluster.spec.replica?.promote || activeRestore(cluster))
+  if (!cluster.spec.replica?.promote || state.lifecycle === 'Restoring')
     return imageRefusal(input, state.template.image);
   const message =
     'this manifest is that of a promoted cluster, so its source may lack all later writes. Nothing is seeded';

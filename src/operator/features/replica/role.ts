@@ -1,6 +1,6 @@
 /** The cluster's role. The members' data decides it, and the status remembers it while they are silent. */
 import { type ReplicaStatus, replicaStatusOf } from '../../api/cluster/replica.ts';
-import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
+import { formedClusterId } from '../../core/active-restore.ts';
 import type { PlanInput } from '../../core/step.ts';
 import type { ObservedRole } from './observed.ts';
 
@@ -18,7 +18,8 @@ export function observedRole(input: PlanInput): ObservedRole | undefined {
 /** The last status, unless it is about a cluster that has been replaced. */
 export function recordedRole(input: PlanInput): ReplicaStatus | undefined {
   const before = replicaStatusOf(input.cluster);
-  const isReplaced = activeRestore(input.cluster) && currentClusterId(input) !== before?.clusterID;
+  const isReplaced =
+    input.state.lifecycle === 'Restoring' && currentClusterId(input) !== before?.clusterID;
   return isReplaced && currentClusterId(input) !== '' ? undefined : before;
 }
 

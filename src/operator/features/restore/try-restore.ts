@@ -2,12 +2,7 @@ import type { V1Affinity } from '@kubernetes/client-node';
 import { describeSource, restoreRequest, seedOf } from '../../api/cluster/restore.ts';
 import { withRemedies } from '../../api/conditions.ts';
 import type { Action } from '../../core/action.ts';
-import {
-  activeRestore,
-  isRemote,
-  requestedRestore,
-  restoreLimitMs,
-} from '../../core/active-restore.ts';
+import { isRemote, requestedRestore, restoreLimitMs } from '../../core/active-restore.ts';
 import { withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { requested, requester } from '../../core/operations/request.ts';
 import type { ClusterState } from '../../core/state.ts';
@@ -25,7 +20,7 @@ export const tryRestore = chore({ order: 'Objects', goesFirst: true }, (input) =
   const { cluster, observed, state } = input;
   if (cluster.spec.hibernate && !cluster.status?.restoring) return proceed;
   const { trial } = observed;
-  const isOpen = activeRestore(cluster) !== undefined;
+  const isOpen = state.lifecycle === 'Restoring';
   const source = isReseedRefused(input) ? undefined : requestedRestore(cluster);
   const nodes = isRemote(source) ? exclusiveNodes(state) : [];
   const begin = (isFullSize: boolean): readonly Action[] => {
@@ -64,10 +59,10 @@ function exclusiveNodes({ members, template }: ClusterState): readonly string[] 
 }
 
 /** Reports the trial's progress. A restore needs no quorum, so it comes before the lack of one. */
-export const awaitTrial = requester({ order: 'Trial' }, (input) => {
+export const awaitTrial = requester({ order: 'Trial', notDuring: 'Restoring' }, (input) => {
   const { cluster, settings } = input;
   const restore = requestedRestore(cluster);
-  if (restore === undefined || activeRestore(cluster) !== undefined) return [];
+  if (restore === undefined) return [];
   // The refusal of the image has the remedy.
   if (isReseedRefused(input)) return [];
   const obstacle = restoreObstacle(input);

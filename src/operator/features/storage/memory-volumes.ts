@@ -1,5 +1,5 @@
 import { type Action, workloadNamed } from '../../core/action.ts';
-import { activeRestore, isOfRestoredCluster } from '../../core/active-restore.ts';
+import { isOfRestoredCluster } from '../../core/active-restore.ts';
 import { act, chore } from '../../core/step.ts';
 
 /**
@@ -8,12 +8,14 @@ import { act, chore } from '../../core/step.ts';
  * run; any later one has an empty disk, stays gated, and its member is replaced. An operator that
  * crashes between the two actions finds the record and opens the gate in its next pass.
  */
-export const trackVolumes = chore({ order: 'Pods', goesFirst: true }, ({ cluster, observed }) => {
+export const trackVolumes = chore({ order: 'Pods', goesFirst: true }, (input) => {
+  const { cluster, observed, state } = input;
+  const isRestoring = state.lifecycle === 'Restoring';
   const actions = observed.workloads.flatMap((workload): Action[] => {
     const { memberName, volumeId, isBeingDeleted } = workload;
     if (isBeingDeleted) return [];
     // A late creation may bring back a workload that a restore has deleted, without its record.
-    if (activeRestore(cluster) && !isOfRestoredCluster(cluster, workload.bootstrap)) return [];
+    if (isRestoring && !isOfRestoredCluster(cluster, workload.bootstrap)) return [];
     const volume = observed.volumes.find(
       (one) => one.memberName === memberName && !one.isRetained && one.state !== 'deleting',
     );

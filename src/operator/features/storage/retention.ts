@@ -30,7 +30,7 @@ export const applyRetention = chore({ order: 'Data', goesFirst: true }, ({ clust
 });
 
 export function applyRetentionWhileHalted(input: PlanInput): StepOutcome {
-  const isGivenBack = input.cluster.status?.takeover?.phase === 'GivenBack';
+  const isGivenBack = input.state.takeover === 'GivenBack';
   return haltReasonOf(input.cluster) || isGivenBack ? applyRetention.plan(input) : proceed;
 }
 

@@ -5,6 +5,7 @@ import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import type { Reason } from '../../api/reasons.ts';
 import { event } from '../../core/action.ts';
 import { writeBlockingAlarm } from '../../core/alarms.ts';
+import { isPlanning } from '../../core/lifecycle.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import type { MemberView } from '../../core/observed.ts';
 import { healthyCount } from '../../core/operations/gate.ts';
@@ -15,6 +16,7 @@ import {
   haltReasonOf,
   hasQuorum,
   isHealthy,
+  isMoving,
   isServing,
   type MemberState,
   ownMembers,
@@ -34,7 +36,7 @@ import {
 } from '../../core/step.ts';
 import type { Feature } from '../../feature.ts';
 import { ports } from '../../resources/names.ts';
-import { isMoving, isPlanning, isTerminalPhase, takeoverOf } from './inherited-spec.ts';
+import { isTerminalPhase, takeoverOf } from './inherited-spec.ts';
 import { planMove, restartVoter, takeoverStep } from './moves.ts';
 import { holdVersionOption, isOldName } from './names.ts';
 import { oldMembersOf, withClaims } from './old-members.ts';
@@ -55,7 +57,7 @@ function reconcileOldObjects(input: PlanInput): StepOutcome {
   if (isPlanning(cluster) && !standstill) return awaitConfirmation(input);
   if (standstill === 'Paused') return proceed;
   const outcome = planOldObjects(input);
-  const isGivenBack = takeoverOf(cluster)?.phase === 'GivenBack' && !standstill;
+  const isGivenBack = input.state.takeover === 'GivenBack' && !standstill;
   if (outcome.then !== 'continue' || !isGivenBack) return outcome;
   const left = unfinished(input, fail);
   const message = `StatefulSet ${takeoverOf(cluster)?.source?.name} runs the cluster`;
@@ -91,9 +93,8 @@ function awaitAnchor(input: PlanInput): StepOutcome {
 }
 
 /** No member moves while an object that protects the move is missing. */
-export const moveMembers = requester({ order: 'Leaving' }, (input) => {
-  const { phase } = takeoverOf(input.cluster) ?? {};
-  if (!isMoving(phase)) return [];
+export const moveMembers = requester({ order: 'Leaving', needs: ['moving'] }, (input) => {
+  const { takeover: phase } = input.state;
   const progress = progressOf(input);
   const isBack = phase === 'GivingBack' || phase === 'Leaving';
   const subject = { kind: 'Takeover', cause: isBack ? 'GiveBack' : 'Confirmed' } as const;
@@ -116,19 +117,24 @@ const awaitTakeover = phaseRequester(
  * Unpinning the version and closing the peer port change flags, and fewer than three members cannot
  * tolerate a restart.
  */
-const releaseClusterVersion = requester({ order: 'Leaving', needs: ['quorum'] }, (input) => {
-  const { cluster, state } = input;
-  const { size, fencedMembers } = cluster.spec;
-  if (takeoverOf(cluster)?.phase !== 'Finished' || size >= 3 || fencedMembers?.length) return [];
-  if (state.template.etcdOptions.includes(holdVersionOption)) return [];
-  const isClosing = cluster.spec.tls?.peer?.isDefault && state.tls.stages?.peer === 'tls';
-  const isDue = ({ workload }: MemberState) =>
-    workload?.template?.etcdOptions.includes(holdVersionOption) ||
-    (isClosing && workload?.tls?.peer === 'both');
-  return ownMembers(state)
-    .filter((one) => isServing(one) && isDue(one))
-    .map((member) => replaceMember(input, member, { kind: 'Replace', cause: 'TakeoverFinished' }));
-});
+const releaseClusterVersion = requester(
+  { order: 'Leaving', needs: ['takenOver', 'quorum'] },
+  (input) => {
+    const { cluster, state } = input;
+    const { size, fencedMembers } = cluster.spec;
+    if (size >= 3 || fencedMembers?.length) return [];
+    if (state.template.etcdOptions.includes(holdVersionOption)) return [];
+    const isClosing = cluster.spec.tls?.peer?.isDefault && state.tls.stages?.peer === 'tls';
+    const isDue = ({ workload }: MemberState) =>
+      workload?.template?.etcdOptions.includes(holdVersionOption) ||
+      (isClosing && workload?.tls?.peer === 'both');
+    return ownMembers(state)
+      .filter((one) => isServing(one) && isDue(one))
+      .map((member) =>
+        replaceMember(input, member, { kind: 'Replace', cause: 'TakeoverFinished' }),
+      );
+  },
+);
 
 /** What is wrong, or left to do, where no step can do it. A hold has no deadline, so it fails. */
 function unfinished(
@@ -254,10 +260,10 @@ function reportPlan(input: PlanInput, outcome: StepOutcome): Report {
 }
 
 /** `ready` counts the old members until a new one is ready, and again while the new ones leave. */
-function oldReadiness({ cluster, state }: PlanInput) {
+function oldReadiness({ state }: PlanInput) {
   const old = state.members.filter((one) => one.old);
   const isOurs =
-    takeoverOf(cluster)?.phase !== 'Leaving' &&
+    state.takeover !== 'Leaving' &&
     voters(state).some(({ identity, verdict }) => identity && verdict.state === 'Healthy');
   return old.length > 0 && !isOurs && { ready: `${healthyCount(old)}/${old.length}` };
 }

@@ -3,6 +3,7 @@ import type { Phase, Source, TakeoverStatus } from '../../api/cluster/takeover.t
 import { type SurfaceSpec, type TlsSurface, tlsFields } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { bytesOf } from '../../api/quantity.ts';
+import { isMoving } from '../../core/state.ts';
 import { anyMemberHost } from '../../resources/tls-names.ts';
 import { holdVersionOption, ownNames, tokenKeysPath } from './names.ts';
 
@@ -10,16 +11,6 @@ type Spec = EtcdCluster['spec'];
 
 export function takeoverOf({ status }: EtcdCluster): TakeoverStatus | undefined {
   return status?.takeover as TakeoverStatus | undefined;
-}
-
-/** Whether the manifest asks for a takeover that has not begun. A formed cluster ignores it. */
-export function isPlanning(cluster: EtcdCluster): boolean {
-  return cluster.spec.bootstrap?.adopt !== undefined && !cluster.status?.clusterID;
-}
-
-/** Whether old and new members may be in the cluster together. */
-export function isMoving(phase: Phase | undefined): boolean {
-  return ['Joining', 'Retiring', 'GivingBack', 'Leaving'].includes(phase ?? '');
 }
 
 export function isTerminalPhase(phase: Phase): boolean {

@@ -3,12 +3,13 @@
 import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import type { Source } from '../../api/cluster/takeover.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { isRecovering } from '../../core/lifecycle.ts';
 import { newestList, type ObservedOldMember, reportsIn } from '../../core/observed.ts';
 import { isHealthy } from '../../core/state.ts';
 import type { StepInput } from '../../core/step.ts';
 import { labelKeys } from '../../resources/labels.ts';
 import type { ObservedTakeover } from './observed.ts';
-import { isDeleted, isRecovering, type Progress, slotsOf } from './progress.ts';
+import { isDeleted, type Progress, slotsOf } from './progress.ts';
 
 export function oldMembersOf(
   { cluster, observed }: StepInput,

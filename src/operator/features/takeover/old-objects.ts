@@ -1,9 +1,10 @@
 import type { KubernetesObject, V1StatefulSet } from '@kubernetes/client-node';
 import type { OldService } from '../../api/cluster/takeover.ts';
 import type { Permit } from '../../core/action.ts';
+import { isRecovering } from '../../core/lifecycle.ts';
 import { exempt } from '../../core/operations/gate.ts';
 import { memberSubject, operationsIn } from '../../core/operations/request.ts';
-import { hasQuorum } from '../../core/state.ts';
+import { hasQuorum, isMoving } from '../../core/state.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import {
   annotationKeys,
@@ -15,11 +16,11 @@ import {
 } from '../../resources/labels.ts';
 import { oncePer } from '../../resources/memoize.ts';
 import { clientServiceName, fieldManager, ports } from '../../resources/names.ts';
-import { isMoving, isTerminalPhase } from './inherited-spec.ts';
+import { isTerminalPhase } from './inherited-spec.ts';
 import { ownNames, replicasAnnotation, takeoverMark } from './names.ts';
 import { change, type ObjectPatch, type StopOldMember, type TakeoverAction } from './observed.ts';
 import { hasRetainedLabel } from './old-members.ts';
-import { fieldManagerOf, isDeleted, isGated, isRecovering, type Progress } from './progress.ts';
+import { fieldManagerOf, isDeleted, isGated, type Progress } from './progress.ts';
 import { reconcileAnchor, savedRecord } from './safeguards.ts';
 
 /** The changes that each phase makes to the supporting objects. None needs a quorum. */

@@ -6,7 +6,7 @@ import type {
 } from '@kubernetes/client-node';
 import type { Phase, Source } from '../../api/cluster/takeover.ts';
 import { withRemedies } from '../../api/conditions.ts';
-import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { isRecovering } from '../../core/lifecycle.ts';
 import { withReason } from '../../core/member-reason.ts';
 import { isRunning } from '../../core/pod-state.ts';
 import {
@@ -129,10 +129,6 @@ export function nextPhase(progress: Progress): Phase {
     (hasQuorum(state) && !state.isLoginRefused ? reachedPhase(progress) : undefined) ??
     phase
   );
-}
-
-export function isRecovering({ status }: EtcdCluster): boolean {
-  return status?.recovery?.quorumLoss?.phase === 'Recovering';
 }
 
 function askedPhase({ cluster, state, phase, set, seen, old, kept }: Progress): Phase | undefined {

@@ -1,9 +1,8 @@
 import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { type Cause, withRemedies } from '../../api/conditions.ts';
 import { unhealthyReason, withReason } from '../../core/member-reason.ts';
-import { quorumOf, voters } from '../../core/state.ts';
+import { isMoving, quorumOf, voters } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
-import { isMoving } from './inherited-spec.ts';
 import { isDeleted, type Progress, progressOf } from './progress.ts';
 import { adoptPatchCommand } from './what-next.ts';
 

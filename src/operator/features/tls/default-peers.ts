@@ -7,6 +7,7 @@ import { volumeNamed } from '../../core/action.ts';
 import { requestedRestore } from '../../core/active-restore.ts';
 import { writeBlockingAlarm } from '../../core/alarms.ts';
 import { stateOf } from '../../core/derive-state.ts';
+import { isBeingTakenOver, takeoverPhaseOf } from '../../core/lifecycle.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { haltReasonOf, hasQuorum, isHealthy, voters } from '../../core/state.ts';
 import {
@@ -49,7 +50,8 @@ export const openPeerPort: Reporter = (input, outcome, { update }) => {
  */
 function defaultStage(input: StepInput): TlsStage {
   const { cluster, observed } = input;
-  if (isBeingTakenOver(cluster)) return 'plain';
+  // Old members may have to join, and they have no certificate of ours.
+  if (isBeingTakenOver(takeoverPhaseOf(cluster))) return 'plain';
   const [workloads = [], pods = []] = [observed.workloads, observed.instances].map((all) =>
     all.flatMap(({ tls, isBeingDeleted }) => (isBeingDeleted ? [] : (tls?.peer ?? 'plain'))),
   );
@@ -82,12 +84,6 @@ function startsSecured({ cluster, observed }: StepInput): boolean {
   return volumes.length === 0 || isIssued === true;
 }
 
-/** Until the finish, old members may have to join, and they have no certificate of ours. */
-function isBeingTakenOver({ spec, status }: EtcdCluster): boolean {
-  if (status?.takeover !== undefined) return status.takeover.phase !== 'Finished';
-  return spec.bootstrap?.adopt !== undefined && !status?.clusterID;
-}
-
 function isUpdating({ requestedUpdate }: StepInput): boolean {
   return requestedUpdate?.isHeld === false && requestedUpdate.undone.length > 0;
 }
@@ -117,12 +113,12 @@ function beginsWithUpdate(input: StepInput): boolean {
 
 /** Undefined unless the default has yet to close the peer port of a cluster that is due for it. */
 export function openPortWarning(input: PlanInput): Omit<Warning, 'reason'> | undefined {
-  const { cluster, settings } = input;
+  const { cluster, settings, state } = input;
   const isHeld = wantedStage(cluster, 'peer') === 'both';
   const isWaiting = isPeerUnspecified(cluster) && isDueForPeerTls(cluster);
-  if ((!isHeld && !isWaiting) || cluster.status?.takeover?.phase === 'GivenBack') return undefined;
+  if ((!isHeld && !isWaiting) || state.takeover === 'GivenBack') return undefined;
   const problem = 'the peer port is open: anyone who reaches it can read and write everything';
-  if (isBeingTakenOver(cluster))
+  if (isBeingTakenOver(state.takeover))
     return { message: `${problem}. It gets TLS after the takeover's finish` };
   const when = isHeld ? 'in the next maintenance window' : 'with the next update';
   const set = (enabled: boolean) => settings.advice.patch(cluster, { tls: { peer: { enabled } } });

@@ -7,7 +7,6 @@ import { remediesOf } from '../../core/operations/remedy.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import { dataImagesOf } from '../../core/template/data-format.ts';
 import type { Feature } from '../../feature.ts';
-import { isHibernating } from '../hibernation/hibernate.ts';
 import { waitingReport } from '../maintenance/windows.ts';
 import { blockedByData, progressOf, stallOf } from './explain.ts';
 import { withHeldSpec } from './held-spec.ts';
@@ -16,7 +15,7 @@ import { mayRestoreQuorum, updateOf } from './update.ts';
 
 /** A manifest that was reverted by hand has no update that would explain the outage. */
 function newerData(input: PlanInput): Cause | undefined {
-  if (isHibernating(input) || updateOf(input)?.phase === 'RolledBack') return undefined;
+  if (updateOf(input)?.phase === 'RolledBack') return undefined;
   return blockedByData(
     input,
     ['no quorum of members answers', ...describeMemberProblems(input.state)].join('; '),
@@ -75,6 +74,6 @@ export const upgrades: Feature = {
   prepare: withHeldSpec,
   chores: [backUpFirst],
   requests: [awaitCanary, awaitUpdate],
-  blocker: { order: 'First', plan: newerData },
+  blocker: { order: 'First', notDuring: 'Hibernated', plan: newerData },
   reports: [report],
 };

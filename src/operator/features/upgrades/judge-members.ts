@@ -1,4 +1,5 @@
 import { type ChangedMember, defaultUpdateStrategy } from '../../api/cluster/upgrades.ts';
+import { isRecovering } from '../../core/lifecycle.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { unhealthyReason } from '../../core/member-reason.ts';
 import {
@@ -61,7 +62,7 @@ export function changedMembers(
 
 /** The survivor of a recovery and the founder of a restore start without any other member. */
 export function startsAlone({ cluster, state }: PlanInput): boolean {
-  return cluster.status?.recovery?.quorumLoss?.phase === 'Recovering' || !state.hasFormed;
+  return isRecovering(cluster) || !state.hasFormed;
 }
 
 /** A member that must keep its image can fail the rest of the template, but is no canary. */

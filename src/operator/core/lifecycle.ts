@@ -1,0 +1,67 @@
+/** Where a cluster is in its life, and in a takeover. Steps declare in which of these they run. */
+
+import type { EtcdCluster } from '../api/etcd-cluster.ts';
+import { activeRestore, formedClusterId } from './active-restore.ts';
+import type { Observed, ObservedWorkload } from './observed.ts';
+import type { Lifecycle, MemberState, TakeoverPhase } from './state.ts';
+import type { StepInput } from './step.ts';
+
+/** The first that applies counts: a restore ends a recovery, and both postpone a hibernation. */
+export function lifecycleOf(
+  input: StepInput,
+  members: readonly MemberState[],
+  hasFormed: boolean,
+): Lifecycle {
+  if (activeRestore(input.cluster) !== undefined) return 'Restoring';
+  if (isRecovering(input.cluster)) return 'Recovering';
+  if (mayHibernate(input, members)) return 'Hibernated';
+  return hasFormed ? 'Running' : 'Bootstrapping';
+}
+
+export function takeoverPhaseOf(cluster: EtcdCluster): TakeoverPhase {
+  return cluster.status?.takeover?.phase ?? (isPlanning(cluster) ? 'Planned' : 'None');
+}
+
+/** Whether the status records a confirmed recovery from a lost quorum. */
+export function isRecovering({ status }: EtcdCluster): boolean {
+  return status?.recovery?.quorumLoss?.phase === 'Recovering';
+}
+
+/** Whether the members should stop now. Work that must not be interrupted finishes first. */
+function mayHibernate({ cluster, observed }: StepInput, members: readonly MemberState[]): boolean {
+  if (cluster.spec.hibernate !== true || cluster.status?.restoring !== undefined) return false;
+  if (members.some(holdsDeletedClaim) || unsettledFounders(observed).length > 0) return false;
+  return (
+    formedClusterId(cluster) !== '' || observed.workloads.length + observed.volumes.length === 0
+  );
+}
+
+/** A deleted claim lasts only as long as its pod, whether or not that has just answered. */
+function holdsDeletedClaim({ volume, instance, report, verdict }: MemberState): boolean {
+  if (volume?.state !== 'deleting' || instance?.isBeingDeleted !== false) return false;
+  return report !== undefined || (instance.container.state === 'running' && !verdict.nodeProblem);
+}
+
+/** The workloads whose template or pod would found the cluster on an empty disk. */
+export function unsettledFounders({ workloads, instances }: Observed): readonly ObservedWorkload[] {
+  return workloads.filter(
+    (workload) =>
+      !workload.isBeingDeleted &&
+      (isFounding(workload) ||
+        instances.some((one) => one.memberName === workload.memberName && one.isFounder)),
+  );
+}
+
+export function isFounding({ bootstrap }: ObservedWorkload): boolean {
+  return bootstrap.initialClusterState === 'new';
+}
+
+/** Whether the manifest asks for a takeover that has not begun. A formed cluster ignores it. */
+export function isPlanning(cluster: EtcdCluster): boolean {
+  return cluster.spec.bootstrap?.adopt !== undefined && !cluster.status?.clusterID;
+}
+
+/** Whether the old members may still have to run: from the plan until the finish. */
+export function isBeingTakenOver(phase: TakeoverPhase): boolean {
+  return phase !== 'None' && phase !== 'Finished';
+}
