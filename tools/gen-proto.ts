@@ -1,5 +1,5 @@
 /*
- * Makes src/etcd/proto/generated/ from proto/.
+ * Makes src/proto/generated/ from proto/.
  *   node tools/gen-proto.ts           writes the files
  *   node tools/gen-proto.ts --check   exits 1 when they are not what would be written
  */
@@ -11,7 +11,7 @@ import { emitRequestFields } from './gen-proto/emit-request-fields.ts';
 import { readModel } from './gen-proto/model.ts';
 
 const root = join(import.meta.dirname, '..');
-const target = join(root, 'src/etcd/proto/generated');
+const target = join(root, 'src/proto/generated');
 
 function generate(): ReadonlyMap<string, string> {
   const model = readModel(join(root, 'proto'));
@@ -36,7 +36,7 @@ function staleFiles(wanted: ReadonlyMap<string, string>, found: ReadonlyMap<stri
 const wanted = generate();
 const stale = staleFiles(wanted, existing());
 if (process.argv.includes('--check')) {
-  for (const name of stale) process.stderr.write(`stale: src/etcd/proto/generated/${name}\n`);
+  for (const name of stale) process.stderr.write(`stale: src/proto/generated/${name}\n`);
   process.exitCode = stale.length === 0 ? 0 : 1;
 } else {
   for (const name of stale) {

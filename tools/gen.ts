@@ -7,8 +7,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
 
 const generated = [
-  'src/etcd/proto/generated/*',
-  'src/etcd/proto/descriptors.ts',
+  'src/proto/generated/*',
   'crds/*',
   'kustomize/*',
   'charts/etcd-operator/templates/{crd,network-policy}.yaml',

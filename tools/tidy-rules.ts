@@ -30,7 +30,7 @@ export const serverLayers: readonly (readonly string[])[] = [
   ['state', 'transport'],
   ['storage', 'scheduling'],
   ['telemetry'],
-  ['config', 'proto'],
+  ['config'],
 ];
 
 const under = (folder: string, names: string): string => names.replace(/\S+/g, `${folder}/$&`);
@@ -55,7 +55,7 @@ const outer = rules('src', '', {
   'base/net/grpc-client.ts': ['base', 'node:* @grpc/grpc-js'],
   'base/system base/progress-output.ts': ['base', 'node:*'],
   'base/text base/buffers base/reports': ['base'],
-  'version.ts command-choice.ts embedded/api.ts etcd/errors.ts etcd/config/limits.ts': [''],
+  'version.ts command-choice.ts embedded/api.ts etcd/config/limits.ts': [''],
   'old-node.ts': [''],
   'start.ts': ['cli.ts old-node.ts'],
   'cli.ts': [
@@ -69,16 +69,12 @@ const outer = rules('src', '', {
     'node:*',
   ],
   'command-line': ['base etcd/config/go-values.ts'],
-  'etcd/proto': ['base etcd/errors.ts'],
+  proto: ['base'],
   // Raft may name a clock, a log or a source of randomness only as a type.
-  'etcd/consensus/raft': [
-    'base/assert.ts base/bytes.ts etcd/proto etcd/config/limits.ts',
-    '',
-    'base',
-  ],
+  'etcd/consensus/raft': ['base/assert.ts base/bytes.ts proto etcd/config/limits.ts', '', 'base'],
 });
 
-const clients = rules('src', 'base version.ts command-line client etcd/proto etcd/errors.ts', {
+const clients = rules('src', 'base version.ts command-line client proto', {
   client: ['', '@grpc/grpc-js'],
   ctl: [''],
   'ctl/failure.ts': [''],
@@ -112,7 +108,7 @@ const clients = rules('src', 'base version.ts command-line client etcd/proto etc
 });
 
 const serverBasics =
-  '../base ../version.ts proto errors.ts config/limits.ts scheduling ' +
+  '../base ../version.ts ../proto config/limits.ts scheduling ' +
   under(calls, 'client.ts names.ts endings.ts ending-reasons.ts');
 const server = rules('src/etcd', serverBasics, {
   'main.ts member': [
@@ -192,7 +188,7 @@ const featureEdges = readdirSync(new URL('../src/operator/features', import.meta
   (name) => [`features/${name}/io`, `features/${name}/feature.ts`],
 );
 const pureFloors = 'core resources';
-const wire = '../client ../etcd/proto ../etcd/errors.ts';
+const wire = '../client ../proto';
 const belowFeatures = `${pureFloors} ${wire} kubernetes-client member-client platform.ts feature.ts pass-log.ts`;
 
 // The operator's rows, from the bottom. A feature is pure, but for its folder `io`.

@@ -1,7 +1,7 @@
 import { plural } from '../base/text/plural.ts';
 import { badArguments, Failure } from '../ctl/failure.ts';
 import type { Call, Command } from '../ctl/session/command.ts';
-import { formatId } from '../etcd/proto/ids.ts';
+import { formatId } from '../proto/ids.ts';
 import { cloudFlags } from './cloud/clouds.ts';
 import { snapshotFile } from './destination/backups.ts';
 import { destinationOf } from './destination/location.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Connection } from '../client/connection.ts';
 import type { Session } from '../ctl/session/session.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
+import { methods } from '../proto/generated/descriptors.ts';
 import { contradicts } from './history/identify.ts';
 import { findMembers, probeMember, type Source } from './source.ts';
 

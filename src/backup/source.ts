@@ -8,10 +8,10 @@ import type { Call } from '../ctl/session/command.ts';
 import type { Session } from '../ctl/session/session.ts';
 import type { ClusterView, MemberView } from '../ctl/status/cluster-view.ts';
 import { inspectCluster } from '../ctl/status/inspect-cluster.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
-import type { ResponseHeader } from '../etcd/proto/generated/etcdserverpb.ts';
-import type { OriginResponse } from '../etcd/proto/generated/etcdtspb.ts';
-import { formatId } from '../etcd/proto/ids.ts';
+import { methods } from '../proto/generated/descriptors.ts';
+import type { ResponseHeader } from '../proto/generated/etcdserverpb.ts';
+import type { OriginResponse } from '../proto/generated/etcdtspb.ts';
+import { formatId } from '../proto/ids.ts';
 import type { BackupMetadata } from './destination/metadata.ts';
 import type { Mark } from './history/record.ts';
 

@@ -3,7 +3,7 @@ import { isHistoryId } from '../base/reports/history-summary.ts';
 import { maybeZonedTime } from '../base/text/zoned-time.ts';
 import type { Flag, FlagValues } from '../command-line/flag-values.ts';
 import { badArguments } from '../ctl/failure.ts';
-import { formatId, maybeParseId } from '../etcd/proto/ids.ts';
+import { formatId, maybeParseId } from '../proto/ids.ts';
 import type { Point, Wanted } from './history/select.ts';
 
 export const wantedFlags: readonly Flag[] = [

@@ -11,7 +11,7 @@ import {
   notSentMessage,
   replicaMessage,
   statusText,
-} from '../etcd/errors.ts';
+} from '../proto/errors.ts';
 
 /** A call that the server refused or that did not reach it. */
 export class CallError extends Error {

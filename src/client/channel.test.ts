@@ -7,8 +7,8 @@ import { ManualClock, turns } from '../../test/support/manual-clock.ts';
 import { serveGrpc } from '../../test/support/network/fake-grpc.ts';
 import { until } from '../../test/support/until.ts';
 import { handshakeMs } from '../base/net/channel-sockets.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
-import { encodeSnapshotResponse } from '../etcd/proto/generated/etcdserverpb.ts';
+import { methods } from '../proto/generated/descriptors.ts';
+import { encodeSnapshotResponse } from '../proto/generated/etcdserverpb.ts';
 import { busyBytesMin, Channel, windowBytes } from './channel.ts';
 
 const keepAlive = { keepAliveMs: 10_000, keepAliveTimeoutMs: 6_000 };

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { CertificateAuthority } from '../../test/support/network/certificates.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
+import { methods } from '../proto/generated/descriptors.ts';
 import { CallError } from './call-error.ts';
 import { Connection } from './connection.ts';
 import { withAdvice } from './connection-advice.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { test } from 'node:test';
 import { behindProxy } from '../../test/support/network/http-proxy.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
+import { methods } from '../proto/generated/descriptors.ts';
 import { Connection } from './connection.ts';
 
 test('a proxy that stays silent is named, with NO_PROXY', async (t) => {

@@ -10,14 +10,14 @@ import {
 } from '@grpc/grpc-js';
 import { freePort } from '../../test/support/network/ports.ts';
 import { until } from '../../test/support/until.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
+import { methods } from '../proto/generated/descriptors.ts';
 import {
   decodeWatchRequest,
   encodeRangeResponse,
   encodeWatchResponse,
   type WatchRequest,
   type WatchResponseInit,
-} from '../etcd/proto/generated/etcdserverpb.ts';
+} from '../proto/generated/etcdserverpb.ts';
 import { CallError } from './call-error.ts';
 import { Connection } from './connection.ts';
 import { Watcher, type WatchUpdate } from './watcher.ts';

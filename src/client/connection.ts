@@ -7,8 +7,8 @@ import {
 } from '@grpc/grpc-js';
 import { type Clock, systemClock } from '../base/clock.ts';
 import { type ClientTls, grpcTlsContext } from '../base/net/grpc-client.ts';
-import { notSentMessage } from '../etcd/errors.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
+import { notSentMessage } from '../proto/errors.ts';
+import { methods } from '../proto/generated/descriptors.ts';
 import { CallError, callErrorOf, hasEtcdError, isTokenRefusal, received } from './call-error.ts';
 import {
   type CallOptions,

@@ -1,5 +1,5 @@
-import { methods } from '../etcd/proto/generated/descriptors.ts';
-import type { LeaseKeepAliveResponse } from '../etcd/proto/generated/etcdserverpb.ts';
+import { methods } from '../proto/generated/descriptors.ts';
+import type { LeaseKeepAliveResponse } from '../proto/generated/etcdserverpb.ts';
 import { CallError } from './call-error.ts';
 import type { Connection } from './connection.ts';
 

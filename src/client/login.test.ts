@@ -4,13 +4,13 @@ import type { Metadata, ServerDuplexStream, sendUnaryData } from '@grpc/grpc-js'
 import { ManualClock } from '../../test/support/manual-clock.ts';
 import { serveGrpc } from '../../test/support/network/fake-grpc.ts';
 import { until } from '../../test/support/until.ts';
-import { EtcdError, type EtcdErrorName, statusText } from '../etcd/errors.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
+import { EtcdError, type EtcdErrorName, statusText } from '../proto/errors.ts';
+import { methods } from '../proto/generated/descriptors.ts';
 import {
   encodeAuthenticateResponse,
   encodeLeaseKeepAliveResponse,
   encodeWatchResponse,
-} from '../etcd/proto/generated/etcdserverpb.ts';
+} from '../proto/generated/etcdserverpb.ts';
 import { received } from './call-error.ts';
 import { Connection, type ConnectionSettings } from './connection.ts';
 import { renewOnce } from './keep-alive.ts';

@@ -1,11 +1,11 @@
 import { type ClientDuplexStream, type ServiceError, status } from '@grpc/grpc-js';
-import { etcdMessage } from '../etcd/errors.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
+import { etcdMessage } from '../proto/errors.ts';
+import { methods } from '../proto/generated/descriptors.ts';
 import type {
   WatchCreateRequestInit,
   WatchRequestInit,
   WatchResponse,
-} from '../etcd/proto/generated/etcdserverpb.ts';
+} from '../proto/generated/etcdserverpb.ts';
 import { CallError, callErrorOf } from './call-error.ts';
 import type { Connection } from './connection.ts';
 

@@ -14,7 +14,7 @@ import {
 import type { Outcome } from '../../test/against-etcd/etcdctl/command.ts';
 import { CommandWithin } from '../../test/against-etcd/etcdctl/command-within.ts';
 import { freePort } from '../../test/support/network/ports.ts';
-import { encodeSnapshotResponse } from '../etcd/proto/generated/etcdserverpb.ts';
+import { encodeSnapshotResponse } from '../proto/generated/etcdserverpb.ts';
 
 async function run(
   args: readonly string[],

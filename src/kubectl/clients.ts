@@ -1,9 +1,9 @@
 /** Asks the members who is connected. The status lists only the clients that are at risk already. */
 
 import type { ClientSummary } from '../base/reports/client-summary.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
-import type { ObserveResponse } from '../etcd/proto/generated/etcdtspb.ts';
 import type { ReportedClients } from '../operator/core/reported-clients.ts';
+import { methods } from '../proto/generated/descriptors.ts';
+import type { ObserveResponse } from '../proto/generated/etcdtspb.ts';
 import type { Cluster } from './cluster.ts';
 import type { CommandContext } from './command.ts';
 import { connectionTo, connectToMembers, type Members } from './members.ts';

@@ -1,6 +1,5 @@
 /** What `status` shows. It needs only the EtcdCluster; every other source adds to it if it can. */
 import { messageOf } from '../base/text/error-text.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
 import { readEtcdBackup } from '../operator/api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../operator/api/backup/etcd-backup-schedule.ts';
 import { replicaStatusOf } from '../operator/api/cluster/replica.ts';
@@ -16,6 +15,7 @@ import {
 import { resources } from '../operator/kubernetes-client/resources.ts';
 import { readCertificates } from '../operator/resources/certificate-text.ts';
 import { tlsFiles } from '../operator/resources/tls-names.ts';
+import { methods } from '../proto/generated/descriptors.ts';
 import {
   type Cluster,
   connectionFlags,

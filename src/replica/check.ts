@@ -1,7 +1,7 @@
 /** The slow part of a switchover, which runs while clients still use the source. */
 import type { Connection } from '../client/connection.ts';
-import type { ReplicaRecord } from '../etcd/proto/generated/replicapb.ts';
-import { stopText, whyNotFollowing } from '../etcd/proto/replica-text.ts';
+import type { ReplicaRecord } from '../proto/generated/replicapb.ts';
+import { stopText, whyNotFollowing } from '../proto/replica-text.ts';
 import { compareAll } from './hashes.ts';
 import { LeaseCopy } from './leases.ts';
 import { failAtSource, Refusal, reachSource, type Sides } from './sides.ts';

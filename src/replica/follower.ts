@@ -5,22 +5,17 @@
 import { contradicts } from '../backup/history/identify.ts';
 import type { Mark } from '../backup/history/record.ts';
 import { deadlineOf } from '../backup/source.ts';
-import {
-  ChangeFeed,
-  type FeedNews,
-  type Revision,
-  SeriesEnded,
-} from '../backup/stream/change-feed.ts';
-import { inBatches } from '../backup/stream/in-batches.ts';
 import { MemberChoice } from '../backup/stream/member-choice.ts';
 import { messageOf } from '../base/text/error-text.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
 import { hasEtcdError } from '../client/call-error.ts';
+import { ChangeFeed, type FeedNews, type Revision, SeriesEnded } from '../client/change-feed.ts';
 import type { Connection } from '../client/connection.ts';
+import { inBatches } from '../client/in-batches.ts';
 import { limits } from '../etcd/config/limits.ts';
-import { mentions } from '../etcd/errors.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
-import type { RevisionInit, StopInit } from '../etcd/proto/generated/replicapb.ts';
+import { mentions } from '../proto/errors.ts';
+import { methods } from '../proto/generated/descriptors.ts';
+import type { RevisionInit, StopInit } from '../proto/generated/replicapb.ts';
 import { hasSameEnd, mayBeShort, shortestStep, wholeBytes, wholeStep } from './revision-step.ts';
 import { Refusal, requireSource, type Sides } from './sides.ts';
 import { Upkeep } from './upkeep.ts';

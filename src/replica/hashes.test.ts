@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CallError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
-import { Code } from '../etcd/errors.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
+import { Code } from '../proto/errors.ts';
+import { methods } from '../proto/generated/descriptors.ts';
 import { compareAll } from './hashes.ts';
 import type { Sides } from './sides.ts';
 

@@ -2,9 +2,9 @@
 import { deadlineOf, hashDeadlineOf, refusedOnly } from '../backup/source.ts';
 import { hasEtcdError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
-import type { HashKVResponse } from '../etcd/proto/generated/etcdserverpb.ts';
-import { formatId } from '../etcd/proto/ids.ts';
+import { methods } from '../proto/generated/descriptors.ts';
+import type { HashKVResponse } from '../proto/generated/etcdserverpb.ts';
+import { formatId } from '../proto/ids.ts';
 import type { Reach } from './leases.ts';
 import { requireSource, type Sides } from './sides.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Connection } from '../client/connection.ts';
-import type { StepInit } from '../etcd/proto/generated/replicapb.ts';
+import type { StepInit } from '../proto/generated/replicapb.ts';
 import { LeaseCopy } from './leases.ts';
 import type { Sides } from './sides.ts';
 

@@ -1,8 +1,8 @@
 /** A watch shows neither TTLs nor leases without keys, so they are read from the source's list. */
 import { currentHeader, deadlineOf } from '../backup/source.ts';
 import type { Connection } from '../client/connection.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
-import type { StepInit } from '../etcd/proto/generated/replicapb.ts';
+import { methods } from '../proto/generated/descriptors.ts';
+import type { StepInit } from '../proto/generated/replicapb.ts';
 import type { Sides } from './sides.ts';
 
 /** Resolves once the replica has this revision of the source. */

@@ -8,7 +8,7 @@ import { listenForStatus } from '../backup/stream/status-server.ts';
 import type { FollowerReport } from '../base/reports/follower-report.ts';
 import { messageOf } from '../base/text/error-text.ts';
 import type { Call } from '../ctl/session/command.ts';
-import type { Promotion } from '../etcd/proto/generated/replicapb.ts';
+import type { Promotion } from '../proto/generated/replicapb.ts';
 import { openReplica } from './connections.ts';
 import { Follower } from './follower.ts';
 import { promotionText } from './promote.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../test/support/manual-clock.ts';
-import type { PromotionInit, StepInit } from '../etcd/proto/generated/replicapb.ts';
+import type { PromotionInit, StepInit } from '../proto/generated/replicapb.ts';
 import { promotePlanned } from './promote.ts';
 import type { Sides } from './sides.ts';
 import { UserCopy } from './users/user-copy.ts';

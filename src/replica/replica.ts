@@ -16,8 +16,8 @@ import { runCommand } from '../ctl/session/run-command.ts';
 import { processInput } from '../ctl/terminal/input.ts';
 import { processOutput } from '../ctl/terminal/output.ts';
 import { rootPasswordFlag } from '../etcd/db/root-password.ts';
-import { sourceName, stopText } from '../etcd/proto/replica-text.ts';
 import { removeAbandonedScratch } from '../etcd/storage/file-system/scratch-folder.ts';
+import { sourceName, stopText } from '../proto/replica-text.ts';
 import { check } from './check.ts';
 import {
   openReplica,

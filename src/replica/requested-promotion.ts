@@ -1,6 +1,6 @@
 /** Answers the operator's requests for a promotion, which are in the replica's record. */
 import { messageOf } from '../base/text/error-text.ts';
-import type { PromotionRequest } from '../etcd/proto/generated/replicapb.ts';
+import type { PromotionRequest } from '../proto/generated/replicapb.ts';
 import { promotePlanned, quietMsDefault, requireNoLoss } from './promote.ts';
 import { Refusal, type Sides } from './sides.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Revision } from '../backup/stream/change-feed.ts';
 import { utf8Bytes as b, compareBytes, utf8Text } from '../base/bytes.ts';
+import type { Revision } from '../client/change-feed.ts';
 import { shortestStep } from './revision-step.ts';
 import type { Replica } from './sides.ts';
 

@@ -1,8 +1,9 @@
 /** Turns a revision of the source into the step that replays it. */
-import type { Revision } from '../backup/stream/change-feed.ts';
+
 import { afterKey, compareBytes, equalBytes, latin1Text } from '../base/bytes.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
-import type { RevisionInit } from '../etcd/proto/generated/replicapb.ts';
+import type { Revision } from '../client/change-feed.ts';
+import { methods } from '../proto/generated/descriptors.ts';
+import type { RevisionInit } from '../proto/generated/replicapb.ts';
 import type { Replica } from './sides.ts';
 
 /** From this many deletions on, a short form is worth two reads. */

@@ -4,8 +4,8 @@ import { badArguments } from '../ctl/failure.ts';
 import type { Call } from '../ctl/session/command.ts';
 import { restoredIdentity } from '../etcd/db/restore/restore.ts';
 import { rootPasswordFlag } from '../etcd/db/root-password.ts';
-import { formatId } from '../etcd/proto/ids.ts';
 import { removeAbandonedScratch } from '../etcd/storage/file-system/scratch-folder.ts';
+import { formatId } from '../proto/ids.ts';
 import { NoRoom, restoreFlagsOf, type Seeding, seed, type WantedMember } from './seed.ts';
 
 /** `working` connects to the source, which a skipped seed must not need. */

@@ -5,13 +5,13 @@ import { messageOf } from '../base/text/error-text.ts';
 import { CallError, hasEtcdError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
 import { exitCodes, Failure } from '../ctl/failure.ts';
-import { Code } from '../etcd/errors.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
-import type { HashKVResponse } from '../etcd/proto/generated/etcdserverpb.ts';
-import type { ReplicaStateResponse } from '../etcd/proto/generated/etcdtspb.ts';
-import type { PromotionInit, ReplicaRecord, StepInit } from '../etcd/proto/generated/replicapb.ts';
-import { formatId } from '../etcd/proto/ids.ts';
-import { sourceName } from '../etcd/proto/replica-text.ts';
+import { Code } from '../proto/errors.ts';
+import { methods } from '../proto/generated/descriptors.ts';
+import type { HashKVResponse } from '../proto/generated/etcdserverpb.ts';
+import type { ReplicaStateResponse } from '../proto/generated/etcdtspb.ts';
+import type { PromotionInit, ReplicaRecord, StepInit } from '../proto/generated/replicapb.ts';
+import { formatId } from '../proto/ids.ts';
+import { sourceName } from '../proto/replica-text.ts';
 
 export type Sides = {
   readonly source: Source;

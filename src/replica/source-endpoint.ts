@@ -4,7 +4,7 @@
  */
 import { deadlineOf, type Source } from '../backup/source.ts';
 import type { Connection } from '../client/connection.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
+import { methods } from '../proto/generated/descriptors.ts';
 import { Refusal } from './sides.ts';
 
 /** A balancer that draws one of two members at random passes once in 32,768 times. */

@@ -6,9 +6,9 @@ import { hasEtcdError, received } from '../client/call-error.ts';
 import { busyBytesMin } from '../client/channel.ts';
 import type { Connection } from '../client/connection.ts';
 import type { WatchStream } from '../client/watcher.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
-import type { WatchResponse } from '../etcd/proto/generated/etcdserverpb.ts';
-import type { Event } from '../etcd/proto/generated/mvccpb.ts';
+import { methods } from '../proto/generated/descriptors.ts';
+import type { WatchResponse } from '../proto/generated/etcdserverpb.ts';
+import type { Event } from '../proto/generated/mvccpb.ts';
 import { reachSource, type Sides } from './sides.ts';
 
 /** A put, or the deletion of a key without a lease. A watch shows any other deletion like an expiry. */

@@ -3,10 +3,10 @@ import { deadlineOf } from '../backup/source.ts';
 import { changedUsersText } from '../base/reports/different-users.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
 import { plural } from '../base/text/plural.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
-import type { ReplicaRecord } from '../etcd/proto/generated/replicapb.ts';
-import { formatId } from '../etcd/proto/ids.ts';
-import { lagMsOf, sourceName, whyNotFollowing } from '../etcd/proto/replica-text.ts';
+import { methods } from '../proto/generated/descriptors.ts';
+import type { ReplicaRecord } from '../proto/generated/replicapb.ts';
+import { formatId } from '../proto/ids.ts';
+import { lagMsOf, sourceName, whyNotFollowing } from '../proto/replica-text.ts';
 import { promotionText } from './promote.ts';
 import {
   isRefusedBySource,

@@ -2,7 +2,7 @@
 import { deadlineOf } from '../backup/source.ts';
 import { hasEtcdError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
+import { methods } from '../proto/generated/descriptors.ts';
 import { laterCompaction } from './hashes.ts';
 import { LeaseCopy, type Reach } from './leases.ts';
 import type { Sides } from './sides.ts';

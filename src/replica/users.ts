@@ -1,7 +1,7 @@
 /** What a promotion and the status need to know of users. `users/user-copy.ts` copies them. */
 import { changedUsersText, differentUsersText } from '../base/reports/different-users.ts';
 import type { Connection } from '../client/connection.ts';
-import type { ReplicaRecord } from '../etcd/proto/generated/replicapb.ts';
+import type { ReplicaRecord } from '../proto/generated/replicapb.ts';
 import { Refusal, type Sides } from './sides.ts';
 import { UserCopy } from './users/user-copy.ts';
 

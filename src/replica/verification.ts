@@ -1,7 +1,7 @@
 /** Decides when a follower compares hashes, and records the result on the replica. */
 import { deadlineOf } from '../backup/source.ts';
 import type { Connection } from '../client/connection.ts';
-import { methods } from '../etcd/proto/generated/descriptors.ts';
+import { methods } from '../proto/generated/descriptors.ts';
 import { compareAll, compareKept, type Verdict } from './hashes.ts';
 import type { Reach } from './leases.ts';
 import type { Sides } from './sides.ts';

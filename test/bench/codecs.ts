@@ -5,11 +5,11 @@
  */
 import { Counter, Histogram } from 'prom-client';
 import protobuf from 'protobufjs';
-import { readEntryAt, writeEntryAt } from '../../src/etcd/proto/entry-bytes.ts';
-import { decodeKeyValue, encodeKeyValue } from '../../src/etcd/proto/generated/mvccpb.ts';
-import { decodeEntry, encodeEntry } from '../../src/etcd/proto/generated/raftpb.ts';
 import { parseKeyValue, writeKeyValue } from '../../src/etcd/state/mvcc/key-value.ts';
 import { exponentialBuckets, Instruments } from '../../src/etcd/telemetry/metrics/instruments.ts';
+import { readEntryAt, writeEntryAt } from '../../src/proto/entry-bytes.ts';
+import { decodeKeyValue, encodeKeyValue } from '../../src/proto/generated/mvccpb.ts';
+import { decodeEntry, encodeEntry } from '../../src/proto/generated/raftpb.ts';
 
 const calls = 300_000;
 const out = Buffer.alloc(1_024);

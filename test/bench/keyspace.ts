@@ -5,7 +5,7 @@ import {
   encodePutRequest,
   encodeTxnRequest,
   type PutRequestInit,
-} from '../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../src/proto/generated/etcdserverpb.ts';
 import { type Requests, runUnaryLoad, type Shape } from './load/unary-load.ts';
 import type { Target } from './target.ts';
 

@@ -9,7 +9,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { freePort } from '../support/network/ports.ts';
 import { MemberProcess } from '../support/processes/member-process.ts';

@@ -4,10 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { utf8Bytes } from '../../src/base/bytes.ts';
-import {
-  encodeRangeRequest,
-  type StatusResponse,
-} from '../../src/etcd/proto/generated/etcdserverpb.ts';
+import { encodeRangeRequest, type StatusResponse } from '../../src/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { CertificateAuthority, type CertificateFiles } from '../support/network/certificates.ts';
 import { MemberProcess } from '../support/processes/member-process.ts';

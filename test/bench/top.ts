@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { emptyBytes, utf8Bytes } from '../../src/base/bytes.ts';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
 import { ProcessCluster } from '../support/processes/process-cluster.ts';
 import { Latencies } from './load/latencies.ts';
 import { alone, crowd, runUnaryLoad } from './load/unary-load.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
 import { PlainConnection } from '../bench/bystander/plain-connection.ts';
 import { missingPeers } from '../support/processes/peers.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';

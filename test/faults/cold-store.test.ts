@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { globSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { afterKey, utf8Bytes } from '../../src/base/bytes.ts';
-import { encodeTxnRequest } from '../../src/etcd/proto/generated/etcdserverpb.ts';
+import { encodeTxnRequest } from '../../src/proto/generated/etcdserverpb.ts';
 import type { EtcdClient } from '../support/etcd-client.ts';
 import { MemoryGroup } from '../support/processes/memory-group.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';

@@ -13,7 +13,7 @@ import {
   encodeCompactionRequest,
   encodeTxnRequest,
   type RequestOpInit,
-} from '../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../src/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 import { type ProcessCluster, withCluster } from '../support/processes/process-cluster.ts';

@@ -2,10 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes } from '../../src/base/bytes.ts';
-import {
-  decodeTxnResponse,
-  encodeTxnRequest,
-} from '../../src/etcd/proto/generated/etcdserverpb.ts';
+import { decodeTxnResponse, encodeTxnRequest } from '../../src/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 import { missingPeers } from '../support/processes/peers.ts';

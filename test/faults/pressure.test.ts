@@ -8,7 +8,7 @@ import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
 import { PlainConnection } from '../bench/bystander/plain-connection.ts';
 import { freePort } from '../support/network/ports.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';

@@ -9,7 +9,7 @@ import {
   encodeTxnRequest,
   type RangeResponse,
   type TxnRequestInit,
-} from '../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../src/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { linearizabilityComplaints, type Operation } from '../support/member/linearizability.ts';
 import type { MemberProcess } from '../support/processes/member-process.ts';

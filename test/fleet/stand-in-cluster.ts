@@ -5,7 +5,7 @@ import type {
   ForgetLeaderOutcome,
   ForgetLeaderRequest,
 } from '../../src/etcd/consensus/consensus.ts';
-import { EtcdError } from '../../src/etcd/errors.ts';
+import { EtcdError } from '../../src/proto/errors.ts';
 import { AuthModel } from '../sim/operator/auth-model.ts';
 
 /** The server's default. */

@@ -8,15 +8,15 @@ import { ResponseHeader } from '../../src/etcd/api/grpc/response-header.ts';
 import { Drain } from '../../src/etcd/api/service/drain.ts';
 import { FailoverService } from '../../src/etcd/api/service/failover.ts';
 import type { Consensus } from '../../src/etcd/consensus/consensus.ts';
-import { EtcdError, StatusError } from '../../src/etcd/errors.ts';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
-import * as messages from '../../src/etcd/proto/generated/etcdserverpb.ts';
-import { decodeForgetLeaderRequest } from '../../src/etcd/proto/generated/etcdtspb.ts';
+import type { Call, RpcStream } from '../../src/etcd/transport/rpc.ts';
+import { EtcdError, StatusError } from '../../src/proto/errors.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
+import * as messages from '../../src/proto/generated/etcdserverpb.ts';
+import { decodeForgetLeaderRequest } from '../../src/proto/generated/etcdtspb.ts';
 import {
   encodeHealthCheckResponse,
   HealthCheckResponse_ServingStatus,
-} from '../../src/etcd/proto/generated/healthpb.ts';
-import type { Call, RpcStream } from '../../src/etcd/transport/rpc.ts';
+} from '../../src/proto/generated/healthpb.ts';
 import { servedEtcdVersion } from '../../src/version.ts';
 import { type Handler, on } from '../sim/operator/rpc.ts';
 import { alwaysHealthy } from '../support/member/health.ts';

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
-import { Code } from '../../src/etcd/errors.ts';
+import { Code } from '../../src/proto/errors.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { CertificateAuthority } from '../support/network/certificates.ts';
 import { freePort } from '../support/network/ports.ts';

@@ -9,7 +9,7 @@ import {
   decodeHashResponse,
   encodeCompactionRequest,
   encodeTxnRequest,
-} from '../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../src/proto/generated/etcdserverpb.ts';
 import { Ledger } from '../faults/crash/ledger.ts';
 import { Load } from '../faults/crash/load.ts';
 import { EtcdClient } from '../support/etcd-client.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { NativeCalls } from '../../src/base/system/c-library.ts';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
 import { keyAt, loadKeys } from '../bench/keyspace.ts';
 import { hasProgram } from '../run/tools.ts';
 import { EtcdClient } from '../support/etcd-client.ts';

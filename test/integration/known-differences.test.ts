@@ -1,7 +1,7 @@
 /** The server has every method of etcd's services. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { services } from '../../src/etcd/proto/generated/descriptors.ts';
+import { services } from '../../src/proto/generated/descriptors.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';
 

@@ -21,7 +21,7 @@ import {
   decodeTxnResponse,
   encodeRangeRequest,
   encodeTxnRequest,
-} from '../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../src/proto/generated/etcdserverpb.ts';
 import { configOf } from '../support/member/parsed-command.ts';
 import { freePort } from '../support/network/ports.ts';
 

@@ -14,14 +14,7 @@ import {
   type MaintenanceServiceOptions,
 } from '../../src/etcd/api/service/maintenance.ts';
 import { type Limits, limits } from '../../src/etcd/config/limits.ts';
-import { EtcdError } from '../../src/etcd/errors.ts';
 import { workerThreads } from '../../src/etcd/member/worker-threads.ts';
-import {
-  decodeRangeRequest,
-  encodeRangeRequest,
-  type InternalRaftRequestInit,
-} from '../../src/etcd/proto/generated/etcdserverpb.ts';
-import { decodeKeyValue } from '../../src/etcd/proto/generated/mvccpb.ts';
 import { internalClient, unrefusableJob } from '../../src/etcd/scheduling/job.ts';
 import { unshared } from '../../src/etcd/scheduling/sharing.ts';
 import type { ThreadPort, ThreadSource, Threads } from '../../src/etcd/scheduling/threads.ts';
@@ -33,6 +26,13 @@ import { listTask } from '../../src/etcd/state/mvcc/thread-list.ts';
 import { DataDir } from '../../src/etcd/storage/data-dir/data-dir.ts';
 import { nodeDisk } from '../../src/etcd/storage/file-system/node-disk.ts';
 import { writeChunks } from '../../src/etcd/storage/snap/snapshot-file.ts';
+import { EtcdError } from '../../src/proto/errors.ts';
+import {
+  decodeRangeRequest,
+  encodeRangeRequest,
+  type InternalRaftRequestInit,
+} from '../../src/proto/generated/etcdserverpb.ts';
+import { decodeKeyValue } from '../../src/proto/generated/mvccpb.ts';
 import { requestEntry } from '../support/member/state-machine.ts';
 import { rounds } from '../support/rounds.ts';
 import { testSeed } from '../support/seed.ts';

@@ -1,14 +1,14 @@
 /** The quota of the store and its alarm, on a member and in a cluster; SERVER=etcd runs it on etcd. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { publicReportOf } from '../../src/operator/member-client/public-endpoints.ts';
 import {
   AlarmRequest_AlarmAction as Action,
   type AlarmRequestInit,
   AlarmType,
   decodeAlarmResponse,
   encodeAlarmRequest,
-} from '../../src/etcd/proto/generated/etcdserverpb.ts';
-import { publicReportOf } from '../../src/operator/member-client/public-endpoints.ts';
+} from '../../src/proto/generated/etcdserverpb.ts';
 import type { EtcdClient } from '../support/etcd-client.ts';
 import type { MemberProcess } from '../support/processes/member-process.ts';
 import { missingPeers } from '../support/processes/peers.ts';

@@ -8,8 +8,6 @@ import test, { type TestContext } from 'node:test';
 import { utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
 import { silentLog } from '../../src/base/log.ts';
 import { bucketStats } from '../../src/etcd/db/inspect/bucket-stats.ts';
-import { encodeInternalRaftRequest } from '../../src/etcd/proto/generated/etcdserverpb.ts';
-import { decodeKeyValue } from '../../src/etcd/proto/generated/mvccpb.ts';
 import { nodeDisk } from '../../src/etcd/storage/file-system/node-disk.ts';
 import { openBbolt } from '../../src/etcd/storage/snap/bbolt-reader.ts';
 import {
@@ -19,6 +17,8 @@ import {
 } from '../../src/etcd/storage/snap/bbolt-writer.ts';
 import { withTrailer, writeChunks } from '../../src/etcd/storage/snap/snapshot-file.ts';
 import { type OpenedWal, Wal } from '../../src/etcd/storage/wal/wal.ts';
+import { encodeInternalRaftRequest } from '../../src/proto/generated/etcdserverpb.ts';
+import { decodeKeyValue } from '../../src/proto/generated/mvccpb.ts';
 import { freePort } from '../support/network/ports.ts';
 import { MemberProcess } from '../support/processes/member-process.ts';
 import { missingPeers, peerProgram } from '../support/processes/peers.ts';

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { ObserveResponse } from '../../src/etcd/proto/generated/etcdtspb.ts';
 import { MemberClient } from '../../src/operator/member-client/member-client.ts';
+import type { ObserveResponse } from '../../src/proto/generated/etcdtspb.ts';
 import { withCluster } from '../support/processes/process-cluster.ts';
 
 /** A world-writable tmpfs on Linux. */

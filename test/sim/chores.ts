@@ -1,5 +1,5 @@
 /** What an administrator or an operator does meanwhile, without regard for the faults. */
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
 import { Client, password } from './client.ts';
 import type { Cluster, Node } from './cluster.ts';
 import { checkExport, download } from './exports.ts';

@@ -1,8 +1,6 @@
 /** A client's connection: calls reach a member's table of methods late, and may get no answer. */
 import { InvariantError } from '../../src/base/assert.ts';
 import { concatBytes } from '../../src/base/bytes.ts';
-import { isEtcdError } from '../../src/etcd/errors.ts';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
 import {
   type Call,
   callUnary,
@@ -11,6 +9,8 @@ import {
   type UnaryRpc,
 } from '../../src/etcd/transport/rpc.ts';
 import { callCanceled } from '../../src/etcd/transport/status.ts';
+import { isEtcdError } from '../../src/proto/errors.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
 import type { Cluster, Life, Node } from './cluster.ts';
 
 export type Method<Request, Response> = {

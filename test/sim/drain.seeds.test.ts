@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes, utf8Text } from '../../src/base/bytes.ts';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
-import type { WatchResponse } from '../../src/etcd/proto/generated/etcdserverpb.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
+import type { WatchResponse } from '../../src/proto/generated/etcdserverpb.ts';
 import { Client, type Stream } from './client.ts';
 import { Cluster, type Node } from './cluster.ts';
 import { World } from './event-queue.ts';

@@ -1,15 +1,12 @@
 /** A member's export, as `etcdctl snapshot save` gets it, and what a restore makes of it. */
 import { createHash } from 'node:crypto';
 import { latin1Text, utf8Bytes } from '../../src/base/bytes.ts';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
-import {
-  decodeRangeRequest,
-  encodeRangeRequest,
-} from '../../src/etcd/proto/generated/etcdserverpb.ts';
-import { decodeKeyValue } from '../../src/etcd/proto/generated/mvccpb.ts';
 import { importBuckets } from '../../src/etcd/state/apply/state-import.ts';
 import { keyValuesIn } from '../../src/etcd/state/mvcc/entry-run.ts';
 import { BboltFile } from '../../src/etcd/storage/snap/bbolt-reader.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
+import { decodeRangeRequest, encodeRangeRequest } from '../../src/proto/generated/etcdserverpb.ts';
+import { decodeKeyValue } from '../../src/proto/generated/mvccpb.ts';
 import { StateMachine } from '../support/member/state-machine.ts';
 import { byteSourceOf } from '../support/storage/byte-source.ts';
 import { MemoryBackend } from '../support/storage/memory-backend.ts';

@@ -4,7 +4,7 @@
  */
 import { utf8Bytes } from '../../src/base/bytes.ts';
 import { limits } from '../../src/etcd/config/limits.ts';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
 import { Client } from './client.ts';
 import { Cluster, type Node } from './cluster.ts';
 import { World } from './event-queue.ts';

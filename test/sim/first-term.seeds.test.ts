@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
 import { Client } from './client.ts';
 import { Cluster, type Node } from './cluster.ts';
 import { World } from './event-queue.ts';

@@ -9,13 +9,13 @@ import {
   type PeerAddress,
   type PeerTransport,
 } from '../../src/etcd/consensus/peer/transport.ts';
+import type { SnapshotDatabase } from '../../src/etcd/state/state-readers.ts';
 import {
   decodeMessage,
   encodeMessage,
   type Message,
   MessageType,
-} from '../../src/etcd/proto/generated/raftpb.ts';
-import type { SnapshotDatabase } from '../../src/etcd/state/state-readers.ts';
+} from '../../src/proto/generated/raftpb.ts';
 import type { Process, World } from './event-queue.ts';
 import type { Plan } from './plan.ts';
 import { type Connection, Wire } from './wire.ts';

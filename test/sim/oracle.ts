@@ -6,8 +6,8 @@ import {
   AlarmRequest_AlarmAction,
   decodeInternalRaftRequest,
   type InternalRaftRequest,
-} from '../../src/etcd/proto/generated/etcdserverpb.ts';
-import { EntryType, type Message, MessageType } from '../../src/etcd/proto/generated/raftpb.ts';
+} from '../../src/proto/generated/etcdserverpb.ts';
+import { EntryType, type Message, MessageType } from '../../src/proto/generated/raftpb.ts';
 import { KvModel } from '../support/member/kv-model.ts';
 import type { World } from './event-queue.ts';
 

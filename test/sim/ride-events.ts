@@ -1,8 +1,9 @@
 /** The faults of the ride, each with what applications may expect of it. */
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
-import type { ObserveResponse } from '../../src/etcd/proto/generated/etcdtspb.ts';
+
 import type { MemberClient } from '../../src/operator/member-client/member-client.ts';
 import { ServingReports } from '../../src/operator/member-client/serving-reports.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
+import type { ObserveResponse } from '../../src/proto/generated/etcdtspb.ts';
 import { Client } from './client.ts';
 import type { Cluster, Node } from './cluster.ts';
 import { Process } from './event-queue.ts';

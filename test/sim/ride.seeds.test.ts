@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes } from '../../src/base/bytes.ts';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
 import { rounds } from '../support/rounds.ts';
 import { testSeed } from '../support/seed.ts';
 import { Client } from './client.ts';

@@ -4,7 +4,7 @@
  * cluster's, wherever it would on etcd.
  */
 import { utf8Bytes } from '../../src/base/bytes.ts';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
 import { Client } from './client.ts';
 import { Cluster, type Node } from './cluster.ts';
 import { World } from './event-queue.ts';

@@ -2,9 +2,9 @@
 
 import { emptyBytes } from '../../src/base/bytes.ts';
 import { Space } from '../../src/etcd/api/top/space.ts';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
-import type { SpaceReport } from '../../src/etcd/proto/generated/etcdtspb.ts';
 import type { LiveState } from '../../src/etcd/state/live-state.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
+import type { SpaceReport } from '../../src/proto/generated/etcdtspb.ts';
 import { Client } from './client.ts';
 import type { Cluster, Life } from './cluster.ts';
 import type { Process } from './event-queue.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes } from '../../src/base/bytes.ts';
 import { limits } from '../../src/etcd/config/limits.ts';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
 import { Client } from './client.ts';
 import { Cluster, type Node } from './cluster.ts';
 import { World } from './event-queue.ts';

@@ -1,10 +1,10 @@
 /** Clients that write, read, hold leases and watch. Each answer is checked as it arrives. */
 import { isDeepStrictEqual } from 'node:util';
 import { latin1Text, utf8Bytes } from '../../src/base/bytes.ts';
-import { isEtcdError, OutageError } from '../../src/etcd/errors.ts';
-import { methods } from '../../src/etcd/proto/generated/descriptors.ts';
-import type { ResponseHeader, WatchResponse } from '../../src/etcd/proto/generated/etcdserverpb.ts';
-import type { KeyValue } from '../../src/etcd/proto/generated/mvccpb.ts';
+import { isEtcdError, OutageError } from '../../src/proto/errors.ts';
+import { methods } from '../../src/proto/generated/descriptors.ts';
+import type { ResponseHeader, WatchResponse } from '../../src/proto/generated/etcdserverpb.ts';
+import type { KeyValue } from '../../src/proto/generated/mvccpb.ts';
 import type { Version } from '../support/member/kv-model.ts';
 import { Client } from './client.ts';
 import type { Cluster, Node } from './cluster.ts';

@@ -38,7 +38,7 @@ import {
   type StatusResponse,
   type WatchRequestInit,
   type WatchResponse,
-} from '../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../src/proto/generated/etcdserverpb.ts';
 
 export type WatchStream = ClientDuplexStream<WatchRequestInit, WatchResponse>;
 

@@ -47,7 +47,7 @@ export function typeRefs(model: Model): ReadonlyMap<string, TypeRef> {
 function emitImports(context: Context, body: string): string {
   const lines = ['// Made by tools/gen-proto.ts from proto/. Do not edit.'];
   if (body.includes('emptyBytes')) {
-    lines.push("import { emptyBytes } from '../../../base/bytes.ts';");
+    lines.push("import { emptyBytes } from '../../base/bytes.ts';");
   }
   lines.push("import { type Draft, encodeWith, Reader, type Writer } from '../wire.ts';");
   lines.push(...importLines(context.imports));

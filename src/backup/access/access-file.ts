@@ -15,7 +15,7 @@ import {
   type AccessUser,
   compareVersions,
 } from '../../etcd/db/restore/access-state.ts';
-import type { Role } from '../../etcd/proto/generated/authpb.ts';
+import type { Role } from '../../proto/generated/authpb.ts';
 import { DamagedBackup } from '../destination/backups.ts';
 import { bytesField, bytesOfField, countOf, type Fields, fieldsOf } from '../keys/key-line.ts';
 import { decodeLines, fetchLines } from '../stream/lines-file.ts';

@@ -10,8 +10,8 @@ import {
   accessUserOf,
   compareVersions,
 } from '../../etcd/db/restore/access-state.ts';
-import { Code } from '../../etcd/errors.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { Code } from '../../proto/errors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import { type MemberSnapshot, openBare } from '../save/member-snapshot.ts';
 import { currentRevision, deadlineOf, type Source } from '../source.ts';
 import type { Work } from '../work.ts';

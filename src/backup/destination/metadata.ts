@@ -1,5 +1,5 @@
 /** The metadata stored beside a snapshot: its origin and the figures that verify it. */
-import { maybeParseId } from '../../etcd/proto/ids.ts';
+import { maybeParseId } from '../../proto/ids.ts';
 import { fieldsIn, isOfHistory, type OfHistory } from '../history/record.ts';
 
 export type BackupMetadata = OfHistory & {

@@ -3,9 +3,9 @@ import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { CallError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
-import { etcdMessage } from '../../etcd/errors.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import type { TxnRequestInit } from '../../etcd/proto/generated/etcdserverpb.ts';
+import { etcdMessage } from '../../proto/errors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import type { TxnRequestInit } from '../../proto/generated/etcdserverpb.ts';
 import { ImportedKeys } from './imported-keys.ts';
 
 test('a lease that expires during an import is granted again for its remaining keys', async () => {

@@ -3,13 +3,13 @@ import { quoted } from '../../base/text/go-text.ts';
 import { hasEtcdError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import { KeyTable } from '../../etcd/db/inspect/key-table.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   type CompareInit,
   Compare_CompareResult as result,
   Compare_CompareTarget as target,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
-import type { KeyValue } from '../../etcd/proto/generated/mvccpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import type { KeyValue } from '../../proto/generated/mvccpb.ts';
 import { pagesOf } from './export.ts';
 import { type ExportedLease, NewLeases } from './key-leases.ts';
 import type { KeyToImport } from './keys-file.ts';

@@ -1,7 +1,7 @@
 /** An export records the TTL of each lease, and an import grants a new lease with that TTL. */
 import { assert } from '../../base/assert.ts';
 import type { Connection } from '../../client/connection.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 
 const callMs = 60_000;
 const callsAtOnce = 64;

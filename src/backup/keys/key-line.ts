@@ -3,7 +3,7 @@
  * (`value`), other bytes as base64 (`valueBase64`).
  */
 import { isUtf8 } from 'node:buffer';
-import { formatId, maybeParseId } from '../../etcd/proto/ids.ts';
+import { formatId, maybeParseId } from '../../proto/ids.ts';
 
 export type KeyRecord = {
   readonly key: Uint8Array;

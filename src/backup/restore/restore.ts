@@ -12,7 +12,7 @@ import {
   restoreSnapshot,
 } from '../../etcd/db/restore/restore.ts';
 import { isRootPasswordGiven } from '../../etcd/db/root-password.ts';
-import { formatId } from '../../etcd/proto/ids.ts';
+import { formatId } from '../../proto/ids.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import { fetchAccess, type RestoredAccess } from '../access/fetch-access.ts';
 import { cloudFlags } from '../cloud/clouds.ts';

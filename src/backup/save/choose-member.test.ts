@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberView } from '../../ctl/status/cluster-view.ts';
-import { decodeStatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
+import { decodeStatusResponse } from '../../proto/generated/etcdserverpb.ts';
 import { membersToAsk } from './choose-member.ts';
 
 const unset = decodeStatusResponse(new Uint8Array());

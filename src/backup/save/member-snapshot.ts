@@ -6,7 +6,7 @@ import { hasEtcdError, received } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import { Checksum } from '../../ctl/cluster/snapshot.ts';
 import type { MemberView } from '../../ctl/status/cluster-view.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import type { BackupMetadata } from '../destination/metadata.ts';
 import { deadlineOf, hashDeadlineOf, refusedOnly, type Source } from '../source.ts';
 

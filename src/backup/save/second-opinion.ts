@@ -11,7 +11,7 @@ import {
 } from '../../base/store-hashes.ts';
 import type { Connection } from '../../client/connection.ts';
 import type { ClusterView, MemberView } from '../../ctl/status/cluster-view.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import type { BackupMetadata } from '../destination/metadata.ts';
 import { deadlineOf, otherMemberMs, type Source } from '../source.ts';
 import { countKeys, type Hashed } from './member-snapshot.ts';

@@ -1,7 +1,8 @@
 /** Follows a cluster and stores its changes at a destination, as consecutive series. */
 import { noProgress } from '../../base/progress.ts';
+import { ChangeFeed, SeriesEnded } from '../../client/change-feed.ts';
 import type { Connection } from '../../client/connection.ts';
-import { mentions } from '../../etcd/errors.ts';
+import { mentions } from '../../proto/errors.ts';
 import { snapshotFile } from '../destination/backups.ts';
 import { timeText } from '../destination/metadata.ts';
 import { judge } from '../history/identify.ts';
@@ -11,7 +12,6 @@ import { saveBackup } from '../save/save-snapshot.ts';
 import type { Source } from '../source.ts';
 import type { Work } from '../work.ts';
 import { AccessRecorder } from './access-recorder.ts';
-import { ChangeFeed, SeriesEnded } from './change-feed.ts';
 import { ChangesWriter } from './changes-writer.ts';
 import { ClusterReplaced, type MemberChoice } from './member-choice.ts';
 import { seriesSuffix } from './series.ts';

@@ -13,7 +13,7 @@
  */
 import { buffer } from 'node:stream/consumers';
 import type { HistoryChange } from '../../etcd/db/restore/later-history.ts';
-import { formatId } from '../../etcd/proto/ids.ts';
+import { formatId } from '../../proto/ids.ts';
 import { DamagedBackup } from '../destination/backups.ts';
 import {
   bytesField,

@@ -1,5 +1,5 @@
+import type { Revision } from '../../client/change-feed.ts';
 import type { Work } from '../work.ts';
-import type { Revision } from './change-feed.ts';
 import { writeChanges } from './changes-file.ts';
 import { Merger } from './merger.ts';
 import { ClaimLost } from './stream-claim.ts';

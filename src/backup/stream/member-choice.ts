@@ -1,7 +1,7 @@
 import type { Connection } from '../../client/connection.ts';
 import { type ClusterView, type MemberView, nameOf } from '../../ctl/status/cluster-view.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import { formatId } from '../../etcd/proto/ids.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import { formatId } from '../../proto/ids.ts';
 import { membersToAsk } from '../save/choose-member.ts';
 import { findMembers, type MemberProbe, probeMember, type Source } from '../source.ts';
 

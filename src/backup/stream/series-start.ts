@@ -1,4 +1,6 @@
 /** Decides where a stream resumes: in the last series of the cluster's history, or in a new one. */
+
+import type { Position, SeriesEnded } from '../../client/change-feed.ts';
 import type { AccessFile } from '../access/access-names.ts';
 import { type Backup, DamagedBackup, isIntact } from '../destination/backups.ts';
 import { timeText } from '../destination/metadata.ts';
@@ -9,7 +11,6 @@ import { filesOf, spansWith } from '../history/reach.ts';
 import { formatJson, type Mark } from '../history/record.ts';
 import type { MemberProbe } from '../source.ts';
 import type { Work } from '../work.ts';
-import type { Position, SeriesEnded } from './change-feed.ts';
 import { readChanges } from './changes-file.ts';
 import type { MemberChoice } from './member-choice.ts';
 import { endOf, type Series, type SeriesMetadata, seriesSuffix } from './series.ts';

@@ -4,7 +4,7 @@
  *   2026-12-23T130000Z.stream                                          its metadata
  *   2026-12-23T130000Z.88121-88190.2026-12-23T130012.345Z.jsonl.gz     revisions, last time
  */
-import { maybeParseId } from '../../etcd/proto/ids.ts';
+import { maybeParseId } from '../../proto/ids.ts';
 import type { AccessFile } from '../access/access-names.ts';
 import { encryptedSuffix } from '../destination/metadata.ts';
 import type { StoredFile } from '../destination/store.ts';

@@ -1,6 +1,6 @@
 import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
 import type { Call, Command } from '../../ctl/session/command.ts';
-import { etcdMessage } from '../../etcd/errors.ts';
+import { etcdMessage } from '../../proto/errors.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { recipientFlags } from '../destination/encryption.ts';
 import { destinationOf } from '../destination/location.ts';

@@ -1,6 +1,6 @@
 import { hasEtcdError } from '../../client/call-error.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import { encodeAuthStatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import { encodeAuthStatusResponse } from '../../proto/generated/etcdserverpb.ts';
 import { badArguments } from '../failure.ts';
 import type { Call, CommandBody } from '../session/command.ts';
 

@@ -1,13 +1,13 @@
 import { prefixEnd } from '../../base/bytes.ts';
 import { quoted } from '../../base/text/go-text.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
-import { Permission_Type as access, type Permission } from '../../etcd/proto/generated/authpb.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { Permission_Type as access, type Permission } from '../../proto/generated/authpb.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   type AuthRoleGetResponse,
   encodeAuthRoleGetResponse,
   encodeAuthRoleListResponse,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 import { badArguments } from '../failure.ts';
 import { type KeyRange, openEnd, plainRange, prefixRange } from '../keys/key-range.ts';
 import type { Call, CommandBody } from '../session/command.ts';

@@ -1,9 +1,9 @@
 import type { FlagValues } from '../../command-line/flag-values.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   encodeAuthUserGetResponse,
   encodeAuthUserListResponse,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 import { badArguments } from '../failure.ts';
 import type { Call, CommandBody } from '../session/command.ts';
 import { doneAnswer } from '../terminal/answer.ts';

@@ -1,11 +1,11 @@
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   type AlarmResponse,
   AlarmType,
   AlarmRequest_AlarmAction as action,
   encodeAlarmResponse,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
-import { formatId } from '../../etcd/proto/ids.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { formatId } from '../../proto/ids.ts';
 import { badArguments } from '../failure.ts';
 import type { Call, CommandBody } from '../session/command.ts';
 import type { Session } from '../session/session.ts';

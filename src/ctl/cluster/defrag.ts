@@ -1,4 +1,4 @@
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import { exitCodes, Failure } from '../failure.ts';
 import type { CommandBody } from '../session/command.ts';
 import { clusterFlag, elapsedText, targetEndpoints } from './endpoint-commands.ts';

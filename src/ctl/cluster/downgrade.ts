@@ -1,8 +1,8 @@
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   DowngradeRequest_DowngradeAction as action,
   encodeDowngradeResponse,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 import { badArguments } from '../failure.ts';
 import type { Call, CommandBody } from '../session/command.ts';
 

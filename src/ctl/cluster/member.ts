@@ -1,6 +1,6 @@
 import { parseInteger, quoted } from '../../base/text/go-text.ts';
 import { formatTable } from '../../base/text/table.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   encodeMemberAddResponse,
   encodeMemberListResponse,
@@ -11,8 +11,8 @@ import {
   type MemberAddResponse,
   type MemberListResponse,
   type ResponseHeader,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
-import { formatId } from '../../etcd/proto/ids.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { formatId } from '../../proto/ids.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import { isSerializable } from '../keys/get.ts';
 import type { Call, CommandBody } from '../session/command.ts';

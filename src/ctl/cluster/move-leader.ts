@@ -1,8 +1,8 @@
 import { parseInteger } from '../../base/text/go-text.ts';
 import type { Connection } from '../../client/connection.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import { encodeMoveLeaderResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
-import { formatId } from '../../etcd/proto/ids.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import { encodeMoveLeaderResponse } from '../../proto/generated/etcdserverpb.ts';
+import { formatId } from '../../proto/ids.ts';
 import { badArguments } from '../failure.ts';
 import type { CommandBody } from '../session/command.ts';
 import type { Session } from '../session/session.ts';

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { CallError, received } from '../../client/call-error.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Call, CommandBody } from '../session/command.ts';
 import { isClusterSpecified } from '../session/local-cluster.ts';

@@ -1,12 +1,12 @@
 import { bytesOf } from '../../base/text/go-text.ts';
 import type { Connection } from '../../client/connection.ts';
 import { Watcher } from '../../client/watcher.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   RangeRequest_SortOrder as order,
   RangeRequest_SortTarget as sortTarget,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
-import type { KeyValue } from '../../etcd/proto/generated/mvccpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import type { KeyValue } from '../../proto/generated/mvccpb.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import { rangeAnswer } from '../keys/get.ts';
 import { prefixRange } from '../keys/key-range.ts';

@@ -7,14 +7,14 @@ import { bytesOf } from '../../base/text/go-text.ts';
 import type { Connection } from '../../client/connection.ts';
 import { renewals } from '../../client/keep-alive.ts';
 import { Watcher } from '../../client/watcher.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   RangeRequest_SortOrder as order,
   Compare_CompareResult as result,
   RangeRequest_SortTarget as sortTarget,
   Compare_CompareTarget as target,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
-import { formatId } from '../../etcd/proto/ids.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { formatId } from '../../proto/ids.ts';
 import { exitCodes, Failure } from '../failure.ts';
 import { prefixRange } from '../keys/key-range.ts';
 

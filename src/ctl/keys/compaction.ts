@@ -1,5 +1,5 @@
 import { parseInteger } from '../../base/text/go-text.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { CommandBody } from '../session/command.ts';
 

@@ -1,11 +1,11 @@
 import { quoted } from '../../base/text/go-text.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   type DeleteRangeRequestInit,
   type DeleteRangeResponse,
   encodeDeleteRangeResponse,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 import { badArguments } from '../failure.ts';
 import type { Call, CommandBody } from '../session/command.ts';
 import { headerFields, type Line } from '../terminal/answer.ts';

@@ -3,14 +3,14 @@ import { received } from '../../client/call-error.ts';
 import type { Deadline } from '../../client/channel.ts';
 import type { Connection } from '../../client/connection.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   encodeRangeResponse,
   RangeRequest_SortOrder as order,
   type RangeRequestInit,
   type RangeResponse,
   RangeRequest_SortTarget as target,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Call, CommandBody } from '../session/command.ts';
 import { type Answer, headerFields } from '../terminal/answer.ts';

@@ -1,7 +1,7 @@
 /** How keys and their values are printed. */
 
 import { quoted } from '../../base/text/go-text.ts';
-import type { KeyValue } from '../../etcd/proto/generated/mvccpb.ts';
+import type { KeyValue } from '../../proto/generated/mvccpb.ts';
 import { type Line, leaseText } from '../terminal/answer.ts';
 
 /** The key on one line and the value on the next. */

@@ -1,15 +1,15 @@
 import { base64 } from '../../base/bytes.ts';
 import { parseInteger, quoted, textOf } from '../../base/text/go-text.ts';
 import { renewals, renewOnce } from '../../client/keep-alive.ts';
-import { etcdMessage } from '../../etcd/errors.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { etcdMessage } from '../../proto/errors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   encodeLeaseRevokeResponse,
   encodeResponseHeader,
   type LeaseKeepAliveResponse,
   type LeaseTimeToLiveResponse,
   type ResponseHeader,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Call, CommandBody } from '../session/command.ts';
 import { type Answer, headerFields, leaseHex, leaseText } from '../terminal/answer.ts';

@@ -1,14 +1,14 @@
 import { bytesOf } from '../../base/text/go-text.ts';
 import type { Connection } from '../../client/connection.ts';
 import { Watcher, type WatchUpdate } from '../../client/watcher.ts';
-import { etcdMessage } from '../../etcd/errors.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { etcdMessage } from '../../proto/errors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   RangeRequest_SortOrder as order,
   type RequestOpInit,
   RangeRequest_SortTarget as sortTarget,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
-import type { Event } from '../../etcd/proto/generated/mvccpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import type { Event } from '../../proto/generated/mvccpb.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Call, CommandBody } from '../session/command.ts';
 import type { Output } from '../terminal/output.ts';

@@ -1,11 +1,11 @@
 import { bytesOf, parseInteger } from '../../base/text/go-text.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   encodePutResponse,
   type PutRequestInit,
   type PutResponse,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 import { badArguments } from '../failure.ts';
 import type { Call, CommandBody } from '../session/command.ts';
 import { type Answer, headerFields, type Line } from '../terminal/answer.ts';

@@ -1,6 +1,6 @@
 import { bytesOf, parseInteger, quoted, unquote } from '../../base/text/go-text.ts';
 import { readCommandLine } from '../../command-line/command-line.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   type CompareInit,
   encodeTxnResponse,
@@ -9,7 +9,7 @@ import {
   Compare_CompareResult as result,
   type TxnResponse,
   Compare_CompareTarget as target,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Call, Command, CommandBody } from '../session/command.ts';
 import type { Session } from '../session/session.ts';

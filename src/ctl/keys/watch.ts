@@ -3,13 +3,13 @@ import { quoted } from '../../base/text/go-text.ts';
 import { Watcher, type WatchUpdate } from '../../client/watcher.ts';
 import { readCommandLine } from '../../command-line/command-line.ts';
 import type { FlagValues } from '../../command-line/flag-values.ts';
-import { etcdMessage } from '../../etcd/errors.ts';
+import { etcdMessage } from '../../proto/errors.ts';
 import {
   encodeWatchResponse,
   type WatchCreateRequestInit,
   type WatchResponse,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
-import type { Event } from '../../etcd/proto/generated/mvccpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import type { Event } from '../../proto/generated/mvccpb.ts';
 import { badArguments, exitCodes, Failure } from '../failure.ts';
 import type { Call, Command, CommandBody } from '../session/command.ts';
 import { runProgram } from '../session/program.ts';

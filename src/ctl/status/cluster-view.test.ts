@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { StatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
+import type { StatusResponse } from '../../proto/generated/etcdserverpb.ts';
 import {
   type ClusterView,
   lagOf,

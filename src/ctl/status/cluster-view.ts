@@ -1,7 +1,7 @@
 /** The cluster state that `etcd-ts status` collects, and its diagnosis. This file does no I/O. */
-import type { StatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
-import type { ReplicaRecord } from '../../etcd/proto/generated/replicapb.ts';
-import { formatId } from '../../etcd/proto/ids.ts';
+import type { StatusResponse } from '../../proto/generated/etcdserverpb.ts';
+import type { ReplicaRecord } from '../../proto/generated/replicapb.ts';
+import { formatId } from '../../proto/ids.ts';
 
 export type MemberView = {
   readonly id: bigint;

@@ -2,8 +2,8 @@
  * Prints a response in the format chosen with `-w`. As in etcdctl, an unsupported format is
  * rejected only after the request has run.
  */
-import { encodePutResponse, type ResponseHeader } from '../../etcd/proto/generated/etcdserverpb.ts';
-import { formatId, stringifyBigJson } from '../../etcd/proto/ids.ts';
+import { encodePutResponse, type ResponseHeader } from '../../proto/generated/etcdserverpb.ts';
+import { formatId, stringifyBigJson } from '../../proto/ids.ts';
 import { exitCodes, Failure } from '../failure.ts';
 import { goJson } from './go-json.ts';
 import type { Output } from './output.ts';

@@ -1,5 +1,5 @@
-import type { FieldDescriptor } from '../../etcd/proto/descriptor.ts';
-import { messages } from '../../etcd/proto/generated/descriptors.ts';
+import type { FieldDescriptor } from '../../proto/descriptor.ts';
+import { messages } from '../../proto/generated/descriptors.ts';
 
 /**
  * Converts a message as Go's encoding/json does, which differs from protobuf's JSON mapping:

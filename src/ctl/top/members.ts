@@ -3,9 +3,9 @@ import { CallError, hasEtcdError } from '../../client/call-error.ts';
 import type { Method } from '../../client/channel.ts';
 import type { Connection } from '../../client/connection.ts';
 import { memberEndpoints } from '../../client/endpoint.ts';
-import { Code } from '../../etcd/errors.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import type { TrafficRequestInit, TrafficResponse } from '../../etcd/proto/generated/etcdtspb.ts';
+import { Code } from '../../proto/errors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import type { TrafficRequestInit, TrafficResponse } from '../../proto/generated/etcdtspb.ts';
 import { Failure } from '../failure.ts';
 import type { Session } from '../session/session.ts';
 

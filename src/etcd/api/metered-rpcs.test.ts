@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { partialRpcs } from '../../../test/support/member/partial-rpcs.ts';
-import { Code, EtcdError, StatusError } from '../errors.ts';
-import { DecodeError } from '../proto/wire.ts';
+import { Code, EtcdError, StatusError } from '../../proto/errors.ts';
+import { DecodeError } from '../../proto/wire.ts';
 import { EtcdMetrics } from '../telemetry/metrics/etcd-metrics.ts';
 import type { MethodMeter } from '../telemetry/metrics/rpc-metrics.ts';
 import { type Call, callUnary, type Rpc, type RpcStream } from '../transport/rpc.ts';

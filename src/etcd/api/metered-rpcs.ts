@@ -1,7 +1,7 @@
 import { emptyBytes, sizeOf } from '../../base/bytes.ts';
+import { Code } from '../../proto/errors.ts';
+import { DecodeError } from '../../proto/wire.ts';
 import { limits } from '../config/limits.ts';
-import { Code } from '../errors.ts';
-import { DecodeError } from '../proto/wire.ts';
 import type { MethodMeter, RpcMeters } from '../telemetry/metrics/rpc-metrics.ts';
 import { type RequestTiming, type TimedCall, untimed } from '../telemetry/timing/timing.ts';
 import {

@@ -16,10 +16,10 @@ import {
 import { RpcMember, type TestStream } from '../../../test/support/member/rpc-member.ts';
 import { openWebSocket } from '../../../test/support/network/web-socket.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
+import { EtcdError, loadingMessage } from '../../proto/errors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import { decodeWatchResponse, encodeWatchRequest } from '../../proto/generated/etcdserverpb.ts';
 import { limits } from '../config/limits.ts';
-import { EtcdError, loadingMessage } from '../errors.ts';
-import { methods } from '../proto/generated/descriptors.ts';
-import { decodeWatchResponse, encodeWatchRequest } from '../proto/generated/etcdserverpb.ts';
 import { unshared } from '../scheduling/sharing.ts';
 
 const key = utf8Bytes('b');

@@ -1,7 +1,7 @@
 import { exitError } from '../../base/reports/exit-reason.ts';
+import { formatId } from '../../proto/ids.ts';
 import type { Boot } from '../consensus/boot-state.ts';
 import type { FetchedMembers } from '../consensus/peer/peer-client.ts';
-import { formatId } from '../proto/ids.ts';
 import type { Member } from '../state/membership/member.ts';
 
 /** The identity that a member claims, and its data directory. */

@@ -6,10 +6,6 @@ import { CrashingDisk } from '../../../test/support/storage/crashing-disk.ts';
 import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
-import type { Config } from '../config/config.ts';
-import { parseServerCommand } from '../config/server-command.ts';
-import type { Boot } from '../consensus/boot-state.ts';
-import { plaintextDialer } from '../consensus/peer/peer-dialer.ts';
 import {
   ConfChangeType,
   type ConfState,
@@ -17,7 +13,11 @@ import {
   type Entry,
   EntryType,
   encodeConfChange,
-} from '../proto/generated/raftpb.ts';
+} from '../../proto/generated/raftpb.ts';
+import type { Config } from '../config/config.ts';
+import { parseServerCommand } from '../config/server-command.ts';
+import type { Boot } from '../consensus/boot-state.ts';
+import { plaintextDialer } from '../consensus/peer/peer-dialer.ts';
 import { DataDir } from '../storage/data-dir/data-dir.ts';
 import type { Disk } from '../storage/file-system/disk.ts';
 import { boot, type StatePosition } from './boot.ts';

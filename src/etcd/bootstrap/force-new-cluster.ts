@@ -1,6 +1,5 @@
 import { utf8Bytes } from '../../base/bytes.ts';
 import type { Log } from '../../base/log.ts';
-import type { Boot } from '../consensus/boot-state.ts';
 import {
   type ConfChangeInit,
   ConfChangeType,
@@ -9,8 +8,9 @@ import {
   type Entry,
   EntryType,
   encodeConfChange,
-} from '../proto/generated/raftpb.ts';
-import { formatId } from '../proto/ids.ts';
+} from '../../proto/generated/raftpb.ts';
+import { formatId } from '../../proto/ids.ts';
+import type { Boot } from '../consensus/boot-state.ts';
 import { memberJson, promotionJson } from '../state/membership/member-json.ts';
 
 /** What etcd writes for a member that its own log does not know. */

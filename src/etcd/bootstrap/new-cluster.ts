@@ -1,8 +1,8 @@
 import { assert } from '../../base/assert.ts';
 import { utf8Bytes, utf8Text } from '../../base/bytes.ts';
+import { decodeConfChange, type Entry, EntryType } from '../../proto/generated/raftpb.ts';
 import type { Config } from '../config/config.ts';
 import { bootstrapLog } from '../consensus/raft/bootstrap.ts';
-import { decodeConfChange, type Entry, EntryType } from '../proto/generated/raftpb.ts';
 import { clusterIdFor, type Member, memberIdFor, sortMembers } from '../state/membership/member.ts';
 import { memberJson, parseMemberJson } from '../state/membership/member-json.ts';
 

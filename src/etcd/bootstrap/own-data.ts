@@ -1,9 +1,9 @@
 import type { Clock } from '../../base/clock.ts';
+import { formatId } from '../../proto/ids.ts';
 import type { Config } from '../config/config.ts';
 import type { Boot } from '../consensus/boot-state.ts';
 import { fetchMembers } from '../consensus/peer/peer-client.ts';
 import type { PeerDialer } from '../consensus/peer/peer-dialer.ts';
-import { formatId } from '../proto/ids.ts';
 import type { Member } from '../state/membership/member.ts';
 
 type StartedMember = {

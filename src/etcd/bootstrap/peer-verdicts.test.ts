@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { message } from '../../../test/support/network/peer-member.ts';
-import { MessageType } from '../proto/generated/raftpb.ts';
+import { MessageType } from '../../proto/generated/raftpb.ts';
 import type { Member } from '../state/membership/member.ts';
 import { PeerVerdicts } from './peer-verdicts.ts';
 

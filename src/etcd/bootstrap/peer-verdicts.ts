@@ -1,6 +1,6 @@
+import type { Message } from '../../proto/generated/raftpb.ts';
+import { MessageType } from '../../proto/generated/raftpb.ts';
 import type { FetchedMembers } from '../consensus/peer/peer-client.ts';
-import type { Message } from '../proto/generated/raftpb.ts';
-import { MessageType } from '../proto/generated/raftpb.ts';
 import {
   alreadyBootstrapped,
   type ClaimedIdentity,

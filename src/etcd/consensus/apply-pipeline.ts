@@ -1,11 +1,11 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Turns } from '../../base/end-of-turn.ts';
+import { EtcdError, isEtcdError, MemoryLimitError } from '../../proto/errors.ts';
+import type { AlarmRequest } from '../../proto/generated/etcdserverpb.ts';
+import type { ConfChange, Entry } from '../../proto/generated/raftpb.ts';
+import { responseParts } from '../../proto/kv-response.ts';
+import { requestKindOf } from '../../proto/request-kind.ts';
 import { limits } from '../config/limits.ts';
-import { EtcdError, isEtcdError, MemoryLimitError } from '../errors.ts';
-import type { AlarmRequest } from '../proto/generated/etcdserverpb.ts';
-import type { ConfChange, Entry } from '../proto/generated/raftpb.ts';
-import { responseParts } from '../proto/kv-response.ts';
-import { requestKindOf } from '../proto/request-kind.ts';
 import { unrefusableJob } from '../scheduling/job.ts';
 import type { Scheduler } from '../scheduling/scheduler.ts';
 import type { AppliedEntry, Outcome, OwnRequest } from '../state/apply/applier.ts';

@@ -1,4 +1,4 @@
-import type { Entry, HardState } from '../proto/generated/raftpb.ts';
+import type { Entry, HardState } from '../../proto/generated/raftpb.ts';
 import type { Member } from '../state/membership/member.ts';
 import type { Wal } from '../storage/wal/wal.ts';
 

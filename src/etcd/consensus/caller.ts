@@ -1,4 +1,4 @@
-import { EtcdError } from '../errors.ts';
+import { EtcdError } from '../../proto/errors.ts';
 import type { Client } from '../telemetry/calls/client.ts';
 
 /** Work that can be canceled. Canceling finished work does nothing. */

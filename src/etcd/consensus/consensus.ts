@@ -1,7 +1,7 @@
 import type { OutageCause } from '../../base/reports/outage.ts';
-import type { OutageError } from '../errors.ts';
-import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
-import type { ConfChangeInit } from '../proto/generated/raftpb.ts';
+import type { OutageError } from '../../proto/errors.ts';
+import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
+import type { ConfChangeInit } from '../../proto/generated/raftpb.ts';
 import type { DecodedRequest } from '../state/apply/applier.ts';
 import type { Member } from '../state/membership/member.ts';
 import type { Caller } from './caller.ts';

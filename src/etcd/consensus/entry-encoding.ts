@@ -1,5 +1,5 @@
-import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
-import { encodeInternalRaftRequest } from '../proto/generated/etcdserverpb.ts';
+import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
+import { encodeInternalRaftRequest } from '../../proto/generated/etcdserverpb.ts';
 import type { DecodedRequest } from '../state/apply/applier.ts';
 
 type ScratchRequest = { -readonly [K in 'put' | 'txn' | 'header']: InternalRaftRequestInit[K] };

@@ -1,5 +1,5 @@
 import type { Log } from '../../base/log.ts';
-import { formatId } from '../proto/ids.ts';
+import { formatId } from '../../proto/ids.ts';
 import type { MemberHealth } from './member-health.ts';
 import type { Raft } from './raft/raft.ts';
 

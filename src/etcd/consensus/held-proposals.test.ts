@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { limits } from '../config/limits.ts';
 import {
   decodeMessage,
   encodeMessage,
   type Message,
   MessageType,
-} from '../proto/generated/raftpb.ts';
+} from '../../proto/generated/raftpb.ts';
+import { limits } from '../config/limits.ts';
 import { HeldProposals } from './held-proposals.ts';
 
 const proposal = decodeMessage(encodeMessage({ type: MessageType.MsgProp, from: 2n, to: 1n }));

@@ -1,5 +1,5 @@
+import type { Message } from '../../proto/generated/raftpb.ts';
 import { limits } from '../config/limits.ts';
-import type { Message } from '../proto/generated/raftpb.ts';
 
 /**
  * Holds forwarded proposals that arrive during a leadership transfer or an election. Raft would

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
 import { memberOf } from '../../../test/support/raft/raft-network.ts';
 import { silentLog } from '../../base/log.ts';
-import { MessageType } from '../proto/generated/raftpb.ts';
+import { MessageType } from '../../proto/generated/raftpb.ts';
 import { LeaderFailureDetector } from './leader-failure-detector.ts';
 import { buildMessage } from './raft/message.ts';
 import { SuspicionTimeout } from './suspicion-timeout.ts';

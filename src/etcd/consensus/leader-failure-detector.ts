@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { type Message, MessageType } from '../proto/generated/raftpb.ts';
-import { formatId } from '../proto/ids.ts';
+import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { formatId } from '../../proto/ids.ts';
 import { isFromLeader } from './raft/message.ts';
 import type { Raft } from './raft/raft.ts';
 import { SuspicionTimeout } from './suspicion-timeout.ts';

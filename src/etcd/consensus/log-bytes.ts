@@ -1,4 +1,4 @@
-import type { Entry } from '../proto/generated/raftpb.ts';
+import type { Entry } from '../../proto/generated/raftpb.ts';
 
 /**
  * Bytes of the applied entries that raft still keeps in memory, batch by batch. etcd bounds its log

@@ -3,12 +3,12 @@ import { type TestContext, test } from 'node:test';
 import { turns } from '../../../test/support/manual-clock.ts';
 import { LoopCluster } from '../../../test/support/raft/loop-cluster.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
-import { limits } from '../config/limits.ts';
 import {
   encodeInternalRaftRequest,
   type InternalRaftRequestInit,
-} from '../proto/generated/etcdserverpb.ts';
-import { type Message, MessageType } from '../proto/generated/raftpb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { limits } from '../config/limits.ts';
 
 const put = (key: string): InternalRaftRequestInit => ({
   put: { key: utf8Bytes(key), value: utf8Bytes('v') },

@@ -2,15 +2,15 @@ import type { Clock } from '../../base/clock.ts';
 import type { Turns } from '../../base/end-of-turn.ts';
 import type { Log } from '../../base/log.ts';
 import { StepSize } from '../../base/step-size.ts';
-import { limits } from '../config/limits.ts';
-import { EtcdError, type EtcdErrorName, type OutageError } from '../errors.ts';
-import { type InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
+import { EtcdError, type EtcdErrorName, type OutageError } from '../../proto/errors.ts';
+import { type InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
 import {
   type ConfChangeInit,
   type Entry,
   type Message,
   MessageType,
-} from '../proto/generated/raftpb.ts';
+} from '../../proto/generated/raftpb.ts';
+import { limits } from '../config/limits.ts';
 import type { DecodedRequest } from '../state/apply/applier.ts';
 import type { Member } from '../state/membership/member.ts';
 import type { Wal } from '../storage/wal/wal.ts';

@@ -6,7 +6,7 @@ import { MemoryDisk } from '../../../test/support/storage/memory-disk.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
-import { MessageType } from '../proto/generated/raftpb.ts';
+import { MessageType } from '../../proto/generated/raftpb.ts';
 import { type OpenedWal, Wal } from '../storage/wal/wal.ts';
 
 const DIR = '/m/wal';

@@ -1,4 +1,4 @@
-import { type Message, MessageType } from '../proto/generated/raftpb.ts';
+import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
 import type { Health, Outage } from './consensus.ts';
 import { isFromLeader, isVoteType } from './raft/message.ts';
 import type { Raft } from './raft/raft.ts';

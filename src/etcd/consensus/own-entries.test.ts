@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Entry, EntryType } from '../proto/generated/raftpb.ts';
+import { type Entry, EntryType } from '../../proto/generated/raftpb.ts';
 import { OwnEntries } from './own-entries.ts';
 
 type Proposal = { readonly bytes: Uint8Array };

@@ -1,4 +1,4 @@
-import type { Entry } from '../proto/generated/raftpb.ts';
+import type { Entry } from '../../proto/generated/raftpb.ts';
 
 type Batch<T> = { readonly firstIndex: number; readonly proposals: readonly T[] };
 

@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.ts';
 import { systemTurns } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
-import { type Entry, type Message, MessageType } from '../proto/generated/raftpb.ts';
+import { type Entry, type Message, MessageType } from '../../proto/generated/raftpb.ts';
 import { ConsensusLoop } from './loop.ts';
 import { Proposals } from './proposals.ts';
 import { etcdRaftConfig } from './raft/config.ts';

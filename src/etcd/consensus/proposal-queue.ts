@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import type { Message } from '../proto/generated/raftpb.ts';
+import type { Message } from '../../proto/generated/raftpb.ts';
 import { HeldProposals } from './held-proposals.ts';
 import type { Proposal, Proposals } from './proposals.ts';
 import type { Raft } from './raft/raft.ts';

@@ -1,7 +1,7 @@
 import { latin1Text } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
+import { EtcdError } from '../../proto/errors.ts';
 import { limits } from '../config/limits.ts';
-import { EtcdError } from '../errors.ts';
 import type { Caller, Cancelable } from './caller.ts';
 
 class Waiter implements Cancelable {

@@ -1,4 +1,4 @@
-import { bigOf, lowHalf } from '../proto/wire.ts';
+import { bigOf, lowHalf } from '../../proto/wire.ts';
 
 /**
  * etcd's ids for requests and leases: 16 bits of the member id, then a 48-bit counter. The counter

@@ -1,9 +1,9 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { memoryShare } from '../../base/system/memory-share.ts';
+import type { Entry, Message, Snapshot } from '../../proto/generated/raftpb.ts';
+import { formatId } from '../../proto/ids.ts';
 import type { Limits } from '../config/limits.ts';
-import type { Entry, Message, Snapshot } from '../proto/generated/raftpb.ts';
-import { formatId } from '../proto/ids.ts';
 import type { LiveState } from '../state/live-state.ts';
 import type { WatchHub } from '../state/watch/watch-hub.ts';
 import { sumOfBytes } from './log-bytes.ts';

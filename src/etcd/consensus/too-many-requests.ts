@@ -1,6 +1,6 @@
+import { EtcdError } from '../../proto/errors.ts';
+import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
 import { limits } from '../config/limits.ts';
-import { EtcdError } from '../errors.ts';
-import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
 
 type RequestLoad = {
   readonly raft: { readonly commitIndex: number };

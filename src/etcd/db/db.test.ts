@@ -21,7 +21,7 @@ import {
 } from '../../../test/support/storage/etcd-data-dir.ts';
 import { humanBytes } from '../../base/text/human-bytes.ts';
 import { formatTable } from '../../base/text/table.ts';
-import { ConfChangeType, encodeConfChange } from '../proto/generated/raftpb.ts';
+import { ConfChangeType, encodeConfChange } from '../../proto/generated/raftpb.ts';
 import { DataDir } from '../storage/data-dir/data-dir.ts';
 import { Wal } from '../storage/wal/wal.ts';
 import { runDb } from './db.ts';

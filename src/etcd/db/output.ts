@@ -1,5 +1,5 @@
 import { formatTable } from '../../base/text/table.ts';
-import { formatId } from '../proto/ids.ts';
+import { formatId } from '../../proto/ids.ts';
 
 /** Results as etcdutl prints them with `-w`, byte for byte. */
 export const outputFormats = ['simple', 'table', 'json', 'fields'] as const;

@@ -1,4 +1,6 @@
 import type { Log } from '../../base/log.ts';
+import { AlarmRequest_AlarmAction, AlarmType } from '../../proto/generated/etcdserverpb.ts';
+import { formatId } from '../../proto/ids.ts';
 import { asRoot } from '../api/service/access.ts';
 import { requestTimeoutMs } from '../config/config.ts';
 import { ComparisonMonitor } from '../consensus/leader/comparison-monitor.ts';
@@ -9,8 +11,6 @@ import { VersionMonitor } from '../consensus/leader/version-monitor.ts';
 import { serverVersions } from '../consensus/peer/peer-client.ts';
 import { peerHashes, reachPeers } from '../consensus/peer/peer-hashes.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
-import { AlarmRequest_AlarmAction, AlarmType } from '../proto/generated/etcdserverpb.ts';
-import { formatId } from '../proto/ids.ts';
 import { versionForPeers, versionText } from '../state/membership/etcd-version.ts';
 import type { Member } from '../state/membership/member.ts';
 import { isStorageBehind, updateStorageVersion } from '../state/membership/storage-version.ts';

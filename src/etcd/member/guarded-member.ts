@@ -1,8 +1,8 @@
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { AlarmRequest_AlarmAction, AlarmType } from '../../proto/generated/etcdserverpb.ts';
 import type { PeerTransport } from '../consensus/peer/transport.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
-import { AlarmRequest_AlarmAction, AlarmType } from '../proto/generated/etcdserverpb.ts';
 import { dataName } from '../storage/backend/lmdb/prepare-file.ts';
 import { type GuardedMember, VolumeGuard } from '../storage/volume/volume-guard.ts';
 import type { OpenedMember } from './open-member.ts';

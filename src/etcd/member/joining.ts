@@ -1,9 +1,9 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { formatId } from '../../proto/ids.ts';
 import type { Config } from '../config/config.ts';
 import type { PeerTransport } from '../consensus/peer/transport.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
-import { formatId } from '../proto/ids.ts';
 
 /** The running member, as far as joining and leaving the cluster need it. */
 export interface Participant {

@@ -1,13 +1,13 @@
 import type { Log } from '../../base/log.ts';
 import { outageReasons } from '../../base/reports/outage.ts';
+import { AlarmType } from '../../proto/generated/etcdserverpb.ts';
+import { formatId } from '../../proto/ids.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import type { Contention } from '../api/top/contention.ts';
 import type { Config } from '../config/config.ts';
 import { type GateName, gateStage } from '../config/feature-gates.ts';
 import type { LeaderFailureDetector } from '../consensus/leader-failure-detector.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
-import { AlarmType } from '../proto/generated/etcdserverpb.ts';
-import { formatId } from '../proto/ids.ts';
 import type { Sharing } from '../scheduling/sharing.ts';
 import type { LiveState } from '../state/live-state.ts';
 import { fileDescriptors } from '../state/state-meter.ts';

@@ -1,5 +1,12 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { EtcdError } from '../../proto/errors.ts';
+import {
+  decodeLeaseTimeToLiveResponse,
+  type LeaseTimeToLiveResponseInit,
+} from '../../proto/generated/etcdserverpb.ts';
+import type { Message } from '../../proto/generated/raftpb.ts';
+import { formatId } from '../../proto/ids.ts';
 import { servedEtcdVersion } from '../../version.ts';
 import type { RpcServices } from '../api/grpc/rpcs.ts';
 import { type VersionSource, versionJson } from '../api/http/version.ts';
@@ -13,13 +20,6 @@ import type {
   PeerTransport,
 } from '../consensus/peer/transport.ts';
 import type { ReplicatedLog } from '../consensus/replicated-log.ts';
-import { EtcdError } from '../errors.ts';
-import {
-  decodeLeaseTimeToLiveResponse,
-  type LeaseTimeToLiveResponseInit,
-} from '../proto/generated/etcdserverpb.ts';
-import type { Message } from '../proto/generated/raftpb.ts';
-import { formatId } from '../proto/ids.ts';
 import { readFirstRevision } from '../state/first-revision.ts';
 import type { LiveState } from '../state/live-state.ts';
 import { versionForPeers } from '../state/membership/etcd-version.ts';

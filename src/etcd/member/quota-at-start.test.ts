@@ -4,7 +4,7 @@ import { confChangeEntry, StateMachine } from '../../../test/support/member/stat
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
-import { AlarmRequest_AlarmAction, AlarmType } from '../proto/generated/etcdserverpb.ts';
+import { AlarmRequest_AlarmAction, AlarmType } from '../../proto/generated/etcdserverpb.ts';
 import { checkQuotaAtStart } from './quota-at-start.ts';
 
 const [voter, learner, notAddedYet] = [1n, 2n, 3n];

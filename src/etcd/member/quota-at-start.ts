@@ -1,5 +1,5 @@
 import type { Log } from '../../base/log.ts';
-import { AlarmType } from '../proto/generated/etcdserverpb.ts';
+import { AlarmType } from '../../proto/generated/etcdserverpb.ts';
 import { hasSpace, leaseGrantCost, quotaWithHeadroom } from '../state/alarm/quota.ts';
 import type { State } from '../state/apply/state.ts';
 

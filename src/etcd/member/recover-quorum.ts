@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { revisionBump } from '../../base/revision-bump.ts';
+import type { Entry } from '../../proto/generated/raftpb.ts';
 import { type BootOptions, boot, continueLogAt } from '../bootstrap/boot.ts';
 import { requireOwnData } from '../bootstrap/own-data.ts';
 import { membersOf } from '../consensus/replicated-log.ts';
-import type { Entry } from '../proto/generated/raftpb.ts';
 import type { LiveState } from '../state/live-state.ts';
 import { recordLogIdentity } from '../state/log-identity.ts';
 import { beginForcedOrigin, writeOrigin } from '../storage/data-dir/origin.ts';

@@ -1,5 +1,5 @@
 import type { Log } from '../../base/log.ts';
-import { MemoryLimitError } from '../errors.ts';
+import { MemoryLimitError } from '../../proto/errors.ts';
 import type { ResponseMemoryGuard } from '../scheduling/memory-account.ts';
 import type { NodeMemory } from './process-memory.ts';
 

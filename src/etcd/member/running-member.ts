@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { EtcdError } from '../../proto/errors.ts';
+import { formatId } from '../../proto/ids.ts';
 import type { VersionSource } from '../api/http/version.ts';
 import type { Config } from '../config/config.ts';
 import type { PeerTransport } from '../consensus/peer/transport.ts';
 import { ReplicatedLog } from '../consensus/replicated-log.ts';
-import { EtcdError } from '../errors.ts';
-import { formatId } from '../proto/ids.ts';
 import type { AuthStore } from '../state/auth/auth-store.ts';
 import { readFirstRevision } from '../state/first-revision.ts';
 import type { LiveState } from '../state/live-state.ts';

@@ -1,10 +1,10 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import type { Message } from '../../proto/generated/raftpb.ts';
 import type { ClaimedIdentity } from '../bootstrap/first-start-check.ts';
 import { type PeerReport, PeerVerdicts } from '../bootstrap/peer-verdicts.ts';
 import { fetchDowngradeEnabled, fetchMembers } from '../consensus/peer/peer-client.ts';
 import type { PeerDialer } from '../consensus/peer/peer-dialer.ts';
-import type { Message } from '../proto/generated/raftpb.ts';
 import type { Member } from '../state/membership/member.ts';
 
 /**

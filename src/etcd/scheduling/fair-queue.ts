@@ -1,4 +1,4 @@
-import { EtcdError } from '../errors.ts';
+import { EtcdError } from '../../proto/errors.ts';
 import type { Client } from '../telemetry/calls/client.ts';
 import type { Job } from './job.ts';
 import type { Metered, Resource } from './meter.ts';

@@ -11,11 +11,11 @@ import { emptyBytes, utf8Bytes } from '../../base/bytes.ts';
 import { yieldToLoop } from '../../base/end-of-turn.ts';
 import { silentLog } from '../../base/log.ts';
 import { seededRandom } from '../../base/random.ts';
+import { encodeKeyValue } from '../../proto/generated/mvccpb.ts';
 import { checkDir } from '../db/damage/check.ts';
 import { Findings } from '../db/damage/findings.ts';
 import { LmdbFile } from '../db/damage/lmdb-file.ts';
 import { checkStructure } from '../db/damage/lmdb-structure.ts';
-import { encodeKeyValue } from '../proto/generated/mvccpb.ts';
 import {
   type Backend,
   backendKeyBytesMax,

@@ -10,18 +10,18 @@ import { confChangeEntry, requestEntry } from '../../../test/support/member/stat
 import { utf8Bytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { noProgress } from '../../base/progress.ts';
-import { limits } from '../config/limits.ts';
-import { checkTables } from '../db/damage/check-tables.ts';
-import { Findings } from '../db/damage/findings.ts';
-import { LoadingError } from '../errors.ts';
+import { LoadingError } from '../../proto/errors.ts';
 import {
   decodeRangeRequest,
   encodeRangeRequest,
   type InternalRaftRequestInit,
-} from '../proto/generated/etcdserverpb.ts';
-import { decodeKeyValue } from '../proto/generated/mvccpb.ts';
-import { ConfChangeType, type Snapshot } from '../proto/generated/raftpb.ts';
-import { stringifyBigJson } from '../proto/ids.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { decodeKeyValue } from '../../proto/generated/mvccpb.ts';
+import { ConfChangeType, type Snapshot } from '../../proto/generated/raftpb.ts';
+import { stringifyBigJson } from '../../proto/ids.ts';
+import { limits } from '../config/limits.ts';
+import { checkTables } from '../db/damage/check-tables.ts';
+import { Findings } from '../db/damage/findings.ts';
 import { DataDir } from '../storage/data-dir/data-dir.ts';
 import { nodeDisk } from '../storage/file-system/node-disk.ts';
 import { openBbolt } from '../storage/snap/bbolt-reader.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { exitError } from '../../base/reports/exit-reason.ts';
-import { EtcdError, LoadingError } from '../errors.ts';
-import type { Snapshot } from '../proto/generated/raftpb.ts';
+import { EtcdError, LoadingError } from '../../proto/errors.ts';
+import type { Snapshot } from '../../proto/generated/raftpb.ts';
 import type { Backend } from '../storage/backend/backend.ts';
 import { indexOfState } from '../storage/data-dir/data-dir.ts';
 import {

@@ -5,7 +5,7 @@
  */
 import { concatBytes, equalBytes, utf8Bytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
-import { encodeMetadata } from '../proto/generated/etcdserverpb.ts';
+import { encodeMetadata } from '../../proto/generated/etcdserverpb.ts';
 import type { Backend, ReadTxn } from '../storage/backend/backend.ts';
 
 const key = utf8Bytes('logMetadata');

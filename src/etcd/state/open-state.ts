@@ -1,6 +1,6 @@
 import type { Log } from '../../base/log.ts';
 import { memoryShare } from '../../base/system/memory-share.ts';
-import type { ConfState } from '../proto/generated/raftpb.ts';
+import type { ConfState } from '../../proto/generated/raftpb.ts';
 import type { Sharing } from '../scheduling/sharing.ts';
 import type { LmdbOptions } from '../storage/backend/lmdb/lmdb-backend.ts';
 import { ReplaceableBackend } from '../storage/backend/replaceable-backend.ts';

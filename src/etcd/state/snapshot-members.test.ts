@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { MemoryBackend } from '../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
-import { decodeSnapshot, encodeSnapshot } from '../proto/generated/raftpb.ts';
+import { decodeSnapshot, encodeSnapshot } from '../../proto/generated/raftpb.ts';
 import type { WriteTxn } from '../storage/backend/backend.ts';
 import { encodeStoreV2 } from '../storage/snap/store-v2.ts';
 import { idHex, type Member } from './membership/member.ts';

@@ -1,7 +1,7 @@
 import { emptyBytes } from '../../base/bytes.ts';
 import type { Log } from '../../base/log.ts';
-import type { ConfState, Snapshot } from '../proto/generated/raftpb.ts';
-import { formatId } from '../proto/ids.ts';
+import type { ConfState, Snapshot } from '../../proto/generated/raftpb.ts';
+import { formatId } from '../../proto/ids.ts';
 import type { Backend } from '../storage/backend/backend.ts';
 import { maybeDecodeStoreV2 } from '../storage/snap/store-v2.ts';
 import type { Roster } from './membership/membership.ts';

@@ -8,7 +8,7 @@ import { testSeed } from '../../../test/support/seed.ts';
 import { utf8Bytes } from '../../base/bytes.ts';
 import { silentLog } from '../../base/log.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
-import type { InternalRaftRequestInit } from '../proto/generated/etcdserverpb.ts';
+import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
 import { DataDir } from '../storage/data-dir/data-dir.ts';
 import { nodeDisk } from '../storage/file-system/node-disk.ts';
 import type { AppliedEntry } from './apply/applier.ts';

@@ -1,7 +1,7 @@
 import { InvariantError } from '../../base/assert.ts';
 import { messageOf } from '../../base/text/error-text.ts';
-import { Code, EtcdError, StatusError } from '../errors.ts';
-import { DecodeError } from '../proto/wire.ts';
+import { Code, EtcdError, StatusError } from '../../proto/errors.ts';
+import { DecodeError } from '../../proto/wire.ts';
 import { endedFor } from '../telemetry/calls/endings.ts';
 
 export type Status = { readonly code: number; readonly message: string };

@@ -1,4 +1,4 @@
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import { findAwakeCluster, findMember, kubectlCommand } from '../cluster.ts';
 import { type Command, printLine } from '../command.ts';
 import { connectToMembers, logIn } from '../members.ts';

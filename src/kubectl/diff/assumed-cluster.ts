@@ -7,10 +7,10 @@ import { optionConflict, optionError } from '../../operator/api/cluster/etcd-opt
 import type { EtcdCluster } from '../../operator/api/etcd-cluster.ts';
 import { type Action, describeAction, type PlatformAction } from '../../operator/core/action.ts';
 import { readObject } from '../../operator/core/apply-objects.ts';
-import { awaitsRestart } from '../../operator/core/pod-state.ts';
 import type { MemberPlan } from '../../operator/core/member-plan.ts';
 import type { ObservedSecret } from '../../operator/core/observed/tls.ts';
 import type { Observed, ObservedWorkload } from '../../operator/core/observed.ts';
+import { awaitsRestart } from '../../operator/core/pod-state.ts';
 import { isInMemory } from '../../operator/core/state.ts';
 import type { ReconcileSettings, StepInput } from '../../operator/core/step.ts';
 import { lastGoodOf } from '../../operator/core/template/last-good.ts';

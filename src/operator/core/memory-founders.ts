@@ -1,6 +1,6 @@
 import { formedClusterId } from './active-restore.ts';
-import { awaitsRestart } from './pod-state.ts';
 import type { ObservedWorkload } from './observed.ts';
+import { awaitsRestart } from './pod-state.ts';
 import { isInMemory, quorumOf } from './state.ts';
 import type { StepInput } from './step.ts';
 

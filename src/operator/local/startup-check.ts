@@ -1,7 +1,7 @@
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import { lastExitReason } from '../core/pod-state.ts';
 import type { ObservedInstance } from '../core/observed.ts';
+import { lastExitReason } from '../core/pod-state.ts';
 
 /** What `etcd-ts up -d` waits for. */
 export type StartupResult =

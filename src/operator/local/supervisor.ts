@@ -2,8 +2,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import { lastExitReason } from '../core/pod-state.ts';
 import type { ObservedInstance } from '../core/observed.ts';
+import { lastExitReason } from '../core/pod-state.ts';
 import { lastOutput, sizeOf } from './last-output.ts';
 import {
   maybeRunningProcess,

@@ -1,8 +1,8 @@
 import { type ChildProcess, execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { SaveBackup } from '../core/action.ts';
-import { fullRestoreError } from '../core/pod-state.ts';
 import type { UpdateBackup } from '../core/observed/upgrades.ts';
+import { fullRestoreError } from '../core/pod-state.ts';
 import type { ClientAccess } from './client-access.ts';
 import type { LocalTrialOptions } from './local-trial.ts';
 

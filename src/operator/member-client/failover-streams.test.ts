@@ -2,10 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { status } from '@grpc/grpc-js';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import {
-  decodeObserveResponse,
-  encodeObserveResponse,
-} from '../../etcd/proto/generated/etcdtspb.ts';
+import { decodeObserveResponse, encodeObserveResponse } from '../../proto/generated/etcdtspb.ts';
 import { FailoverStreams, type ObservableMember, type StreamTarget } from './failover-streams.ts';
 
 type Opened = {

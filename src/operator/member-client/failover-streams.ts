@@ -2,7 +2,7 @@ import type { Clock } from '../../base/clock.ts';
 import { whenAllIsRead } from '../../base/end-of-turn.ts';
 import { plainRandom } from '../../base/random.ts';
 import { isOutageCause } from '../../base/reports/outage.ts';
-import type { ObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
+import type { ObserveResponse } from '../../proto/generated/etcdtspb.ts';
 import type { FailoverReport, ObservedStream } from '../core/observed/failover.ts';
 import type { MemberClient } from './member-client.ts';
 import { RunningTime, TICK_MS } from './running-time.ts';

@@ -1,10 +1,7 @@
 import type { Method } from '../../client/channel.ts';
-import { type EtcdErrorName, mentions } from '../../etcd/errors.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import {
-  AlarmRequest_AlarmAction,
-  type AlarmType,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
+import { type EtcdErrorName, mentions } from '../../proto/errors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import { AlarmRequest_AlarmAction, type AlarmType } from '../../proto/generated/etcdserverpb.ts';
 import type { Call, MembershipAction } from '../core/action.ts';
 import type { ClientOf, MemberCalls } from './member-client.ts';
 

@@ -9,7 +9,7 @@ import { type TestContext, test } from 'node:test';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { CertificateAuthority } from '../../../test/support/network/certificates.ts';
 import { messageOf } from '../../base/text/error-text.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import { MemberChannel } from './member-channel.ts';
 
 /** The port of a server on both loopback addresses, and how a client dials it. */

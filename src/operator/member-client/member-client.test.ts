@@ -7,12 +7,12 @@ import {
   type sendUnaryData,
   type UntypedHandleCall,
 } from '@grpc/grpc-js';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import {
   encodeMemberListResponse,
   encodeStatusResponse,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
-import { encodeObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
+} from '../../proto/generated/etcdserverpb.ts';
+import { encodeObserveResponse } from '../../proto/generated/etcdtspb.ts';
 import { MemberClient } from './member-client.ts';
 import type { ExpectedMember } from './member-identity.ts';
 import { observeMembers } from './observe-members.ts';

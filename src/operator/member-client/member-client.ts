@@ -1,9 +1,9 @@
 import { type StatusObject, status } from '@grpc/grpc-js';
 import type { Channel, Method } from '../../client/channel.ts';
-import { mentions } from '../../etcd/errors.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import type { Member, StatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
-import type { ObserveRequestInit, ObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
+import { mentions } from '../../proto/errors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import type { Member, StatusResponse } from '../../proto/generated/etcdserverpb.ts';
+import type { ObserveRequestInit, ObserveResponse } from '../../proto/generated/etcdtspb.ts';
 import { MemberChannel, type TlsContexts } from './member-channel.ts';
 import type { MemberCredentials, UserCredentials } from './member-credentials.ts';
 import {

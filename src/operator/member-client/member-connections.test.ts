@@ -2,11 +2,8 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { status } from '@grpc/grpc-js';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { decodeStatusResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
-import {
-  decodeObserveResponse,
-  encodeObserveResponse,
-} from '../../etcd/proto/generated/etcdtspb.ts';
+import { decodeStatusResponse } from '../../proto/generated/etcdserverpb.ts';
+import { decodeObserveResponse, encodeObserveResponse } from '../../proto/generated/etcdtspb.ts';
 import { MemberClient } from './member-client.ts';
 import { MemberConnections } from './member-connections.ts';
 import { UserTokens } from './user-tokens.ts';

@@ -1,6 +1,6 @@
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { messageOf } from '../../base/text/error-text.ts';
-import { loadingMessage } from '../../etcd/errors.ts';
+import { loadingMessage } from '../../proto/errors.ts';
 import { alarmsIn } from '../core/alarms.ts';
 import type { MemberList, MemberReport, MemberView } from '../core/observed.ts';
 import type { MemberClient } from './member-client.ts';

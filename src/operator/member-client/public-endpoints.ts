@@ -1,5 +1,5 @@
 import { httpGet } from '../../base/net/http-get.ts';
-import { maybeParseId, parseBigJson } from '../../etcd/proto/ids.ts';
+import { maybeParseId, parseBigJson } from '../../proto/ids.ts';
 import type { ListedMember, PublicReport } from '../core/observed.ts';
 import { ports } from '../resources/names.ts';
 import { MEMBERS_MAX } from './member-client.ts';

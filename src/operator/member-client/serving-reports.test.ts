@@ -5,7 +5,7 @@ import {
   decodeObserveResponse,
   encodeObserveResponse,
   type ObserveResponseInit,
-} from '../../etcd/proto/generated/etcdtspb.ts';
+} from '../../proto/generated/etcdtspb.ts';
 import type { MemberClient } from './member-client.ts';
 import { ServingReports } from './serving-reports.ts';
 

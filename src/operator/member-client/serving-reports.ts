@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import type { ObserveResponse } from '../../etcd/proto/generated/etcdtspb.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import type { ObserveResponse } from '../../proto/generated/etcdtspb.ts';
 import type { MemberClient } from './member-client.ts';
 
 /** A member whose stream is open, with its last report. */

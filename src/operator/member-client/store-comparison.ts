@@ -1,5 +1,5 @@
 import { hashTimeoutMs, storeHashOf, tally } from '../../base/store-hashes.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import { alarmsIn } from '../core/alarms.ts';
 import type { MemberReport, MemberView } from '../core/observed.ts';
 import type { MemberCalls, MemberClient } from './member-client.ts';

@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js';
 import { type Clock, systemClock } from '../../base/clock.ts';
-import { mentions } from '../../etcd/errors.ts';
+import { mentions } from '../../proto/errors.ts';
 import type { UserCredentials } from './member-credentials.ts';
 
 /** The back-off after a refused login, since each attempt costs a member a slow hash. */

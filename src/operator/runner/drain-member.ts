@@ -1,6 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
 import type { ObservedStream } from '../core/observed/failover.ts';
 import type { ClientOf } from '../member-client/member-client.ts';
 

@@ -1,7 +1,7 @@
 import type { LogFields } from '../../base/log.ts';
 import { plainRandom } from '../../base/random.ts';
 import { messageOf } from '../../base/text/error-text.ts';
-import { mentions } from '../../etcd/errors.ts';
+import { mentions } from '../../proto/errors.ts';
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import {

@@ -7,7 +7,7 @@ import {
   userRecordRole,
 } from '../../base/reports/reserved-users.ts';
 import type { AccessState } from '../../etcd/db/restore/access-state.ts';
-import { type Permission, Permission_Type } from '../../etcd/proto/generated/authpb.ts';
+import { type Permission, Permission_Type } from '../../proto/generated/authpb.ts';
 
 /** Keys are in latin1. A password is a digest of its hash. */
 export type Fact =

@@ -1,5 +1,5 @@
 /** Begins the record of a replica that has none: 0.8 has seeded it, or the role was deleted. */
-import type { UserChangeInit } from '../../etcd/proto/generated/etcdtspb.ts';
+import type { UserChangeInit } from '../../proto/generated/etcdtspb.ts';
 import { type Facts, isSame, slotOf } from './facts.ts';
 import type { OwnUsers, Wanted } from './plan.ts';
 import { addRecord, type Mark, mark, settledMarks, unsure } from './source-record.ts';

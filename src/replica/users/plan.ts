@@ -6,8 +6,8 @@
 import { base64, emptyBytes, utf8Text } from '../../base/bytes.ts';
 import { entryPrefixes, userRecordRole } from '../../base/reports/reserved-users.ts';
 import type { AccessState, AccessUser } from '../../etcd/db/restore/access-state.ts';
-import type { UserChangeInit } from '../../etcd/proto/generated/etcdtspb.ts';
 import { isValidPermissionRange } from '../../etcd/state/auth/user-permissions.ts';
+import type { UserChangeInit } from '../../proto/generated/etcdtspb.ts';
 import type { Cause, Difference } from './differences.ts';
 import {
   digestOf,

@@ -10,8 +10,8 @@ import {
   userRecordRole,
 } from '../../base/reports/reserved-users.ts';
 import { type AccessState, isUntouched } from '../../etcd/db/restore/access-state.ts';
-import type { Permission } from '../../etcd/proto/generated/authpb.ts';
-import type { UserChangeInit } from '../../etcd/proto/generated/etcdtspb.ts';
+import type { Permission } from '../../proto/generated/authpb.ts';
+import type { UserChangeInit } from '../../proto/generated/etcdtspb.ts';
 import { type Fact, type Facts, factsOf, isSame, slotOf } from './facts.ts';
 
 /**

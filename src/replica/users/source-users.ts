@@ -10,8 +10,8 @@ import {
   type AccessVersion,
   compareVersions,
 } from '../../etcd/db/restore/access-state.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import { formatId } from '../../etcd/proto/ids.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import { formatId } from '../../proto/ids.ts';
 import { requireSource, type Sides } from '../sides.ts';
 import { shortDigest } from './differences.ts';
 

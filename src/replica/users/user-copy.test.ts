@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Program, UserSites } from '../../../test/support/member/user-sites.ts';
 import { sourceRecordRole } from '../../base/reports/reserved-users.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import type { ChangeUsersRequestInit } from '../../etcd/proto/generated/etcdtspb.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import type { ChangeUsersRequestInit } from '../../proto/generated/etcdtspb.ts';
 import { requireSameUsers } from '../users.ts';
 
 const seeded = ['user root r0', 'user ann a0', 'role r', 'permit r k', 'grant ann r'];

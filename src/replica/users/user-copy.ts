@@ -12,8 +12,8 @@ import {
   type AccessVersion,
   compareVersions,
 } from '../../etcd/db/restore/access-state.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import type { ChangeUsersRequestInit } from '../../etcd/proto/generated/etcdtspb.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import type { ChangeUsersRequestInit } from '../../proto/generated/etcdtspb.ts';
 import type { Sides } from '../sides.ts';
 import { changesText, type Difference, differencesText, fingerprintOf } from './differences.ts';
 import { slotOf, unknownDigest } from './facts.ts';

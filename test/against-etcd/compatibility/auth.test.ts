@@ -6,7 +6,7 @@ import { utf8Bytes } from '../../../src/base/bytes.ts';
 import {
   decodeWatchResponse,
   encodeWatchRequest,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { enableAuth } from '../differential/auth-requests.ts';
 import { firstDifference } from '../differential/comparable.ts';

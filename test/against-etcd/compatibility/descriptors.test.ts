@@ -4,8 +4,8 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import protobuf from 'protobufjs';
 import descriptorSchema from 'protobufjs/google/protobuf/descriptor.json' with { type: 'json' };
-import type { MethodDescriptor } from '../../../src/etcd/proto/descriptor.ts';
-import { enums, messages, methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import type { MethodDescriptor } from '../../../src/proto/descriptor.ts';
+import { enums, messages, methods } from '../../../src/proto/generated/descriptors.ts';
 import { missingPeers, peerProgram } from '../../support/processes/peers.ts';
 
 type Named = { readonly name: string };

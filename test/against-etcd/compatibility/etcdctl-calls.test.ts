@@ -5,7 +5,10 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { systemClock } from '../../../src/base/clock.ts';
 import { silentLog } from '../../../src/base/log.ts';
-import { EtcdError } from '../../../src/etcd/errors.ts';
+import { Http2GrpcServer } from '../../../src/etcd/transport/grpc/http2-grpc-server.ts';
+import { PortMux } from '../../../src/etcd/transport/port-mux.ts';
+import type { Rpc } from '../../../src/etcd/transport/rpc.ts';
+import { EtcdError } from '../../../src/proto/errors.ts';
 import {
   decodeLeaseKeepAliveRequest,
   decodePutRequest,
@@ -16,10 +19,7 @@ import {
   encodePutResponse,
   encodeRangeResponse,
   encodeWatchResponse,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
-import { Http2GrpcServer } from '../../../src/etcd/transport/grpc/http2-grpc-server.ts';
-import { PortMux } from '../../../src/etcd/transport/port-mux.ts';
-import type { Rpc } from '../../../src/etcd/transport/rpc.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { partialRpcs } from '../../../test/support/member/partial-rpcs.ts';
 import { missingPeers, peerProgram } from '../../../test/support/processes/peers.ts';
 

@@ -6,7 +6,7 @@ import {
   decodeWatchResponse,
   encodeWatchRequest,
   type WatchResponse,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { type Twin, withTwins } from '../differential/twins.ts';
 

@@ -7,7 +7,7 @@ import { request as securedRequest } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { services } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { services } from '../../../src/proto/generated/descriptors.ts';
 import { CertificateAuthority, type CertificateFiles } from '../../support/network/certificates.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { ProcessCluster } from '../../support/processes/process-cluster.ts';

@@ -5,7 +5,7 @@
 import { test } from 'node:test';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
-import type { RangeRequestInit } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import type { RangeRequestInit } from '../../../src/proto/generated/etcdserverpb.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { seed, type Twins, withTwins } from '../differential/twins.ts';
 

@@ -11,7 +11,7 @@ import {
   encodeRangeRequest,
   encodeWatchRequest,
   type RangeRequestInit,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { until } from '../../support/until.ts';
 import { type Twin, withTwins } from '../differential/twins.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
-import type { RequestOpInit } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import type { RequestOpInit } from '../../../src/proto/generated/etcdserverpb.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { toJsonText } from '../differential/json-request.ts';
 import { methodOf, type Twins, withTwins } from '../differential/twins.ts';

@@ -11,8 +11,8 @@ import {
   fetchMembers,
   fetchVersion,
 } from '../../../src/etcd/consensus/peer/peer-client.ts';
-import { type Entry, type Message, MessageType } from '../../../src/etcd/proto/generated/raftpb.ts';
 import type { Member } from '../../../src/etcd/state/membership/member.ts';
+import { type Entry, type Message, MessageType } from '../../../src/proto/generated/raftpb.ts';
 import {
   message,
   type PeerMember,

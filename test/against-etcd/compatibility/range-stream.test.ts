@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
-import type { RangeRequestInit } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import type { RangeRequestInit } from '../../../src/proto/generated/etcdserverpb.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { firstDifference } from '../differential/comparable.ts';
 import { askStream, type Streamed } from '../differential/streams.ts';

@@ -1,10 +1,7 @@
 /** Generates requests from several users that manage users and roles, or depend on permissions. */
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import type { Random } from '../../../src/base/random.ts';
-import type {
-  RequestOpInit,
-  TxnRequestInit,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import type { RequestOpInit, TxnRequestInit } from '../../../src/proto/generated/etcdserverpb.ts';
 import type { Actor, Operation, Program, Way } from './operation.ts';
 
 const users = ['root', 'ann', 'bob', 'cy', 'ü', ''];

@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
-import type { WatchRequestInit } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import type { WatchRequestInit } from '../../../src/proto/generated/etcdserverpb.ts';
 import { AuthRequests, enableAuth } from './auth-requests.ts';
 import { KvRequests } from './kv-requests.ts';
 import { OddRequests } from './odd-requests.ts';

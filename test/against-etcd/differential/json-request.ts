@@ -1,7 +1,7 @@
 /** Encodes messages as JSON, in any of the notations that a client may use. */
 import { seededRandom } from '../../../src/base/random.ts';
-import type { FieldDescriptor } from '../../../src/etcd/proto/descriptor.ts';
-import { enums, messages } from '../../../src/etcd/proto/generated/descriptors.ts';
+import type { FieldDescriptor } from '../../../src/proto/descriptor.ts';
+import { enums, messages } from '../../../src/proto/generated/descriptors.ts';
 
 /** `style` 0 is the plain one: names in lowerCamel, 64-bit numbers as strings, enums as numbers. */
 export function toJsonText(type: string, message: object, style = 0): string {

@@ -8,7 +8,7 @@ import type {
   RangeRequestInit,
   RequestOpInit,
   TxnRequestInit,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { symbol } from './operation.ts';
 
 /** A request under construction. */

@@ -1,6 +1,6 @@
 /** Generates malformed requests: almost valid JSON, and broken protobuf. */
 import type { Random } from '../../../src/base/random.ts';
-import { services } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { services } from '../../../src/proto/generated/descriptors.ts';
 import { toJsonText } from './json-request.ts';
 import type { Request } from './kv-requests.ts';
 import type { Operation } from './operation.ts';

@@ -7,7 +7,7 @@ import type {
   MemberAddResponse,
   MemberListResponse,
   WatchRequestInit,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { comparable, firstDifference } from './comparable.ts';
 import { withoutKeysOnlyLeases } from './keys-only.ts';
 import { type Actor, type Operation, type Program, resolve, symbol } from './operation.ts';

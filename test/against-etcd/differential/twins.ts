@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { Agent, type ClientRequest, request as httpRequest, type IncomingMessage } from 'node:http';
 import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
-import type { MethodDescriptor } from '../../../src/etcd/proto/descriptor.ts';
-import { services } from '../../../src/etcd/proto/generated/descriptors.ts';
+import type { MethodDescriptor } from '../../../src/proto/descriptor.ts';
+import { services } from '../../../src/proto/generated/descriptors.ts';
 import type {
   AuthenticateResponse,
   StatusResponse,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { HttpChunks } from '../../support/network/http-chunks.ts';
 import { ProcessCluster } from '../../support/processes/process-cluster.ts';
 import { testSeed } from '../../support/seed.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type {
   LeaseTimeToLiveResponse,
   StatusResponse,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { until } from '../../support/until.ts';
 import { firstDifference } from './comparable.ts';
 import type { Operation } from './operation.ts';

@@ -7,7 +7,7 @@ import {
   encodeWatchRequest,
   type WatchRequestInit,
   type WatchResponse,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { comparable, firstDifference } from './comparable.ts';
 import { toJsonText } from './json-request.ts';
 import type { Way } from './operation.ts';

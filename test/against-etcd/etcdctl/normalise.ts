@@ -3,7 +3,7 @@
  * else must match exactly.
  */
 
-import { decodeResponseHeader } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { decodeResponseHeader } from '../../../src/proto/generated/etcdserverpb.ts';
 import { methodOf } from '../differential/twins.ts';
 import type { Outcome } from './command.ts';
 

@@ -1,7 +1,7 @@
 /** One side of a comparison: a cluster, its client, and names for its specific values. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { decodeMemberAddResponse } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { decodeMemberAddResponse } from '../../../src/proto/generated/etcdserverpb.ts';
 import { CertificateAuthority } from '../../support/network/certificates.ts';
 import { freePort } from '../../support/network/ports.ts';
 import { etcdctlPatience } from '../../support/processes/etcdctl-patience.ts';

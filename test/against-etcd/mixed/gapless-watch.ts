@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { utf8Text } from '../../../src/base/bytes.ts';
-import type { WatchResponse } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import type { WatchResponse } from '../../../src/proto/generated/etcdserverpb.ts';
 import { EtcdClient, type WatchStream } from '../../support/etcd-client.ts';
 import type { MemberProcess } from '../../support/processes/member-process.ts';
 import { until } from '../../support/until.ts';

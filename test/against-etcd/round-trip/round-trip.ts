@@ -11,7 +11,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
-import { encodeKeyValue } from '../../../src/etcd/proto/generated/mvccpb.ts';
 import { etcdRevisionKey } from '../../../src/etcd/state/mvcc/revision.ts';
 import { nodeDisk } from '../../../src/etcd/storage/file-system/node-disk.ts';
 import {
@@ -20,6 +19,7 @@ import {
   streamBbolt,
 } from '../../../src/etcd/storage/snap/bbolt-writer.ts';
 import { withTrailer, writeChunks } from '../../../src/etcd/storage/snap/snapshot-file.ts';
+import { encodeKeyValue } from '../../../src/proto/generated/mvccpb.ts';
 import { putRequests } from '../../bench/keyspace.ts';
 import { PacedPuts } from '../../bench/load/paced-puts.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';

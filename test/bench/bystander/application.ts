@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createInterface } from 'node:readline';
 import { json } from 'node:stream/consumers';
 import { afterKey, utf8Bytes } from '../../../src/base/bytes.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { password, times } from './loads.ts';
 import { askHttp, type Dialing, PlainConnection } from './plain-connection.ts';
 import { watchRanges } from './watch-ranges.ts';

@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { setTimeout } from 'node:timers/promises';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../../src/base/bytes.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
 import { MessageReader } from '../../../src/etcd/transport/grpc/message-reader.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { Latencies } from '../load/latencies.ts';
 import { type Dialing, PlainConnection } from './plain-connection.ts';
 

@@ -3,7 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { keyAt, valueAt } from '../keyspace.ts';
 import { brought, type Dialing, type PlainConnection } from './plain-connection.ts';
 import { watchRanges } from './watch-ranges.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
-import type { WatchResponse } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { MessageReader } from '../../../src/etcd/transport/grpc/message-reader.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
+import type { WatchResponse } from '../../../src/proto/generated/etcdserverpb.ts';
 import type { PlainConnection } from './plain-connection.ts';
 
 const { Watch } = methods;

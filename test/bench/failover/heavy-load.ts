@@ -6,7 +6,7 @@ import {
   encodeRangeRequest,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import type { EtcdClient } from '../../support/etcd-client.ts';
 import { runUnaryLoad } from '../load/unary-load.ts';
 

@@ -1,7 +1,4 @@
-import {
-  decodePutResponse,
-  encodePutRequest,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { decodePutResponse, encodePutRequest } from '../../../src/proto/generated/etcdserverpb.ts';
 import { until } from '../../support/until.ts';
 import { type CallSink, type Credentials, GrpcConnection } from '../load/grpc-connection.ts';
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { readIfThere } from '../../../src/base/system/read-if-there.ts';
-import type { StatusResponse } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import type { StatusResponse } from '../../../src/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import { freePort } from '../../support/network/ports.ts';
 import { kindUnderTest, MemberProcess } from '../../support/processes/member-process.ts';

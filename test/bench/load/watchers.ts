@@ -1,4 +1,4 @@
-import { encodeWatchRequest } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { encodeWatchRequest } from '../../../src/proto/generated/etcdserverpb.ts';
 import { GrpcConnection } from './grpc-connection.ts';
 
 export type WatcherConfig = {

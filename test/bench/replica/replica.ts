@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import type { WatchResponse } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import type { WatchResponse } from '../../../src/proto/generated/etcdserverpb.ts';
 import { catchUp } from '../../integration/replica/backlog.ts';
 import { switchWhileBusy } from '../../integration/replica/busy-switch.ts';
 import {

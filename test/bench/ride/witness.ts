@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { utf8Bytes, utf8Text } from '../../../src/base/bytes.ts';
 import type { Method } from '../../../src/client/channel.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import type { EtcdClient } from '../../support/etcd-client.ts';
 import { keys, nameOf } from './applications.ts';
 import type { RideCluster } from './cluster.ts';

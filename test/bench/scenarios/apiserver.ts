@@ -9,12 +9,12 @@ import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
-import { bytesFieldSize, writeFieldHead } from '../../../src/etcd/proto/fields.ts';
+import { bytesFieldSize, writeFieldHead } from '../../../src/proto/fields.ts';
 import {
   decodeCompactionResponse,
   encodeCompactionRequest,
   encodeTxnRequest,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { until } from '../../support/until.ts';
 import { txnPath, valueAt } from '../keyspace.ts';
 import { KubeApiserver } from '../load/kube-apiserver.ts';

@@ -10,7 +10,7 @@ import {
   decodeTxnResponse,
   encodeCompactionRequest,
   encodeTxnRequest,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { KeyWalk, keyAt, loadKeys, txnPath, valueAt } from '../keyspace.ts';
 import { type Requests, runUnaryLoad, type Shape } from '../load/unary-load.ts';
 import { type WatcherConfig, Watchers } from '../load/watchers.ts';

@@ -2,7 +2,7 @@ import {
   decodeLeaseKeepAliveResponse,
   encodeLeaseGrantRequest,
   encodeLeaseKeepAliveRequest,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { GrpcConnection } from '../load/grpc-connection.ts';
 import { Latencies } from '../load/latencies.ts';
 import { crowd, type LoadResult, runUnaryLoad } from '../load/unary-load.ts';

@@ -4,7 +4,7 @@ import {
   decodeDefragmentResponse,
   encodeCompactionRequest,
   encodeRangeRequest,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { keyAt, loadKeys, putRequests, rangePath } from '../keyspace.ts';
 import { runGoClient } from '../load/go-client.ts';
 import { GrpcConnection } from '../load/grpc-connection.ts';

@@ -1,7 +1,4 @@
-import {
-  decodeTxnResponse,
-  encodeTxnRequest,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { decodeTxnResponse, encodeTxnRequest } from '../../../src/proto/generated/etcdserverpb.ts';
 import {
   keyAt,
   putPath,

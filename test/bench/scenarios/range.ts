@@ -1,4 +1,4 @@
-import { encodeRangeRequest } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { encodeRangeRequest } from '../../../src/proto/generated/etcdserverpb.ts';
 import { keyAt, rangePath } from '../keyspace.ts';
 import { answerBytes, runH2load } from '../load/h2load.ts';
 import { crowd, type Shape } from '../load/unary-load.ts';

@@ -12,7 +12,7 @@ import {
   encodeTxnRequest,
   type TxnRequestInit,
   type WatchResponse,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import { until } from '../../support/until.ts';
 import { txnPath, valueAt } from '../keyspace.ts';

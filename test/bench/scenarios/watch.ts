@@ -1,5 +1,5 @@
 import { utf8Bytes } from '../../../src/base/bytes.ts';
-import { encodePutRequest } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { encodePutRequest } from '../../../src/proto/generated/etcdserverpb.ts';
 import { keyAt, loadKeys, putPath, putRequests, runWrites, valueAt } from '../keyspace.ts';
 import { GrpcConnection } from '../load/grpc-connection.ts';
 import { Latencies } from '../load/latencies.ts';

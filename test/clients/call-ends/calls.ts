@@ -1,8 +1,8 @@
 /** Sorts the methods of the RPC table into those that can outlast a client and the others. */
 import assert from 'node:assert/strict';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
-import type { MethodDescriptor } from '../../../src/etcd/proto/descriptor.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import type { MethodDescriptor } from '../../../src/proto/descriptor.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 
 /** More bytes than sockets buffer. */
 const large = { key: utf8Bytes('large/'), rangeEnd: utf8Bytes('large0') };

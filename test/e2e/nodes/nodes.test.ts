@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict';
 import { after, type TestContext } from 'node:test';
 import type { V1Pod } from '@kubernetes/client-node';
-import { mentions } from '../../../src/etcd/errors.ts';
 import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
+import { mentions } from '../../../src/proto/errors.ts';
 import { ContinuousWriter } from '../continuous-writer.ts';
 import {
   api,

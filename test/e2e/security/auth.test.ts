@@ -1,12 +1,12 @@
 /** Users, as one story: authentication goes on and off in a cluster under load. */
 import assert from 'node:assert/strict';
 import { after } from 'node:test';
+import type { DeclaredStatus } from '../../../src/operator/api/users/declared-access.ts';
+import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
 import {
   decodeAuthUserRevokeRoleResponse,
   encodeAuthUserRevokeRoleRequest,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
-import type { DeclaredStatus } from '../../../src/operator/api/users/declared-access.ts';
-import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { ContinuousWriter } from '../continuous-writer.ts';
 import { api, installOperator, kubectl, makeNamespace, until } from '../kubernetes.ts';
 import { applicationOf, declareWriter, password } from '../secured-cluster.ts';

@@ -4,15 +4,15 @@ import fc from 'fast-check';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import { JsonSplitter } from '../../../src/etcd/api/http/json-stream.ts';
 import { messageFromJson, messageToJson, parseJson } from '../../../src/etcd/api/http/protojson.ts';
-import { StatusError } from '../../../src/etcd/errors.ts';
-import { messages } from '../../../src/etcd/proto/generated/descriptors.ts';
-import * as etcdserverpb from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import {
   confStateJson,
   memberJson,
   parseConfStateJson,
   parseMemberJson,
 } from '../../../src/etcd/state/membership/member-json.ts';
+import { StatusError } from '../../../src/proto/errors.ts';
+import { messages } from '../../../src/proto/generated/descriptors.ts';
+import * as etcdserverpb from '../../../src/proto/generated/etcdserverpb.ts';
 import { damaged, fuzzTest, parameters } from './mutation.ts';
 
 const requests = Object.keys(messages).filter(

@@ -5,18 +5,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import * as authpb from '../../../src/etcd/proto/generated/authpb.ts';
-import * as etcdserverpb from '../../../src/etcd/proto/generated/etcdserverpb.ts';
-import * as etcdtspb from '../../../src/etcd/proto/generated/etcdtspb.ts';
-import * as leasepb from '../../../src/etcd/proto/generated/leasepb.ts';
-import * as membershippb from '../../../src/etcd/proto/generated/membershippb.ts';
-import * as mvccpb from '../../../src/etcd/proto/generated/mvccpb.ts';
-import * as raftpb from '../../../src/etcd/proto/generated/raftpb.ts';
-import * as snappb from '../../../src/etcd/proto/generated/snappb.ts';
-import * as v3electionpb from '../../../src/etcd/proto/generated/v3electionpb.ts';
-import * as v3lockpb from '../../../src/etcd/proto/generated/v3lockpb.ts';
-import * as walpb from '../../../src/etcd/proto/generated/walpb.ts';
-import { DecodeError } from '../../../src/etcd/proto/wire.ts';
+import * as authpb from '../../../src/proto/generated/authpb.ts';
+import * as etcdserverpb from '../../../src/proto/generated/etcdserverpb.ts';
+import * as etcdtspb from '../../../src/proto/generated/etcdtspb.ts';
+import * as leasepb from '../../../src/proto/generated/leasepb.ts';
+import * as membershippb from '../../../src/proto/generated/membershippb.ts';
+import * as mvccpb from '../../../src/proto/generated/mvccpb.ts';
+import * as raftpb from '../../../src/proto/generated/raftpb.ts';
+import * as snappb from '../../../src/proto/generated/snappb.ts';
+import * as v3electionpb from '../../../src/proto/generated/v3electionpb.ts';
+import * as v3lockpb from '../../../src/proto/generated/v3lockpb.ts';
+import * as walpb from '../../../src/proto/generated/walpb.ts';
+import { DecodeError } from '../../../src/proto/wire.ts';
 import { damaged, fuzzTest, parameters } from './mutation.ts';
 
 type Codec = {

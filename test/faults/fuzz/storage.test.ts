@@ -20,13 +20,6 @@ import {
   MessageStreamEncoder,
 } from '../../../src/etcd/consensus/peer/message-stream.ts';
 import { receiveSnapshotHead } from '../../../src/etcd/consensus/peer/snapshot-transfer.ts';
-import {
-  decodeMessage,
-  type Entry,
-  encodeMessage,
-  MessageType,
-} from '../../../src/etcd/proto/generated/raftpb.ts';
-import { DecodeError } from '../../../src/etcd/proto/wire.ts';
 import { BboltCorruptError, BboltFile } from '../../../src/etcd/storage/snap/bbolt-reader.ts';
 import {
   encodeSnapFileBytes,
@@ -39,6 +32,13 @@ import {
 } from '../../../src/etcd/storage/snap/snapshot-file.ts';
 import { WalCorruptError } from '../../../src/etcd/storage/wal/replay.ts';
 import { Wal } from '../../../src/etcd/storage/wal/wal.ts';
+import {
+  decodeMessage,
+  type Entry,
+  encodeMessage,
+  MessageType,
+} from '../../../src/proto/generated/raftpb.ts';
+import { DecodeError } from '../../../src/proto/wire.ts';
 import { byteSourceOf } from '../../support/storage/byte-source.ts';
 import { MemoryDisk } from '../../support/storage/memory-disk.ts';
 import { damaged, fuzzTest, type Mutation, mutate, mutations, parameters } from './mutation.ts';

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import {
   decodeCompactionResponse,
   decodeDeleteRangeResponse,
@@ -22,7 +22,7 @@ import {
   encodeLeaseRevokeRequest,
   encodeTxnRequest,
   type RequestOpInit,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { PlainConnection } from '../../bench/bystander/plain-connection.ts';
 import { type Contender, install } from '../../bench/contender.ts';
 import { keyAt, loadKeys, putPath, putRequests, txnPath, valueAt } from '../../bench/keyspace.ts';

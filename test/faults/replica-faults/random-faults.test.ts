@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { MixedLoad } from '../../integration/replica/mixed-load.ts';
 import {
   assertEqualSites,

@@ -2,7 +2,7 @@
 import { renameSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '../../../src/base/random.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import type { Site, Sites } from '../../integration/replica/sites.ts';
 import type { LinkFault } from '../../support/network/distant-link.ts';
 import type { RunningCommand } from '../../support/processes/running-command.ts';

@@ -9,7 +9,7 @@ import {
   decodeLeaseTimeToLiveResponse,
   encodeLeaseGrantRequest,
   encodeLeaseTimeToLiveRequest,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import { MemberProcess } from '../../support/processes/member-process.ts';
 import { peerProgram } from '../../support/processes/peers.ts';

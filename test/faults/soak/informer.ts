@@ -5,7 +5,7 @@ import { utf8Text } from '../../../src/base/bytes.ts';
 import { hasEtcdError } from '../../../src/client/call-error.ts';
 import type { Connection } from '../../../src/client/connection.ts';
 import { Watcher, type WatchUpdate } from '../../../src/client/watcher.ts';
-import { type Event, Event_EventType } from '../../../src/etcd/proto/generated/mvccpb.ts';
+import { type Event, Event_EventType } from '../../../src/proto/generated/mvccpb.ts';
 import { prefixed } from '../../bench/bystander/application.ts';
 import { appPrefix } from './production-cluster.ts';
 import { counterKey, withEvent } from './writer.ts';

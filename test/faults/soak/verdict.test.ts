@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { crc32 } from 'node:zlib';
-import { decodeEvent, type Event, encodeEvent } from '../../../src/etcd/proto/generated/mvccpb.ts';
+import { decodeEvent, type Event, encodeEvent } from '../../../src/proto/generated/mvccpb.ts';
 import { Informer } from './informer.ts';
 import { judgeLevels, type Sample } from './levels.ts';
 import { counterKey, withEvent } from './writer.ts';

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { crc32 } from 'node:zlib';
 import { hasEtcdError } from '../../../src/client/call-error.ts';
 import type { Connection } from '../../../src/client/connection.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { type Change, operationOf } from '../../bench/age/population.ts';
 import { appPrefix, persistently } from './production-cluster.ts';
 

@@ -10,7 +10,7 @@ import {
   encodeLeaseGrantRequest,
   encodeTxnRequest,
   type RequestOpInit,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import type { MemberProcess } from '../../support/processes/member-process.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { freePort } from '../../support/network/ports.ts';
 import { missingPeers, peerProgram } from '../../support/processes/peers.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';

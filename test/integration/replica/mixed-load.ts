@@ -3,7 +3,7 @@ import type { TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import type { Random } from '../../../src/base/random.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { until } from '../../support/until.ts';
 import type { RootClient, Site } from './sites.ts';
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { freePort } from '../../support/network/ports.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { MemberProcess, type ServerKind } from '../../support/processes/member-process.ts';

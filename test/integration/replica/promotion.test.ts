@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { seededRandom } from '../../../src/base/random.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { RegisterLoad } from '../../faults/register-load.ts';
 import { missingPeers, peerProgram } from '../../support/processes/peers.ts';
 import { RunningCommand } from '../../support/processes/running-command.ts';

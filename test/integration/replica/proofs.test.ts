@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { utf8Bytes as b } from '../../../src/base/bytes.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { missingRelease } from '../../support/processes/released.ts';

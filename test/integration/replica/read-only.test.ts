@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { freePort } from '../../support/network/ports.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { until } from '../../support/until.ts';

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
 import { type ChannelCredentials, credentials } from '@grpc/grpc-js';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
 import { CertificateAuthority, type CertificateFiles } from '../../support/network/certificates.ts';
 import { DistantLink } from '../../support/network/distant-link.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import type { ServerKind } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { until } from '../../support/until.ts';

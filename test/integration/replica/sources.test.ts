@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { seededRandom } from '../../../src/base/random.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { testSeed } from '../../support/seed.ts';
 import { until } from '../../support/until.ts';

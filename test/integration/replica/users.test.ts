@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import type { ServerKind } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { missingRelease, releasedProgram } from '../../support/processes/released.ts';

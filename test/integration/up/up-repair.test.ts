@@ -5,7 +5,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { encodeCompactionRequest } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { encodeCompactionRequest } from '../../../src/proto/generated/etcdserverpb.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { type UpCluster, withClient, withUp } from '../../support/processes/up-cluster.ts';
 import { changeStoredBytes } from '../../support/storage/damage.ts';

@@ -1,12 +1,6 @@
 /** The truth: one life of a cluster, with every state that it has had. */
 import { createHash } from 'node:crypto';
 import { latin1Text, utf8Bytes } from '../../../src/base/bytes.ts';
-import { encodeLease } from '../../../src/etcd/proto/generated/leasepb.ts';
-import {
-  decodeKeyValue,
-  encodeKeyValue,
-  type KeyValue,
-} from '../../../src/etcd/proto/generated/mvccpb.ts';
 import { scheduledCompactKey } from '../../../src/etcd/state/mvcc/compaction.ts';
 import { etcdRevisionKey, parseEtcdRevisionKey } from '../../../src/etcd/state/mvcc/revision.ts';
 import { leaseIdBytes } from '../../../src/etcd/storage/backend/lease-keys.ts';
@@ -15,6 +9,12 @@ import {
   planBbolt,
   streamBbolt,
 } from '../../../src/etcd/storage/snap/bbolt-writer.ts';
+import { encodeLease } from '../../../src/proto/generated/leasepb.ts';
+import {
+  decodeKeyValue,
+  encodeKeyValue,
+  type KeyValue,
+} from '../../../src/proto/generated/mvccpb.ts';
 import { authBucketsOf, noUsers, type Users } from './users.ts';
 
 /** An entry of etcd's bucket `key`. */

@@ -7,8 +7,8 @@ import {
   accessInSnapshot,
   restoreAccess,
 } from '../../../src/etcd/db/restore/access-state.ts';
-import { Code, etcdMessage } from '../../../src/etcd/errors.ts';
-import { encodeRole, encodeUser } from '../../../src/etcd/proto/generated/authpb.ts';
+import { Code, etcdMessage } from '../../../src/proto/errors.ts';
+import { encodeRole, encodeUser } from '../../../src/proto/generated/authpb.ts';
 import type { MemoryBackend } from '../../support/storage/memory-backend.ts';
 import type { World } from '../event-queue.ts';
 

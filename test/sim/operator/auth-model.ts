@@ -1,6 +1,6 @@
-import type { Permission } from '../../../src/etcd/proto/generated/authpb.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
 import type { UserCredentials } from '../../../src/operator/member-client/member-credentials.ts';
+import type { Permission } from '../../../src/proto/generated/authpb.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { type Handler, on, refuse } from './rpc.ts';
 
 type User = { password: string | undefined; roles: string[] };

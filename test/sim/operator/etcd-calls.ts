@@ -1,9 +1,9 @@
 /** How a member answers the calls that change its cluster. */
 
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
-import { AlarmType } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
-import { ForgetLeaderResponse_Outcome } from '../../../src/etcd/proto/generated/etcdtspb.ts';
 import { plainUrl } from '../../../src/operator/core/member-plan.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
+import { AlarmType } from '../../../src/proto/generated/etcdserverpb.ts';
+import { ForgetLeaderResponse_Outcome } from '../../../src/proto/generated/etcdtspb.ts';
 import { addressOf } from '../../support/operator/operator-fixtures.ts';
 import type { World } from './cluster-model.ts';
 import { chance } from './draw.ts';

@@ -1,7 +1,5 @@
 /** The operator's connections to the world's members: reports, streams, logins and calls. */
 import type { Method } from '../../../src/client/channel.ts';
-import { mentions } from '../../../src/etcd/errors.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
 import type { ObservedStream } from '../../../src/operator/core/observed/failover.ts';
 import type {
   MemberReport,
@@ -25,6 +23,8 @@ import {
   isWrongPassword,
   needsNewToken,
 } from '../../../src/operator/member-client/user-tokens.ts';
+import { mentions } from '../../../src/proto/errors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { clientsOf } from './clients.ts';
 import type { World } from './cluster-model.ts';
 import { clusterHandlers } from './etcd-calls.ts';

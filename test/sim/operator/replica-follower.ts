@@ -1,11 +1,11 @@
 /** A replica's source, and the follower as src/replica/operator-follower.ts behaves. */
 import type { FollowerReport } from '../../../src/base/reports/follower-report.ts';
-import type { PromotionRequest } from '../../../src/etcd/proto/generated/replicapb.ts';
 import type {
   FollowerAction,
   FollowerPlan,
   ObservedFollower,
 } from '../../../src/operator/features/replica/observed.ts';
+import type { PromotionRequest } from '../../../src/proto/generated/replicapb.ts';
 import type { World } from './cluster-model.ts';
 import type { Stored } from './replica-model.ts';
 

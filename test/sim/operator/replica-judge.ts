@@ -11,7 +11,6 @@
  * - the status may say `Promoting` of a promoted cluster (it claims only that it does not know).
  */
 import assert from 'node:assert/strict';
-import type { PromotionRequest } from '../../../src/etcd/proto/generated/replicapb.ts';
 import { type RestoreSource, seedOf } from '../../../src/operator/api/cluster/restore.ts';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
@@ -20,6 +19,7 @@ import {
   type Promote,
   promotionRequestId,
 } from '../../../src/operator/features/replica/requests.ts';
+import type { PromotionRequest } from '../../../src/proto/generated/replicapb.ts';
 import type { World } from './cluster-model.ts';
 import type { Stored } from './replica-model.ts';
 import { oldImage } from './updates.ts';

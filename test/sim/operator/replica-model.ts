@@ -6,13 +6,10 @@
  * a second follower, and admission's refusal of the follower's pod.
  */
 import { revisionBump } from '../../../src/base/revision-bump.ts';
-import { Code } from '../../../src/etcd/errors.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
-import type {
-  PromotionRequest,
-  ReplicaRecord,
-} from '../../../src/etcd/proto/generated/replicapb.ts';
 import { seedOf } from '../../../src/operator/api/cluster/restore.ts';
+import { Code } from '../../../src/proto/errors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
+import type { PromotionRequest, ReplicaRecord } from '../../../src/proto/generated/replicapb.ts';
 import { AuthModel } from './auth-model.ts';
 import type { World } from './cluster-model.ts';
 import type { Instance, Volume } from './objects.ts';

@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js';
 import type { Method } from '../../../src/client/channel.ts';
-import { EtcdError, type EtcdErrorName } from '../../../src/etcd/errors.ts';
+import { EtcdError, type EtcdErrorName } from '../../../src/proto/errors.ts';
 
 /** Answers one RPC. A response has only the fields that the operator reads. */
 export type Handler = readonly [path: string, answer: (request: never) => unknown];

@@ -3,7 +3,7 @@
 import type { Source } from '../../../src/backup/source.ts';
 import { CallError } from '../../../src/client/call-error.ts';
 import type { Connection } from '../../../src/client/connection.ts';
-import { Code, EtcdError, StatusError } from '../../../src/etcd/errors.ts';
+import { Code, EtcdError, StatusError } from '../../../src/proto/errors.ts';
 import { Client, type Method, type Stream } from '../client.ts';
 import type { Cluster, Node } from '../cluster.ts';
 import type { Process } from '../event-queue.ts';

@@ -1,7 +1,7 @@
 /** The source's clients. They remember what the source has acknowledged. */
 import { utf8Bytes } from '../../../src/base/bytes.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
-import type { ResponseHeader } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
+import type { ResponseHeader } from '../../../src/proto/generated/etcdserverpb.ts';
 import { Client } from '../client.ts';
 import type { Node } from '../cluster.ts';
 import type { Pair } from './pair.ts';

@@ -1,5 +1,5 @@
 /** Checks what a promotion has left behind, once the faults are over. */
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { findWrites } from '../../../src/replica/source-writes.ts';
 import { Client } from '../client.ts';
 import type { Node } from '../cluster.ts';

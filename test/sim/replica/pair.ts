@@ -1,9 +1,9 @@
 /** A source and its replica in one world. */
 import { join } from 'node:path';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
-import { encodeReplicaRecord } from '../../../src/etcd/proto/generated/replicapb.ts';
 import { replicaKey } from '../../../src/etcd/state/replica/replica-role.ts';
 import { markAsReplica } from '../../../src/etcd/storage/data-dir/format-file.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
+import { encodeReplicaRecord } from '../../../src/proto/generated/replicapb.ts';
 import { Replica, type Sides } from '../../../src/replica/sides.ts';
 import { usersFingerprint } from '../../../src/replica/users/source-users.ts';
 import { Cluster, dataDir, type Node } from '../cluster.ts';

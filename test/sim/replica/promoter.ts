@@ -1,7 +1,7 @@
 /** Runs the real promotion until it succeeds, with faults just before or after its calls. */
 import { CallError } from '../../../src/client/call-error.ts';
-import { Code } from '../../../src/etcd/errors.ts';
-import type { PromoteRequest } from '../../../src/etcd/proto/generated/etcdtspb.ts';
+import { Code } from '../../../src/proto/errors.ts';
+import type { PromoteRequest } from '../../../src/proto/generated/etcdtspb.ts';
 import { promoteForced, promotePlanned, requireNoLoss } from '../../../src/replica/promote.ts';
 import { Refusal, type Sides } from '../../../src/replica/sides.ts';
 import { Process } from '../event-queue.ts';

@@ -1,7 +1,7 @@
 /** The source's administrator, and what the replica must make of the changes. No name is used twice. */
 import { utf8Text } from '../../../src/base/bytes.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
 import type { AuthStore } from '../../../src/etcd/state/auth/auth-store.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { Client, type Method } from '../client.ts';
 import { type Pair, within } from './pair.ts';
 

@@ -2,11 +2,11 @@
 import { join } from 'node:path';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import { revisionBump } from '../../../src/base/revision-bump.ts';
-import { ReplicaError } from '../../../src/etcd/errors.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
-import type { Promotion, Stop } from '../../../src/etcd/proto/generated/replicapb.ts';
-import { lagMsOf } from '../../../src/etcd/proto/replica-text.ts';
 import type { OpenState } from '../../../src/etcd/state/open-state.ts';
+import { ReplicaError } from '../../../src/proto/errors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
+import type { Promotion, Stop } from '../../../src/proto/generated/replicapb.ts';
+import { lagMsOf } from '../../../src/proto/replica-text.ts';
 import { Client } from '../client.ts';
 import type { Node } from '../cluster.ts';
 import { modelTextOf, textOf } from '../workload.ts';

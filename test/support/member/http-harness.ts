@@ -5,16 +5,16 @@ import { silentLog } from '../../../src/base/log.ts';
 import type { HealthSource } from '../../../src/etcd/api/http/health.ts';
 import type { PageOptions } from '../../../src/etcd/api/http/page.ts';
 import { HttpServer } from '../../../src/etcd/api/http/server.ts';
-import { EtcdError } from '../../../src/etcd/errors.ts';
-import {
-  decodeWatchRequest,
-  encodeWatchResponse,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { type Sharing, unshared } from '../../../src/etcd/scheduling/sharing.ts';
 import { clientOf } from '../../../src/etcd/telemetry/calls/client.ts';
 import { EtcdMetrics } from '../../../src/etcd/telemetry/metrics/etcd-metrics.ts';
 import { PortMux } from '../../../src/etcd/transport/port-mux.ts';
 import type { Call, Rpc } from '../../../src/etcd/transport/rpc.ts';
+import { EtcdError } from '../../../src/proto/errors.ts';
+import {
+  decodeWatchRequest,
+  encodeWatchResponse,
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { partialRpcs } from './partial-rpcs.ts';
 
 export const receiveBytesMax = 100_000;

@@ -5,7 +5,7 @@ import type {
   RangeRequestInit,
   RequestOpInit,
   TxnRequestInit,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 
 /** A key's version. Keys and values are latin-1 strings, so they compare as bytes do. */
 export type Version = {

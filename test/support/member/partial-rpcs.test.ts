@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { StatusError } from '../../../src/etcd/errors.ts';
-import { services } from '../../../src/etcd/proto/generated/descriptors.ts';
 import { type Call, callUnary, type RpcStream } from '../../../src/etcd/transport/rpc.ts';
+import { StatusError } from '../../../src/proto/errors.ts';
+import { services } from '../../../src/proto/generated/descriptors.ts';
 import { partialRpcs } from './partial-rpcs.ts';
 
 const call: Call = {

@@ -1,8 +1,8 @@
 import { assert } from '../../../src/base/assert.ts';
-import { Code, StatusError } from '../../../src/etcd/errors.ts';
-import type { MethodDescriptor } from '../../../src/etcd/proto/descriptor.ts';
-import { services } from '../../../src/etcd/proto/generated/descriptors.ts';
 import type { Rpc, RpcTable } from '../../../src/etcd/transport/rpc.ts';
+import type { MethodDescriptor } from '../../../src/proto/descriptor.ts';
+import { Code, StatusError } from '../../../src/proto/errors.ts';
+import { services } from '../../../src/proto/generated/descriptors.ts';
 
 /** A table with the given methods, in which every other method answers Unimplemented. */
 export function partialRpcs(implemented: readonly Rpc[]): RpcTable {

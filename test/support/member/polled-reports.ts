@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ObserveResponse } from '../../../src/etcd/proto/generated/etcdtspb.ts';
 import { MemberClient } from '../../../src/operator/member-client/member-client.ts';
+import type { ObserveResponse } from '../../../src/proto/generated/etcdtspb.ts';
 
 /** Asks a member for a new report after each pause. An open stream would tell only of changes. */
 export function pollReports(

@@ -20,18 +20,7 @@ import type {
   ForgetLeaderOutcome,
   ForgetLeaderRequest,
 } from '../../../src/etcd/consensus/consensus.ts';
-import { EtcdError } from '../../../src/etcd/errors.ts';
 import { createRpcServices } from '../../../src/etcd/member/services.ts';
-import { methods } from '../../../src/etcd/proto/generated/descriptors.ts';
-import {
-  decodeCompactionResponse,
-  decodePutResponse,
-  encodeCompactionRequest,
-  encodePutRequest,
-  type InternalRaftRequestInit,
-  type LeaseTimeToLiveResponseInit,
-  type PutResponse,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { unshared } from '../../../src/etcd/scheduling/sharing.ts';
 import { PasswordHasher } from '../../../src/etcd/state/auth/password-hasher.ts';
 import type { Member } from '../../../src/etcd/state/membership/member.ts';
@@ -48,6 +37,17 @@ import {
   type StreamRpc,
 } from '../../../src/etcd/transport/rpc.ts';
 import { statusOf } from '../../../src/etcd/transport/status.ts';
+import { EtcdError } from '../../../src/proto/errors.ts';
+import { methods } from '../../../src/proto/generated/descriptors.ts';
+import {
+  decodeCompactionResponse,
+  decodePutResponse,
+  encodeCompactionRequest,
+  encodePutRequest,
+  type InternalRaftRequestInit,
+  type LeaseTimeToLiveResponseInit,
+  type PutResponse,
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { ManualClock, turns } from '../manual-clock.ts';
 import { MemoryBackend } from '../storage/memory-backend.ts';
 import { alwaysHealthy } from './health.ts';

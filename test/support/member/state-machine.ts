@@ -1,14 +1,5 @@
 import type { Clock } from '../../../src/base/clock.ts';
 import { type Log, silentLog } from '../../../src/base/log.ts';
-import {
-  encodeInternalRaftRequest,
-  type InternalRaftRequestInit,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
-import {
-  type ConfChangeInit,
-  type Entry,
-  encodeConfChange,
-} from '../../../src/etcd/proto/generated/raftpb.ts';
 import type { Sharing } from '../../../src/etcd/scheduling/sharing.ts';
 import { type AppliedEntry, Applier } from '../../../src/etcd/state/apply/applier.ts';
 import { loadState, type State } from '../../../src/etcd/state/apply/state.ts';
@@ -18,6 +9,15 @@ import type { BlockCacheBounds } from '../../../src/etcd/state/mvcc/block-cache.
 import type { CompactionBatch, CompactionMeter } from '../../../src/etcd/state/mvcc/compaction.ts';
 import type { ReadBounds } from '../../../src/etcd/state/mvcc/store.ts';
 import type { Backend } from '../../../src/etcd/storage/backend/backend.ts';
+import {
+  encodeInternalRaftRequest,
+  type InternalRaftRequestInit,
+} from '../../../src/proto/generated/etcdserverpb.ts';
+import {
+  type ConfChangeInit,
+  type Entry,
+  encodeConfChange,
+} from '../../../src/proto/generated/raftpb.ts';
 
 /** A log entry whose waiter is `id`. */
 export function requestEntry(index: number, id: bigint, request: InternalRaftRequestInit): Entry {

@@ -1,5 +1,5 @@
 import { utf8Bytes } from '../../../src/base/bytes.ts';
-import { encodeV2Request } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import { encodeV2Request } from '../../../src/proto/generated/etcdserverpb.ts';
 
 /** The other fields of the request, which etcd 3.5 writes even when they are empty. */
 const emptyFields = Buffer.from('2800320038004800500058006000680070007800800100', 'hex');

@@ -12,7 +12,6 @@ import {
 } from '@grpc/grpc-js';
 import type { Clock } from '../../../src/base/clock.ts';
 import type { Log } from '../../../src/base/log.ts';
-import { Code, EtcdError } from '../../../src/etcd/errors.ts';
 import type { GrpcServer, GrpcServerOptions } from '../../../src/etcd/transport/grpc-server.ts';
 import {
   type Call,
@@ -29,6 +28,7 @@ import {
   isUnexpectedError,
   statusOf,
 } from '../../../src/etcd/transport/status.ts';
+import { Code, EtcdError } from '../../../src/proto/errors.ts';
 
 type Bytes = Uint8Array;
 type WritableCall = ServerWritableStream<Bytes, Bytes> | ServerDuplexStream<Bytes, Bytes>;

@@ -10,13 +10,13 @@ import type {
   PeerHandlers,
   PeerMetrics,
 } from '../../../src/etcd/consensus/peer/transport.ts';
+import { Endings } from '../../../src/etcd/telemetry/calls/endings.ts';
 import {
   decodeMessage,
   encodeMessage,
   type Message,
   type MessageInit,
-} from '../../../src/etcd/proto/generated/raftpb.ts';
-import { Endings } from '../../../src/etcd/telemetry/calls/endings.ts';
+} from '../../../src/proto/generated/raftpb.ts';
 
 const noPeerMetrics: PeerMetrics = {
   sentBytes: () => {},

@@ -13,11 +13,11 @@ import {
 import {
   encodeMemberListResponse,
   encodeStatusResponse,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import {
   encodeForgetLeaderResponse,
   encodeObserveResponse,
-} from '../../../src/etcd/proto/generated/etcdtspb.ts';
+} from '../../../src/proto/generated/etcdtspb.ts';
 
 import { dataFormat } from '../../../src/version.ts';
 

@@ -9,7 +9,7 @@ import {
   encodeMemberAddRequest,
   encodeMemberPromoteRequest,
   encodeMemberRemoveRequest,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+} from '../../../src/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../etcd-client.ts';
 import type { CertificateFiles } from '../network/certificates.ts';
 import { freePort } from '../network/ports.ts';

@@ -11,7 +11,7 @@ import {
   type HardState,
   type Message,
   MessageType,
-} from '../../../src/etcd/proto/generated/raftpb.ts';
+} from '../../../src/proto/generated/raftpb.ts';
 
 /* Formats raft values for scenario files, one per line. Positions are term/index. */
 

@@ -8,15 +8,15 @@ import { Proposals } from '../../../src/etcd/consensus/proposals.ts';
 import { bootstrapLog } from '../../../src/etcd/consensus/raft/bootstrap.ts';
 import { etcdRaftConfig } from '../../../src/etcd/consensus/raft/config.ts';
 import { Raft } from '../../../src/etcd/consensus/raft/raft.ts';
-import { decodeInternalRaftRequest } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
+import type { Wal } from '../../../src/etcd/storage/wal/wal.ts';
+import { decodeInternalRaftRequest } from '../../../src/proto/generated/etcdserverpb.ts';
 import {
   decodeConfChange,
   type Entry,
   EntryType,
   type HardState,
   type Message,
-} from '../../../src/etcd/proto/generated/raftpb.ts';
-import type { Wal } from '../../../src/etcd/storage/wal/wal.ts';
+} from '../../../src/proto/generated/raftpb.ts';
 import { ManualClock, turns } from '../manual-clock.ts';
 import { noConfState } from './raft-member.ts';
 

@@ -20,7 +20,7 @@ import {
   type HardState,
   type Message,
   type Snapshot,
-} from '../../../src/etcd/proto/generated/raftpb.ts';
+} from '../../../src/proto/generated/raftpb.ts';
 
 export const noConfState: ConfState = {
   voters: [],

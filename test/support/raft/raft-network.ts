@@ -2,7 +2,7 @@ import { emptyBytes, utf8Bytes } from '../../../src/base/bytes.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import type { RaftConfig } from '../../../src/etcd/consensus/raft/config.ts';
 import { buildMessage, type MessageFields } from '../../../src/etcd/consensus/raft/message.ts';
-import type { Entry, Message } from '../../../src/etcd/proto/generated/raftpb.ts';
+import type { Entry, Message } from '../../../src/proto/generated/raftpb.ts';
 import { diskWith, RaftMember } from './raft-member.ts';
 
 /** Entries of the given terms, from index 1 on. */

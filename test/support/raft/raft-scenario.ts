@@ -9,7 +9,7 @@ import {
   EntryType,
   type Message,
   MessageType,
-} from '../../../src/etcd/proto/generated/raftpb.ts';
+} from '../../../src/proto/generated/raftpb.ts';
 import { argument, type Command } from '../text/datadriven.ts';
 import {
   describeConfState,

@@ -7,7 +7,7 @@ import {
   type Entry,
   type Message,
   MessageType,
-} from '../../../src/etcd/proto/generated/raftpb.ts';
+} from '../../../src/proto/generated/raftpb.ts';
 import { emptyDisk, type RaftDisk, RaftMember } from './raft-member.ts';
 
 export type SimulationOptions = {

@@ -2,13 +2,6 @@
 import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
-import {
-  encodeInternalRaftRequest,
-  encodeMetadata,
-  type InternalRaftRequestInit,
-} from '../../../src/etcd/proto/generated/etcdserverpb.ts';
-import { encodeKeyValue } from '../../../src/etcd/proto/generated/mvccpb.ts';
-import { encodeConfChange } from '../../../src/etcd/proto/generated/raftpb.ts';
 import { nodeDisk } from '../../../src/etcd/storage/file-system/node-disk.ts';
 import {
   type BboltSource,
@@ -19,6 +12,13 @@ import { writeSnapFile } from '../../../src/etcd/storage/snap/snap-file.ts';
 import { writeChunks } from '../../../src/etcd/storage/snap/snapshot-file.ts';
 import { encodeStoreV2 } from '../../../src/etcd/storage/snap/store-v2.ts';
 import { Wal } from '../../../src/etcd/storage/wal/wal.ts';
+import {
+  encodeInternalRaftRequest,
+  encodeMetadata,
+  type InternalRaftRequestInit,
+} from '../../../src/proto/generated/etcdserverpb.ts';
+import { encodeKeyValue } from '../../../src/proto/generated/mvccpb.ts';
+import { encodeConfChange } from '../../../src/proto/generated/raftpb.ts';
 
 export const memberId = 0x8e9e05c52164694dn;
 const clusterId = 0xcdf818194e3a8c32n;

@@ -5,7 +5,6 @@ import { silentLog } from '../../../src/base/log.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import { LmdbFile } from '../../../src/etcd/db/damage/lmdb-file.ts';
 import { usedPages } from '../../../src/etcd/db/damage/lmdb-structure.ts';
-import type { InternalRaftRequestInit } from '../../../src/etcd/proto/generated/etcdserverpb.ts';
 import { LmdbBackend } from '../../../src/etcd/storage/backend/lmdb/lmdb-backend.ts';
 import {
   flagsOf,
@@ -14,6 +13,7 @@ import {
 } from '../../../src/etcd/storage/backend/lmdb/lmdb-page.ts';
 import { dataName } from '../../../src/etcd/storage/backend/lmdb/prepare-file.ts';
 import { nodeDisk } from '../../../src/etcd/storage/file-system/node-disk.ts';
+import type { InternalRaftRequestInit } from '../../../src/proto/generated/etcdserverpb.ts';
 import { confChangeEntry, StateMachine } from '../member/state-machine.ts';
 
 const leases = 5;

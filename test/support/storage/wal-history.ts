@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { equalBytes } from '../../../src/base/bytes.ts';
 import { silentLog } from '../../../src/base/log.ts';
-import type { Entry, HardState } from '../../../src/etcd/proto/generated/raftpb.ts';
 import type { Disk } from '../../../src/etcd/storage/file-system/disk.ts';
 import { Wal, type WalOptions } from '../../../src/etcd/storage/wal/wal.ts';
+import type { Entry, HardState } from '../../../src/proto/generated/raftpb.ts';
 import { MemoryDisk } from './memory-disk.ts';
 
 const DIR = '/member/wal';

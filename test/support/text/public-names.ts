@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { parse } from 'yaml';
 import { openApiDocument } from '../../../src/etcd/api/http/openapi.ts';
 import { flagTable } from '../../../src/etcd/config/flag-table.ts';
-import { services } from '../../../src/etcd/proto/generated/descriptors.ts';
 import { EtcdMetrics } from '../../../src/etcd/telemetry/metrics/etcd-metrics.ts';
 import { type ReasonTable, reasonTables } from '../../../src/operator/api/reasons.ts';
+import { services } from '../../../src/proto/generated/descriptors.ts';
 import { repositoryRoot } from '../processes/peers.ts';
 import { programs } from './shown-commands.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
-import * as pb from '../../proto/generated/etcdserverpb.ts';
+import * as pb from '../../../proto/generated/etcdserverpb.ts';
 
 const cluster = '/etcdserverpb.Cluster';
 const a = utf8Bytes('a');

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
-import * as failoverpb from '../../proto/generated/etcdtspb.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
+import * as failoverpb from '../../../proto/generated/etcdtspb.ts';
 
 test('observing reports at once and on a change, until it is over', async () => {
   const member = new RpcMember();

@@ -6,7 +6,7 @@ import {
   decodeHealthListResponse,
   encodeHealthCheckRequest,
   HealthCheckResponse_ServingStatus as Status,
-} from '../../proto/generated/healthpb.ts';
+} from '../../../proto/generated/healthpb.ts';
 
 const health = '/grpc.health.v1.Health';
 const wholeServer = encodeHealthCheckRequest({});

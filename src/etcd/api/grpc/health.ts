@@ -1,10 +1,10 @@
-import { Code, StatusError } from '../../errors.ts';
+import { Code, StatusError } from '../../../proto/errors.ts';
 import {
   encodeHealthCheckResponse,
   encodeHealthListResponse,
   type HealthCheckRequest,
   HealthCheckResponse_ServingStatus as Status,
-} from '../../proto/generated/healthpb.ts';
+} from '../../../proto/generated/healthpb.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
 import type { ServingStatus } from '../service/serving-status.ts';
 

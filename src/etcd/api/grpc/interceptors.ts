@@ -1,8 +1,8 @@
 import { assert } from '../../../base/assert.ts';
+import type { MethodDescriptor } from '../../../proto/descriptor.ts';
+import { Code, EtcdError, StatusError } from '../../../proto/errors.ts';
+import { DecodeError } from '../../../proto/wire.ts';
 import type { Answer } from '../../consensus/consensus.ts';
-import { Code, EtcdError, StatusError } from '../../errors.ts';
-import type { MethodDescriptor } from '../../proto/descriptor.ts';
-import { DecodeError } from '../../proto/wire.ts';
 import type { Call, Reply, Rpc, RpcStream, StreamRpc, UnaryRpc } from '../../transport/rpc.ts';
 import { type ObservedCalls, ObservedStream } from '../observed-calls.ts';
 import type { Access } from '../service/access.ts';

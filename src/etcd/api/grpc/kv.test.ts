@@ -5,7 +5,7 @@ import { put, RpcMember, withHistory } from '../../../../test/support/member/rpc
 import { testSeed } from '../../../../test/support/seed.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
 import { seededRandom } from '../../../base/random.ts';
-import * as pb from '../../proto/generated/etcdserverpb.ts';
+import * as pb from '../../../proto/generated/etcdserverpb.ts';
 
 const kv = '/etcdserverpb.KV';
 const b = utf8Bytes;

@@ -1,14 +1,14 @@
 import { emptyBytes, sizeOf } from '../../../base/bytes.ts';
-import { limits } from '../../config/limits.ts';
-import type { Caller } from '../../consensus/consensus.ts';
-import { responseTooLarge } from '../../errors.ts';
-import type { RangeRequest } from '../../proto/generated/etcdserverpb.ts';
+import { responseTooLarge } from '../../../proto/errors.ts';
+import type { RangeRequest } from '../../../proto/generated/etcdserverpb.ts';
 import {
   rangeBody,
   rangeBodyBytes,
   rangeStreamResponse,
   writeRangeBody,
-} from '../../proto/kv-response.ts';
+} from '../../../proto/kv-response.ts';
+import { limits } from '../../config/limits.ts';
+import type { Caller } from '../../consensus/consensus.ts';
 import {
   type Call,
   type Cancelable,

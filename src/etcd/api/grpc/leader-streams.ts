@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
+import { EtcdError, OutageError } from '../../../proto/errors.ts';
 import type { Consensus } from '../../consensus/consensus.ts';
-import { EtcdError, OutageError } from '../../errors.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
 import { AbortableStream } from '../forwarded-stream.ts';
 

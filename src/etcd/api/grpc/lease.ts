@@ -1,7 +1,7 @@
 import { emptyBytes } from '../../../base/bytes.ts';
+import { FIELD_BYTES_MAX, writeBigField, writeNumberField } from '../../../proto/fields.ts';
+import { decodeLeaseKeepAliveRequest } from '../../../proto/generated/etcdserverpb.ts';
 import { limits } from '../../config/limits.ts';
-import { FIELD_BYTES_MAX, writeBigField, writeNumberField } from '../../proto/fields.ts';
-import { decodeLeaseKeepAliveRequest } from '../../proto/generated/etcdserverpb.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
 import type { ObservedStream } from '../observed-calls.ts';
 import type { LeaseService } from '../service/lease.ts';

@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
-import { encodeRangeRequest } from '../../proto/generated/etcdserverpb.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
+import { encodeRangeRequest } from '../../../proto/generated/etcdserverpb.ts';
 import type { Call } from '../../transport/rpc.ts';
 import { innerCall } from './local-client.ts';
 

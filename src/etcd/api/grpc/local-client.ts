@@ -1,7 +1,7 @@
 import { concatBytes } from '../../../base/bytes.ts';
-import { Code, StatusError } from '../../errors.ts';
-import type { MethodDescriptor } from '../../proto/descriptor.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
+import type { MethodDescriptor } from '../../../proto/descriptor.ts';
+import { Code, StatusError } from '../../../proto/errors.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
 import {
   decodeDeleteRangeResponse,
   decodeLeaseGrantResponse,
@@ -16,7 +16,7 @@ import {
   type ResponseHeader,
   type WatchCreateRequestInit,
   type WatchResponse,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import {
   type Call,
   callUnary,

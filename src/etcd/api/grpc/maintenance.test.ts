@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { headerIds, RpcMember, withHistory } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
-import * as pb from '../../proto/generated/etcdserverpb.ts';
+import * as pb from '../../../proto/generated/etcdserverpb.ts';
 
 const maintenance = '/etcdserverpb.Maintenance';
 const a = utf8Bytes('a');

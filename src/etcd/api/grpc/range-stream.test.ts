@@ -7,7 +7,7 @@ import {
   decodeRangeStreamResponse,
   encodeRangeRequest,
   RangeRequest_SortTarget,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 
 type Streamed = { readonly pages: readonly (readonly string[])[]; readonly count: number };
 

@@ -3,7 +3,7 @@
  * if it were not set. Every field of a request must therefore be listed here, or the code does not
  * compile. These are only types: no program loads this file.
  */
-import type { RequestField } from '../../proto/generated/request-fields.ts';
+import type { RequestField } from '../../../proto/generated/request-fields.ts';
 
 type KeyRange = 'key' | 'rangeEnd';
 

@@ -1,9 +1,9 @@
 import { concatBytes, sizeOf } from '../../../base/bytes.ts';
+import { responseTooLarge } from '../../../proto/errors.ts';
+import { writeNumberField } from '../../../proto/fields.ts';
+import { encodeResponseHeader } from '../../../proto/generated/etcdserverpb.ts';
 import { limits } from '../../config/limits.ts';
 import type { Answer, Caller, Consensus } from '../../consensus/consensus.ts';
-import { responseTooLarge } from '../../errors.ts';
-import { writeNumberField } from '../../proto/fields.ts';
-import { encodeResponseHeader } from '../../proto/generated/etcdserverpb.ts';
 import {
   type Call,
   type Cancelable,

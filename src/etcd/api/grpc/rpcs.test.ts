@@ -7,8 +7,8 @@ import {
   withHistory,
 } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
-import { type methods, services } from '../../proto/generated/descriptors.ts';
-import * as pb from '../../proto/generated/etcdserverpb.ts';
+import { type methods, services } from '../../../proto/generated/descriptors.ts';
+import * as pb from '../../../proto/generated/etcdserverpb.ts';
 import type { RowOf } from './interceptors.ts';
 
 const kv = '/etcdserverpb.KV';

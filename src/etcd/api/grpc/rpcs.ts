@@ -4,19 +4,19 @@
  * defined in interceptors.ts.
  */
 
-import type { Answer } from '../../consensus/consensus.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
 import {
   AlarmRequest_AlarmAction as AlarmAction,
   type InternalRaftRequestInit,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import {
   encodeCampaignResponse,
   encodeLeaderResponse,
   encodeProclaimResponse,
   encodeResignResponse,
-} from '../../proto/generated/v3electionpb.ts';
-import { encodeLockResponse, encodeUnlockResponse } from '../../proto/generated/v3lockpb.ts';
+} from '../../../proto/generated/v3electionpb.ts';
+import { encodeLockResponse, encodeUnlockResponse } from '../../../proto/generated/v3lockpb.ts';
+import type { Answer } from '../../consensus/consensus.ts';
 import type { CallObserver } from '../../telemetry/calls/observer.ts';
 import type { Call, Rpc, RpcTable } from '../../transport/rpc.ts';
 import { ObservedCalls, ObservedStream } from '../observed-calls.ts';

@@ -6,8 +6,8 @@ import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { until } from '../../../../test/support/until.ts';
 import { systemClock } from '../../../base/clock.ts';
 import { silentLog } from '../../../base/log.ts';
+import type { WatchResponse } from '../../../proto/generated/etcdserverpb.ts';
 import { limits } from '../../config/limits.ts';
-import type { WatchResponse } from '../../proto/generated/etcdserverpb.ts';
 import { Http2GrpcServer } from '../../transport/grpc/http2-grpc-server.ts';
 import { PortMux } from '../../transport/port-mux.ts';
 

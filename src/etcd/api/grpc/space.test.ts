@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
-import * as pb from '../../proto/generated/etcdserverpb.ts';
+import * as pb from '../../../proto/generated/etcdserverpb.ts';
 
 const noSpace = '8 etcdserver: mvcc: database space exceeded';
 const key = utf8Bytes('a');

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import { endedFor } from '../../telemetry/calls/endings.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
 import { AbortableStream } from '../forwarded-stream.ts';

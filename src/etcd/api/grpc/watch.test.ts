@@ -3,9 +3,9 @@ import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { put, RpcMember, withHistory } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
+import * as pb from '../../../proto/generated/etcdserverpb.ts';
 import { limits } from '../../config/limits.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
-import * as pb from '../../proto/generated/etcdserverpb.ts';
 
 const a = utf8Bytes('a');
 

@@ -1,12 +1,12 @@
-import { limits } from '../../config/limits.ts';
-import { Code, type EtcdError, StatusError, statusText } from '../../errors.ts';
-import { FIELD_BYTES_MAX } from '../../proto/fields.ts';
+import { Code, type EtcdError, StatusError, statusText } from '../../../proto/errors.ts';
+import { FIELD_BYTES_MAX } from '../../../proto/fields.ts';
 import {
   decodeWatchRequest,
   WatchCreateRequest_FilterType as Filter,
   type WatchCreateRequest,
   type WatchRequest,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { limits } from '../../config/limits.ts';
 import { endedFor } from '../../telemetry/calls/endings.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
 import type { ObservedStream } from '../observed-calls.ts';

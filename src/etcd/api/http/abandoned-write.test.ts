@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { test } from 'node:test';
 import { put, withServer } from '../../../../test/support/member/http-harness.ts';
-import { encodePutResponse } from '../../proto/generated/etcdserverpb.ts';
+import { encodePutResponse } from '../../../proto/generated/etcdserverpb.ts';
 
 const request = 'POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n{}';
 

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { Clock } from '../../../base/clock.ts';
-import { Code, StatusError } from '../../errors.ts';
+import { Code, StatusError } from '../../../proto/errors.ts';
 import type { Call, Cancelable } from '../../transport/rpc.ts';
 import { socketAddresses } from '../../transport/socket-addresses.ts';
 import { callCanceled, callDeadlineExceeded } from '../../transport/status.ts';

@@ -1,8 +1,8 @@
 import { concatBytes, sizeOf } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
+import type { MethodDescriptor } from '../../../proto/descriptor.ts';
+import { isRefusal, OutageError } from '../../../proto/errors.ts';
 import { limits } from '../../config/limits.ts';
-import { isRefusal, OutageError } from '../../errors.ts';
-import type { MethodDescriptor } from '../../proto/descriptor.ts';
 import type { RpcStream } from '../../transport/rpc.ts';
 import { type Status, statusOf } from '../../transport/status.ts';
 import type { GatewayResponse } from './gateway-exchange.ts';

@@ -13,12 +13,12 @@ import {
 } from '../../../../test/support/member/http-harness.ts';
 import { HttpChunks } from '../../../../test/support/network/http-chunks.ts';
 import { until } from '../../../../test/support/until.ts';
-import { EtcdError, OutageError } from '../../errors.ts';
+import { EtcdError, OutageError } from '../../../proto/errors.ts';
 import {
   decodePutRequest,
   encodePutResponse,
   encodeSnapshotResponse,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import type { Rpc, StreamRpc } from '../../transport/rpc.ts';
 
 test('a unary method answers JSON to JSON', async () => {

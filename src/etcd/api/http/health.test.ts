@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ask, cors, withServer } from '../../../../test/support/member/http-harness.ts';
 import { type Clock, systemClock } from '../../../base/clock.ts';
-import { EtcdError } from '../../errors.ts';
-import { AlarmType } from '../../proto/generated/etcdserverpb.ts';
+import { EtcdError } from '../../../proto/errors.ts';
+import { AlarmType } from '../../../proto/generated/etcdserverpb.ts';
 
 const plain = (body: string, nosniff = true) => ({
   headers: {

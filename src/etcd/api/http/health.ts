@@ -2,8 +2,8 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import { messageOf } from '../../../base/text/error-text.ts';
-import { OutageError } from '../../errors.ts';
-import { AlarmType } from '../../proto/generated/etcdserverpb.ts';
+import { OutageError } from '../../../proto/errors.ts';
+import { AlarmType } from '../../../proto/generated/etcdserverpb.ts';
 import { methodNotAllowed, send, type TextResponse } from './text-response.ts';
 
 /** The member as the health endpoints see it. */

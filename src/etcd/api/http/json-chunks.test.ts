@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { concatBytes } from '../../../base/bytes.ts';
-import { services } from '../../proto/generated/descriptors.ts';
+import { services } from '../../../proto/generated/descriptors.ts';
 import {
   decodeRangeResponse,
   decodeTxnResponse,
@@ -10,7 +10,7 @@ import {
   encodeTxnResponse,
   type ResponseOpInit,
   type TxnResponseInit,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import { jsonChunks } from './json-chunks.ts';
 import { descriptorOf, messageToJson } from './protojson.ts';
 

@@ -1,9 +1,9 @@
 import { broken } from '../../../base/assert.ts';
 import { concatBytes, emptyBytes, sizeOf, utf8Text } from '../../../base/bytes.ts';
+import type { FieldDescriptor } from '../../../proto/descriptor.ts';
+import { decodeEvent, decodeKeyValue } from '../../../proto/generated/mvccpb.ts';
+import { Reader } from '../../../proto/wire.ts';
 import { limits } from '../../config/limits.ts';
-import type { FieldDescriptor } from '../../proto/descriptor.ts';
-import { decodeEvent, decodeKeyValue } from '../../proto/generated/mvccpb.ts';
-import { Reader } from '../../proto/wire.ts';
 import { descriptorOf, fieldToJson, valueToJson } from './protojson.ts';
 
 /** The most bytes of a field's tag and its length or number. */

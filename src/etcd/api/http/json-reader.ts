@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream';
+import { EtcdError } from '../../../proto/errors.ts';
 import { limits } from '../../config/limits.ts';
-import { EtcdError } from '../../errors.ts';
 import { type Job, unrefusableJob } from '../../scheduling/job.ts';
 import type { InboundMemory } from '../../scheduling/memory-account.ts';
 import type { Sharing } from '../../scheduling/sharing.ts';

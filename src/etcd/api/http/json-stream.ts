@@ -1,6 +1,6 @@
 import { isAscii } from 'node:buffer';
 import { latin1Text } from '../../../base/bytes.ts';
-import { Code, StatusError } from '../../errors.ts';
+import { Code, StatusError } from '../../../proto/errors.ts';
 import { messageTooLarge } from '../../transport/status.ts';
 
 /**

@@ -4,8 +4,8 @@ import { connect, type Socket } from 'node:net';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
 import { put, receiveBytesMax, withServer } from '../../../../test/support/member/http-harness.ts';
+import { encodePutResponse } from '../../../proto/generated/etcdserverpb.ts';
 import { limits } from '../../config/limits.ts';
-import { encodePutResponse } from '../../proto/generated/etcdserverpb.ts';
 
 const rpcs = [put(() => encodePutResponse({}))];
 const head = (bytes: number): string =>

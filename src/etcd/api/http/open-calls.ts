@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import type { GatewayCall } from './gateway-call.ts';
 
 /** The gateway's calls in flight, so that a stopping server can end them in order. */

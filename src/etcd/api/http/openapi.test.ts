@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Validator } from '@seriousme/openapi-schema-validator';
-import { services } from '../../proto/generated/descriptors.ts';
+import { services } from '../../../proto/generated/descriptors.ts';
 import { openApiDocument } from './openapi.ts';
 
 type Operation = { readonly operationId: string };

@@ -1,6 +1,6 @@
+import type { FieldDescriptor, MethodDescriptor } from '../../../proto/descriptor.ts';
+import { enums, messages, services } from '../../../proto/generated/descriptors.ts';
 import { servedEtcdVersion } from '../../../version.ts';
-import type { FieldDescriptor, MethodDescriptor } from '../../proto/descriptor.ts';
-import { enums, messages, services } from '../../proto/generated/descriptors.ts';
 
 /*
  * The HTTP API as an OpenAPI 3.1 document, made from the descriptors of proto/: its messages, and

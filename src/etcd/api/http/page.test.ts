@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { ask, withServer } from '../../../../test/support/member/http-harness.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import type { ServiceCall } from '../service/access.ts';
 import type { PageOptions } from './page.ts';
 

@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import type { FastifyInstance } from 'fastify';
 import { asksForPage, dataHeaders, pageHeaders } from '../../../base/page/http-rules.ts';
 import type { HealthOnly } from '../../../base/page/member-page-data.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import type { Access, ServiceCall } from '../service/access.ts';
 import { type HealthOptions, healthProblem } from './health.ts';
 import { methodNotAllowed, notFound } from './text-response.ts';

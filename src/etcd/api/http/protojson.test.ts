@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { testSeed } from '../../../../test/support/seed.ts';
-import { decodeTxnRequest, encodeTxnRequest } from '../../proto/generated/etcdserverpb.ts';
+import { decodeTxnRequest, encodeTxnRequest } from '../../../proto/generated/etcdserverpb.ts';
 import { messageFromJson, messageToJson, parseJson } from './protojson.ts';
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text));

@@ -1,8 +1,8 @@
 import { base64 } from '../../../base/bytes.ts';
-import { Code, StatusError } from '../../errors.ts';
-import type { FieldDescriptor, MessageDescriptor } from '../../proto/descriptor.ts';
-import { enums, messages } from '../../proto/generated/descriptors.ts';
-import { nestingMax } from '../../proto/wire.ts';
+import type { FieldDescriptor, MessageDescriptor } from '../../../proto/descriptor.ts';
+import { Code, StatusError } from '../../../proto/errors.ts';
+import { enums, messages } from '../../../proto/generated/descriptors.ts';
+import { nestingMax } from '../../../proto/wire.ts';
 
 /*
  * Messages as JSON, as Go's protojson does it with etcd's settings:

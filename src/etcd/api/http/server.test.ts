@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ask, post, put, watch, withServer } from '../../../../test/support/member/http-harness.ts';
+import { encodePutResponse } from '../../../proto/generated/etcdserverpb.ts';
 import { etcdTsVersion, servedEtcdVersion } from '../../../version.ts';
-import { encodePutResponse } from '../../proto/generated/etcdserverpb.ts';
 
 test('/version lists etcd’s fields first, then the server’s name', async () => {
   await withServer({}, async ({ url }) => {

@@ -12,8 +12,8 @@ import {
 import { openWebSocket } from '../../../../test/support/network/web-socket.ts';
 import { until } from '../../../../test/support/until.ts';
 import { emptyBytes } from '../../../base/bytes.ts';
+import { encodePutResponse, encodeWatchResponse } from '../../../proto/generated/etcdserverpb.ts';
 import { limits } from '../../config/limits.ts';
-import { encodePutResponse, encodeWatchResponse } from '../../proto/generated/etcdserverpb.ts';
 import { unshared } from '../../scheduling/sharing.ts';
 import type { Rpc } from '../../transport/rpc.ts';
 import { callCanceled } from '../../transport/status.ts';

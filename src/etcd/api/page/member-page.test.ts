@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import type { MemberPageData } from '../../../base/page/member-page-data.ts';
-import { AlarmType } from '../../proto/generated/etcdserverpb.ts';
+import { AlarmType } from '../../../proto/generated/etcdserverpb.ts';
 import { MemberPage } from './member-page.ts';
 
 const clock = new ManualClock();

@@ -1,11 +1,11 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { MemberPageData, ShownMember, Trouble } from '../../../base/page/member-page-data.ts';
+import { AlarmType } from '../../../proto/generated/etcdserverpb.ts';
+import { formatId } from '../../../proto/ids.ts';
+import { describeReplica } from '../../../proto/replica-text.ts';
 import { etcdTsVersion, servedEtcdVersion } from '../../../version.ts';
 import { limits } from '../../config/limits.ts';
 import type { Consensus } from '../../consensus/consensus.ts';
-import { AlarmType } from '../../proto/generated/etcdserverpb.ts';
-import { formatId } from '../../proto/ids.ts';
-import { describeReplica } from '../../proto/replica-text.ts';
 import type { LiveState } from '../../state/live-state.ts';
 import type { Member } from '../../state/membership/member.ts';
 import type { WatchHub } from '../../state/watch/watch-hub.ts';

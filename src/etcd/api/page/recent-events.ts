@@ -1,6 +1,6 @@
 import type { RecentEvent } from '../../../base/page/member-page-data.ts';
+import { formatId } from '../../../proto/ids.ts';
 import { limits } from '../../config/limits.ts';
-import { formatId } from '../../proto/ids.ts';
 import type { Member } from '../../state/membership/member.ts';
 
 /** The state that is compared between samples. */

@@ -1,12 +1,12 @@
 import { latin1Text } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
-import type { Consensus } from '../../consensus/consensus.ts';
 import {
   Compare_CompareResult,
   Compare_CompareTarget,
   type InternalRaftRequestInit,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import type { Consensus } from '../../consensus/consensus.ts';
 
 export type AbandonedKeysOptions = {
   readonly consensus: Pick<Consensus, 'refusal' | 'health'>;

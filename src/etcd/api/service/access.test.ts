@@ -7,8 +7,8 @@ import {
   type TestStream,
 } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
-import { EtcdError } from '../../errors.ts';
-import { methods, services } from '../../proto/generated/descriptors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
+import { methods, services } from '../../../proto/generated/descriptors.ts';
 import {
   decodeAuthenticateResponse,
   decodeRangeResponse,
@@ -20,8 +20,11 @@ import {
   encodePutRequest,
   encodeRangeRequest,
   encodeWatchRequest,
-} from '../../proto/generated/etcdserverpb.ts';
-import { encodeForgetLeaderRequest, encodeObserveRequest } from '../../proto/generated/etcdtspb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import {
+  encodeForgetLeaderRequest,
+  encodeObserveRequest,
+} from '../../../proto/generated/etcdtspb.ts';
 import { JwtTokens } from '../../state/auth/jwt-token.ts';
 import type { RangeQuery } from '../../state/mvcc/store.ts';
 

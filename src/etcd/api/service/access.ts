@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../../base/clock.ts';
 import type { LogFields } from '../../../base/log.ts';
+import { EtcdError, isEtcdError } from '../../../proto/errors.ts';
+import type { InternalRaftRequestInit } from '../../../proto/generated/etcdserverpb.ts';
 import { type Caller, type Cancelable, callAsPromise } from '../../consensus/caller.ts';
 import type { Answer, Consensus, DecodedRequest } from '../../consensus/consensus.ts';
-import { EtcdError, isEtcdError } from '../../errors.ts';
-import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
 import { type AuthInfo, anonymous, rootName } from '../../state/auth/auth-info.ts';
 import type { AuthStore } from '../../state/auth/auth-store.ts';
 import type { JwtTokens } from '../../state/auth/jwt-token.ts';

@@ -3,8 +3,8 @@ import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { RpcMember, testCall } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Text } from '../../../base/bytes.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
 import { limits } from '../../config/limits.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
 
 const { Auth } = methods;
 const bcryptMs = 60;

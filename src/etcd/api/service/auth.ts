@@ -1,15 +1,15 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Random } from '../../../base/random.ts';
-import { limits } from '../../config/limits.ts';
-import type { Answer, Consensus } from '../../consensus/consensus.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import {
   type AuthenticateRequest,
   type AuthUserAddRequest,
   type AuthUserChangePasswordRequest,
   encodeAuthenticateResponse,
-} from '../../proto/generated/etcdserverpb.ts';
-import { type AccessRequest, encodeAccessResponse } from '../../proto/generated/etcdtspb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { type AccessRequest, encodeAccessResponse } from '../../../proto/generated/etcdtspb.ts';
+import { limits } from '../../config/limits.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
 import { FairGate } from '../../scheduling/fair-gate.ts';
 import { Job } from '../../scheduling/job.ts';
 import type { Sharing } from '../../scheduling/sharing.ts';

@@ -1,8 +1,6 @@
 import { utf8Bytes } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { parseUrlList } from '../../config/urls.ts';
-import type { Answer, Consensus } from '../../consensus/consensus.ts';
-import { EtcdError, isEtcdError } from '../../errors.ts';
+import { EtcdError, isEtcdError } from '../../../proto/errors.ts';
 import {
   encodeMemberAddResponse,
   encodeMemberListResponse,
@@ -12,8 +10,10 @@ import {
   type MemberPromoteRequest,
   type MemberRemoveRequest,
   type MemberUpdateRequest,
-} from '../../proto/generated/etcdserverpb.ts';
-import { ConfChangeType } from '../../proto/generated/raftpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { ConfChangeType } from '../../../proto/generated/raftpb.ts';
+import { parseUrlList } from '../../config/urls.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
 import { type Member, memberIdFor, sortMembers } from '../../state/membership/member.ts';
 import { memberJson, promotionJson } from '../../state/membership/member-json.ts';
 import { type Access, type ServiceCall, tokenOf } from './access.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import { type ClientCertificate, ownUserAgent } from '../../../base/reports/client-summary.ts';
-import { encodeObserveResponse } from '../../proto/generated/etcdtspb.ts';
+import { encodeObserveResponse } from '../../../proto/generated/etcdtspb.ts';
 import type { ServiceCall } from './access.ts';
 import { ConnectedClients } from './connected-clients.ts';
 

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
 import type { Caller } from '../../consensus/caller.ts';
 import type { Answer } from '../../consensus/consensus.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
 
 test('large writes enter the log a few at a time and fairly; small ones never queue', async () => {
   const member = new RpcMember({ flags: ['--quota-backend-bytes=1000000000'] });

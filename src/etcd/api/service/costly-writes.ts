@@ -1,10 +1,10 @@
 import type { Clock } from '../../../base/clock.ts';
 import { memoryShare } from '../../../base/system/memory-share.ts';
+import { EtcdError } from '../../../proto/errors.ts';
+import type { RequestOp } from '../../../proto/generated/etcdserverpb.ts';
 import { limits } from '../../config/limits.ts';
 import type { Caller, Cancelable } from '../../consensus/caller.ts';
 import type { Answer, DecodedRequest } from '../../consensus/consensus.ts';
-import { EtcdError } from '../../errors.ts';
-import type { RequestOp } from '../../proto/generated/etcdserverpb.ts';
 import type { Release } from '../../scheduling/fair-gate.ts';
 import { FairGate } from '../../scheduling/fair-gate.ts';
 import { Job } from '../../scheduling/job.ts';

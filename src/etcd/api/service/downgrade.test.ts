@@ -4,7 +4,7 @@ import { RpcMember, testCall } from '../../../../test/support/member/rpc-member.
 import {
   DowngradeRequest_DowngradeAction as Action,
   decodeDowngradeResponse,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 
 function setUp({ hasVersion = true } = {}) {
   const { machine, consensus, services } = new RpcMember();

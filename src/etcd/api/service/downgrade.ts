@@ -1,11 +1,11 @@
 import type { Log } from '../../../base/log.ts';
-import type { Answer, Consensus } from '../../consensus/consensus.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import {
   DowngradeRequest_DowngradeAction as Action,
   type DowngradeRequest,
   encodeDowngradeResponse,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
 import {
   type EtcdVersion,
   isDowngrade,

@@ -1,11 +1,11 @@
 import { equalBytes, prefixEnd } from '../../../base/bytes.ts';
-import { Code, StatusError } from '../../errors.ts';
+import { Code, StatusError } from '../../../proto/errors.ts';
 import {
   type RequestOpInit,
   type ResponseHeader,
   type TxnResponse,
-} from '../../proto/generated/etcdserverpb.ts';
-import { Event_EventType, type KeyValue } from '../../proto/generated/mvccpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { Event_EventType, type KeyValue } from '../../../proto/generated/mvccpb.ts';
 import type {
   CampaignRequest,
   CampaignResponseInit,
@@ -16,7 +16,7 @@ import type {
   ProclaimResponseInit,
   ResignRequest,
   ResignResponseInit,
-} from '../../proto/generated/v3electionpb.ts';
+} from '../../../proto/generated/v3electionpb.ts';
 import type { AbandonedKeys } from './abandoned-keys.ts';
 import type { LocalClient } from './local-client.ts';
 import {

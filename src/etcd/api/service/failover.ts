@@ -2,9 +2,7 @@ import { createHash } from 'node:crypto';
 import type { Clock } from '../../../base/clock.ts';
 import type { Random } from '../../../base/random.ts';
 import type { ClientSummary } from '../../../base/reports/client-summary.ts';
-import { dataFormat } from '../../../version.ts';
-import type { Answer, Consensus, ForgetLeaderOutcome } from '../../consensus/consensus.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import {
   encodeDrainResponse,
   encodeForgetLeaderResponse,
@@ -14,7 +12,9 @@ import {
   type ObserveResponseInit,
   ForgetLeaderResponse_Outcome as Outcome,
   type ReportServingRequest,
-} from '../../proto/generated/etcdtspb.ts';
+} from '../../../proto/generated/etcdtspb.ts';
+import { dataFormat } from '../../../version.ts';
+import type { Answer, Consensus, ForgetLeaderOutcome } from '../../consensus/consensus.ts';
 import type { Drain } from './drain.ts';
 import type { OutageDrain } from './outage-drain.ts';
 

@@ -1,9 +1,9 @@
 /** The flags that a replica's member lacks to serve its source's clients after a promotion. */
 import { utf8Bytes } from '../../../base/bytes.ts';
+import { decodeRangeRequest } from '../../../proto/generated/etcdserverpb.ts';
+import type { ReplicaRecord } from '../../../proto/generated/replicapb.ts';
 import type { Config } from '../../config/config.ts';
 import { limits } from '../../config/limits.ts';
-import { decodeRangeRequest } from '../../proto/generated/etcdserverpb.ts';
-import type { ReplicaRecord } from '../../proto/generated/replicapb.ts';
 import type { MvccStore } from '../../state/mvcc/store.ts';
 
 /** kube-apiserver compacts by itself, and notes that under this key. */

@@ -1,13 +1,13 @@
-import { type Caller, type Cancelable } from '../../consensus/caller.ts';
-import type { Answer, Consensus } from '../../consensus/consensus.ts';
-import { ReplicaError } from '../../errors.ts';
+import { ReplicaError } from '../../../proto/errors.ts';
 import type {
   CompactionRequest,
   DeleteRangeRequest,
   PutRequest,
   RangeRequest,
   TxnRequest,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { type Caller, type Cancelable } from '../../consensus/caller.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
 import { Job } from '../../scheduling/job.ts';
 import { putCost, txnCost } from '../../state/alarm/quota.ts';
 import { checkRangeAllowed, checkTxnAllowed } from '../../state/auth/request-permission.ts';

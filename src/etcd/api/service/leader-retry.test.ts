@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
 
 const { Lease, Cluster } = methods;
 

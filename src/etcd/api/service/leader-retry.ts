@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import type { Consensus } from '../../consensus/consensus.ts';
-import { EtcdError } from '../../errors.ts';
 
 /** etcd's pause between two attempts to reach the leader. */
 const RETRY_MS = 50;

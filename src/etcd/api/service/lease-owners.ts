@@ -1,5 +1,5 @@
+import { EtcdError } from '../../../proto/errors.ts';
 import { limits } from '../../config/limits.ts';
-import { EtcdError } from '../../errors.ts';
 import type { MemoryAccount } from '../../scheduling/memory-account.ts';
 import { type Client, clientOf, hostOf } from '../../telemetry/calls/client.ts';
 import { endedFor } from '../../telemetry/calls/endings.ts';

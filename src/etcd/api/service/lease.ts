@@ -1,11 +1,7 @@
 import { concatBytes } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Budget, Steps } from '../../../base/steps.ts';
-import { limits } from '../../config/limits.ts';
-import { callAsPromise } from '../../consensus/caller.ts';
-import type { Answer, Consensus } from '../../consensus/consensus.ts';
-import { SequentialIds } from '../../consensus/sequential-ids.ts';
-import { EtcdError, isEtcdError, ReplicaError } from '../../errors.ts';
+import { EtcdError, isEtcdError, ReplicaError } from '../../../proto/errors.ts';
 import {
   encodeLeaseKeepAliveResponse,
   encodeLeaseLeasesResponse,
@@ -16,7 +12,11 @@ import {
   type LeaseRevokeRequest,
   type LeaseTimeToLiveRequest,
   type LeaseTimeToLiveResponseInit,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { limits } from '../../config/limits.ts';
+import { callAsPromise } from '../../consensus/caller.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
+import { SequentialIds } from '../../consensus/sequential-ids.ts';
 import { internalClient, Job } from '../../scheduling/job.ts';
 import type { Sharing } from '../../scheduling/sharing.ts';
 import { leaseGrantCost } from '../../state/alarm/quota.ts';

@@ -6,8 +6,8 @@ import type {
   TxnRequestInit,
   TxnResponse,
   WatchCreateRequestInit,
-} from '../../proto/generated/etcdserverpb.ts';
-import type { Event } from '../../proto/generated/mvccpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import type { Event } from '../../../proto/generated/mvccpb.ts';
 
 /** Events of one revision or several, and the header they came with. */
 export type WatchedEvents = {

@@ -3,14 +3,14 @@ import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { RpcMember, testCall } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
-import type { Cancelable } from '../../consensus/caller.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
 import {
   decodeRangeRequest,
   decodeTxnRequest,
   encodeRangeRequest,
   encodeTxnRequest,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import type { Cancelable } from '../../consensus/caller.ts';
 import { unrefusableJob } from '../../scheduling/job.ts';
 
 const all = { key: utf8Bytes('\0'), rangeEnd: utf8Bytes('\0') };

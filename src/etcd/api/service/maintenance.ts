@@ -2,8 +2,6 @@ import { createHash } from 'node:crypto';
 import { emptyBytes } from '../../../base/bytes.ts';
 import { outageReasons } from '../../../base/reports/outage.ts';
 import { messageOf } from '../../../base/text/error-text.ts';
-import { limits } from '../../config/limits.ts';
-import type { Answer, Consensus } from '../../consensus/consensus.ts';
 import {
   Code,
   EtcdError,
@@ -11,8 +9,8 @@ import {
   loadingMessage,
   outageMessage,
   StatusError,
-} from '../../errors.ts';
-import { FIELD_BYTES_MAX, writeFieldHead } from '../../proto/fields.ts';
+} from '../../../proto/errors.ts';
+import { FIELD_BYTES_MAX, writeFieldHead } from '../../../proto/fields.ts';
 import {
   AlarmRequest_AlarmAction as Action,
   type AlarmMember,
@@ -25,7 +23,9 @@ import {
   type HashKVRequest,
   type HashRequest,
   type MoveLeaderRequest,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { limits } from '../../config/limits.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
 import type { Threads } from '../../scheduling/threads.ts';
 import type { Member } from '../../state/membership/member.ts';
 import type { Downgrade } from '../../state/membership/membership.ts';

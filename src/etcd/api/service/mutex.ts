@@ -1,12 +1,12 @@
 import { emptyBytes } from '../../../base/bytes.ts';
-import { Code, StatusError } from '../../errors.ts';
-import type { ResponseHeader } from '../../proto/generated/etcdserverpb.ts';
+import { Code, StatusError } from '../../../proto/errors.ts';
+import type { ResponseHeader } from '../../../proto/generated/etcdserverpb.ts';
 import type {
   LockRequest,
   LockResponseInit,
   UnlockRequest,
   UnlockResponseInit,
-} from '../../proto/generated/v3lockpb.ts';
+} from '../../../proto/generated/v3lockpb.ts';
 import type { AbandonedKeys } from './abandoned-keys.ts';
 import type { LocalClient } from './local-client.ts';
 import {

@@ -1,9 +1,9 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import { outageReasons } from '../../../base/reports/outage.ts';
+import { OutageError } from '../../../proto/errors.ts';
+import { formatId, stringifyBigJson } from '../../../proto/ids.ts';
 import type { Consensus, Outage } from '../../consensus/consensus.ts';
-import { OutageError } from '../../errors.ts';
-import { formatId, stringifyBigJson } from '../../proto/ids.ts';
 import { ServingEvidence } from './serving-evidence.ts';
 
 export type OutageDrainOptions = {

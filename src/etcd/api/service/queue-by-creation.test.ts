@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { RpcMember, testCall } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
 import { callUnary, type UnaryRpc } from '../../transport/rpc.ts';
 
 const name = utf8Bytes('c');

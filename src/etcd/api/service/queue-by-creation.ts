@@ -5,8 +5,8 @@ import {
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
   type ResponseHeader,
-} from '../../proto/generated/etcdserverpb.ts';
-import { Event_EventType } from '../../proto/generated/mvccpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { Event_EventType } from '../../../proto/generated/mvccpb.ts';
 import type { LocalClient } from './local-client.ts';
 
 /*

@@ -10,7 +10,7 @@ import {
   decodeRangeRequest,
   encodeRangeRequest,
   type RangeRequest,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import { keyValuesIn } from '../../state/mvcc/entry-run.ts';
 import { keyOf } from '../../state/mvcc/key-value.ts';
 import type { MvccStore, RangeResult } from '../../state/mvcc/store.ts';

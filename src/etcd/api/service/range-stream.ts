@@ -1,10 +1,10 @@
 import { afterKey, sizeOf } from '../../../base/bytes.ts';
-import { Code, StatusError } from '../../errors.ts';
+import { Code, StatusError } from '../../../proto/errors.ts';
 import {
   type RangeRequest,
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import { keyValuesIn, takeEntries } from '../../state/mvcc/entry-run.ts';
 import { keyOf } from '../../state/mvcc/key-value.ts';
 import { hasFilters } from '../../state/mvcc/list-order.ts';

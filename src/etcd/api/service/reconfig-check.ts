@@ -1,4 +1,4 @@
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import type { Member } from '../../state/membership/member.ts';
 
 /** etcd counts a peer as active only after it has been connected for this long. */

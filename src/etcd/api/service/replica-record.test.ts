@@ -3,13 +3,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes as b, emptyBytes } from '../../../base/bytes.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
 import {
   type ChangeInit,
   decodeReplicaRecord,
   type StepInit,
-} from '../../proto/generated/replicapb.ts';
-import { lagMsOf, whyNotFollowing } from '../../proto/replica-text.ts';
+} from '../../../proto/generated/replicapb.ts';
+import { lagMsOf, whyNotFollowing } from '../../../proto/replica-text.ts';
 
 const { Replay, ReplicaState, Promote } = methods.Replica;
 const [sourceId, startMs, hourMs] = [7n, 1e12, 3_600_000];

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes as b, emptyBytes } from '../../../base/bytes.ts';
-import { replicaMessage } from '../../errors.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
-import { decodeReplicaRecord, type StepInit } from '../../proto/generated/replicapb.ts';
+import { replicaMessage } from '../../../proto/errors.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
+import { decodeReplicaRecord, type StepInit } from '../../../proto/generated/replicapb.ts';
 
 const { KV, Lease, Replica, Auth } = methods;
 const sourceId = 7n;

@@ -1,7 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
-import { limits } from '../../config/limits.ts';
-import type { Answer, Consensus } from '../../consensus/consensus.ts';
-import { Code, EtcdError, StatusError } from '../../errors.ts';
+import { Code, EtcdError, StatusError } from '../../../proto/errors.ts';
 import {
   type ChangeUsersRequest,
   encodeChangeUsersResponse,
@@ -11,9 +9,11 @@ import {
   type ReplicaStateRequest,
   type UnsureLeases,
   type UserChange,
-} from '../../proto/generated/etcdtspb.ts';
-import type { ReplicaRecord, Step } from '../../proto/generated/replicapb.ts';
-import { formatId } from '../../proto/ids.ts';
+} from '../../../proto/generated/etcdtspb.ts';
+import type { ReplicaRecord, Step } from '../../../proto/generated/replicapb.ts';
+import { formatId } from '../../../proto/ids.ts';
+import { limits } from '../../config/limits.ts';
+import type { Answer, Consensus } from '../../consensus/consensus.ts';
 import { replayCost } from '../../state/alarm/quota.ts';
 import type { AuthStore } from '../../state/auth/auth-store.ts';
 import type { ReplicaRole } from '../../state/replica/replica-role.ts';

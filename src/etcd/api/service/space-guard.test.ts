@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { EtcdError } from '../../../proto/errors.ts';
 import { limits } from '../../config/limits.ts';
 import type { Consensus } from '../../consensus/consensus.ts';
-import { EtcdError } from '../../errors.ts';
 import { SpaceGuard, type SpaceGuardOptions } from './space-guard.ts';
 
 const noSpace = { name: 'NoSpace' };

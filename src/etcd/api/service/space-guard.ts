@@ -1,11 +1,11 @@
-import { limits } from '../../config/limits.ts';
-import type { Consensus } from '../../consensus/consensus.ts';
-import { checkPendingLimits, type PendingLimits } from '../../consensus/too-many-requests.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import {
   AlarmRequest_AlarmAction as Action,
   AlarmType,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { limits } from '../../config/limits.ts';
+import type { Consensus } from '../../consensus/consensus.ts';
+import { checkPendingLimits, type PendingLimits } from '../../consensus/too-many-requests.ts';
 import { hasSpace } from '../../state/alarm/quota.ts';
 
 /** The same bound as for pending proposals. */

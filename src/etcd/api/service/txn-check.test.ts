@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { hashBytes, utf8Bytes } from '../../../base/bytes.ts';
-import { limits } from '../../config/limits.ts';
 import {
   decodeInternalRaftRequest,
   decodeTxnRequest,
@@ -9,7 +8,8 @@ import {
   encodeTxnRequest,
   type RequestOpInit,
   type TxnRequestInit,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { limits } from '../../config/limits.ts';
 import { checkTxn } from './txn-check.ts';
 
 const put = (key: string): RequestOpInit => ({ requestPut: { key: utf8Bytes(key) } });

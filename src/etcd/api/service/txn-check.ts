@@ -1,13 +1,13 @@
 import { hashBytes, latin1Text } from '../../../base/bytes.ts';
-import { limits } from '../../config/limits.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import type {
   DeleteRangeRequest,
   PutRequest,
   RangeRequest,
   RequestOp,
   TxnRequest,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { limits } from '../../config/limits.ts';
 import { RangeTree } from '../../state/watch/range-tree.ts';
 
 /** The largest known value of RangeRequest's SortOrder and SortTarget. */

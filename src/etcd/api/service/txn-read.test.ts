@@ -12,7 +12,7 @@ import {
   encodeTxnResponse,
   type TxnRequest,
   type TxnRequestInit,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import { type TxnAnswer, txnSteps } from './txn-read.ts';
 
 const b = utf8Bytes;

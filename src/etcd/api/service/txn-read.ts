@@ -1,15 +1,13 @@
 import { emptyBytes } from '../../../base/bytes.ts';
-import { limits } from '../../config/limits.ts';
-import type { Answer } from '../../consensus/consensus.ts';
-import { EtcdError, responseTooLarge } from '../../errors.ts';
-import type { Compare } from '../../proto/generated/etcdserverpb.ts';
+import { EtcdError, responseTooLarge } from '../../../proto/errors.ts';
+import type { Compare } from '../../../proto/generated/etcdserverpb.ts';
 import {
   decodeRangeRequest,
   type RequestOp,
   type TxnRequest,
-} from '../../proto/generated/etcdserverpb.ts';
-import { decodeKeyValue, type KeyValue } from '../../proto/generated/mvccpb.ts';
-import type { ResponseParts } from '../../proto/kv-response.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { decodeKeyValue, type KeyValue } from '../../../proto/generated/mvccpb.ts';
+import type { ResponseParts } from '../../../proto/kv-response.ts';
 import {
   type OpResponse,
   OpTag,
@@ -17,7 +15,9 @@ import {
   rangeResponse,
   responseParts,
   txnResponse,
-} from '../../proto/kv-response.ts';
+} from '../../../proto/kv-response.ts';
+import { limits } from '../../config/limits.ts';
+import type { Answer } from '../../consensus/consensus.ts';
 import { compareHolds } from '../../state/mvcc/compare.ts';
 import { keyValuesIn } from '../../state/mvcc/entry-run.ts';
 import type { ReadSteps } from '../../state/mvcc/store.ts';

@@ -1,4 +1,4 @@
-import { Code, EtcdError } from '../../errors.ts';
+import { Code, EtcdError } from '../../../proto/errors.ts';
 import type { KeyRanges } from '../../state/auth/key-ranges.ts';
 import type { WatchHub } from '../../state/watch/watch-hub.ts';
 import type { WatchCreate, WatchSink, WatchStream } from '../../state/watch/watch-stream.ts';

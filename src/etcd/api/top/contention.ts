@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log, LogFields } from '../../../base/log.ts';
-import type { Share } from '../../proto/generated/etcdtspb.ts';
+import type { Share } from '../../../proto/generated/etcdtspb.ts';
 import type { Job } from '../../scheduling/job.ts';
 import { internalClient } from '../../scheduling/job.ts';
 import type { Resource, SharingMeter } from '../../scheduling/meter.ts';

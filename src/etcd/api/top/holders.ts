@@ -2,8 +2,8 @@ import type { Clock } from '../../../base/clock.ts';
 import {
   decodeLeaseGrantResponse,
   type LeaseKeepAliveRequest,
-} from '../../proto/generated/etcdserverpb.ts';
-import type { Holder } from '../../proto/generated/etcdtspb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import type { Holder } from '../../../proto/generated/etcdtspb.ts';
 import type { Lessor } from '../../state/lease/lessor.ts';
 import type { WatchHub } from '../../state/watch/watch-hub.ts';
 import type { WatchStream } from '../../state/watch/watch-stream.ts';

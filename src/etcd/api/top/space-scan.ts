@@ -1,5 +1,5 @@
 import { afterKey, prefixEnd } from '../../../base/bytes.ts';
-import type { SpaceReport, SpaceUsage } from '../../proto/generated/etcdtspb.ts';
+import type { SpaceReport, SpaceUsage } from '../../../proto/generated/etcdtspb.ts';
 import { isTombstone, keyValueOffset, readHistoryHeader } from '../../state/mvcc/history-record.ts';
 import { IndexHead } from '../../state/mvcc/index-record.ts';
 import type { KeyIndex } from '../../state/mvcc/key-index.ts';

@@ -5,7 +5,7 @@ import { StateMachine } from '../../../../test/support/member/state-machine.ts';
 import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes as b } from '../../../base/bytes.ts';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
-import type { SpaceReport } from '../../proto/generated/etcdtspb.ts';
+import type { SpaceReport } from '../../../proto/generated/etcdtspb.ts';
 import { Space } from './space.ts';
 
 /** 1,500 small prefixes, one that is large by its many keys, and a key with 1,200 versions. */

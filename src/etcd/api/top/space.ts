@@ -1,12 +1,12 @@
 import type { Clock } from '../../../base/clock.ts';
 import { Pace } from '../../../base/pace.ts';
-import { limits } from '../../config/limits.ts';
-import { Code, EtcdError, LoadingError, StatusError } from '../../errors.ts';
+import { Code, EtcdError, LoadingError, StatusError } from '../../../proto/errors.ts';
 import type {
   SpaceReport,
   SpaceRequest,
   SpaceResponseInit,
-} from '../../proto/generated/etcdtspb.ts';
+} from '../../../proto/generated/etcdtspb.ts';
+import { limits } from '../../config/limits.ts';
 import type { MvccStore } from '../../state/mvcc/store.ts';
 import { nameBytesMax, truncatedKey } from '../../telemetry/calls/names.ts';
 import { depthByDefault } from './prefixes.ts';

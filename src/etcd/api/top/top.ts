@@ -1,12 +1,12 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
-import type { Answer } from '../../consensus/consensus.ts';
 import {
   encodeSpaceResponse,
   encodeTrafficResponse,
   type SpaceRequest,
   type TrafficRequest,
-} from '../../proto/generated/etcdtspb.ts';
+} from '../../../proto/generated/etcdtspb.ts';
+import type { Answer } from '../../consensus/consensus.ts';
 import type { Lessor } from '../../state/lease/lessor.ts';
 import type { MvccStore } from '../../state/mvcc/store.ts';
 import type { WatchHub } from '../../state/watch/watch-hub.ts';

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes as b } from '../../../base/bytes.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
 import { HeavyHitters } from './heavy-hitters.ts';
 
 const { Auth, KV, Lease, Lock, Top, Watch } = methods;

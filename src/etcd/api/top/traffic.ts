@@ -1,6 +1,10 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
-import type { TrafficRequest, TrafficResponseInit, Usage } from '../../proto/generated/etcdtspb.ts';
+import type {
+  TrafficRequest,
+  TrafficResponseInit,
+  Usage,
+} from '../../../proto/generated/etcdtspb.ts';
 import type { Client } from '../../telemetry/calls/client.ts';
 import { isWrite, type KeyOperation } from '../../telemetry/calls/key-operations.ts';
 import { escapedKey, truncatedKey } from '../../telemetry/calls/names.ts';

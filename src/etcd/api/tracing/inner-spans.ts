@@ -9,7 +9,7 @@ import {
   decodeTxnRequest,
   decodeWatchRequest,
   type RequestOp,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import type { InnerSpan } from './otel.ts';
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();

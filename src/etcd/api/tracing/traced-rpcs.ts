@@ -1,4 +1,4 @@
-import { EtcdError, type EtcdErrorName } from '../../errors.ts';
+import { EtcdError, type EtcdErrorName } from '../../../proto/errors.ts';
 import type {
   Call,
   Reply,

@@ -3,7 +3,7 @@ import { basename, join } from 'node:path';
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import { causesOf } from '../../../base/text/error-text.ts';
-import { formatId } from '../../proto/ids.ts';
+import { formatId } from '../../../proto/ids.ts';
 import { Membership } from '../../state/membership/membership.ts';
 import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
 import { type DataDir, stateFolderName } from '../../storage/data-dir/data-dir.ts';

@@ -8,12 +8,12 @@ import { makeEtcdDataDir, memberId } from '../../../../test/support/storage/etcd
 import { loggingDisk } from '../../../../test/support/storage/logging-disk.ts';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import { silentLog } from '../../../base/log.ts';
-import { withStoppedMember } from '../../db/stopped-member.ts';
 import {
   encodeInternalRaftRequest,
   type InternalRaftRequestInit,
-} from '../../proto/generated/etcdserverpb.ts';
-import { decodeKeyValue } from '../../proto/generated/mvccpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { decodeKeyValue } from '../../../proto/generated/mvccpb.ts';
+import { withStoppedMember } from '../../db/stopped-member.ts';
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
 import type { Disk } from '../../storage/file-system/disk.ts';
 import { nodeDisk } from '../../storage/file-system/node-disk.ts';

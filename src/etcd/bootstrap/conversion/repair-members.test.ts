@@ -12,7 +12,7 @@ import {
 import { utf8Bytes } from '../../../base/bytes.ts';
 import { silentLog } from '../../../base/log.ts';
 import { messageWithCauses } from '../../../base/text/error-text.ts';
-import { ConfChangeType, encodeConfChange } from '../../proto/generated/raftpb.ts';
+import { ConfChangeType, encodeConfChange } from '../../../proto/generated/raftpb.ts';
 import { readApplied } from '../../state/apply/applied-index.ts';
 import { Membership } from '../../state/membership/membership.ts';
 import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';

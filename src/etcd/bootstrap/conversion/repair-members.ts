@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import type { Log } from '../../../base/log.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import {
   ConfChangeType,
   type Entry,
   EntryType,
   type Snapshot,
-} from '../../proto/generated/raftpb.ts';
-import type { Snapshot as WalSnapshot } from '../../proto/generated/walpb.ts';
+} from '../../../proto/generated/raftpb.ts';
+import type { Snapshot as WalSnapshot } from '../../../proto/generated/walpb.ts';
 import { readApplied, writeApplied } from '../../state/apply/applied-index.ts';
 import { confChangeIn, maybeDecodeRequest } from '../../state/apply/entry-request.ts';
 import {

@@ -1,7 +1,7 @@
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
+import { decodeMetadata } from '../../../proto/generated/etcdserverpb.ts';
+import type { Entry } from '../../../proto/generated/raftpb.ts';
 import { limits } from '../../config/limits.ts';
-import { decodeMetadata } from '../../proto/generated/etcdserverpb.ts';
-import type { Entry } from '../../proto/generated/raftpb.ts';
 import type { Applied } from '../../state/apply/applied-index.ts';
 import { Applier } from '../../state/apply/applier.ts';
 import { loadState, type State } from '../../state/apply/state.ts';

@@ -5,12 +5,12 @@ import type { Clock } from '../../../base/clock.ts';
 import { type ClientTls, grpcTlsContext } from '../../../base/net/grpc-client.ts';
 import { clientSocketFile, parseSocketUrl } from '../../../base/socket-url.ts';
 import { Channel, keepAliveMsMin, type Method } from '../../../client/channel.ts';
+import { mentions } from '../../../proto/errors.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
+import type { WatchResponse } from '../../../proto/generated/etcdserverpb.ts';
+import type { KeyValue } from '../../../proto/generated/mvccpb.ts';
 import type { ServiceDiscovery } from '../../config/discovery-settings.ts';
 import { limits } from '../../config/limits.ts';
-import { mentions } from '../../errors.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
-import type { WatchResponse } from '../../proto/generated/etcdserverpb.ts';
-import type { KeyValue } from '../../proto/generated/mvccpb.ts';
 import type { DiscoveryService, RegisteredMember } from './discovery.ts';
 
 const unreached = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED];

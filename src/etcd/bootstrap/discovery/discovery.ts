@@ -1,12 +1,12 @@
 import { posix } from 'node:path';
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
+import { formatId } from '../../../proto/ids.ts';
 import {
   formatInitialCluster,
   type NamedPeerUrls,
   parseInitialCluster,
 } from '../../config/urls.ts';
-import { formatId } from '../../proto/ids.ts';
 
 /*
  * etcd's v3 discovery. A separate etcd cluster holds these keys for each new cluster:

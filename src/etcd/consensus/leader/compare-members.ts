@@ -7,8 +7,8 @@ import {
   type StoreHash,
   tally,
 } from '../../../base/store-hashes.ts';
-import { EtcdError } from '../../errors.ts';
-import { formatId } from '../../proto/ids.ts';
+import { EtcdError } from '../../../proto/errors.ts';
+import { formatId } from '../../../proto/ids.ts';
 import type { Member } from '../../state/membership/member.ts';
 import type { HashKvAnswer } from '../../state/mvcc/store.ts';
 

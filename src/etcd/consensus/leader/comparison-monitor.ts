@@ -1,6 +1,6 @@
 import type { StoreHash } from '../../../base/store-hashes.ts';
+import { formatId } from '../../../proto/ids.ts';
 import type { ComparisonSettings } from '../../config/config.ts';
-import { formatId } from '../../proto/ids.ts';
 import type { ComparisonRecord } from '../../storage/data-dir/comparison-record.ts';
 import {
   type Comparison,

@@ -4,7 +4,7 @@ import { StateMachine } from '../../../../test/support/member/state-machine.ts';
 import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
 import { silentLog } from '../../../base/log.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import type { HashKvAnswer, HashKvResult } from '../../state/mvcc/store.ts';
 import { CorruptionChecker, type PeerHash } from './corruption-checker.ts';
 

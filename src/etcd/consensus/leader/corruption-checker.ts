@@ -1,7 +1,7 @@
 import type { Log } from '../../../base/log.ts';
 import { exitError } from '../../../base/reports/exit-reason.ts';
-import { EtcdError } from '../../errors.ts';
-import { formatId } from '../../proto/ids.ts';
+import { EtcdError } from '../../../proto/errors.ts';
+import { formatId } from '../../../proto/ids.ts';
 import type { HashKvAnswer, HashKvResult } from '../../state/mvcc/store.ts';
 
 /** What another member answered, or why it did not. */

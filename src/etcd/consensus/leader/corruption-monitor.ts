@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
-import { formatId } from '../../proto/ids.ts';
+import { formatId } from '../../../proto/ids.ts';
 
 type CorruptionMonitorOptions = {
   readonly memberId: bigint;

@@ -1,11 +1,11 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
-import type { AutoCompaction } from '../../config/config.ts';
-import { limits } from '../../config/limits.ts';
 import type {
   InternalRaftRequestInit,
   LeaseCheckpointInit,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import type { AutoCompaction } from '../../config/config.ts';
+import { limits } from '../../config/limits.ts';
 import { type Compactor, createCompactor } from './auto-compaction.ts';
 
 /** Leases as the duties see them: expiry clocks run on the leader only. */

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
 import { silentLog } from '../../../base/log.ts';
-import { EtcdError } from '../../errors.ts';
-import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
+import { EtcdError } from '../../../proto/errors.ts';
+import type { InternalRaftRequestInit } from '../../../proto/generated/etcdserverpb.ts';
 import type { EtcdVersion } from '../../state/membership/etcd-version.ts';
 import { nextClusterVersion, VersionMonitor } from './version-monitor.ts';
 

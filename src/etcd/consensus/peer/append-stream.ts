@@ -1,13 +1,13 @@
 import { emptyBytes } from '../../../base/bytes.ts';
-import { limits } from '../../config/limits.ts';
-import { entryBytes, writeEntryAt } from '../../proto/entry-bytes.ts';
+import { entryBytes, writeEntryAt } from '../../../proto/entry-bytes.ts';
 import {
   decodeMessage,
   type Entry,
   encodeMessage,
   type Message,
   MessageType,
-} from '../../proto/generated/raftpb.ts';
+} from '../../../proto/generated/raftpb.ts';
+import { limits } from '../../config/limits.ts';
 import { ByteQueue, FrameError, type FrameWriter } from './frames.ts';
 import { type StreamDecoder, type StreamEncoder, takeLength } from './message-stream.ts';
 

@@ -1,6 +1,6 @@
 import { uint32At } from '../../../base/bytes.ts';
-import { readEntryAt } from '../../proto/entry-bytes.ts';
-import { decodeEntry, type Entry } from '../../proto/generated/raftpb.ts';
+import { readEntryAt } from '../../../proto/entry-bytes.ts';
+import { decodeEntry, type Entry } from '../../../proto/generated/raftpb.ts';
 
 /**
  * Buffers incoming socket chunks and hands out byte ranges of known length. A range within one

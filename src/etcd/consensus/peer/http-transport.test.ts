@@ -7,7 +7,7 @@ import {
   startPeerMember,
 } from '../../../../test/support/network/peer-member.ts';
 import { until } from '../../../../test/support/until.ts';
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 import { FrameWriter } from './frames.ts';
 import { MessageStreamEncoder } from './message-stream.ts';
 import type { PeerHandlers } from './transport.ts';

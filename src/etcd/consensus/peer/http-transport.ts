@@ -8,11 +8,11 @@ import {
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import { createServer } from '../../../base/system/node-http.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
+import { formatId } from '../../../proto/ids.ts';
 import { limits } from '../../config/limits.ts';
 import type { TlsSettings } from '../../config/tls-settings.ts';
 import type { ListenAddress } from '../../config/urls.ts';
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
-import { formatId } from '../../proto/ids.ts';
 import type { SnapshotDatabase } from '../../state/state-readers.ts';
 import type { Endings } from '../../telemetry/calls/endings.ts';
 import { routeByFirstByte } from '../../transport/first-byte.ts';

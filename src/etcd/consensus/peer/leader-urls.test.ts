@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import { LeaderUrls } from './leader-urls.ts';
 
 /** A URL's name says how it behaves. */

@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 
 type LeaderUrlsOptions = {
   /** The current leader's peer URLs; none without a leader. */

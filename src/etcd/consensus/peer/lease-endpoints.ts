@@ -1,14 +1,14 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { limits } from '../../config/limits.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import {
   decodeLeaseKeepAliveRequest,
   encodeLeaseKeepAliveResponse,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import {
   decodeLeaseInternalRequest,
   encodeLeaseInternalResponse,
-} from '../../proto/generated/leasepb.ts';
+} from '../../../proto/generated/leasepb.ts';
+import { limits } from '../../config/limits.ts';
 import type { PeerEndpointContext } from './endpoint.ts';
 import { BodyTooLarge, readBody, sendError, sendResponse } from './http-responses.ts';
 import { unprefixedMessage } from './member-endpoints.ts';

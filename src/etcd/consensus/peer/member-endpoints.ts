@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { utf8Text } from '../../../base/bytes.ts';
 import { messageOf } from '../../../base/text/error-text.ts';
+import { EtcdError, type EtcdErrorName, etcdMessage } from '../../../proto/errors.ts';
+import { formatId, parseBigJson, stringifyBigJson } from '../../../proto/ids.ts';
 import { limits } from '../../config/limits.ts';
-import { EtcdError, type EtcdErrorName, etcdMessage } from '../../errors.ts';
-import { formatId, parseBigJson, stringifyBigJson } from '../../proto/ids.ts';
 import type { Member } from '../../state/membership/member.ts';
 import type { PeerEndpointContext } from './endpoint.ts';
 import { readBody, sendError, sendMethodNotAllowed, sendResponse } from './http-responses.ts';

@@ -1,10 +1,10 @@
-import { limits } from '../../config/limits.ts';
 import {
   decodeMessage,
   encodeMessage,
   type Message,
   MessageType,
-} from '../../proto/generated/raftpb.ts';
+} from '../../../proto/generated/raftpb.ts';
+import { limits } from '../../config/limits.ts';
 import { ByteQueue, FrameError, type FrameWriter } from './frames.ts';
 
 /*

@@ -1,18 +1,18 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { utf8Text } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { limits } from '../../config/limits.ts';
-import { EtcdError, mentions } from '../../errors.ts';
+import { EtcdError, mentions } from '../../../proto/errors.ts';
 import {
   decodeLeaseKeepAliveResponse,
   encodeLeaseKeepAliveRequest,
   type LeaseTimeToLiveResponse,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import {
   decodeLeaseInternalResponse,
   encodeLeaseInternalRequest,
-} from '../../proto/generated/leasepb.ts';
-import { formatId, maybeParseId, parseBigJson } from '../../proto/ids.ts';
+} from '../../../proto/generated/leasepb.ts';
+import { formatId, maybeParseId, parseBigJson } from '../../../proto/ids.ts';
+import { limits } from '../../config/limits.ts';
 import { type EtcdVersion, maybeParseVersion } from '../../state/membership/etcd-version.ts';
 import type { Member } from '../../state/membership/member.ts';
 import { strings } from '../../state/membership/member-json.ts';

@@ -7,9 +7,9 @@ import {
   type PeerMember,
   startPeerMember,
 } from '../../../../test/support/network/peer-member.ts';
-import { EtcdError } from '../../errors.ts';
-import { decodeLeaseInternalResponse } from '../../proto/generated/leasepb.ts';
-import { encodeMessage, MessageType } from '../../proto/generated/raftpb.ts';
+import { EtcdError } from '../../../proto/errors.ts';
+import { decodeLeaseInternalResponse } from '../../../proto/generated/leasepb.ts';
+import { encodeMessage, MessageType } from '../../../proto/generated/raftpb.ts';
 import type { Member } from '../../state/membership/member.ts';
 import {
   fetchDowngradeEnabled,

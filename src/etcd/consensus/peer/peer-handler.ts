@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { formatId } from '../../../proto/ids.ts';
 import { limits } from '../../config/limits.ts';
-import { formatId } from '../../proto/ids.ts';
 import type { Endings } from '../../telemetry/calls/endings.ts';
 import { socketAddresses } from '../../transport/socket-addresses.ts';
 import type { Endpoint, PeerEndpointContext } from './endpoint.ts';

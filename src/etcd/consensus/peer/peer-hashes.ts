@@ -1,7 +1,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import { storeHashOf } from '../../../base/store-hashes.ts';
-import { formatId } from '../../proto/ids.ts';
+import { formatId } from '../../../proto/ids.ts';
 import type { Member } from '../../state/membership/member.ts';
 import type { ReachedPeer } from '../leader/compare-members.ts';
 import type { PeerHash } from '../leader/corruption-checker.ts';

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http';
+import { formatId, maybeParseId } from '../../../proto/ids.ts';
 import { dataFormat } from '../../../version.ts';
-import { formatId, maybeParseId } from '../../proto/ids.ts';
 import type { PeerIdentity } from './transport.ts';
 
 /** The oldest cluster version that any 3.x server supports. */

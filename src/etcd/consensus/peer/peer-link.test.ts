@@ -8,7 +8,7 @@ import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
 import { message, startPeerMember } from '../../../../test/support/network/peer-member.ts';
 import { until } from '../../../../test/support/until.ts';
 import { jsonLog } from '../../../base/log.ts';
-import { decodeMessage, type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { decodeMessage, type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 import { AppendStreamDecoder } from './append-stream.ts';
 import { MessageStreamDecoder } from './message-stream.ts';
 import { PeerDialer } from './peer-dialer.ts';

@@ -1,8 +1,8 @@
 import type { ServerResponse } from 'node:http';
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
-import { formatId } from '../../proto/ids.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
+import { formatId } from '../../../proto/ids.ts';
 import type { SnapshotDatabase } from '../../state/state-readers.ts';
 import type { Endings } from '../../telemetry/calls/endings.ts';
 import { AppendStreamDecoder, AppendStreamEncoder, type EntryFrames } from './append-stream.ts';

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
+import { encodeMessage, type Message } from '../../../proto/generated/raftpb.ts';
 import { limits } from '../../config/limits.ts';
-import { encodeMessage, type Message } from '../../proto/generated/raftpb.ts';
 import { readBody } from './http-responses.ts';
 import type { PeerDialer } from './peer-dialer.ts';
 import { identityHeaders } from './peer-headers.ts';

@@ -11,7 +11,7 @@ import {
 } from '../../../../test/support/network/peer-member.ts';
 import { until } from '../../../../test/support/until.ts';
 import { silentLog } from '../../../base/log.ts';
-import { MessageType } from '../../proto/generated/raftpb.ts';
+import { MessageType } from '../../../proto/generated/raftpb.ts';
 import { PeerDialer } from './peer-dialer.ts';
 
 test('while a cluster changes to TLS one port takes plain and secured members', async (t) => {

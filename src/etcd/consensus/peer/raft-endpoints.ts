@@ -1,8 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { messageOf } from '../../../base/text/error-text.ts';
+import { decodeMessage, type Message, MessageType } from '../../../proto/generated/raftpb.ts';
+import { formatId, maybeParseId } from '../../../proto/ids.ts';
 import { limits } from '../../config/limits.ts';
-import { decodeMessage, type Message, MessageType } from '../../proto/generated/raftpb.ts';
-import { formatId, maybeParseId } from '../../proto/ids.ts';
 import type { PeerEndpointContext } from './endpoint.ts';
 import { readBody, sendError, sendMethodNotAllowed } from './http-responses.ts';
 import { findIncompatibility, header, readSender, unchunkedHeader } from './peer-headers.ts';

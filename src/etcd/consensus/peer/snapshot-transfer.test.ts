@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { gunzipSync } from 'node:zlib';
-import { encodeSnapshotMetadata } from '../../proto/generated/raftpb.ts';
+import { encodeSnapshotMetadata } from '../../../proto/generated/raftpb.ts';
 import { isSnapshot, receiveSnapshotHead } from './snapshot-transfer.ts';
 
 const golden = JSON.parse(

@@ -1,12 +1,12 @@
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
-import { limits } from '../../config/limits.ts';
 import {
   decodeMessage,
   encodeMessage,
   type Message,
   MessageType,
-} from '../../proto/generated/raftpb.ts';
+} from '../../../proto/generated/raftpb.ts';
+import { limits } from '../../config/limits.ts';
 import type { SnapshotDatabase } from '../../state/state-readers.ts';
 import { ByteQueue, FrameError, FrameWriter } from './frames.ts';
 import { readBody } from './http-responses.ts';

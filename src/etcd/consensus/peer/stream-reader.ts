@@ -1,8 +1,8 @@
 import type { IncomingMessage } from 'node:http';
 import type { Clock } from '../../../base/clock.ts';
+import type { Message } from '../../../proto/generated/raftpb.ts';
+import { formatId } from '../../../proto/ids.ts';
 import { limits } from '../../config/limits.ts';
-import type { Message } from '../../proto/generated/raftpb.ts';
-import { formatId } from '../../proto/ids.ts';
 import { readBody } from './http-responses.ts';
 import { LocalCloseError } from './local-close-error.ts';
 import type { StreamDecoder } from './message-stream.ts';

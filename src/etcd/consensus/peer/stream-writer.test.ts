@@ -4,7 +4,7 @@ import { Writable } from 'node:stream';
 import { test } from 'node:test';
 import { turns } from '../../../../test/support/manual-clock.ts';
 import { message } from '../../../../test/support/network/peer-member.ts';
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 import { MessageStreamDecoder, MessageStreamEncoder } from './message-stream.ts';
 import { StreamWriter } from './stream-writer.ts';
 import { linkTickMs } from './transport.ts';

@@ -1,8 +1,8 @@
 import type { ServerResponse } from 'node:http';
 import type { Writable } from 'node:stream';
 import { memoryShare } from '../../../base/system/memory-share.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 import { limits } from '../../config/limits.ts';
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
 import { FrameWriter } from './frames.ts';
 import { LocalCloseError } from './local-close-error.ts';
 import type { StreamEncoder } from './message-stream.ts';

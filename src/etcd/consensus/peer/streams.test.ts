@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { message } from '../../../../test/support/network/peer-member.ts';
 import { seededRandom } from '../../../base/random.ts';
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 import { AppendStreamDecoder, AppendStreamEncoder, EntryFrames } from './append-stream.ts';
 import { ByteQueue, FrameWriter } from './frames.ts';
 import {

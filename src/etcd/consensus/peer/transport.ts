@@ -1,6 +1,6 @@
+import type { LeaseTimeToLiveResponseInit } from '../../../proto/generated/etcdserverpb.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 import { limits } from '../../config/limits.ts';
-import type { LeaseTimeToLiveResponseInit } from '../../proto/generated/etcdserverpb.ts';
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
 import type { Member } from '../../state/membership/member.ts';
 import type { SnapshotDatabase } from '../../state/state-readers.ts';
 

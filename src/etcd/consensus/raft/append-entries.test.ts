@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { exchange, logOf, memberOf } from '../../../../test/support/raft/raft-network.ts';
-import { MessageType } from '../../proto/generated/raftpb.ts';
+import { MessageType } from '../../../proto/generated/raftpb.ts';
 
 test('news of a commit gets no answer, unless it is repeated or comes from a new leader', () => {
   const member = memberOf({ voters: [1n, 2n, 3n] });

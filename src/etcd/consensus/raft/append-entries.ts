@@ -1,4 +1,4 @@
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 import type { Core } from './core.ts';
 import { restoreSnapshot } from './restore.ts';
 

@@ -4,7 +4,7 @@ import {
   EntryType,
   encodeConfChange,
   type HardState,
-} from '../../proto/generated/raftpb.ts';
+} from '../../../proto/generated/raftpb.ts';
 
 /**
  * The log that every founding member of a new cluster starts with, without talking to the others:

@@ -4,7 +4,7 @@ import {
   ConfChangeType,
   type ConfState,
   EntryType,
-} from '../../proto/generated/raftpb.ts';
+} from '../../../proto/generated/raftpb.ts';
 import { confStateOf, newMember, sortedIds } from './conf-state.ts';
 import { type Core, idText } from './core.ts';
 import type { Tracker } from './progress/tracker.ts';

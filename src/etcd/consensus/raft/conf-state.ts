@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import type { ConfState } from '../../proto/generated/raftpb.ts';
+import type { ConfState } from '../../../proto/generated/raftpb.ts';
 import type { InflightLimits } from './progress/inflights.ts';
 import { Progress } from './progress/progress.ts';
 import type { Tracker } from './progress/tracker.ts';

@@ -1,7 +1,7 @@
 import { assert } from '../../../base/assert.ts';
 import type { Random } from '../../../base/random.ts';
+import type { ConfState, Entry, HardState } from '../../../proto/generated/raftpb.ts';
 import { type Limits, limits as usualLimits } from '../../config/limits.ts';
-import type { ConfState, Entry, HardState } from '../../proto/generated/raftpb.ts';
 import type { InflightLimits } from './progress/inflights.ts';
 
 /** A member's fixed settings. Times are in ticks; the caller decides how long a tick is. */

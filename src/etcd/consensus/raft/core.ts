@@ -1,4 +1,4 @@
-import { type Entry, type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { type Entry, type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 import type { RaftConfig } from './config.ts';
 import type { RaftLog } from './log/raft-log.ts';
 import { buildMessage, isForwardedType, type MessageFields } from './message.ts';

@@ -1,4 +1,4 @@
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 import { receiveAppend, receiveHeartbeat, receiveSnapshot } from './append-entries.ts';
 import { type Core, idText } from './core.ts';
 import { startElection } from './election.ts';

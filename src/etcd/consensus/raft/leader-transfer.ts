@@ -1,4 +1,4 @@
-import { MessageType } from '../../proto/generated/raftpb.ts';
+import { MessageType } from '../../../proto/generated/raftpb.ts';
 import { type Core, idText } from './core.ts';
 import type { Progress } from './progress/progress.ts';
 

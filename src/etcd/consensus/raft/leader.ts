@@ -1,4 +1,4 @@
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 import { type Core, idText } from './core.ts';
 import { acceptTransfer, continueTransfer } from './leader-transfer.ts';
 import type { Progress } from './progress/progress.ts';

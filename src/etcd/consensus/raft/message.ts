@@ -1,5 +1,5 @@
 import { emptyBytes, equalBytes, utf8Bytes } from '../../../base/bytes.ts';
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 
 /** The part of a message that its sender chooses; the rest is zero. */
 export type MessageFields = Partial<Message> & Pick<Message, 'type' | 'to'>;

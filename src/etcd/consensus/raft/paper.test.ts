@@ -11,7 +11,7 @@ import {
 } from '../../../../test/support/raft/raft-network.ts';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import { seededRandom } from '../../../base/random.ts';
-import { ConfChangeType, MessageType } from '../../proto/generated/raftpb.ts';
+import { ConfChangeType, MessageType } from '../../../proto/generated/raftpb.ts';
 import { buildMessage } from './message.ts';
 
 /*

@@ -1,5 +1,5 @@
 import { emptyBytes } from '../../../base/bytes.ts';
-import { type Entry, EntryType } from '../../proto/generated/raftpb.ts';
+import { type Entry, EntryType } from '../../../proto/generated/raftpb.ts';
 import { type Core, idText } from './core.ts';
 import { payloadSize } from './log/raft-log.ts';
 import type { StepResult } from './ready.ts';

@@ -11,7 +11,7 @@ import {
   type Message,
   MessageType,
   type Snapshot,
-} from '../../proto/generated/raftpb.ts';
+} from '../../../proto/generated/raftpb.ts';
 import { applyConfChange } from './conf-change.ts';
 import { confStateOf, restoreConfState } from './conf-state.ts';
 import { assertConfig, type RaftConfig, type RestoredState } from './config.ts';

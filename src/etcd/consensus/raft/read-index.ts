@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 import type { Core } from './core.ts';
 import type { StepResult } from './ready.ts';
 

@@ -1,4 +1,4 @@
-import type { Message } from '../../proto/generated/raftpb.ts';
+import type { Message } from '../../../proto/generated/raftpb.ts';
 import type { Tracker } from './progress/tracker.ts';
 
 /** A read and the commit index at the moment when the leader accepted it. */

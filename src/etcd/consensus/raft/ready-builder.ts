@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import type { HardState, Message } from '../../proto/generated/raftpb.ts';
+import type { HardState, Message } from '../../../proto/generated/raftpb.ts';
 import { type Core, idText } from './core.ts';
 import type { AppendWork, ApplyWork, Ready, SoftState } from './ready.ts';
 import { broadcastHeartbeats, flushAppends } from './replication.ts';

@@ -1,4 +1,4 @@
-import type { Entry, HardState, Message, Snapshot } from '../../proto/generated/raftpb.ts';
+import type { Entry, HardState, Message, Snapshot } from '../../../proto/generated/raftpb.ts';
 
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 

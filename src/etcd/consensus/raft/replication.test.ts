@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { exchange, networkOf } from '../../../../test/support/raft/raft-network.ts';
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 
 const { MsgHeartbeatResp, MsgAppResp } = MessageType;
 

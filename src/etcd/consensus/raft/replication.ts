@@ -1,5 +1,5 @@
 import { emptyBytes } from '../../../base/bytes.ts';
-import { type Entry, MessageType, type Snapshot } from '../../proto/generated/raftpb.ts';
+import { type Entry, MessageType, type Snapshot } from '../../../proto/generated/raftpb.ts';
 import { confStateOf } from './conf-state.ts';
 import { type Core, idText } from './core.ts';
 import { payloadSize } from './log/raft-log.ts';

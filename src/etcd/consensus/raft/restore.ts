@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import type { ConfState, Snapshot } from '../../proto/generated/raftpb.ts';
+import type { ConfState, Snapshot } from '../../../proto/generated/raftpb.ts';
 import { isJoint, restoreConfState } from './conf-state.ts';
 import { type Core, idText } from './core.ts';
 

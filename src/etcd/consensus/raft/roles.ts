@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import { emptyBytes } from '../../../base/bytes.ts';
-import { EntryType } from '../../proto/generated/raftpb.ts';
+import { EntryType } from '../../../proto/generated/raftpb.ts';
 import { type Core, idText } from './core.ts';
 import { appendAsLeader, broadcastAppends } from './replication.ts';
 

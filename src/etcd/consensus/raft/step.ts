@@ -1,5 +1,5 @@
 import { unreachable } from '../../../base/assert.ts';
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 import { type Core, idText } from './core.ts';
 import { countVote, handleVoteRequest, logIgnoredVote } from './election.ts';
 import { stepFollower } from './follower.ts';

@@ -1,4 +1,4 @@
-import { type Message, MessageType } from '../../proto/generated/raftpb.ts';
+import { type Message, MessageType } from '../../../proto/generated/raftpb.ts';
 import { hasUnappliedConfChange } from './conf-change.ts';
 import { type Core, idText } from './core.ts';
 import { handleVoteRequest, requestVotes, startElection } from './election.ts';

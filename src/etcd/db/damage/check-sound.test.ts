@@ -9,8 +9,8 @@ import { MemoryBackend } from '../../../../test/support/storage/memory-backend.t
 import { emptyBytes, utf8Bytes } from '../../../base/bytes.ts';
 import { silentLog } from '../../../base/log.ts';
 import { noProgress } from '../../../base/progress.ts';
-import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
-import { encodeKeyValue } from '../../proto/generated/mvccpb.ts';
+import type { InternalRaftRequestInit } from '../../../proto/generated/etcdserverpb.ts';
+import { encodeKeyValue } from '../../../proto/generated/mvccpb.ts';
 import { importBuckets } from '../../state/apply/state-import.ts';
 import { exportBuckets } from '../../state/apply/state-transfer.ts';
 import { finishedCompactKey, scheduledCompactKey } from '../../state/mvcc/compaction.ts';

@@ -1,10 +1,10 @@
 import { emptyBytes, equalBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import type { Progress } from '../../../base/progress.ts';
 import { messageOf } from '../../../base/text/error-text.ts';
-import { decodeRole, decodeUser } from '../../proto/generated/authpb.ts';
-import { decodeAlarmMember } from '../../proto/generated/etcdserverpb.ts';
-import { decodeLease } from '../../proto/generated/leasepb.ts';
-import { formatId } from '../../proto/ids.ts';
+import { decodeRole, decodeUser } from '../../../proto/generated/authpb.ts';
+import { decodeAlarmMember } from '../../../proto/generated/etcdserverpb.ts';
+import { decodeLease } from '../../../proto/generated/leasepb.ts';
+import { formatId } from '../../../proto/ids.ts';
 import { rootName } from '../../state/auth/auth-info.ts';
 import { authRecordKey } from '../../state/auth/auth-record.ts';
 import { parseConfStateJson, parseMemberJson } from '../../state/membership/member-json.ts';

@@ -4,7 +4,7 @@ import { testSeed } from '../../../../test/support/seed.ts';
 import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import { silentLog } from '../../../base/log.ts';
 import { seededRandom } from '../../../base/random.ts';
-import type { Entry } from '../../proto/generated/raftpb.ts';
+import type { Entry } from '../../../proto/generated/raftpb.ts';
 import { Wal } from '../../storage/wal/wal.ts';
 import { checkAppliedAgainstWal, checkWal, type WalStats } from './check-wal.ts';
 import { Findings } from './findings.ts';

@@ -1,7 +1,7 @@
-import { decodeMetadata } from '../../proto/generated/etcdserverpb.ts';
-import { decodeEntry, decodeHardState } from '../../proto/generated/raftpb.ts';
-import { decodeSnapshot } from '../../proto/generated/walpb.ts';
-import { formatId } from '../../proto/ids.ts';
+import { decodeMetadata } from '../../../proto/generated/etcdserverpb.ts';
+import { decodeEntry, decodeHardState } from '../../../proto/generated/raftpb.ts';
+import { decodeSnapshot } from '../../../proto/generated/walpb.ts';
+import { formatId } from '../../../proto/ids.ts';
 import type { Disk } from '../../storage/file-system/disk.ts';
 import { inspectTail } from '../../storage/wal/lost-records.ts';
 import { RecordType } from '../../storage/wal/record.ts';

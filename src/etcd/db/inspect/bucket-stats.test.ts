@@ -8,7 +8,7 @@ import { type Random, seededRandom } from '../../../base/random.ts';
 import {
   decodeRangeResponse,
   type InternalRaftRequestInit,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import { exportBuckets } from '../../state/apply/state-transfer.ts';
 import { bucketStats, hashKvOfBuckets } from './bucket-stats.ts';
 

@@ -1,6 +1,6 @@
 import { crc32c } from '@node-rs/crc32';
 import { compareBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
-import { bareMessage } from '../../errors.ts';
+import { bareMessage } from '../../../proto/errors.ts';
 import { keyOf } from '../../state/mvcc/key-value.ts';
 import { KvHasher } from '../../state/mvcc/kv-hasher.ts';
 import { type EtcdRevision, parseEtcdRevisionKey } from '../../state/mvcc/revision.ts';

@@ -1,9 +1,9 @@
 import { readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { MemberData } from '../../../base/reports/member-data.ts';
+import { decodeMetadata } from '../../../proto/generated/etcdserverpb.ts';
+import { formatId } from '../../../proto/ids.ts';
 import { readTail } from '../../bootstrap/conversion/replay-log.ts';
-import { decodeMetadata } from '../../proto/generated/etcdserverpb.ts';
-import { formatId } from '../../proto/ids.ts';
 import { readApplied } from '../../state/apply/applied-index.ts';
 import { Membership } from '../../state/membership/membership.ts';
 import { readRevisionMarks } from '../../state/mvcc/compaction.ts';

@@ -1,6 +1,6 @@
 /** The users, roles and switch for authentication of one moment, apart from any store. */
 import { emptyBytes, latin1Text, utf8Text } from '../../../base/bytes.ts';
-import { decodeRole, decodeUser, type Role, type User } from '../../proto/generated/authpb.ts';
+import { decodeRole, decodeUser, type Role, type User } from '../../../proto/generated/authpb.ts';
 import {
   deleteRole,
   deleteUser,

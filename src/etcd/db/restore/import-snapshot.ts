@@ -1,13 +1,13 @@
 import type { Log } from '../../../base/log.ts';
 import type { Progress } from '../../../base/progress.ts';
+import { encodeMetadata } from '../../../proto/generated/etcdserverpb.ts';
+import type { ConfState } from '../../../proto/generated/raftpb.ts';
+import { formatId } from '../../../proto/ids.ts';
 import { newestRevision, positionOf } from '../../bootstrap/conversion/file-position.ts';
 import type { Imported } from '../../bootstrap/conversion/import-etcd.ts';
 import { withProgress } from '../../bootstrap/conversion/import-progress.ts';
 import { withBbolt } from '../../bootstrap/conversion/with-bbolt.ts';
 import { limits } from '../../config/limits.ts';
-import { encodeMetadata } from '../../proto/generated/etcdserverpb.ts';
-import type { ConfState } from '../../proto/generated/raftpb.ts';
-import { formatId } from '../../proto/ids.ts';
 import { fillState, writePosition } from '../../state/fill-state.ts';
 import { clusterIdFor, type Member } from '../../state/membership/member.ts';
 import { Membership } from '../../state/membership/membership.ts';

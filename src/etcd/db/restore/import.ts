@@ -1,11 +1,11 @@
 import type { Flag } from '../../../command-line/flag-values.ts';
+import { maybeParseId } from '../../../proto/ids.ts';
 import { type Imported, importEtcd } from '../../bootstrap/conversion/import-etcd.ts';
 import {
   electionTimeoutMsDefault,
   leaseTtlSecondsMin,
 } from '../../bootstrap/conversion/replay-log.ts';
 import { limits } from '../../config/limits.ts';
-import { maybeParseId } from '../../proto/ids.ts';
 import { DbRefusal } from '../../storage/data-dir/refusal.ts';
 import { nodeDisk } from '../../storage/file-system/node-disk.ts';
 import { type DbCall, type DbCommand, operand, skipHashCheckFlag, textFlag } from '../command.ts';

@@ -1,5 +1,5 @@
 import { equalBytes } from '../../../base/bytes.ts';
-import { encodeLease } from '../../proto/generated/leasepb.ts';
+import { encodeLease } from '../../../proto/generated/leasepb.ts';
 import {
   keyOf,
   keyValueOverheadBytesMax,

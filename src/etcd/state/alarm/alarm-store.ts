@@ -4,7 +4,7 @@ import {
   AlarmType,
   decodeAlarmMember,
   encodeAlarmMember,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 
 /** The replicated set of alarms by member. An alarm stays active until it is disarmed. */

@@ -1,7 +1,7 @@
 import { humanBytes } from '../../../base/text/human-bytes.ts';
+import type { PutRequest, RequestOp, TxnRequest } from '../../../proto/generated/etcdserverpb.ts';
+import type { Step } from '../../../proto/generated/replicapb.ts';
 import { limits } from '../../config/limits.ts';
-import type { PutRequest, RequestOp, TxnRequest } from '../../proto/generated/etcdserverpb.ts';
-import type { Step } from '../../proto/generated/replicapb.ts';
 
 /** The fixed overheads that etcd charges for a put and for a lease. */
 const putOverheadBytes = 256;

@@ -12,7 +12,6 @@ import { emptyBytes } from '../../../base/bytes.ts';
 import { systemClock } from '../../../base/clock.ts';
 import { silentLog } from '../../../base/log.ts';
 import { type Random, seededRandom } from '../../../base/random.ts';
-import { limits } from '../../config/limits.ts';
 import {
   type CompareInit,
   decodeDeleteRangeResponse,
@@ -31,10 +30,11 @@ import {
   type RequestOpInit,
   type ResponseOp,
   type TxnRequestInit,
-} from '../../proto/generated/etcdserverpb.ts';
-import { decodeKeyValue, type KeyValue } from '../../proto/generated/mvccpb.ts';
-import type { Entry } from '../../proto/generated/raftpb.ts';
-import { bytesOf, rangeResponse, responseParts } from '../../proto/kv-response.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { decodeKeyValue, type KeyValue } from '../../../proto/generated/mvccpb.ts';
+import type { Entry } from '../../../proto/generated/raftpb.ts';
+import { bytesOf, rangeResponse, responseParts } from '../../../proto/kv-response.ts';
+import { limits } from '../../config/limits.ts';
 import { unrefusableJob } from '../../scheduling/job.ts';
 import type { Backend } from '../../storage/backend/backend.ts';
 import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';

@@ -4,14 +4,14 @@ import { requestEntry, StateMachine } from '../../../../test/support/member/stat
 import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import { jsonLog } from '../../../base/log.ts';
-import { limits } from '../../config/limits.ts';
 import {
   AlarmRequest_AlarmAction as Action,
   AlarmType,
   decodeAlarmResponse,
   decodeLeaseGrantResponse,
   type InternalRaftRequestInit,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { limits } from '../../config/limits.ts';
 import type { AppliedEntry } from './applier.ts';
 
 const b = utf8Bytes;

@@ -2,8 +2,7 @@ import { assert, broken } from '../../../base/assert.ts';
 import { emptyBytes } from '../../../base/bytes.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { limits } from '../../config/limits.ts';
-import { EtcdError, ReplicaError, StatusError } from '../../errors.ts';
+import { EtcdError, ReplicaError, StatusError } from '../../../proto/errors.ts';
 import {
   type AlarmRequest,
   AlarmRequest_AlarmAction,
@@ -12,12 +11,13 @@ import {
   type InternalRaftRequest,
   type PutRequest,
   type TxnRequest,
-} from '../../proto/generated/etcdserverpb.ts';
-import { type ConfChange, type Entry, EntryType } from '../../proto/generated/raftpb.ts';
-import { formatId } from '../../proto/ids.ts';
-import type { Encoded } from '../../proto/kv-response.ts';
-import { responseParts } from '../../proto/kv-response.ts';
-import { requestKindOf } from '../../proto/request-kind.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { type ConfChange, type Entry, EntryType } from '../../../proto/generated/raftpb.ts';
+import { formatId } from '../../../proto/ids.ts';
+import type { Encoded } from '../../../proto/kv-response.ts';
+import { responseParts } from '../../../proto/kv-response.ts';
+import { requestKindOf } from '../../../proto/request-kind.ts';
+import { limits } from '../../config/limits.ts';
 import type { WriteTxn } from '../../storage/backend/backend.ts';
 import { type RequestTiming, untimed } from '../../telemetry/timing/timing.ts';
 import { hasSpace, leaseGrantCost, putCost, replayCost, txnCost } from '../alarm/quota.ts';

@@ -9,7 +9,7 @@ import {
   decodeAuthStatusResponse,
   decodeAuthUserListResponse,
   type InternalRaftRequestInit,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 
 const b = utf8Bytes;
 

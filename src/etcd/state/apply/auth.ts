@@ -7,7 +7,7 @@ import {
   encodeAuthUserGetResponse,
   encodeAuthUserListResponse,
   type InternalRaftRequest,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import { attachedKeys } from '../../storage/backend/lease-keys.ts';
 import type { AuthInfo } from '../auth/auth-info.ts';
 import type { AuthStore } from '../auth/auth-store.ts';

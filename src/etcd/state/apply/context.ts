@@ -1,6 +1,6 @@
 import type { Steps } from '../../../base/steps.ts';
-import { MemoryLimitError, responseTooLarge, StatusError } from '../../errors.ts';
-import type { Encoded } from '../../proto/kv-response.ts';
+import { MemoryLimitError, responseTooLarge, StatusError } from '../../../proto/errors.ts';
+import type { Encoded } from '../../../proto/kv-response.ts';
 import type { RangeQuery } from '../mvcc/read-point.ts';
 import type { RangeResult } from '../mvcc/read-view.ts';
 import type { ReadSteps } from '../mvcc/sliced-read.ts';

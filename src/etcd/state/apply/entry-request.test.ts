@@ -5,8 +5,8 @@ import { publishedData, v2Data } from '../../../../test/support/member/v2-entrie
 import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
 import { silentLog } from '../../../base/log.ts';
-import { encodeInternalRaftRequest } from '../../proto/generated/etcdserverpb.ts';
-import { type Entry, encodeConfChange } from '../../proto/generated/raftpb.ts';
+import { encodeInternalRaftRequest } from '../../../proto/generated/etcdserverpb.ts';
+import { type Entry, encodeConfChange } from '../../../proto/generated/raftpb.ts';
 import { Applier } from './applier.ts';
 import { PrefetchKeys } from './prefetch-keys.ts';
 

@@ -5,15 +5,15 @@ import {
   decodeV2Request,
   type InternalRaftRequest,
   type V2Request,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import {
   type ConfChange,
   ConfChangeType,
   decodeConfChange,
   type Entry,
   EntryType,
-} from '../../proto/generated/raftpb.ts';
-import { Reader } from '../../proto/wire.ts';
+} from '../../../proto/generated/raftpb.ts';
+import { Reader } from '../../../proto/wire.ts';
 import { parseAttributesJson, parseMemberJson } from '../membership/member-json.ts';
 
 /** A request of etcd's v2 API that leaves the v3 state as it is. */

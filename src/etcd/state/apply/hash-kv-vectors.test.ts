@@ -6,7 +6,10 @@ import { StateMachine } from '../../../../test/support/member/state-machine.ts';
 import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
 import { silentLog } from '../../../base/log.ts';
-import type { InternalRaftRequestInit, RequestOpInit } from '../../proto/generated/etcdserverpb.ts';
+import type {
+  InternalRaftRequestInit,
+  RequestOpInit,
+} from '../../../proto/generated/etcdserverpb.ts';
 import type { Backend } from '../../storage/backend/backend.ts';
 import { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
 import { nodeDisk } from '../../storage/file-system/node-disk.ts';

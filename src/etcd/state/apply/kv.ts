@@ -1,19 +1,19 @@
 import { assert } from '../../../base/assert.ts';
 import { emptyBytes } from '../../../base/bytes.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import type {
   DeleteRangeRequest,
   PutRequest,
   RangeRequest,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import {
   deletedFields,
   deleteResponse,
   type Encoded,
   putResponse,
   rangeResponse,
-} from '../../proto/kv-response.ts';
+} from '../../../proto/kv-response.ts';
 import type { Change } from '../mvcc/change.ts';
 import { parseKeyValue } from '../mvcc/key-value.ts';
 import { keyRange } from '../mvcc/read-point.ts';

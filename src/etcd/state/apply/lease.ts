@@ -1,12 +1,12 @@
 import { emptyBytes } from '../../../base/bytes.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import {
   encodeLeaseGrantResponse,
   type LeaseCheckpointRequest,
   type LeaseGrantRequest,
   type LeaseRevokeRequest,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import { attachedKeys } from '../../storage/backend/lease-keys.ts';
 import type { ApplyContext } from './context.ts';
 

@@ -3,8 +3,8 @@ import {
   type InternalRaftRequest,
   type RequestOp,
   type TxnRequest,
-} from '../../proto/generated/etcdserverpb.ts';
-import type { Entry } from '../../proto/generated/raftpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import type { Entry } from '../../../proto/generated/raftpb.ts';
 import { type KeyRange, keyRange } from '../mvcc/read-point.ts';
 import { maybeDecodeRequest } from './entry-request.ts';
 

@@ -4,13 +4,13 @@ import { requestEntry, StateMachine } from '../../../../test/support/member/stat
 import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes as b, utf8Text } from '../../../base/bytes.ts';
 import { revisionBump } from '../../../base/revision-bump.ts';
-import { replicaMessage } from '../../errors.ts';
+import { replicaMessage } from '../../../proto/errors.ts';
 import {
   AlarmRequest_AlarmAction as Action,
   AlarmType,
   type InternalRaftRequestInit,
-} from '../../proto/generated/etcdserverpb.ts';
-import { type ChangeInit, encodeReplicaRecord } from '../../proto/generated/replicapb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { type ChangeInit, encodeReplicaRecord } from '../../../proto/generated/replicapb.ts';
 import { replicaKey } from '../replica/replica-role.ts';
 import { exportBuckets } from './state-transfer.ts';
 

@@ -5,7 +5,7 @@
 import { emptyBytes, latin1Text } from '../../../base/bytes.ts';
 import { revisionBump } from '../../../base/revision-bump.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { Code, StatusError } from '../../errors.ts';
+import { Code, StatusError } from '../../../proto/errors.ts';
 import type {
   Change,
   Leases,
@@ -14,8 +14,8 @@ import type {
   Report,
   Revision,
   Step,
-} from '../../proto/generated/replicapb.ts';
-import { sumOfIds } from '../../proto/ids.ts';
+} from '../../../proto/generated/replicapb.ts';
+import { sumOfIds } from '../../../proto/ids.ts';
 import type { ReadTxn } from '../../storage/backend/backend.ts';
 import { attachedKeys } from '../../storage/backend/lease-keys.ts';
 import type { CompactionJob } from '../mvcc/compaction.ts';

@@ -4,7 +4,7 @@
  */
 import { compareBytes, equalBytes } from '../../../base/bytes.ts';
 import type { Steps } from '../../../base/steps.ts';
-import type { Change, ReplicaRecord } from '../../proto/generated/replicapb.ts';
+import type { Change, ReplicaRecord } from '../../../proto/generated/replicapb.ts';
 import type { ReadTxn } from '../../storage/backend/backend.ts';
 import { isTombstone, keyValueOf } from '../mvcc/history-record.ts';
 import { parseKeyValue } from '../mvcc/key-value.ts';

@@ -2,15 +2,15 @@ import { assert } from '../../../base/assert.ts';
 import { emptyBytes } from '../../../base/bytes.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { atOnce } from '../../../base/steps.ts';
-import type { InternalRaftRequest } from '../../proto/generated/etcdserverpb.ts';
+import type { InternalRaftRequest } from '../../../proto/generated/etcdserverpb.ts';
 import {
   AlarmRequest_AlarmAction as Action,
   type AlarmMember,
   type AlarmRequest,
   AlarmType,
   encodeAlarmResponse,
-} from '../../proto/generated/etcdserverpb.ts';
-import { bytesOf } from '../../proto/kv-response.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { bytesOf } from '../../../proto/kv-response.ts';
 import { updateStorageVersion } from '../membership/storage-version.ts';
 import type { CompactionJob } from '../mvcc/compaction.ts';
 import { applyAuthRequest } from './auth.ts';

@@ -1,15 +1,15 @@
 import { assert } from '../../../base/assert.ts';
 import { compareBytes, emptyBytes } from '../../../base/bytes.ts';
 import type { Steps } from '../../../base/steps.ts';
-import { limits } from '../../config/limits.ts';
-import { EtcdError, responseTooLarge } from '../../errors.ts';
+import { EtcdError, responseTooLarge } from '../../../proto/errors.ts';
 import type {
   Compare,
   RangeRequest,
   RequestOp,
   TxnRequest,
-} from '../../proto/generated/etcdserverpb.ts';
-import { type OpResponse, OpTag, txnResponse } from '../../proto/kv-response.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { type OpResponse, OpTag, txnResponse } from '../../../proto/kv-response.ts';
+import { limits } from '../../config/limits.ts';
 import { compareHolds } from '../mvcc/compare.ts';
 import type { LiveKey } from '../mvcc/index-record.ts';
 import { parseKeyValue } from '../mvcc/key-value.ts';

@@ -7,7 +7,7 @@ import {
   encodeUser,
   type Role,
   type User,
-} from '../../proto/generated/authpb.ts';
+} from '../../../proto/generated/authpb.ts';
 import type { Entry, ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 
 /*

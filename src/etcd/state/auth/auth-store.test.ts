@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes } from '../../../base/bytes.ts';
-import { encodeUser } from '../../proto/generated/authpb.ts';
+import { encodeUser } from '../../../proto/generated/authpb.ts';
 import type { WriteTxn } from '../../storage/backend/backend.ts';
 import { authRecords, nameBytesMax } from './auth-record.ts';
 import { AuthStore } from './auth-store.ts';

@@ -5,14 +5,14 @@ import {
   utf8Bytes,
   utf8Text,
 } from '../../../base/bytes.ts';
-import { EtcdError } from '../../errors.ts';
-import type { Permission, Role, User } from '../../proto/generated/authpb.ts';
+import { EtcdError } from '../../../proto/errors.ts';
+import type { Permission, Role, User } from '../../../proto/generated/authpb.ts';
 import type {
   AuthRoleGrantPermissionRequest,
   AuthRoleRevokePermissionRequest,
   AuthUserAddRequest,
   AuthUserChangePasswordRequest,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 import { type AuthInfo, rootName } from './auth-info.ts';
 import {

@@ -1,6 +1,6 @@
 import type { hash, verify } from '@node-rs/bcrypt';
 import { utf8Bytes } from '../../../base/bytes.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 
 export type PasswordHasherOptions = {
   /** `--bcrypt-cost` */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
-import { decodeTxnRequest, encodeTxnRequest } from '../../proto/generated/etcdserverpb.ts';
+import { decodeTxnRequest, encodeTxnRequest } from '../../../proto/generated/etcdserverpb.ts';
 import { attachedKeys, attachKey } from '../../storage/backend/lease-keys.ts';
 import type { AttachedKeys } from './request-permission.ts';
 import { checkLeaseWriteAllowed, checkTxnAllowed } from './request-permission.ts';

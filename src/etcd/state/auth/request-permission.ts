@@ -5,7 +5,7 @@ import type {
   RangeRequest,
   RequestOp,
   TxnRequest,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import type { AuthInfo } from './auth-info.ts';
 import type { AuthStore } from './auth-store.ts';
 

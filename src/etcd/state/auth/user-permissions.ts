@@ -4,7 +4,7 @@ import {
   Permission_Type as PermissionType,
   type Role,
   type User,
-} from '../../proto/generated/authpb.ts';
+} from '../../../proto/generated/authpb.ts';
 import { rootName } from './auth-info.ts';
 import { isOpenEnd, type KeyRange, keyRange } from './interval-tree.ts';
 import { KeyRanges } from './key-ranges.ts';

@@ -1,9 +1,9 @@
 import { assert } from '../../../base/assert.ts';
 import { emptyBytes } from '../../../base/bytes.ts';
+import { EtcdError } from '../../../proto/errors.ts';
+import { decodeLease, encodeLease } from '../../../proto/generated/leasepb.ts';
+import type { GrantedLease } from '../../../proto/generated/replicapb.ts';
 import { limits } from '../../config/limits.ts';
-import { EtcdError } from '../../errors.ts';
-import { decodeLease, encodeLease } from '../../proto/generated/leasepb.ts';
-import type { GrantedLease } from '../../proto/generated/replicapb.ts';
 import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 import { leaseIdBytes } from '../../storage/backend/lease-keys.ts';
 import { ExpiryHeap } from './expiry-heap.ts';

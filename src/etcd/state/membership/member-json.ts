@@ -1,5 +1,5 @@
-import type { ConfState } from '../../proto/generated/raftpb.ts';
-import { parseBigJson } from '../../proto/ids.ts';
+import type { ConfState } from '../../../proto/generated/raftpb.ts';
+import { parseBigJson } from '../../../proto/ids.ts';
 import type { Member } from './member.ts';
 
 /*

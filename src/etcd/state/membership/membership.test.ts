@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { confChangeEntry, StateMachine } from '../../../../test/support/member/state-machine.ts';
 import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
-import { ConfChangeType } from '../../proto/generated/raftpb.ts';
+import { ConfChangeType } from '../../../proto/generated/raftpb.ts';
 import { memberJson, promotionJson } from './member-json.ts';
 
 function memberOf(id: bigint, url = `http://m${id}:2380`): Uint8Array {

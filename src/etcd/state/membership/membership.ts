@@ -1,10 +1,14 @@
 import { broken } from '../../../base/assert.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
+import { EtcdError } from '../../../proto/errors.ts';
+import {
+  type ConfChange,
+  ConfChangeType,
+  type ConfState,
+} from '../../../proto/generated/raftpb.ts';
+import { parseBigJson } from '../../../proto/ids.ts';
 import { servedEtcdVersion } from '../../../version.ts';
 import { limits } from '../../config/limits.ts';
-import { EtcdError } from '../../errors.ts';
-import { type ConfChange, ConfChangeType, type ConfState } from '../../proto/generated/raftpb.ts';
-import { parseBigJson } from '../../proto/ids.ts';
 import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 import { compareVersions, type EtcdVersion, maybeParseVersion } from './etcd-version.ts';
 import { idHex, type Member, sortMembers } from './member.ts';

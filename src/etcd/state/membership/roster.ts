@@ -1,5 +1,5 @@
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
-import type { ConfState } from '../../proto/generated/raftpb.ts';
+import type { ConfState } from '../../../proto/generated/raftpb.ts';
 import type { WriteTxn } from '../../storage/backend/backend.ts';
 import { idHex, type Member, sortMembers } from './member.ts';
 import { confStateJson, memberJson, parseConfStateJson } from './member-json.ts';

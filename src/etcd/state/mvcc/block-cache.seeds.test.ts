@@ -7,7 +7,7 @@ import { MemoryBackend } from '../../../../test/support/storage/memory-backend.t
 import { utf8Bytes } from '../../../base/bytes.ts';
 import { type Random, seededRandom } from '../../../base/random.ts';
 import { atOnce } from '../../../base/steps.ts';
-import { decodeRangeRequest, encodeRangeRequest } from '../../proto/generated/etcdserverpb.ts';
+import { decodeRangeRequest, encodeRangeRequest } from '../../../proto/generated/etcdserverpb.ts';
 import { keyValuesIn } from './entry-run.ts';
 import type { RangeQuery, RangeResult } from './store.ts';
 

@@ -3,7 +3,7 @@ import {
   type Compare,
   Compare_CompareResult as Result,
   Compare_CompareTarget as Target,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import type { LiveKey } from './index-record.ts';
 
 /** The fields that a compare can test; `main` is the key's mod revision. */

@@ -1,4 +1,4 @@
-import { VarintReader } from '../../proto/fields.ts';
+import { VarintReader } from '../../../proto/fields.ts';
 
 /** The fields of a list entry (entry-run.ts) that sorting and filtering use. */
 export type EntryFields = {

@@ -6,7 +6,7 @@ import {
   numberFieldSize,
   VarintReader,
   writeFieldHead,
-} from '../../proto/fields.ts';
+} from '../../../proto/fields.ts';
 import { leaseFieldSize, writeKeyValue } from './key-value.ts';
 
 /*

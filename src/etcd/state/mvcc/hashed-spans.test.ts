@@ -6,7 +6,7 @@ import { testSeed } from '../../../../test/support/seed.ts';
 import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
 import { utf8Bytes as b, emptyBytes } from '../../../base/bytes.ts';
 import { type Random, seededRandom } from '../../../base/random.ts';
-import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
+import type { InternalRaftRequestInit } from '../../../proto/generated/etcdserverpb.ts';
 import { HashedSpans } from './hashed-spans.ts';
 import { KvHasher } from './kv-hasher.ts';
 import { historyKey } from './revision.ts';

@@ -1,4 +1,4 @@
-import { VarintReader, writeVarint } from '../../proto/fields.ts';
+import { VarintReader, writeVarint } from '../../../proto/fields.ts';
 import { readLeaseId, writeLeaseId } from './lease-bytes.ts';
 import type { Revision } from './revision.ts';
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { VarintReader, varintBytes, writeVarint } from '../../proto/fields.ts';
-import { decodeKeyValue, encodeKeyValue } from '../../proto/generated/mvccpb.ts';
+import { VarintReader, varintBytes, writeVarint } from '../../../proto/fields.ts';
+import { decodeKeyValue, encodeKeyValue } from '../../../proto/generated/mvccpb.ts';
 import { keyOf, keyValueOverheadBytesMax, parseKeyValue, writeKeyValue } from './key-value.ts';
 import { etcdRevisionKey, parseEtcdRevisionKey } from './revision.ts';
 

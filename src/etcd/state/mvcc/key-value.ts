@@ -1,5 +1,5 @@
 import { emptyBytes } from '../../../base/bytes.ts';
-import { VarintReader, writeBytesField, writeNumberField } from '../../proto/fields.ts';
+import { VarintReader, writeBytesField, writeNumberField } from '../../../proto/fields.ts';
 import { leaseVarintSize, writeLeaseVarint } from './lease-bytes.ts';
 
 /*

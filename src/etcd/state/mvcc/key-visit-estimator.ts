@@ -3,8 +3,8 @@ import type {
   InternalRaftRequest,
   RequestOp,
   TxnRequest,
-} from '../../proto/generated/etcdserverpb.ts';
-import { Compare_CompareTarget } from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { Compare_CompareTarget } from '../../../proto/generated/etcdserverpb.ts';
 import type { ReadTxn } from '../../storage/backend/backend.ts';
 import { attachedKeys } from '../../storage/backend/lease-keys.ts';
 import type { KeyIndex } from './key-index.ts';

@@ -1,4 +1,4 @@
-import { writeBigVarint } from '../../proto/fields.ts';
+import { writeBigVarint } from '../../../proto/fields.ts';
 
 /**
  * A lease id is stored as 8 big-endian bytes in the index and as a varint in a KeyValue. Converting

@@ -1,10 +1,10 @@
 import { concatBytes, sizeOf } from '../../../base/bytes.ts';
 import type { Budget, Steps } from '../../../base/steps.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import {
   RangeRequest_SortOrder,
   RangeRequest_SortTarget,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import { type EntryFields, entriesIn } from './entry-fields.ts';
 import { entryOf } from './entry-run.ts';
 import { withoutValue } from './key-value.ts';

@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import { compareBytes, concatBytes, emptyBytes, equalBytes } from '../../../base/bytes.ts';
-import { VarintReader, varintBytes, writeVarint } from '../../proto/fields.ts';
+import { VarintReader, varintBytes, writeVarint } from '../../../proto/fields.ts';
 import type { Entry, PointTxn, ReadTxn } from '../../storage/backend/backend.ts';
 
 /**

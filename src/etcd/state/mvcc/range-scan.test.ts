@@ -13,7 +13,7 @@ import {
   type InternalRaftRequestInit,
   type RangeRequest,
   type RangeRequestInit,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import { unrefusableJob } from '../../scheduling/job.ts';
 import { type AppliedEntry, Applier } from '../apply/applier.ts';
 import { loadState } from '../apply/state.ts';

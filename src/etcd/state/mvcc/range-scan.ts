@@ -1,6 +1,6 @@
 import { compareBytes, isBefore } from '../../../base/bytes.ts';
 import type { Budget } from '../../../base/steps.ts';
-import { responseTooLarge } from '../../errors.ts';
+import { responseTooLarge } from '../../../proto/errors.ts';
 import type { Entry, ReadTxn } from '../../storage/backend/backend.ts';
 import { type EntryWriter, RunBuilder } from './entry-run.ts';
 import { copyKey, type EntryForm, ListBlock, span } from './list-block.ts';

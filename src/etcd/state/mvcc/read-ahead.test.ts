@@ -4,7 +4,7 @@ import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import { requestEntry, StateMachine } from '../../../../test/support/member/state-machine.ts';
 import { MemoryBackend } from '../../../../test/support/storage/memory-backend.ts';
 import { emptyBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
-import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
+import type { InternalRaftRequestInit } from '../../../proto/generated/etcdserverpb.ts';
 import type {
   Bucket,
   LoadedRange,

@@ -1,7 +1,7 @@
 import { afterKey, compareBytes } from '../../../base/bytes.ts';
 import type { Budget } from '../../../base/steps.ts';
-import { EtcdError } from '../../errors.ts';
-import type { RangeRequest } from '../../proto/generated/etcdserverpb.ts';
+import { EtcdError } from '../../../proto/errors.ts';
+import type { RangeRequest } from '../../../proto/generated/etcdserverpb.ts';
 import type { ResponseMemoryGuard } from '../../scheduling/memory-account.ts';
 import type { ReadTxn } from '../../storage/backend/backend.ts';
 import type { BlockCache, CacheFill } from './block-cache.ts';

@@ -1,6 +1,6 @@
 import type { Steps } from '../../../base/steps.ts';
 import { atOnce, Budget } from '../../../base/steps.ts';
-import { RangeRequest_SortTarget } from '../../proto/generated/etcdserverpb.ts';
+import { RangeRequest_SortTarget } from '../../../proto/generated/etcdserverpb.ts';
 import type { ReadTxn } from '../../storage/backend/backend.ts';
 import { ValueRef } from '../../storage/backend/value-ref.ts';
 import { entryAt, entryOf } from './entry-run.ts';

@@ -9,7 +9,7 @@ import {
   scenarioFiles,
 } from '../../../../test/support/text/datadriven.ts';
 import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
-import type { InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
+import type { InternalRaftRequestInit } from '../../../proto/generated/etcdserverpb.ts';
 import type { AppliedEntry } from '../apply/applier.ts';
 import { keyValuesIn } from './entry-run.ts';
 import { parseKeyValue } from './key-value.ts';

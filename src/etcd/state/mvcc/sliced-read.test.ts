@@ -8,7 +8,7 @@ import {
   encodeRangeRequest,
   type RangeRequest,
   type RangeRequestInit,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import { keyValuesIn } from './entry-run.ts';
 import type { RangeResult, ReadSteps } from './store.ts';
 

@@ -1,8 +1,8 @@
 import { sizeOf } from '../../../base/bytes.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { Budget } from '../../../base/steps.ts';
+import { responseTooLarge } from '../../../proto/errors.ts';
 import { limits } from '../../config/limits.ts';
-import { responseTooLarge } from '../../errors.ts';
 import type { ReadTxn } from '../../storage/backend/backend.ts';
 import { type RangeScan } from './range-scan.ts';
 import type { ColdRead, KeyRange, RangeQuery, ReadPoint } from './read-point.ts';

@@ -1,7 +1,7 @@
 import { afterKey, emptyBytes, sizeOf } from '../../../base/bytes.ts';
 import { StepSize } from '../../../base/step-size.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import { limits } from '../../config/limits.ts';
-import { EtcdError } from '../../errors.ts';
 import type { Job } from '../../scheduling/job.ts';
 import type { ResponseReservation } from '../../scheduling/memory-account.ts';
 import type { Sharing } from '../../scheduling/sharing.ts';

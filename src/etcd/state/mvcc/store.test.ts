@@ -9,7 +9,7 @@ import {
   Compare_CompareResult,
   Compare_CompareTarget,
   decodeRangeRequest,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import type { Bucket, ReadTxn } from '../../storage/backend/backend.ts';
 import { keyValuesIn } from './entry-run.ts';
 import { KeyIndex } from './key-index.ts';

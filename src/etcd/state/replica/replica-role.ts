@@ -3,7 +3,7 @@ import {
   decodeReplicaRecord,
   encodeReplicaRecord,
   type ReplicaRecord,
-} from '../../proto/generated/replicapb.ts';
+} from '../../../proto/generated/replicapb.ts';
 import type { ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
 
 /**

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { put, RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { concatBytes, utf8Bytes } from '../../../base/bytes.ts';
+import { methods } from '../../../proto/generated/descriptors.ts';
 import { limits } from '../../config/limits.ts';
-import { methods } from '../../proto/generated/descriptors.ts';
 import { internalClient } from '../../scheduling/job.ts';
 
 const { KV, Watch } = methods;

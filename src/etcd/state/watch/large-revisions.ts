@@ -1,7 +1,6 @@
 import { emptyBytes, latin1Text } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Budget, Steps } from '../../../base/steps.ts';
-import { limits } from '../../config/limits.ts';
 import {
   EtcdError,
   isEtcdError,
@@ -9,7 +8,8 @@ import {
   MemoryLimitError,
   responseTooLarge,
   StatusError,
-} from '../../errors.ts';
+} from '../../../proto/errors.ts';
+import { limits } from '../../config/limits.ts';
 import type { Job } from '../../scheduling/job.ts';
 import { unrefusableJob } from '../../scheduling/job.ts';
 import type { MemoryHold, ResponseReservation } from '../../scheduling/memory-account.ts';

@@ -5,7 +5,7 @@ import {
   writeBytesField,
   writeFieldHead,
   writeNumberField,
-} from '../../proto/fields.ts';
+} from '../../../proto/fields.ts';
 import type { WatchedChange, WatchStore } from './watch-store.ts';
 
 /** The tags of WatchResponse.events and of the fields of Event. */

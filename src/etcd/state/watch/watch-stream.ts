@@ -1,7 +1,10 @@
 import { compareBytes, concatBytes, emptyBytes, latin1Text } from '../../../base/bytes.ts';
+import { EtcdError } from '../../../proto/errors.ts';
+import {
+  encodeWatchResponse,
+  type WatchResponseInit,
+} from '../../../proto/generated/etcdserverpb.ts';
 import { limits } from '../../config/limits.ts';
-import { EtcdError } from '../../errors.ts';
-import { encodeWatchResponse, type WatchResponseInit } from '../../proto/generated/etcdserverpb.ts';
 import type { Job } from '../../scheduling/job.ts';
 import { unrefusableJob } from '../../scheduling/job.ts';
 import type { MemoryAccount } from '../../scheduling/memory-account.ts';

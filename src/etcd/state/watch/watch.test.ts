@@ -13,9 +13,9 @@ import {
 import { concatBytes, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { type Random, seededRandom } from '../../../base/random.ts';
-import { MemoryLimitError } from '../../errors.ts';
-import { decodeWatchResponse, type WatchResponse } from '../../proto/generated/etcdserverpb.ts';
-import { encodeKeyValue } from '../../proto/generated/mvccpb.ts';
+import { MemoryLimitError } from '../../../proto/errors.ts';
+import { decodeWatchResponse, type WatchResponse } from '../../../proto/generated/etcdserverpb.ts';
+import { encodeKeyValue } from '../../../proto/generated/mvccpb.ts';
 import type { Job } from '../../scheduling/job.ts';
 import { internalClient } from '../../scheduling/job.ts';
 import type { ResponseMemoryGuard } from '../../scheduling/memory-account.ts';

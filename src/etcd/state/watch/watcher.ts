@@ -1,4 +1,4 @@
-import { encodeWatchResponse } from '../../proto/generated/etcdserverpb.ts';
+import { encodeWatchResponse } from '../../../proto/generated/etcdserverpb.ts';
 import type { Client } from '../../telemetry/calls/client.ts';
 import type { EventRun, Events } from './event-run.ts';
 import type { KeyRange } from './range-tree.ts';

@@ -8,7 +8,7 @@ import { utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Random } from '../../../base/random.ts';
 import { messageOf } from '../../../base/text/error-text.ts';
-import type { OriginResponse } from '../../proto/generated/etcdtspb.ts';
+import type { OriginResponse } from '../../../proto/generated/etcdtspb.ts';
 import { type Disk, readWholeFile, replaceFile } from '../file-system/disk.ts';
 import { Wal } from '../wal/wal.ts';
 import type { DataDir } from './data-dir.ts';

@@ -5,7 +5,7 @@ import { gunzipSync } from 'node:zlib';
 import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import { utf8Text } from '../../../base/bytes.ts';
 import { silentLog } from '../../../base/log.ts';
-import type { SnapshotInit } from '../../proto/generated/raftpb.ts';
+import type { SnapshotInit } from '../../../proto/generated/raftpb.ts';
 import {
   encodeSnapFileBytes,
   parseSnapFileBytes,

@@ -6,11 +6,11 @@ import {
   encodeSnapshot,
   type Snapshot,
   type SnapshotInit,
-} from '../../proto/generated/raftpb.ts';
+} from '../../../proto/generated/raftpb.ts';
 import {
   decodeSnapshot as decodeSnapFile,
   encodeSnapshot as encodeSnapFile,
-} from '../../proto/generated/snappb.ts';
+} from '../../../proto/generated/snappb.ts';
 import { type Disk, readWholeFile, replaceFile } from '../file-system/disk.ts';
 
 /**

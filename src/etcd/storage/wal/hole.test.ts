@@ -4,7 +4,7 @@ import { rounds } from '../../../../test/support/rounds.ts';
 import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import { silentLog } from '../../../base/log.ts';
 import { seededRandom } from '../../../base/random.ts';
-import type { Entry } from '../../proto/generated/raftpb.ts';
+import type { Entry } from '../../../proto/generated/raftpb.ts';
 import { WalLossError } from './replay.ts';
 import { type OpenedWal, Wal, type WalOptions } from './wal.ts';
 

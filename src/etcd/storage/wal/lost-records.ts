@@ -1,5 +1,5 @@
 import { crc32c } from '@node-rs/crc32';
-import { decodeRecord } from '../../proto/generated/walpb.ts';
+import { decodeRecord } from '../../../proto/generated/walpb.ts';
 import type { DiskFile } from '../file-system/disk.ts';
 import { LENGTH_FIELD_BYTES, padField, RecordType } from './record.ts';
 import { readSyncedMark } from './synced-mark.ts';

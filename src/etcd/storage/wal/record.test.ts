@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import { crc32c } from '@node-rs/crc32';
 import fc from 'fast-check';
-import { decodeEntry, decodeHardState, type Entry } from '../../proto/generated/raftpb.ts';
-import { decodeRecord } from '../../proto/generated/walpb.ts';
+import { decodeEntry, decodeHardState, type Entry } from '../../../proto/generated/raftpb.ts';
+import { decodeRecord } from '../../../proto/generated/walpb.ts';
 import { RecordEncoder, RecordType } from './record.ts';
 
 type GoldenRecord = { offset: number; recBytes: number; type: string; dataBase64: string };

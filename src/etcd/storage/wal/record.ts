@@ -1,7 +1,11 @@
 import { assert } from '../../../base/assert.ts';
-import { entryBytes, writeEntryAt } from '../../proto/entry-bytes.ts';
-import { varintBytes, writeVarint } from '../../proto/fields.ts';
-import { type Entry, encodeHardState, type HardStateInit } from '../../proto/generated/raftpb.ts';
+import { entryBytes, writeEntryAt } from '../../../proto/entry-bytes.ts';
+import { varintBytes, writeVarint } from '../../../proto/fields.ts';
+import {
+  type Entry,
+  encodeHardState,
+  type HardStateInit,
+} from '../../../proto/generated/raftpb.ts';
 import { recordCrc } from './record-crc.ts';
 import { SYNCED_MARK_BYTES, writeSyncedMark } from './synced-mark.ts';
 

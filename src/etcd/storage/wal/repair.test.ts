@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import { silentLog } from '../../../base/log.ts';
-import type { Entry } from '../../proto/generated/raftpb.ts';
+import type { Entry } from '../../../proto/generated/raftpb.ts';
 import { WalCorruptError } from './replay.ts';
 import { Wal } from './wal.ts';
 

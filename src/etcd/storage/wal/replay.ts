@@ -5,8 +5,8 @@ import {
   decodeHardState,
   type Entry,
   type HardState,
-} from '../../proto/generated/raftpb.ts';
-import { decodeSnapshot, type Snapshot as WalSnapshot } from '../../proto/generated/walpb.ts';
+} from '../../../proto/generated/raftpb.ts';
+import { decodeSnapshot, type Snapshot as WalSnapshot } from '../../../proto/generated/walpb.ts';
 import type { Disk } from '../file-system/disk.ts';
 import { inspectTail } from './lost-records.ts';
 import { RecordType } from './record.ts';

@@ -1,5 +1,5 @@
 import { crc32c } from '@node-rs/crc32';
-import { decodeRecord } from '../../proto/generated/walpb.ts';
+import { decodeRecord } from '../../../proto/generated/walpb.ts';
 import type { DiskFile } from '../file-system/disk.ts';
 import { ChunkReader } from './chunk-reader.ts';
 import { CrcChainVerifier } from './crc-chain-verifier.ts';

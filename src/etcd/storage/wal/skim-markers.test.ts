@@ -5,7 +5,7 @@ import { testSeed } from '../../../../test/support/seed.ts';
 import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import { silentLog } from '../../../base/log.ts';
 import { seededRandom } from '../../../base/random.ts';
-import { type Entry, EntryType } from '../../proto/generated/raftpb.ts';
+import { type Entry, EntryType } from '../../../proto/generated/raftpb.ts';
 import { skimMarkers } from './skim-markers.ts';
 import { Wal } from './wal.ts';
 

@@ -1,4 +1,4 @@
-import { decodeRecord, decodeSnapshot, type Snapshot } from '../../proto/generated/walpb.ts';
+import { decodeRecord, decodeSnapshot, type Snapshot } from '../../../proto/generated/walpb.ts';
 import type { Disk, DiskFile } from '../file-system/disk.ts';
 import { LENGTH_FIELD_BYTES, RecordType } from './record.ts';
 import { segmentsAmong } from './segment.ts';

@@ -5,8 +5,8 @@ import { loggingDisk } from '../../../../test/support/storage/logging-disk.ts';
 import { MemoryDisk } from '../../../../test/support/storage/memory-disk.ts';
 import { silentLog } from '../../../base/log.ts';
 import { seededRandom } from '../../../base/random.ts';
+import type { Entry, HardState } from '../../../proto/generated/raftpb.ts';
 import { limits } from '../../config/limits.ts';
-import type { Entry, HardState } from '../../proto/generated/raftpb.ts';
 import type { Disk } from '../file-system/disk.ts';
 import { type OpenedWal, Wal, type WalOptions } from './wal.ts';
 

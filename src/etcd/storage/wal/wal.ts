@@ -1,9 +1,9 @@
 import { assert } from '../../../base/assert.ts';
 import { type Clock, systemClock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
+import type { Entry, HardState } from '../../../proto/generated/raftpb.ts';
+import { encodeSnapshot, type Snapshot as WalSnapshot } from '../../../proto/generated/walpb.ts';
 import { limits } from '../../config/limits.ts';
-import type { Entry, HardState } from '../../proto/generated/raftpb.ts';
-import { encodeSnapshot, type Snapshot as WalSnapshot } from '../../proto/generated/walpb.ts';
 import type { Disk, DiskFile, DiskLock } from '../file-system/disk.ts';
 import { RecordEncoder, RecordType } from './record.ts';
 import { type Position, replaySegments, segmentsFrom } from './replay.ts';

@@ -1,14 +1,14 @@
 /** Decides which calls are audited, and builds their log entries. */
 import { messageOf } from '../../../base/text/error-text.ts';
-import { Code, EtcdError, isEtcdError, StatusError } from '../../errors.ts';
-import type { methods } from '../../proto/generated/descriptors.ts';
+import { Code, EtcdError, isEtcdError, StatusError } from '../../../proto/errors.ts';
+import type { methods } from '../../../proto/generated/descriptors.ts';
 import {
   AlarmRequest_AlarmAction as AlarmAction,
   type AlarmRequest,
   decodeLeaseGrantResponse,
-} from '../../proto/generated/etcdserverpb.ts';
-import type { AccessRequest } from '../../proto/generated/etcdtspb.ts';
-import { formatId, formatPaddedId } from '../../proto/ids.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import type { AccessRequest } from '../../../proto/generated/etcdtspb.ts';
+import { formatId, formatPaddedId } from '../../../proto/ids.ts';
 import { isWrite, type KeyOperation, numberIn } from '../calls/key-operations.ts';
 import { escapedKey, escapedName, nameBytesMax } from '../calls/names.ts';
 import type { EndedCall } from '../calls/observer.ts';

@@ -10,7 +10,7 @@ import {
   MemoryLimitError,
   responseTooLarge,
   StatusError,
-} from '../../errors.ts';
+} from '../../../proto/errors.ts';
 import { Endings, endedFor } from './endings.ts';
 
 test('every ending is counted, and a flood of one reason is logged only now and then', () => {

@@ -1,6 +1,12 @@
 import type { Clock } from '../../../base/clock.ts';
 import { type Log, type LogFields, silentLog } from '../../../base/log.ts';
-import { Code, isEtcdError, LoadingError, OutageError, StatusError } from '../../errors.ts';
+import {
+  Code,
+  isEtcdError,
+  LoadingError,
+  OutageError,
+  StatusError,
+} from '../../../proto/errors.ts';
 import { type EndingReason, endingRows } from './ending-reasons.ts';
 
 /** Unauthenticated clients can cause these lines, so they are rate-limited for each reason. */

@@ -1,13 +1,13 @@
 /** What a request does to keys. Values stop here: only their sizes are passed on. */
 import { emptyBytes } from '../../../base/bytes.ts';
-import { VarintReader } from '../../proto/fields.ts';
+import { VarintReader } from '../../../proto/fields.ts';
 import type {
   DeleteRangeRequest,
   PutRequest,
   RequestOp,
   TxnRequest,
-} from '../../proto/generated/etcdserverpb.ts';
-import { OpTag } from '../../proto/kv-response.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { OpTag } from '../../../proto/kv-response.ts';
 import { truncatedKey } from './names.ts';
 
 export type KeyOperation = {

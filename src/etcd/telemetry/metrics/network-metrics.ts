@@ -1,4 +1,4 @@
-import { formatId } from '../../proto/ids.ts';
+import { formatId } from '../../../proto/ids.ts';
 import { exponentialBuckets, type Instruments } from './instruments.ts';
 
 export type NetworkMetrics = ReturnType<typeof networkMetrics>;

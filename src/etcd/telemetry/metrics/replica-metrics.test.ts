@@ -4,7 +4,7 @@ import {
   decodeReplicaRecord,
   encodeReplicaRecord,
   type ReplicaRecordInit,
-} from '../../proto/generated/replicapb.ts';
+} from '../../../proto/generated/replicapb.ts';
 import { Instruments } from './instruments.ts';
 import { replicaMetrics, sampleReplica } from './replica-metrics.ts';
 

@@ -1,5 +1,5 @@
-import type { ReplicaRecord } from '../../proto/generated/replicapb.ts';
-import { lagMsOf } from '../../proto/replica-text.ts';
+import type { ReplicaRecord } from '../../../proto/generated/replicapb.ts';
+import { lagMsOf } from '../../../proto/replica-text.ts';
 import type { Instruments } from './instruments.ts';
 
 export type ReplicaMetrics = ReturnType<typeof replicaMetrics>;

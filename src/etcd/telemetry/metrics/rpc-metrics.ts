@@ -1,5 +1,5 @@
-import { codeNames } from '../../errors.ts';
-import { services } from '../../proto/generated/descriptors.ts';
+import { codeNames } from '../../../proto/errors.ts';
+import { services } from '../../../proto/generated/descriptors.ts';
 import type { Distribution, Instruments } from './instruments.ts';
 
 const grpcTypes = {

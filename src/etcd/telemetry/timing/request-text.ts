@@ -1,12 +1,12 @@
-import { enums, messages } from '../../proto/generated/descriptors.ts';
+import { enums, messages } from '../../../proto/generated/descriptors.ts';
 import type {
   Compare,
   InternalRaftRequest,
   PutRequest,
   RequestOp,
   TxnRequest,
-} from '../../proto/generated/etcdserverpb.ts';
-import { formatPaddedId } from '../../proto/ids.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { formatPaddedId } from '../../../proto/ids.ts';
 
 /**
  * Formats requests as etcd's log does: one line of protobuf text, without values or passwords. This

@@ -4,7 +4,7 @@ import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import { utf8Bytes } from '../../../base/bytes.ts';
 import { type Log, type LogFields, silentLog } from '../../../base/log.ts';
 import { seededRandom } from '../../../base/random.ts';
-import { EtcdError } from '../../errors.ts';
+import { EtcdError } from '../../../proto/errors.ts';
 import {
   decodeInternalRaftRequest,
   decodeRangeRequest,
@@ -13,7 +13,7 @@ import {
   encodePutResponse,
   encodeRangeRequest,
   type InternalRaftRequestInit,
-} from '../../proto/generated/etcdserverpb.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
 import { EtcdMetrics } from '../metrics/etcd-metrics.ts';
 import { MemberTiming } from './request-timing.ts';
 import { pageTiming } from './timing.ts';

@@ -2,13 +2,13 @@ import type { Clock } from '../../../base/clock.ts';
 import { CoarseClock } from '../../../base/coarse-clock.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Random } from '../../../base/random.ts';
-import { isEtcdError } from '../../errors.ts';
+import { isEtcdError } from '../../../proto/errors.ts';
 import type {
   InternalRaftRequest,
   RangeRequest,
   TxnRequest,
-} from '../../proto/generated/etcdserverpb.ts';
-import { type RequestKind, requestKindOf, requestKinds } from '../../proto/request-kind.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import { type RequestKind, requestKindOf, requestKinds } from '../../../proto/request-kind.ts';
 import type { Distribution } from '../metrics/instruments.ts';
 import type { ServerMetrics } from '../metrics/server-metrics.ts';
 import { SampledLog } from './sampled-log.ts';

@@ -2,8 +2,6 @@ import { sizeOf } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { LogFields } from '../../../base/log.ts';
 import type { Random } from '../../../base/random.ts';
-import { formatGoDuration } from '../../config/go-values.ts';
-import { limits } from '../../config/limits.ts';
 import {
   decodeDeleteRangeRequest,
   decodeDeleteRangeResponse,
@@ -17,8 +15,10 @@ import {
   type InternalRaftRequest,
   type RangeRequest,
   type TxnRequest,
-} from '../../proto/generated/etcdserverpb.ts';
-import type { RequestKind } from '../../proto/request-kind.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import type { RequestKind } from '../../../proto/request-kind.ts';
+import { formatGoDuration } from '../../config/go-values.ts';
+import { limits } from '../../config/limits.ts';
 import { entryText, messageText, putText, timeText, truncate, txnText } from './request-text.ts';
 import type { SampledLog } from './sampled-log.ts';
 import type { TimedAnswer, TimedCall, TimedRange } from './timing.ts';

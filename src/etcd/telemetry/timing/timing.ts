@@ -2,8 +2,8 @@ import type {
   InternalRaftRequest,
   RangeRequest,
   TxnRequest,
-} from '../../proto/generated/etcdserverpb.ts';
-import type { RequestKind } from '../../proto/request-kind.ts';
+} from '../../../proto/generated/etcdserverpb.ts';
+import type { RequestKind } from '../../../proto/request-kind.ts';
 
 /** The result of a range read. */
 export type TimedRange = {

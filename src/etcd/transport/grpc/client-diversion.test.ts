@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../../test/support/manual-clock.ts';
-import { EtcdError, OutageError } from '../../errors.ts';
+import { EtcdError, OutageError } from '../../../proto/errors.ts';
 import { inheritAddresses } from '../socket-addresses.ts';
 import { ClientDiversion } from './client-diversion.ts';
 

@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../../../base/clock.ts';
-import { isRefusal } from '../../errors.ts';
+import { isRefusal } from '../../../proto/errors.ts';
 import { socketAddresses } from '../socket-addresses.ts';
 
 /**

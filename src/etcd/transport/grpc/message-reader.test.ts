@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { grpcMessage } from '../../../../test/support/network/http2-peer.ts';
-import { StatusError } from '../../errors.ts';
+import { StatusError } from '../../../proto/errors.ts';
 import { type MessageEncoding, MessageReader } from './message-reader.ts';
 
 const bytesMax = 10_000;

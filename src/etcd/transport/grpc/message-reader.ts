@@ -1,6 +1,6 @@
 import { gunzipSync } from 'node:zlib';
 import { uint32At, uninitializedBytes } from '../../../base/bytes.ts';
-import { Code, StatusError } from '../../errors.ts';
+import { Code, StatusError } from '../../../proto/errors.ts';
 import { endedFor } from '../../telemetry/calls/endings.ts';
 import { messageTooLarge } from '../status.ts';
 

@@ -1,6 +1,6 @@
 import type { Link } from '../../../base/chain.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { isRefusal, notSentMessage } from '../../errors.ts';
+import { isRefusal, notSentMessage } from '../../../proto/errors.ts';
 import { ErrorCode } from '../http2/errors.ts';
 import type { Http2Stream } from '../http2/stream.ts';
 import type { Call, Cancelable, Rpc } from '../rpc.ts';

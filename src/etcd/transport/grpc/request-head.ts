@@ -1,4 +1,4 @@
-import { Code } from '../../errors.ts';
+import { Code } from '../../../proto/errors.ts';
 import type { HeaderFields } from '../http2/hpack-decoder.ts';
 import type { HeaderList } from '../http2/hpack-encoder.ts';
 import type { RequestFields } from '../http2/request-fields.ts';

@@ -1,6 +1,6 @@
 import { sizeOf } from '../../../base/bytes.ts';
+import { Code, EtcdError, StatusError } from '../../../proto/errors.ts';
 import { limits } from '../../config/limits.ts';
-import { Code, EtcdError, StatusError } from '../../errors.ts';
 import { endedFor } from '../../telemetry/calls/endings.ts';
 import type { Http2Stream, StreamReader } from '../http2/stream.ts';
 import type { RpcStream, StreamRpc } from '../rpc.ts';

@@ -1,5 +1,5 @@
 import { sizeOf } from '../../../base/bytes.ts';
-import { Code, EtcdError } from '../../errors.ts';
+import { Code, EtcdError } from '../../../proto/errors.ts';
 import type { Http2Stream, StreamReader } from '../http2/stream.ts';
 import { REPLY_HEADROOM_BYTES, type Reply, type UnaryRpc } from '../rpc.ts';
 import { callDeadlineExceeded, messageTooLarge } from '../status.ts';

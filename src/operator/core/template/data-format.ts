@@ -1,8 +1,8 @@
 import { etcdTsVersion, newerFormatExitCode } from '../../../version.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
-import { cannotPullImage, isOnTerminatingClaim } from '../pod-state.ts';
 import type { MemberPlan } from '../member-plan.ts';
 import type { ObservedInstance } from '../observed.ts';
+import { cannotPullImage, isOnTerminatingClaim } from '../pod-state.ts';
 import { isInMemory, type MemberState } from '../state.ts';
 import type { PlanInput } from '../step.ts';
 import { splitReference } from './image.ts';

@@ -1,7 +1,7 @@
 import { event, volumeNamed } from '../../core/action.ts';
-import { isStuckTerminating } from '../../core/pod-state.ts';
 import { stopAll } from '../../core/operations/phases.ts';
 import { phaseRequester } from '../../core/operations/request.ts';
+import { isStuckTerminating } from '../../core/pod-state.ts';
 import { act, proceed, waitFor } from '../../core/step.ts';
 
 /**

@@ -1,6 +1,6 @@
 import type { V1Job, V1Pod } from '@kubernetes/client-node';
-import { fullRestoreError } from '../../core/pod-state.ts';
 import type { ObservedTrial } from '../../core/observed/restore.ts';
+import { fullRestoreError } from '../../core/pod-state.ts';
 import { annotationKeys } from '../../resources/labels.ts';
 import { containerOf, resourceKillReason } from './backup-pod.ts';
 import { jobResultOf, podPendingReason } from './backup-status.ts';

@@ -1,8 +1,8 @@
-import { isDown } from '../../core/verdict.ts';
 import { replaceAnnotation } from '../../core/operations/remedy.ts';
 import { rebuildMember, replaceMember } from '../../core/operations/replace-member.ts';
 import { requester } from '../../core/operations/request.ts';
 import { ownMembers } from '../../core/state.ts';
+import { isDown } from '../../core/verdict.ts';
 
 /** A working voter stays until its successor votes. One that is down leaves first. */
 export const replaceOnRequest = requester({ needs: ['quorum'] }, (input) => {

@@ -1,6 +1,5 @@
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { type Action, event, volumeNamed, workloadNamed } from '../../core/action.ts';
-import { isStuckTerminating } from '../../core/pod-state.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import { start, stopAll } from '../../core/operations/phases.ts';
 import {
@@ -10,6 +9,7 @@ import {
   requester,
 } from '../../core/operations/request.ts';
 import { unfinishedOperation } from '../../core/operations/size.ts';
+import { isStuckTerminating } from '../../core/pod-state.ts';
 import { keptMembers } from '../../core/state.ts';
 import {
   act,

@@ -1,4 +1,4 @@
-import { AlarmType } from '../../../etcd/proto/generated/etcdserverpb.ts';
+import { AlarmType } from '../../../proto/generated/etcdserverpb.ts';
 import {
   acceptLossAnnotation,
   type DataLossStatus,

@@ -1,8 +1,8 @@
 import { revisionBump } from '../../../base/revision-bump.ts';
 import { describeSource, type RestoringStatus, restoreRequest } from '../../api/cluster/restore.ts';
 import { activeRestore, isOfRestoredCluster, requestedRestore } from '../../core/active-restore.ts';
-import { mayHaveServed } from '../../core/pod-state.ts';
 import type { ObservedTrial } from '../../core/observed/restore.ts';
+import { mayHaveServed } from '../../core/pod-state.ts';
 import { recordedVoters } from '../../core/state.ts';
 import type { PlanInput, StepInput } from '../../core/step.ts';
 import { restoreHash } from '../../resources/founder-restore.ts';

@@ -1,7 +1,6 @@
 import { activeRestore, formedClusterId, isOfRestoredCluster } from '../../core/active-restore.ts';
 import { identityOf } from '../../core/identity.ts';
 import { reconcileLimits } from '../../core/limits.ts';
-import { exitsAsRemoved } from '../../core/pod-state.ts';
 import {
   type ListedMember,
   leaderOf,
@@ -11,6 +10,7 @@ import {
   type PublicReport,
   reportsIn,
 } from '../../core/observed.ts';
+import { exitsAsRemoved } from '../../core/pod-state.ts';
 import { quorumOf } from '../../core/state.ts';
 import type { StepInput } from '../../core/step.ts';
 

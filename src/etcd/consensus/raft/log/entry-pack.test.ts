@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Entry, EntryType } from '../../../proto/generated/raftpb.ts';
+import { type Entry, EntryType } from '../../../../proto/generated/raftpb.ts';
 import { RaftLog } from './raft-log.ts';
 
 function entryAt(index: number, sizes: readonly number[]): Entry {

@@ -1,4 +1,4 @@
-import { type Entry, EntryType } from '../../../proto/generated/raftpb.ts';
+import { type Entry, EntryType } from '../../../../proto/generated/raftpb.ts';
 
 const packBytes = 64 * 1024;
 const packEntries = 512;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { emptyBytes } from '../../../../base/bytes.ts';
-import type { Entry } from '../../../proto/generated/raftpb.ts';
+import type { Entry } from '../../../../proto/generated/raftpb.ts';
 import { RaftLog } from './raft-log.ts';
 
 function entry(term: number, index: number, bytes = 0): Entry {

@@ -1,6 +1,6 @@
 import { assert, broken } from '../../../../base/assert.ts';
 import type { HasExitReason } from '../../../../base/reports/exit-reason.ts';
-import type { Entry, Snapshot } from '../../../proto/generated/raftpb.ts';
+import type { Entry, Snapshot } from '../../../../proto/generated/raftpb.ts';
 import { EntryPack, EntryPacks } from './entry-pack.ts';
 
 /**

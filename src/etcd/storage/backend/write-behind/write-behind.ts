@@ -1,8 +1,8 @@
 import { assert } from '../../../../base/assert.ts';
 import type { Clock } from '../../../../base/clock.ts';
 import { memoryShare } from '../../../../base/system/memory-share.ts';
+import { EtcdError } from '../../../../proto/errors.ts';
 import { type Limits, limits as usualLimits } from '../../../config/limits.ts';
-import { EtcdError } from '../../../errors.ts';
 import type {
   Bucket,
   CommittingBackend,

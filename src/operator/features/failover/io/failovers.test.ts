@@ -5,7 +5,7 @@ import {
   decodeForgetLeaderResponse,
   encodeForgetLeaderResponse,
   ForgetLeaderResponse_Outcome as Outcome,
-} from '../../../../etcd/proto/generated/etcdtspb.ts';
+} from '../../../../proto/generated/etcdtspb.ts';
 import type { ActionOf } from '../../../core/action.ts';
 import type { MemberClient } from '../../../member-client/member-client.ts';
 import { executeForgetLeader } from './failovers.ts';

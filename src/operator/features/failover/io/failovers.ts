@@ -1,8 +1,8 @@
 import type { Clock } from '../../../../base/clock.ts';
 import type { Log } from '../../../../base/log.ts';
 import { messageOf } from '../../../../base/text/error-text.ts';
-import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
-import { ForgetLeaderResponse_Outcome } from '../../../../etcd/proto/generated/etcdtspb.ts';
+import { methods } from '../../../../proto/generated/descriptors.ts';
+import { ForgetLeaderResponse_Outcome } from '../../../../proto/generated/etcdtspb.ts';
 import type { ActionOf } from '../../../core/action.ts';
 import type { ObservedStream } from '../../../core/observed/failover.ts';
 import type { ClientOf } from '../../../member-client/member-client.ts';

@@ -14,7 +14,7 @@ import {
   encodeObserveResponse,
   type ObserveResponse,
   type ObserveResponseInit,
-} from '../../../../etcd/proto/generated/etcdtspb.ts';
+} from '../../../../proto/generated/etcdtspb.ts';
 import { FailoverStreams } from '../../../member-client/failover-streams.ts';
 import { withStalls } from '../../../member-client/running-time.ts';
 import { planFailover } from '../forget-dead-leader.ts';

@@ -1,7 +1,7 @@
 /** Defragmentations and compactions take minutes, so a limited number run in the background. */
 
-import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
-import { AlarmType } from '../../../../etcd/proto/generated/etcdserverpb.ts';
+import { methods } from '../../../../proto/generated/descriptors.ts';
+import { AlarmType } from '../../../../proto/generated/etcdserverpb.ts';
 import type { Action, ActionOf } from '../../../core/action.ts';
 import type { ReconcileResult } from '../../../core/pass.ts';
 import type { Context, FeatureIo } from '../../../feature.ts';

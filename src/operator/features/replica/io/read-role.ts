@@ -1,8 +1,8 @@
 /** Asks one member whether its cluster is a replica. */
 import { shortened } from '../../../../base/text/shortened.ts';
-import { Code } from '../../../../etcd/errors.ts';
-import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
-import type { ReplicaRecord as StoredRecord } from '../../../../etcd/proto/generated/replicapb.ts';
+import { Code } from '../../../../proto/errors.ts';
+import { methods } from '../../../../proto/generated/descriptors.ts';
+import type { ReplicaRecord as StoredRecord } from '../../../../proto/generated/replicapb.ts';
 import { isReplica, replicaStatusOf } from '../../../api/cluster/replica.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { Observed } from '../../../core/observed.ts';

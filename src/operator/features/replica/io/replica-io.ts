@@ -1,4 +1,4 @@
-import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../../proto/generated/descriptors.ts';
 import type { Call } from '../../../core/action.ts';
 import type { Context, FeatureIo } from '../../../feature.ts';
 import { callMembers } from '../../../member-client/member-actions.ts';

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../../base/clock.ts';
-import { hasOutdatedRevision } from '../../../core/pod-state.ts';
 import type { Observed } from '../../../core/observed.ts';
+import { hasOutdatedRevision } from '../../../core/pod-state.ts';
 import type { FeatureIo } from '../../../feature.ts';
 
 /** A StatefulSet's controller deletes a pod as soon as it has seen the change. Caches lag a little. */

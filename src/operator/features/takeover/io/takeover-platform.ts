@@ -10,7 +10,7 @@ import type {
 } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
 import { messageOf } from '../../../../base/text/error-text.ts';
-import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
+import { methods } from '../../../../proto/generated/descriptors.ts';
 import type { Labels, Source } from '../../../api/cluster/takeover.ts';
 import { rootUser } from '../../../api/cluster/users.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';

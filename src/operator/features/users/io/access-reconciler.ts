@@ -1,7 +1,7 @@
 import type { Clock } from '../../../../base/clock.ts';
 import { type Random, systemRandom } from '../../../../base/random.ts';
 import { messageOf } from '../../../../base/text/error-text.ts';
-import { mentions } from '../../../../etcd/errors.ts';
+import { mentions } from '../../../../proto/errors.ts';
 import { operatorUser, rootRole } from '../../../api/cluster/users.ts';
 import { type Cause, isoSeconds } from '../../../api/conditions.ts';
 import { type EtcdCluster, reconcileAnnotation } from '../../../api/etcd-cluster.ts';

@@ -1,6 +1,6 @@
-import { type EtcdErrorName, mentions } from '../../../../etcd/errors.ts';
-import { Permission_Type } from '../../../../etcd/proto/generated/authpb.ts';
-import { methods } from '../../../../etcd/proto/generated/descriptors.ts';
+import { type EtcdErrorName, mentions } from '../../../../proto/errors.ts';
+import { Permission_Type } from '../../../../proto/generated/authpb.ts';
+import { methods } from '../../../../proto/generated/descriptors.ts';
 import type { Permission } from '../../../core/observed/users.ts';
 import type { MemberCalls } from '../../../member-client/member-client.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
-import { testSeed } from '../../../test/support/seed.ts';
+import { testSeed } from '../../test/support/seed.ts';
 import type { FieldDescriptor } from './descriptor.ts';
 import { enums, messages } from './generated/descriptors.ts';
 import { decodeInternalRaftRequest, decodeMetadata } from './generated/etcdserverpb.ts';
@@ -220,7 +220,7 @@ async function loadCodecs(): Promise<ReadonlyMap<string, Codec>> {
 
 function loadReflection(): protobuf.Root {
   const root = new protobuf.Root();
-  const directory = join(here, '../../../proto');
+  const directory = join(here, '../../proto');
   for (const path of readdirSync(directory, { recursive: true, encoding: 'utf8' })) {
     if (!path.endsWith('.proto') || path === 'annotations.proto') continue;
     protobuf.parse(readFileSync(join(directory, path), 'utf8'), root, { keepCase: true });

@@ -1,4 +1,4 @@
-import { emptyBytes, uninitializedBytes } from '../../base/bytes.ts';
+import { emptyBytes, uninitializedBytes } from '../base/bytes.ts';
 import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from './fields.ts';
 
 /*

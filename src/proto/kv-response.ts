@@ -1,4 +1,4 @@
-import { emptyBytes, sizeOf } from '../../base/bytes.ts';
+import { emptyBytes, sizeOf } from '../base/bytes.ts';
 import {
   bytesFieldSize,
   numberFieldSize,

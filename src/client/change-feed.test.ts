@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import { PassThrough, Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
-import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { until } from '../../../test/support/until.ts';
-import { CallError } from '../../client/call-error.ts';
-import { busyBytesMin } from '../../client/channel.ts';
-import type { Connection } from '../../client/connection.ts';
-import { Code, etcdMessage } from '../../etcd/errors.ts';
+import { ManualClock, turns } from '../../test/support/manual-clock.ts';
+import { until } from '../../test/support/until.ts';
+import { Code, etcdMessage } from '../proto/errors.ts';
 import {
   encodeWatchResponse,
   type RangeRequestInit,
   type WatchRequestInit,
   type WatchResponseInit,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
+} from '../proto/generated/etcdserverpb.ts';
+import { CallError } from './call-error.ts';
 import { ChangeFeed, type FeedNews } from './change-feed.ts';
+import { busyBytesMin } from './channel.ts';
+import type { Connection } from './connection.ts';
 import { messageBytesMax } from './watch-mode.ts';
 import { slicedWatch } from './watch-slices.ts';
 

@@ -1,4 +1,4 @@
-import { assert } from '../../base/assert.ts';
+import { assert } from '../base/assert.ts';
 
 /*
  * Protobuf varints and fields, written in place. The generated codecs build on these, and so does

@@ -1,5 +1,5 @@
-import { MessageTooLarge } from '../../client/call-error.ts';
-import type { WatchResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
+import type { WatchResponse } from '../proto/generated/etcdserverpb.ts';
+import { MessageTooLarge } from './call-error.ts';
 
 /**
  * The largest message that is taken whole. With etcd's 128 operations in a transaction, only a

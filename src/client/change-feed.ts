@@ -1,14 +1,14 @@
-import type { Clock } from '../../base/clock.ts';
-import { CallError, hasEtcdError, received } from '../../client/call-error.ts';
-import { busyBytesMin, windowBytes } from '../../client/channel.ts';
-import type { Connection } from '../../client/connection.ts';
-import { Code } from '../../etcd/errors.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import type { WatchRequestInit, WatchResponse } from '../../etcd/proto/generated/etcdserverpb.ts';
-import { currentRevision } from '../source.ts';
-import { changeLine, type ReceivedChange } from './changes-file.ts';
+import { currentRevision } from '../backup/source.ts';
+import { changeLine, type ReceivedChange } from '../backup/stream/changes-file.ts';
+import { ClusterReplaced } from '../backup/stream/member-choice.ts';
+import type { Clock } from '../base/clock.ts';
+import { Code } from '../proto/errors.ts';
+import { methods } from '../proto/generated/descriptors.ts';
+import type { WatchRequestInit, WatchResponse } from '../proto/generated/etcdserverpb.ts';
+import { CallError, hasEtcdError, received } from './call-error.ts';
+import { busyBytesMin, windowBytes } from './channel.ts';
+import type { Connection } from './connection.ts';
 import { inBatches } from './in-batches.ts';
-import { ClusterReplaced } from './member-choice.ts';
 import { messageBytesMax, WatchMode } from './watch-mode.ts';
 import { slicedWatch, unsliced } from './watch-slices.ts';
 

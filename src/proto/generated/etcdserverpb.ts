@@ -1,5 +1,5 @@
 // Made by tools/gen-proto.ts from proto/. Do not edit.
-import { emptyBytes } from '../../../base/bytes.ts';
+import { emptyBytes } from '../../base/bytes.ts';
 import { type Draft, encodeWith, Reader, type Writer } from '../wire.ts';
 import { readPermission, readUserAddOptions, type Permission, type PermissionInit, type UserAddOptions, type UserAddOptionsInit, writePermission, writeUserAddOptions } from './authpb.ts';
 import { readClusterMemberAttrSetRequest, readClusterVersionSetRequest, readDowngradeInfoSetRequest, type ClusterMemberAttrSetRequest, type ClusterMemberAttrSetRequestInit, type ClusterVersionSetRequest, type ClusterVersionSetRequestInit, type DowngradeInfoSetRequest, type DowngradeInfoSetRequestInit, writeClusterMemberAttrSetRequest, writeClusterVersionSetRequest, writeDowngradeInfoSetRequest } from './membershippb.ts';

@@ -1,10 +1,7 @@
-import { collector } from '../../base/system/collector.ts';
-import { methods } from '../../etcd/proto/generated/descriptors.ts';
-import {
-  decodeWatchResponse,
-  type WatchResponse,
-} from '../../etcd/proto/generated/etcdserverpb.ts';
-import { Reader } from '../../etcd/proto/wire.ts';
+import { collector } from '../base/system/collector.ts';
+import { methods } from '../proto/generated/descriptors.ts';
+import { decodeWatchResponse, type WatchResponse } from '../proto/generated/etcdserverpb.ts';
+import { Reader } from '../proto/wire.ts';
 
 /** Decoded events take several times their bytes, and up to ten times if they are deletions. */
 const sliceBytes = 64 * 1024;

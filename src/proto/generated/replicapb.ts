@@ -1,5 +1,5 @@
 // Made by tools/gen-proto.ts from proto/. Do not edit.
-import { emptyBytes } from '../../../base/bytes.ts';
+import { emptyBytes } from '../../base/bytes.ts';
 import { type Draft, encodeWith, Reader, type Writer } from '../wire.ts';
 
 /** Seeding writes it, and it stays after a promotion. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { turns } from '../../../test/support/manual-clock.ts';
+import { turns } from '../../test/support/manual-clock.ts';
 import { inBatches } from './in-batches.ts';
 
 /** The batches that a slow consumer gets of the numbers below `count`, and how they end. */

@@ -1,4 +1,4 @@
-import { emptyBytes } from '../../base/bytes.ts';
+import { emptyBytes } from '../base/bytes.ts';
 import { varintBytes, writeBytesField, writeVarint } from './fields.ts';
 import type { Entry } from './generated/raftpb.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { testSeed } from '../../../test/support/seed.ts';
-import { seededRandom } from '../../base/random.ts';
+import { testSeed } from '../../test/support/seed.ts';
+import { seededRandom } from '../base/random.ts';
 import { FIELD_BYTES_MAX, writeBigField, writeNumberField } from './fields.ts';
 import { encodeLeaseKeepAliveResponse } from './generated/etcdserverpb.ts';
 
