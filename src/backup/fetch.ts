@@ -1,6 +1,7 @@
 /** Brings the files of a restore plan to this machine, checked and decrypted. */
 import { createHash } from 'node:crypto';
-import type { HistoryChange, LaterHistory } from '../etcd/db/restore/later-history.ts';
+import type { LaterHistory } from '../etcd/db/restore/later-history.ts';
+import type { HistoryChange } from '../proto/history-change.ts';
 import { type Backup, DamagedBackup, snapshotFile } from './destination/backups.ts';
 import type { PlanFile, RestorePlan } from './history/reach.ts';
 import { decodeChanges } from './stream/changes-file.ts';

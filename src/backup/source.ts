@@ -1,8 +1,9 @@
 /** The cluster that is backed up: its members, and what tells which history they have. */
 
 import { hashTimeoutMs } from '../base/store-hashes.ts';
-import { CallError, isReplicaRefusal } from '../client/call-error.ts';
+import { CallError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
+import { currentHeader } from '../client/current-revision.ts';
 import { exitCodes, Failure } from '../ctl/failure.ts';
 import type { Call } from '../ctl/session/command.ts';
 import type { Session } from '../ctl/session/session.ts';
@@ -186,20 +187,4 @@ async function originAt(
 /** Swallows a server's refusal, and rethrows the lack of an answer. */
 export function refusedOnly(error: unknown): undefined {
   if (!(error instanceof CallError) || error.isUnanswered) throw error;
-}
-
-/** Gets the revision with a linearizable read. */
-export async function currentRevision(connection: Connection, answerMs: number): Promise<number> {
-  return (await currentHeader(connection, answerMs))?.revision ?? 0;
-}
-
-/** The header of a linearizable read. */
-export async function currentHeader(connection: Connection, answerMs: number) {
-  const request = { key: Uint8Array.of(0), countOnly: true };
-  const deadline = Date.now() + answerMs;
-  const { header } = await connection.call(methods.KV.Range, request, deadline).catch((error) => {
-    if (!isReplicaRefusal(error)) throw error;
-    return connection.call(methods.Replica.ReplicaState, {}, deadline);
-  });
-  return header;
 }

@@ -1,16 +1,21 @@
-import { currentRevision } from '../backup/source.ts';
-import { changeLine, type ReceivedChange } from '../backup/stream/changes-file.ts';
-import { ClusterReplaced } from '../backup/stream/member-choice.ts';
 import type { Clock } from '../base/clock.ts';
 import { Code } from '../proto/errors.ts';
 import { methods } from '../proto/generated/descriptors.ts';
 import type { WatchRequestInit, WatchResponse } from '../proto/generated/etcdserverpb.ts';
+import type { HistoryChange } from '../proto/history-change.ts';
 import { CallError, hasEtcdError, received } from './call-error.ts';
 import { busyBytesMin, windowBytes } from './channel.ts';
 import type { Connection } from './connection.ts';
+import { currentRevision } from './current-revision.ts';
 import { inBatches } from './in-batches.ts';
 import { messageBytesMax, WatchMode } from './watch-mode.ts';
 import { slicedWatch, unsliced } from './watch-slices.ts';
+
+export type ReceivedChange = HistoryChange & {
+  readonly atMs: number;
+  readonly isLate: boolean;
+  readonly sinceMs?: number | undefined;
+};
 
 /** All changes of one revision; each revision follows the one before. */
 export type Revision = {
@@ -53,6 +58,11 @@ export class SeriesEnded extends Error {
     this.compactRevision = compactRevision;
     this.hasDiverged = hasDiverged;
   }
+}
+
+/** A cluster with another id serves at the endpoints, as it does after an in-place restore. */
+export class ClusterReplaced extends Error {
+  override readonly name = 'ClusterReplaced';
 }
 
 export type FeedOptions = {
@@ -249,8 +259,8 @@ export class ChangeFeed {
    */
   *#overlap(found: Changes, atMs: number): Iterable<FeedNews> {
     const { revision, changes, isStored } = this.#position;
-    const known = new Set(changes?.map(changeLine));
-    if (known.size > 0 && !found.every((one) => known.has(changeLine(one)))) {
+    const known = new Set(changes?.map(fingerprintOf));
+    if (known.size > 0 && !found.every((one) => known.has(fingerprintOf(one)))) {
       throw new SeriesEnded(`revision ${revision} is another one than before`, {
         hasDiverged: true,
       });
@@ -443,4 +453,12 @@ class RevisionJoiner {
     this.#open = [];
     return changes.length === 0 ? [] : [changes];
   }
+}
+
+/** Equal changes give equal texts, whenever they were received. */
+function fingerprintOf(change: HistoryChange): string {
+  const { key, value, modRevision, createRevision, version, lease, isDeleted } = change;
+  const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
+  const put = isDeleted ? [] : [text(value), createRevision, version, lease];
+  return [text(key), modRevision, ...put].join();
 }

@@ -1,6 +1,7 @@
 /** A watch shows neither TTLs nor leases without keys, so they are read from the source's list. */
-import { currentHeader, deadlineOf } from '../backup/source.ts';
+import { deadlineOf } from '../backup/source.ts';
 import type { Connection } from '../client/connection.ts';
+import { currentHeader } from '../client/current-revision.ts';
 import { methods } from '../proto/generated/descriptors.ts';
 import type { StepInit } from '../proto/generated/replicapb.ts';
 import type { Sides } from './sides.ts';

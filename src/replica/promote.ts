@@ -2,10 +2,10 @@
  * A promotion is one log entry, and all before it only reads or can be repeated. So after a crash
  * or a lost answer the command is simply run again.
  */
-import { currentRevision } from '../backup/source.ts';
 import { plural } from '../base/text/plural.ts';
 import { CallError } from '../client/call-error.ts';
 import type { Connection } from '../client/connection.ts';
+import { currentRevision } from '../client/current-revision.ts';
 import { Code } from '../proto/errors.ts';
 import type { ReplicaRecord } from '../proto/generated/replicapb.ts';
 import { sumOfIds } from '../proto/ids.ts';

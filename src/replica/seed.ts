@@ -6,18 +6,13 @@ import { isNoSpace } from '../backup/restore/no-space.ts';
 import { membersToAsk } from '../backup/save/choose-member.ts';
 import { openBare } from '../backup/save/member-snapshot.ts';
 import { DiskScratch } from '../backup/scratch.ts';
-import {
-  currentRevision,
-  deadlineOf,
-  findMembers,
-  probeMember,
-  type Source,
-} from '../backup/source.ts';
+import { deadlineOf, findMembers, probeMember, type Source } from '../backup/source.ts';
 import { type Log, silentLog } from '../base/log.ts';
 import type { Progress } from '../base/progress.ts';
 import { messageOf } from '../base/text/error-text.ts';
 import { humanBytes } from '../base/text/human-bytes.ts';
 import { CallError, hasEtcdError } from '../client/call-error.ts';
+import { currentRevision } from '../client/current-revision.ts';
 import { badArguments } from '../ctl/failure.ts';
 import { type ClusterView, type MemberView, nameOf } from '../ctl/status/cluster-view.ts';
 import type { DbCall } from '../etcd/db/command.ts';

@@ -2,6 +2,7 @@
 import { utf8Bytes } from '../../base/bytes.ts';
 import { CallError, hasEtcdError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
+import { currentRevision } from '../../client/current-revision.ts';
 import type { MemberView } from '../../ctl/status/cluster-view.ts';
 import {
   type AccessState,
@@ -13,7 +14,7 @@ import {
 import { Code } from '../../proto/errors.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import { type MemberSnapshot, openBare } from '../save/member-snapshot.ts';
-import { currentRevision, deadlineOf, type Source } from '../source.ts';
+import { deadlineOf, type Source } from '../source.ts';
 import type { Work } from '../work.ts';
 
 const { AuthStatus, UserList, UserGet, RoleList, RoleGet } = methods.Auth;

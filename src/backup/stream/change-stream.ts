@@ -1,6 +1,6 @@
 /** Follows a cluster and stores its changes at a destination, as consecutive series. */
 import { noProgress } from '../../base/progress.ts';
-import { ChangeFeed, SeriesEnded } from '../../client/change-feed.ts';
+import { ChangeFeed, ClusterReplaced, SeriesEnded } from '../../client/change-feed.ts';
 import type { Connection } from '../../client/connection.ts';
 import { mentions } from '../../proto/errors.ts';
 import { snapshotFile } from '../destination/backups.ts';
@@ -13,7 +13,7 @@ import type { Source } from '../source.ts';
 import type { Work } from '../work.ts';
 import { AccessRecorder } from './access-recorder.ts';
 import { ChangesWriter } from './changes-writer.ts';
-import { ClusterReplaced, type MemberChoice } from './member-choice.ts';
+import type { MemberChoice } from './member-choice.ts';
 import { seriesSuffix } from './series.ts';
 import { type Before, type Started, startSeries } from './series-start.ts';
 import type { StreamClaim } from './stream-claim.ts';

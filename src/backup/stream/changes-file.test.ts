@@ -5,15 +5,11 @@ import { test } from 'node:test';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { testSeed } from '../../../test/support/seed.ts';
 import { seededRandom } from '../../base/random.ts';
+import type { ReceivedChange } from '../../client/change-feed.ts';
 import { DamagedBackup } from '../destination/backups.ts';
 import { encryptionWith } from '../destination/encryption.ts';
 import type { Store } from '../destination/store.ts';
-import {
-  type ChangesContents,
-  decodeChanges,
-  type ReceivedChange,
-  writeChanges,
-} from './changes-file.ts';
+import { type ChangesContents, decodeChanges, writeChanges } from './changes-file.ts';
 
 const put: ReceivedChange = {
   key: Buffer.from('grüße\u2028\n"'),

@@ -12,7 +12,8 @@
  * an unknown time before that, and after `since` if given. An encrypted file has the same lines.
  */
 import { buffer } from 'node:stream/consumers';
-import type { HistoryChange } from '../../etcd/db/restore/later-history.ts';
+import type { ReceivedChange } from '../../client/change-feed.ts';
+import type { HistoryChange } from '../../proto/history-change.ts';
 import { formatId } from '../../proto/ids.ts';
 import { DamagedBackup } from '../destination/backups.ts';
 import {
@@ -31,12 +32,6 @@ import { type ChangesFile, changesFileName } from './series.ts';
 
 const format = 'etcd-ts changes 1';
 
-export type ReceivedChange = HistoryChange & {
-  readonly atMs: number;
-  readonly isLate: boolean;
-  readonly sinceMs?: number | undefined;
-};
-
 export type ChangesHeader = {
   readonly clusterId: string;
   readonly series: string;
@@ -50,11 +45,6 @@ export type ChangesContents = ChangesHeader & {
   readonly leaseTtls: ReadonlyMap<bigint, number>;
   readonly changes: readonly ReceivedChange[];
 };
-
-/** Encodes a change without its receive time, so that equal changes compare equal. */
-export function changeLine(change: HistoryChange): string {
-  return JSON.stringify(changeFields(change));
-}
 
 function changeFields(change: HistoryChange): Fields {
   const { key, modRevision, isDeleted } = change;

@@ -1,14 +1,10 @@
+import { ClusterReplaced } from '../../client/change-feed.ts';
 import type { Connection } from '../../client/connection.ts';
 import { type ClusterView, type MemberView, nameOf } from '../../ctl/status/cluster-view.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import { formatId } from '../../proto/ids.ts';
 import { membersToAsk } from '../save/choose-member.ts';
 import { findMembers, type MemberProbe, probeMember, type Source } from '../source.ts';
-
-/** A cluster with another id serves at the endpoints, as it does after an in-place restore. */
-export class ClusterReplaced extends Error {
-  override readonly name = 'ClusterReplaced';
-}
 
 /** The number of concurrent lease queries. */
 const leasesAtOnce = 16;

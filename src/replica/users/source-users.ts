@@ -2,9 +2,10 @@
 import { AccessReader, isUnimplemented, versionOf } from '../../backup/access/access-reader.ts';
 import { membersToAsk } from '../../backup/save/choose-member.ts';
 import { DiskScratch } from '../../backup/scratch.ts';
-import { currentHeader, deadlineOf, findMembers, type Source } from '../../backup/source.ts';
+import { deadlineOf, findMembers, type Source } from '../../backup/source.ts';
 import { utf8Text } from '../../base/bytes.ts';
 import type { Connection } from '../../client/connection.ts';
+import { currentHeader } from '../../client/current-revision.ts';
 import {
   type AccessState,
   type AccessVersion,

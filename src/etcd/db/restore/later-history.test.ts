@@ -1,12 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { HistoryChange } from '../../../proto/history-change.ts';
 import { etcdRevisionKey, parseEtcdRevisionKey } from '../../state/mvcc/revision.ts';
-import {
-  type HistoryChange,
-  HistoryMismatchError,
-  type LaterHistory,
-  withLaterHistory,
-} from './later-history.ts';
+import { HistoryMismatchError, type LaterHistory, withLaterHistory } from './later-history.ts';
 
 const none = { value: Buffer.alloc(0), createRevision: 0, version: 0, lease: 0n };
 

@@ -1,5 +1,6 @@
 import { equalBytes } from '../../../base/bytes.ts';
 import { encodeLease } from '../../../proto/generated/leasepb.ts';
+import type { HistoryChange } from '../../../proto/history-change.ts';
 import {
   keyOf,
   keyValueOverheadBytesMax,
@@ -10,17 +11,6 @@ import { etcdRevisionKey, parseEtcdRevisionKey } from '../../state/mvcc/revision
 import type { WriteTxn } from '../../storage/backend/backend.ts';
 import { attachedLeases, leaseIdBytes } from '../../storage/backend/lease-keys.ts';
 import { DbRefusal } from '../../storage/data-dir/refusal.ts';
-
-/** A change as a watch reports it. A deletion uses only the first three fields. */
-export type HistoryChange = {
-  readonly key: Uint8Array;
-  readonly modRevision: number;
-  readonly isDeleted: boolean;
-  readonly value: Uint8Array;
-  readonly createRevision: number;
-  readonly version: number;
-  readonly lease: bigint;
-};
 
 /** Moves the end of the restored history to before or after the end of the snapshot. */
 export type LaterHistory = {
