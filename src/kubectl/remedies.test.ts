@@ -20,7 +20,7 @@ async function formed(spec = {}) {
   const operator = new Operator(world);
   await operator.settle();
   const nodeOf = (name: string) =>
-    world.nodes.all.get(world.instances.get(name)?.nodeName ?? '') ?? assert.fail();
+    world.nodes.all.get(world.pods.get(name)?.nodeName ?? '') ?? assert.fail();
   const wait = async (minutes: number) => {
     for (let pass = 0; pass < minutes * 2; pass += 1) {
       world.tick(30_000);
@@ -39,14 +39,14 @@ async function plugin(world: World, line: string): Promise<string> {
     status: { ...world.cluster.status, observedGeneration: 1 },
   };
   api.store(resources.etcdCluster, stored);
-  for (const [name, instance] of world.instances) {
-    const pod = {
+  for (const [name, pod] of world.pods) {
+    const object = {
       metadata: { namespace, name: `${name}-0`, labels: memberLabels(world.cluster, name) },
       status: {
-        conditions: [{ type: 'Ready', status: world.isReady(instance) ? 'True' : 'False' }],
+        conditions: [{ type: 'Ready', status: world.isReady(pod) ? 'True' : 'False' }],
       },
     };
-    api.store(resources.pod, pod);
+    api.store(resources.pod, object);
   }
   const said: unknown[] = [];
   const write = (text: unknown) => void said.push(text);

@@ -12,9 +12,9 @@ import {
   clusterOf,
   hashOf,
   inputOf,
-  instanceOf,
   type MemberOptions,
   observedOf,
+  podOf,
   startMs,
   templateOf,
 } from '../../test/support/operator/operator-fixtures.ts';
@@ -32,7 +32,7 @@ import type { MemberStatus } from './api/etcd-cluster.ts';
 import { stateOf } from './core/derive-state.ts';
 import type { MemberTls } from './core/member-plan.ts';
 import type { ObservedNode } from './core/observed/placement.ts';
-import type { ObservedInstance } from './core/observed.ts';
+import type { ObservedPod } from './core/observed.ts';
 import type { ObservedTakeover } from './features/takeover/observed.ts';
 import { oldMembersOf, withClaims } from './features/takeover/old-members.ts';
 import type { Progress } from './features/takeover/progress.ts';
@@ -40,7 +40,7 @@ import { tls as tlsFeature } from './features/tls/feature.ts';
 
 const one = clusterOf({ size: 1 }, formed);
 const three = clusterOf({ size: 3 }, formed);
-const outdated = { workload: { templateHash: 'old' }, instance: { templateHash: 'old' } };
+const outdated = { workload: { templateHash: 'old' }, pod: { templateHash: 'old' } };
 const waiting = (reason: string) =>
   ({ isReady: false, container: { state: 'waiting', reason } }) as const;
 
@@ -58,7 +58,7 @@ function nodes(names: string, changes: Readonly<Record<string, Partial<ObservedN
 
 const on = (nodeName: string, more: MemberOptions = {}): MemberOptions => ({
   ...more,
-  instance: { nodeName, ...more.instance },
+  pod: { nodeName, ...more.pod },
 });
 
 testRows([
@@ -74,7 +74,7 @@ testRows([
     byName(
       on('a1'),
       on('a1'),
-      on('b1', { ...outdated, report: false, instance: { templateHash: 'old', isReady: false } }),
+      on('b1', { ...outdated, report: false, pod: { templateHash: 'old', isReady: false } }),
     ),
     'wait: main-2 is not restarted: node b1 is cordoned, and no other node can take its pod and volume',
     nodes('b1', {
@@ -88,7 +88,7 @@ for (const [claim, isReady] of [
   ['a second voter that is not ready yet also waits for the third', false],
 ] as const) {
   test(claim, () => {
-    const second = { ...outdated, instance: { ...outdated.instance, isReady } };
+    const second = { ...outdated, pod: { ...outdated.pod, isReady } };
     const passes = new Passes({ size: 2 }, byName({}, second));
     // An update that has begun goes before the scaling, and this restart has not taken effect.
     assert.equal(doing(passes.after(0)), 'ensure-member main-1');
@@ -105,7 +105,7 @@ test('a ready founder is not restarted while another founder has no workload', (
     report: false,
     workload: { templateHash: 'old', bootstrap },
   } as const;
-  const members = byName(unseen, unseen, { workload: false, instance: false });
+  const members = byName(unseen, unseen, { workload: false, pod: false });
   assert.equal(doing(run(cluster, members)), 'ensure-member main-2');
 });
 
@@ -114,7 +114,7 @@ for (const [claim, origin, minAvailable] of [
   ['volumes that were not adopted do not raise the budget', '', undefined],
 ] as const) {
   test(claim, () => {
-    const kept = { workload: false, instance: false, volume: { origin } } as const;
+    const kept = { workload: false, pod: false, volume: { origin } } as const;
     const { actions } = run(three, byName(kept, kept, kept, kept), { objects: settled(three, 3) });
     const budgets = actions.flatMap((action) =>
       action.kind === 'apply-object' && action.object.kind === 'PodDisruptionBudget'
@@ -130,7 +130,7 @@ test('a refused claim is named before the nodes that do not respond', () => {
   const pending = on('', {
     report: false,
     volume: { state: 'pending', refusal },
-    instance: waiting('Unschedulable'),
+    pod: waiting('Unschedulable'),
   });
   const { status } = run(one, byName(pending), nodes('a1', { a1: { silentSinceMs: startMs } }));
   assert.equal(status.members[0]?.cause, 'Volume');
@@ -139,7 +139,7 @@ test('a refused claim is named before the nodes that do not respond', () => {
 test('the pod of a removed member that keeps new ones out of its zone is named', () => {
   const stuck = on('c1', {
     ...({ listed: false, workload: false, volume: false, report: false } as const),
-    instance: { isBeingDeleted: true, isReady: false, endsByMs: 0 },
+    pod: { isBeingDeleted: true, isReady: false, endsByMs: 0 },
   });
   const more = nodes('a1 a2 b1 c1 c2', { c1: { silentSinceMs: startMs - 3_600_000 } });
   const { status } = run(three, byName(on('a1'), on('a2'), on('b1'), stuck), more);
@@ -154,7 +154,7 @@ test('TLSReady waits for a pod whose workload was created again with other setti
   const verdict = (podTls: MemberTls) => {
     const input = inputOf(
       cluster,
-      observedOf(cluster, byName({ workload: { tls }, instance: { tls: podTls } }), {
+      observedOf(cluster, byName({ workload: { tls }, pod: { tls: podTls } }), {
         tls: { secrets: [...made.secrets.values()], managed: undefined },
       }),
     );
@@ -169,17 +169,17 @@ test('TLSReady waits for a pod whose workload was created again with other setti
 });
 
 /** A member with this spec's template. With `down` it does not answer. */
-function running(spec: object, down?: Partial<ObservedInstance>): MemberOptions {
+function running(spec: object, down?: Partial<ObservedPod>): MemberOptions {
   const template = templateOf(clusterOf(spec));
   const templateHash = hashOf(clusterOf(spec));
   return {
     workload: { template, templateHash, image: template.image },
-    instance: { templateHash, isReady: down === undefined, ...down },
+    pod: { templateHash, isReady: down === undefined, ...down },
     ...(down && { report: false }),
   };
 }
 
-const ended = (exitCode: number): Partial<ObservedInstance> => ({
+const ended = (exitCode: number): Partial<ObservedPod> => ({
   container: { state: 'terminated', reason: 'Error', exitCode },
   lastEnd: `Error (exit code ${exitCode})`,
   restartCount: 2,
@@ -217,10 +217,10 @@ function takingOver(...names: readonly string[]) {
   const members = { ...byName({}, {}), ...Object.fromEntries(names.map((name) => [name, ofOld])) };
   const passes = new Passes({ size: 2 }, members);
   // Those in `down` do not answer. Returns the old members that the status advises giving up.
-  return (seconds: number, down: Record<string, Partial<ObservedInstance>>, changed = {}) => {
+  return (seconds: number, down: Record<string, Partial<ObservedPod>>, changed = {}) => {
     const oldMembers = names.map((name) => ({
       ...{ name, peerUrl: addressOf(one, name).peerUrl, volumeName: name, loss: undefined },
-      instance: { ...instanceOf(name, ''), ...down[name] },
+      pod: { ...podOf(name, ''), ...down[name] },
     }));
     passes.more = { oldMembers };
     const silent = Object.keys(down).map((name) => [name, { ...ofOld, report: false }]);
@@ -241,7 +241,7 @@ test('the status does not advise giving up an old member that cannot be removed'
   const down = { 'old-0': waiting('ImagePullBackOff') };
   after(0, down);
   assert.deepEqual(after(3_600, down), ['old-0']);
-  const unready = { 'main-1': { instance: { isReady: false } } };
+  const unready = { 'main-1': { pod: { isReady: false } } };
   after(1, down, unready);
   assert.deepEqual(after(3_600, down), []);
 });
@@ -252,7 +252,7 @@ function withNewClaim(id: bigint) {
   const cluster = clusterOf({ size: 1 }, { status: { clusterID: 'c1', members } });
   const { peerUrl } = addressOf(cluster, 'old-0');
   const source = { name: 'old', uid: 'set', members: [{ peerUrl, claimUid: 'before' }] };
-  const old = { id, workload: false, volume: false, instance: false } as const;
+  const old = { id, workload: false, volume: false, pod: false } as const;
   const input = inputOf(cluster, observedOf(cluster, { 'main-0': {}, 'old-0': old }));
   const seen: ObservedTakeover = {
     statefulSet: { metadata: { uid: 'set' } },
@@ -285,7 +285,7 @@ test('a cut-off learner does not make the ready only voter of a growing cluster 
   const learner = {
     listed: { isLearner: true },
     report: { isLearner: true, leader: 0n, memberList: undefined },
-    instance: { isReady: false },
+    pod: { isReady: false },
   };
   const { status } = run(clusterOf({ size: 5 }, formed), byName({ report: false }, learner));
   assert.equal(status.phase, 'Degraded');

@@ -32,17 +32,17 @@ const healthy3 = { 'main-0': {}, 'main-1': {}, 'main-2': {} };
 const newer = clusterOf({ size: 3, version: 'v0.9.1' }, formed);
 const updated: MemberOptions = {
   workload: { templateHash: hashOf(newer) },
-  instance: { templateHash: hashOf(newer) },
+  pod: { templateHash: hashOf(newer) },
 };
 const outdated: MemberOptions = {
   workload: { templateHash: hashOf(three) },
-  instance: { templateHash: hashOf(three) },
+  pod: { templateHash: hashOf(three) },
 };
-const lost: MemberOptions = { volume: false, instance: false };
-const gone: MemberOptions = { workload: false, volume: false, instance: false };
+const lost: MemberOptions = { volume: false, pod: false };
+const gone: MemberOptions = { workload: false, volume: false, pod: false };
 const leftBehind: MemberOptions = { listed: false, report: false };
 const down: MemberOptions = {
-  instance: { isReady: false, container: { state: 'waiting', reason: 'ContainerCreating' } },
+  pod: { isReady: false, container: { state: 'waiting', reason: 'ContainerCreating' } },
   report: false,
 };
 const withVolumes = (volume: Partial<ObservedVolume>): Record<string, MemberOptions> =>
@@ -80,8 +80,8 @@ const rows: readonly Row[] = [
     'founders start together once their volumes exist',
     clusterOf({ size: 2 }, { status: { phase: 'Creating' } }),
     {
-      'main-0': { listed: false, workload: false, instance: false },
-      'main-1': { listed: false, workload: false, instance: false },
+      'main-0': { listed: false, workload: false, pod: false },
+      'main-1': { listed: false, workload: false, pod: false },
     },
     'ensure-member main-0, ensure-member main-1',
     { leader: 0n },
@@ -91,8 +91,8 @@ const rows: readonly Row[] = [
     clusterOf({ size: 1 }),
     {
       'main-0': { listed: false, report: false },
-      'main-1': { listed: false, workload: false, instance: false },
-      'main-2': { listed: false, workload: false, instance: false },
+      'main-1': { listed: false, workload: false, pod: false },
+      'main-2': { listed: false, workload: false, pod: false },
     },
     'ensure-member main-1, ensure-member main-2',
   ],
@@ -148,7 +148,7 @@ const rows: readonly Row[] = [
     clusterOf({ size: 5 }, formed),
     {
       ...healthy3,
-      'main-3': { listed: false, workload: false, instance: false, volume: { isRetained: true } },
+      'main-3': { listed: false, workload: false, pod: false, volume: { isRetained: true } },
     },
     'add-learner main-4',
   ],
@@ -161,7 +161,7 @@ const rows: readonly Row[] = [
   [
     'a learner that has its volume gets its process',
     clusterOf({ size: 4 }, formed),
-    { ...healthy3, 'main-3': learner({ workload: false, instance: false, listed: { name: '' } }) },
+    { ...healthy3, 'main-3': learner({ workload: false, pod: false, listed: { name: '' } }) },
     'ensure-member main-3',
   ],
   [
@@ -173,7 +173,7 @@ const rows: readonly Row[] = [
   [
     'a learner that has caught up is promoted, ready or not',
     clusterOf({ size: 4 }, formed),
-    { ...healthy3, 'main-3': learner({ instance: { isReady: false } }) },
+    { ...healthy3, 'main-3': learner({ pod: { isReady: false } }) },
     'promote-member main-3',
   ],
   [
@@ -242,19 +242,19 @@ const rows: readonly Row[] = [
   [
     'the volume of a stopped, removed member is deleted',
     scalingDown,
-    { ...healthy3, 'main-3': { ...leftBehind, workload: false, instance: false } },
+    { ...healthy3, 'main-3': { ...leftBehind, workload: false, pod: false } },
     'delete-volume main-3',
   ],
   [
     'the claim of a member that the operator has not removed may hold newer data, and is kept',
     scalingDown,
-    { ...healthy3, 'main-4': { ...leftBehind, workload: false, instance: false } },
+    { ...healthy3, 'main-4': { ...leftBehind, workload: false, pod: false } },
     'retain-volume main-4',
   ],
   [
     'the volume of a removed member is kept if the policy says so',
     clusterOf({ size: 3, storageSpec: { retentionPolicy: { whenScaled: 'Retain' } } }, formed),
-    { ...healthy3, 'main-3': { ...leftBehind, workload: false, instance: false } },
+    { ...healthy3, 'main-3': { ...leftBehind, workload: false, pod: false } },
     'retain-volume main-3',
   ],
   // ---- lost volumes and workloads
@@ -315,7 +315,7 @@ const rows: readonly Row[] = [
   [
     'a deleted workload is recreated on its volume',
     three,
-    { ...healthy3, 'main-1': { workload: false, instance: false } },
+    { ...healthy3, 'main-1': { workload: false, pod: false } },
     'ensure-member main-1',
   ],
   [
@@ -323,8 +323,8 @@ const rows: readonly Row[] = [
     three,
     {
       'main-0': {},
-      'main-1': { workload: false, instance: false },
-      'main-2': { workload: false, instance: false },
+      'main-1': { workload: false, pod: false },
+      'main-2': { workload: false, pod: false },
     },
     'ensure-member main-1',
     { isConfirmed: false, leader: 0n },
@@ -354,7 +354,7 @@ const rows: readonly Row[] = [
       'main-1': outdated,
       'main-2': {
         workload: { templateHash: hashOf(newer) },
-        instance: { templateHash: hashOf(three) },
+        pod: { templateHash: hashOf(three) },
       },
     },
     'wait: the next member waits for main-2: waits for its restart',
@@ -392,7 +392,7 @@ const rows: readonly Row[] = [
       'main-1': {
         ...outdated,
         ...down,
-        instance: { container: { state: 'waiting', reason: 'CrashLoopBackOff' } },
+        pod: { container: { state: 'waiting', reason: 'CrashLoopBackOff' } },
       },
       'main-2': { ...outdated, ...down },
     },
@@ -409,7 +409,7 @@ const rows: readonly Row[] = [
   [
     'a pod in memory is tied to its member before it runs',
     memory({}),
-    { ...healthy3, 'main-1': { workload: { volumeId: '' }, instance: { isGated: true } } },
+    { ...healthy3, 'main-1': { workload: { volumeId: '' }, pod: { isGated: true } } },
     'record-volume main-1',
   ],
   [
@@ -420,7 +420,7 @@ const rows: readonly Row[] = [
       'main-1': {
         workload: { volumeId: 'pod-main-1' },
         volume: { id: 'pod-main-1' },
-        instance: { isGated: true },
+        pod: { isGated: true },
       },
     },
     'start-instance main-1',
@@ -432,7 +432,7 @@ const rows: readonly Row[] = [
       ...healthy3,
       'main-1': {
         volume: { id: 'pod-newer' },
-        instance: { uid: 'pod-newer', isGated: true },
+        pod: { uid: 'pod-newer', isGated: true },
         report: false,
       },
     },
@@ -453,7 +453,7 @@ const rows: readonly Row[] = [
       'main-2': outdated,
       'main-3': {
         workload: { templateHash: hashOf(memory({ version: 'v0.9.1' })) },
-        instance: { templateHash: hashOf(memory({ version: 'v0.9.1' })) },
+        pod: { templateHash: hashOf(memory({ version: 'v0.9.1' })) },
       },
     },
     'remove-member main-2',
@@ -489,7 +489,7 @@ const rows: readonly Row[] = [
         listed: { name: 'foreign', peerUrls: ['http://elsewhere:2380'] },
         workload: false,
         volume: false,
-        instance: false,
+        pod: false,
       },
     },
     'wait: foreign: has no workload',
@@ -497,7 +497,7 @@ const rows: readonly Row[] = [
   [
     'an unready voter is waited for',
     three,
-    { ...healthy3, 'main-2': { instance: { isReady: false } } },
+    { ...healthy3, 'main-2': { pod: { isReady: false } } },
     'wait: main-2: not ready',
   ],
 ];
@@ -515,7 +515,7 @@ test('a workload keeps the birth and the volume of its member when its template 
 
 test('a joining member gets the full member list and state existing', () => {
   const cluster = clusterOf({ size: 4 }, formed);
-  const joining = learner({ workload: false, instance: false, listed: { name: '' } });
+  const joining = learner({ workload: false, pod: false, listed: { name: '' } });
   const { outcome } = run(cluster, { ...healthy3, 'main-3': joining });
   const action = outcome.then === 'act' ? outcome.actions[0] : undefined;
   assert.ok(action?.kind === 'ensure-member');

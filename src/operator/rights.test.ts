@@ -153,7 +153,7 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
       recipe: '',
       record: { version: 0, trusted: [], withdrawn: [] },
     };
-    const instance = { instanceName: 'main-0-0', instanceUid: 'pod' };
+    const pod = { podName: 'main-0-0', podUid: 'pod' };
     return {
       'apply-object': { kind: 'apply-object', object: service, hash: '' },
       'write-secret': { kind: 'write-secret', secret },
@@ -174,9 +174,9 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
         uid,
         volumeId: 'x',
       },
-      'start-instance': { kind: 'start-instance', memberName, ...instance },
-      'refresh-instance': { kind: 'refresh-instance', memberName, atMs: 1, ...instance },
-      'mark-unready': { kind: 'mark-unready', memberName, ...instance },
+      'start-instance': { kind: 'start-instance', memberName, ...pod },
+      'refresh-instance': { kind: 'refresh-instance', memberName, atMs: 1, ...pod },
+      'mark-unready': { kind: 'mark-unready', memberName, ...pod },
       'retain-volume': { kind: 'retain-volume', ...of },
       'set-volume-aside': { kind: 'set-volume-aside', ...of, clusterId: 'c1' },
       'take-volume-back': { kind: 'take-volume-back', ...of },
@@ -185,8 +185,8 @@ async function rightsUsed(t: TestContext): Promise<Rights> {
         kind: 'delete-instance',
         permit: exempt('Removed', { uid }),
         memberName,
-        instanceName: 'main-1-0',
-        instanceUid: 'outdated',
+        podName: 'main-1-0',
+        podUid: 'outdated',
       },
       'delete-volume': { kind: 'delete-volume', ...of },
       'delete-member': {

@@ -176,7 +176,7 @@ async function write(
 
 /** The output of openssl when it connects to the port with a matching client certificate. */
 function openssl(folder: string, port: number): string {
-  const surfaces = ['app', 'peer'].map((surface) => {
+  const answers = ['app', 'peer'].map((surface) => {
     const at = (file: string): string => join(folder, surface, file);
     assert.notEqual(readFileSync(at('ca.crt'), 'utf8'), '');
     const files = ['-CAfile', at('ca.crt'), '-cert', at('tls.crt'), '-key', at('tls.key')];
@@ -188,5 +188,5 @@ function openssl(folder: string, port: number): string {
       return String((error as { readonly stdout?: unknown }).stdout);
     }
   });
-  return surfaces.find((said) => said.includes('Verify return code: 0')) ?? surfaces.join('\n');
+  return answers.find((said) => said.includes('Verify return code: 0')) ?? answers.join('\n');
 }

@@ -52,7 +52,7 @@ export class AssumedCluster {
     this.replica = new AssumedReplica(cluster);
     for (const { name, state, phase } of cluster.status?.members ?? []) {
       const workload = observed.workloads.find(({ memberName }) => memberName === name);
-      const pod = observed.instances.find(({ memberName }) => memberName === name);
+      const pod = observed.pods.find(({ memberName }) => memberName === name);
       // The status is written before a restart, so it may still call that member healthy.
       const isRestarting =
         workload && (pod?.isBeingDeleted !== false || awaitsRestart(pod, workload));
@@ -65,7 +65,7 @@ export class AssumedCluster {
 
   get input(): StepInput {
     const { cluster, nowMs, members } = this;
-    const instances = this.#observed.instances.map((pod) =>
+    const pods = this.#observed.pods.map((pod) =>
       members.running.has(pod.memberName)
         ? { ...pod, isReady: members.hasQuorum && members.isVoter(pod.memberName) }
         : pod,
@@ -74,7 +74,7 @@ export class AssumedCluster {
     // The Jobs that read unused volumes are assumed to find no obstacle.
     const { volumes } = this.#observed;
     const volumeReadings = new Map(volumes.map(({ id }) => [id, { kind: 'empty' } as const]));
-    const assumed = { ...replica, instances, volumeReadings, views: members.views() };
+    const assumed = { ...replica, pods, volumeReadings, views: members.views() };
     const observed = { ...this.#observed, ...assumed, keptData: undefined };
     return { cluster, observed, nowMs, settings: this.#settings };
   }
@@ -118,11 +118,11 @@ export class AssumedCluster {
       case 'end-trial':
         return this.#set({ trial: undefined });
       case 'refresh-instance': {
-        const instances = this.#observed.instances.map((pod) => ({
+        const pods = this.#observed.pods.map((pod) => ({
           ...pod,
           refreshedMs: action.atMs,
         }));
-        return this.#set({ instances });
+        return this.#set({ pods });
       }
       case 'change-access':
         return this.#switchAuthentication(action.change.do === 'enable');
@@ -158,7 +158,7 @@ export class AssumedCluster {
   }
 
   #changeWorkload(action: Extract<PlatformAction, { workloadName: string }>): void {
-    const { workloads, instances } = this.#observed;
+    const { workloads, pods } = this.#observed;
     const workload = workloads.find(({ uid }) => uid === action.uid);
     if (workload === undefined) return;
     switch (action.kind) {
@@ -166,7 +166,7 @@ export class AssumedCluster {
         this.#stop(action.memberName);
         // The pod may have kept another off its node.
         for (const waiting of this.#observed.workloads) {
-          const pod = instances.find(({ memberName }) => memberName === waiting.memberName);
+          const pod = pods.find(({ memberName }) => memberName === waiting.memberName);
           if (pod?.nodeName === '' && pod.uid.startsWith(uidPrefix)) this.#start(waiting);
         }
         return;
@@ -176,7 +176,7 @@ export class AssumedCluster {
         return this.#putWorkload({ ...workload, volumeId: action.volumeId });
       case 'settle-member': {
         const bootstrap = { ...workload.bootstrap, initialClusterState: 'existing' } as const;
-        this.#set({ instances: instances.map((pod) => ({ ...pod, isFounder: false })) });
+        this.#set({ pods: pods.map((pod) => ({ ...pod, isFounder: false })) });
         return this.#putWorkload({ ...workload, bootstrap, isRolling: false });
       }
     }
@@ -206,7 +206,7 @@ export class AssumedCluster {
     const pod = nextPod(this.input, workload, uid, this.#tolerations);
     this.#stop(memberName);
     this.#putWorkload(workload);
-    const { instances } = this.#observed;
+    const { pods } = this.#observed;
     const volumes = this.#observed.volumes.map((volume) =>
       pod.isReady && volume.id === workload.volumeId
         ? ({ ...volume, state: 'bound', awaits: undefined } as const)
@@ -215,20 +215,20 @@ export class AssumedCluster {
     const memory = inMemory
       ? [{ ...readMemoryVolume({}), memberName, name: pod.name, id: pod.uid }]
       : [];
-    this.#set({ instances: [...instances, pod], volumes: [...volumes, ...memory] });
+    this.#set({ pods: [...pods, pod], volumes: [...volumes, ...memory] });
     if (pod.isReady) this.members.start(memberName);
   }
 
   #stop(name: string): void {
-    const { workloads, instances, volumes } = this.#observed;
+    const { workloads, pods, volumes } = this.#observed;
     const isOther = ({ memberName }: { readonly memberName: string }) => memberName !== name;
     // A member that was added by hand has no pod here, and goes on running.
-    if (!instances.every(isOther)) this.members.running.delete(name);
+    if (!pods.every(isOther)) this.members.running.delete(name);
     const isHeld = ({ state }: (typeof volumes)[number]) =>
       state === 'deleting' || isInMemory(this.cluster);
     this.#set({
       workloads: workloads.filter(isOther),
-      instances: instances.filter(isOther),
+      pods: pods.filter(isOther),
       volumes: volumes.filter((volume) => isOther(volume) || !isHeld(volume)),
     });
   }

@@ -1,21 +1,21 @@
 /** The pods of a forecast. Each runs at once, if any node fits its rules. */
 
 import type { ObservedNode } from '../../operator/core/observed/placement.ts';
-import type { ObservedInstance, ObservedWorkload } from '../../operator/core/observed.ts';
+import type { ObservedPod, ObservedWorkload } from '../../operator/core/observed.ts';
 import { hasAntiAffinityConflict, isEligible, matches } from '../../operator/core/scheduling.ts';
 import type { StepInput } from '../../operator/core/step.ts';
-import { readInstance } from '../../operator/kubernetes-client/read-objects.ts';
+import { readPod } from '../../operator/kubernetes-client/read-objects.ts';
 import { podName } from '../../operator/resources/names.ts';
 import { assumedClusterId } from './assumed-members.ts';
 
-type Tolerations = NonNullable<ObservedInstance['tolerations']>;
+type Tolerations = NonNullable<ObservedPod['tolerations']>;
 
 export function nextPod(
   input: StepInput,
   workload: ObservedWorkload,
   uid: string,
   added: Tolerations,
-): ObservedInstance {
+): ObservedPod {
   const { memberName, templateHash, tls, restoreHash, template } = workload;
   // During a rollback the pod has other rules than the manifest.
   const { cluster } = input;
@@ -27,7 +27,7 @@ export function nextPod(
   } as typeof cluster.spec.podTemplate;
   const withRules = { ...cluster, spec: { ...cluster.spec, podTemplate } };
   const nodeName = chooseNode({ ...input, cluster: withRules }, workload);
-  const { waitingSinceMs: _, ...blank } = readInstance({}, false);
+  const { waitingSinceMs: _, ...blank } = readPod({}, false);
   return {
     ...blank,
     ...{ memberName, uid, name: podName(workload.name), templateHash, tls, tolerations },
@@ -46,9 +46,9 @@ export function nextPod(
 
 /** What admission has added to a present pod, and so will add to the next. */
 export function addedTolerations(observed: StepInput['observed']): Tolerations {
-  const [pod] = observed.instances;
+  const [pod] = observed.pods;
   const { template } = observed.workloads.find((one) => one.memberName === pod?.memberName) ?? {};
-  const sent: ObservedInstance['tolerations'] = template?.podTemplate.spec.tolerations;
+  const sent: ObservedPod['tolerations'] = template?.podTemplate.spec.tolerations;
   return pod?.tolerations?.filter(({ key }) => !sent?.some((own) => own.key === key)) ?? [];
 }
 
@@ -56,9 +56,9 @@ export function addedTolerations(observed: StepInput['observed']): Tolerations {
 function chooseNode(input: StepInput, workload: ObservedWorkload): string | undefined {
   const { memberName, volumeId } = workload;
   const { cluster, observed } = input;
-  const present = observed.instances.find((one) => one.memberName === memberName)?.nodeName;
+  const present = observed.pods.find((one) => one.memberName === memberName)?.nodeName;
   if (observed.nodes === undefined) return present || `the node of ${memberName}`;
-  const others = observed.instances.filter((one) => one.memberName !== memberName);
+  const others = observed.pods.filter((one) => one.memberName !== memberName);
   const fitting = [...observed.nodes.values()].filter(
     (node) =>
       isEligible(input, node) &&

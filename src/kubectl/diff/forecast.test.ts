@@ -144,13 +144,13 @@ test('a restore in memory does not wait for the pod of a replaced member on a de
     },
     5,
   );
-  const node = world.nodes.all.get(world.instances.get('main-1')?.nodeName ?? '');
+  const node = world.nodes.all.get(world.pods.get('main-1')?.nodeName ?? '');
   world.nodes.powerOff(node ?? assert.fail('no node'), Infinity);
   for (let tick = 0; tick < 100; tick += 1) {
     await operator.pass();
     world.tick(20_000);
   }
-  assert.ok(world.instances.has('main-1') && !world.workloads.has('main-1'));
+  assert.ok(world.pods.has('main-1') && !world.workloads.has('main-1'));
   const { refusals } = await checkForecast(world, operator, () => world.change({ restore }));
   assert.deepEqual(refusals, []);
 });

@@ -82,7 +82,7 @@ export type PlatformAction =
   | { readonly kind: 'ensure-member'; readonly member: MemberPlan; readonly permit?: Permit }
   /**
    * Makes a founder join instead of found on every later start, and any workload wait for
-   * `ensure-member` before it restarts its instance. This restarts nothing.
+   * `ensure-member` before it restarts its pod. This restarts nothing.
    */
   | ({ readonly kind: 'settle-member' } & WorkloadNamed)
   /** Scales the workload back to exactly one process, without changing its template. */
@@ -91,14 +91,14 @@ export type PlatformAction =
   | ({ readonly kind: 'delete-member'; readonly permit: Permit } & WorkloadNamed)
   /** Merges the volume's identity into the workload's annotations; restarts nothing. */
   | ({ readonly kind: 'record-volume'; readonly volumeId: string } & WorkloadNamed)
-  /** Lets a gated instance run: removes the pod's scheduling gate. */
-  | ({ readonly kind: 'start-instance' } & InstanceNamed)
+  /** Removes a pod's scheduling gate. */
+  | ({ readonly kind: 'start-instance' } & PodNamed)
   /** Deletes an unready pod that its workload should have replaced. One that is ready by then stays. */
-  | ({ readonly kind: 'delete-instance'; readonly permit: Permit } & InstanceNamed)
+  | ({ readonly kind: 'delete-instance'; readonly permit: Permit } & PodNamed)
   /** Annotates a pod with the time, which makes its kubelet refresh the mounted Secrets. */
-  | ({ readonly kind: 'refresh-instance'; readonly atMs: number } & InstanceNamed)
-  /** Takes a silent instance out of the client Service until its kubelet says otherwise. */
-  | ({ readonly kind: 'mark-unready' } & InstanceNamed)
+  | ({ readonly kind: 'refresh-instance'; readonly atMs: number } & PodNamed)
+  /** Takes a silent pod out of the client Service until its kubelet says otherwise. */
+  | ({ readonly kind: 'mark-unready' } & PodNamed)
   | SaveBackup
   | TrialAction
   | Described<PlatformActions>;
@@ -163,7 +163,7 @@ export type EventSubject = {
 export type MemberNamed = { readonly memberName: string; readonly memberId: bigint };
 
 /** The name locates the object; the id guards against a recreated one. */
-type InstanceNamed = Readonly<Record<'memberName' | 'instanceName' | 'instanceUid', string>>;
+type PodNamed = Readonly<Record<'memberName' | 'podName' | 'podUid', string>>;
 type VolumeNamed = ReturnType<typeof volumeNamed>;
 type WorkloadNamed = ReturnType<typeof workloadNamed>;
 

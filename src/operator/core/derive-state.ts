@@ -15,7 +15,7 @@ import {
   leaderOf,
   type MemberReport,
   type Observed,
-  type ObservedInstance,
+  type ObservedPod,
   type ObservedWorkload,
   reportsIn,
 } from './observed.ts';
@@ -56,18 +56,18 @@ export function stateOf(seen: StepInput): ClusterState {
     const workload = observed.workloads.find(isOfMember);
     const volume = volumeOf(observed.volumes.filter(isOfMember), listed, workload, membership);
     const old = observed.oldMembers?.find((one) => one.name === name);
-    const newest = old?.instance ?? newestInstance(observed.instances.filter(isOfMember), workload);
+    const newest = old?.pod ?? newestPod(observed.pods.filter(isOfMember), workload);
     const isNew = !hasFormed || listed?.name === '' || volume?.state === 'pending';
-    const instance = isNew && volume?.refusal === undefined ? withGrace(newest, nowMs) : newest;
+    const pod = isNew && volume?.refusal === undefined ? withGrace(newest, nowMs) : newest;
     const identity = identityOf(input, name);
-    const streamed = openStreamReportOf(observed, instance);
+    const streamed = openStreamReportOf(observed, pod);
     return {
-      ...{ name, listed, workload, volume, instance, view, report, old, identity },
+      ...{ name, listed, workload, volume, pod, view, report, old, identity },
       entry: listed ?? localEntryOf({ name, report, identity, old }, membership),
       isRemoved: list !== undefined && listed === undefined,
       logEnd: streamed ? { term: streamed.lastTerm, index: streamed.lastIndex } : report?.logEnd,
       outage: streamed?.outage,
-      fullVolumeBytes: fullVolumeBytesOf(observed, instance),
+      fullVolumeBytes: fullVolumeBytesOf(observed, pod),
       isLeader: listed !== undefined && leaderId !== 0n && listed.id === leaderId,
       isLearner: listed?.isLearner ?? report?.isLearner ?? false,
       isUpdated: workload !== undefined && isUpdated(cluster, wanted, workload, volume),
@@ -76,7 +76,7 @@ export function stateOf(seen: StepInput): ClusterState {
   const hasQuorumOrElection = hasLeader || electing;
   const around = { membership, tls, term, leaderId, leaderIndex, hasQuorumOrElection };
   const members = judgeMembers(input, facts.sort(byOrdinal), around);
-  const restored = observed.instances.find((one) => one.restored !== undefined)?.restored;
+  const restored = observed.pods.find((one) => one.restored !== undefined)?.restored;
   return {
     ...{ hasFormed, membership, list, members, term, leaderIndex, tls },
     lifecycle: lifecycleOf(input, members, hasFormed),
@@ -112,21 +112,20 @@ function volumeOf(
 }
 
 /** The scheduler refuses every pod until its new claim is bound, which is no trouble at first. */
-function withGrace(instance: ObservedInstance | undefined, nowMs: number) {
-  if (instance === undefined || !isUnschedulable(instance)) return instance;
-  if (nowMs - (instance.waitingSinceMs ?? 0) >= reconcileLimits.bindingMsMax) return instance;
-  return { ...instance, container: { state: 'waiting', reason: 'Pending' }, message: '' } as const;
+function withGrace(pod: ObservedPod | undefined, nowMs: number) {
+  if (pod === undefined || !isUnschedulable(pod)) return pod;
+  if (nowMs - (pod.waitingSinceMs ?? 0) >= reconcileLimits.bindingMsMax) return pod;
+  return { ...pod, container: { state: 'waiting', reason: 'Pending' }, message: '' } as const;
 }
 
 /** A broken stream counts too, because the full volume may have ended the process. */
-function fullVolumeBytesOf({ streams }: Observed, instance: ObservedInstance | undefined) {
-  return streams.find(({ instanceUid }) => instanceUid === instance?.uid)?.last?.fullVolumeBytes;
+function fullVolumeBytesOf({ streams }: Observed, pod: ObservedPod | undefined) {
+  return streams.find(({ podUid }) => podUid === pod?.uid)?.last?.fullVolumeBytes;
 }
 
-function openStreamReportOf({ streams }: Observed, instance: ObservedInstance | undefined) {
-  return streams.find(
-    ({ instanceUid, state }) => instanceUid === instance?.uid && state.kind === 'connected',
-  )?.last;
+function openStreamReportOf({ streams }: Observed, pod: ObservedPod | undefined) {
+  return streams.find(({ podUid, state }) => podUid === pod?.uid && state.kind === 'connected')
+    ?.last;
 }
 
 function hasFormedBefore({ cluster, observed }: StepInput): boolean {
@@ -172,7 +171,7 @@ function memberNames(
 ): Map<string, ListedMember | undefined> {
   const { cluster, observed } = input;
   const names = new Map<string, ListedMember | undefined>();
-  for (const { memberName } of [...observed.workloads, ...observed.instances]) {
+  for (const { memberName } of [...observed.workloads, ...observed.pods]) {
     names.set(memberName, undefined);
   }
   for (const volume of observed.volumes)
@@ -206,13 +205,13 @@ function memberNames(
 }
 
 /** While a pod is replaced two may be seen; the one that runs the workload's template counts. */
-function newestInstance(
-  instances: readonly ObservedInstance[],
+function newestPod(
+  pods: readonly ObservedPod[],
   workload: ObservedWorkload | undefined,
-): ObservedInstance | undefined {
-  const rank = (one: ObservedInstance): number =>
+): ObservedPod | undefined {
+  const rank = (one: ObservedPod): number =>
     Number(!one.isBeingDeleted) * 2 + Number(one.templateHash === workload?.templateHash);
-  return [...instances].sort((a, b) => rank(b) - rank(a))[0];
+  return [...pods].sort((a, b) => rank(b) - rank(a))[0];
 }
 
 function byOrdinal(a: MemberFacts, b: MemberFacts): number {
@@ -251,7 +250,7 @@ function isUnseen(membership: Membership, members: readonly MemberState[]): bool
   // A learner may give no list. The size in the spec would be too large while the cluster grows.
   // A member that has been removed exits cleanly at every start.
   const left = members.filter(
-    ({ instance }) => instance?.container.state !== 'waiting' || !exitsCleanly(instance),
+    ({ pod }) => pod?.container.state !== 'waiting' || !exitsCleanly(pod),
   );
   const known = membership.kind === 'unknown' ? left : membership.members;
   const { length } = known.filter(({ isLearner }) => !isLearner);

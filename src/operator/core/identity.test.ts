@@ -27,7 +27,7 @@ test('the status records each member’s URLs, workload and volume', () => {
 });
 
 test('a deleted workload comes back with the recorded identity', () => {
-  const gone = { listed, workload: false, instance: false, report: false } as const;
+  const gone = { listed, workload: false, pod: false, report: false } as const;
   const { actions } = run(recorded, { ...members, zebra: gone });
   const plan = actions.find((one) => one.kind === 'ensure-member')?.member;
   assert.ok(plan);

@@ -37,18 +37,18 @@ function mayHibernate({ cluster, observed }: StepInput, members: readonly Member
 }
 
 /** A deleted claim lasts only as long as its pod, whether or not that has just answered. */
-function holdsDeletedClaim({ volume, instance, report, verdict }: MemberState): boolean {
-  if (volume?.state !== 'deleting' || instance?.isBeingDeleted !== false) return false;
-  return report !== undefined || (instance.container.state === 'running' && !verdict.nodeProblem);
+function holdsDeletedClaim({ volume, pod, report, verdict }: MemberState): boolean {
+  if (volume?.state !== 'deleting' || pod?.isBeingDeleted !== false) return false;
+  return report !== undefined || (pod.container.state === 'running' && !verdict.nodeProblem);
 }
 
 /** The workloads whose template or pod would found the cluster on an empty disk. */
-export function unsettledFounders({ workloads, instances }: Observed): readonly ObservedWorkload[] {
+export function unsettledFounders({ workloads, pods }: Observed): readonly ObservedWorkload[] {
   return workloads.filter(
     (workload) =>
       !workload.isBeingDeleted &&
       (isFounding(workload) ||
-        instances.some((one) => one.memberName === workload.memberName && one.isFounder)),
+        pods.some((one) => one.memberName === workload.memberName && one.isFounder)),
   );
 }
 

@@ -18,11 +18,11 @@ const nightly = readEtcdBackup({
 
 const waiting = (reason: string) =>
   ({ isReady: false, container: { state: 'waiting', reason } }) as const;
-const lost: MemberOptions = { volume: false, report: false, instance: waiting('Unschedulable') };
+const lost: MemberOptions = { volume: false, report: false, pod: waiting('Unschedulable') };
 const alone = { restartCount: 3, lastOutput: '{"exit-reason":"NoPeer"}' };
 const emptied: MemberOptions = {
   report: false,
-  instance: { ...waiting('CrashLoopBackOff'), ...alone },
+  pod: { ...waiting('CrashLoopBackOff'), ...alone },
 };
 const differing: MemberOptions = { report: { leader: 0n, store: 'alone', alarms: ['CORRUPT'] } };
 const learnerAt = (raftIndex: number): MemberOptions => ({
@@ -30,7 +30,7 @@ const learnerAt = (raftIndex: number): MemberOptions => ({
 });
 const restarted = (agoMs: number): MemberOptions => ({
   report: false,
-  instance: {
+  pod: {
     ...alone,
     isReady: false,
     container: { state: 'running', startedMs: startMs - agoMs },
@@ -73,12 +73,12 @@ for (const [what, ...members] of [
 }
 
 for (const [what, last] of [
-  ['is only silent', { instance: false }],
+  ['is only silent', { pod: false }],
   ['is a learner with a log', learnerAt(7)],
   ['has run for a while since it found no data', restarted(60_000)],
   [
     'still runs on its deleted claim',
-    { volume: { state: 'deleting' }, report: false, instance: { isReady: false } },
+    { volume: { state: 'deleting' }, report: false, pod: { isReady: false } },
   ],
 ] as const) {
   test(`no restore is advised while a member ${what}`, () => {
@@ -94,7 +94,7 @@ for (const [sentence, isLearner, expected] of [
     const joining = { listed: { isLearner } };
     const passes = new Passes({ size: 2 }, { 'main-0': {}, 'main-1': joining });
     passes.after(0);
-    const unbound = { volume: { state: 'pending' }, workload: false, instance: false } as const;
+    const unbound = { volume: { state: 'pending' }, workload: false, pod: false } as const;
     assert.equal(stallOf(passes.after(1, { 'main-0': lost, 'main-1': unbound })), expected);
   });
 }

@@ -60,7 +60,7 @@ export function lossOfAllData(input: PlanInput): Cause | undefined {
 
 /** A pod keeps its deleted claim, and the data on it, for as long as it runs. */
 function isWithoutData(member: MemberState, nowMs: number): boolean {
-  const { verdict, report, volume, workload, instance } = member;
+  const { verdict, report, volume, workload, pod } = member;
   // No recovery starts from a store that differed from a quorum of others.
   if (exitsWithoutData(member, nowMs) || report?.store === 'alone') return true;
   // No leader has reached this learner yet.
@@ -68,8 +68,8 @@ function isWithoutData(member: MemberState, nowMs: number): boolean {
   const holdsClaim =
     volume?.state === 'deleting' &&
     volume.id === workload?.volumeId &&
-    instance?.container.state === 'running' &&
-    !instance.isBeingDeleted &&
+    pod?.container.state === 'running' &&
+    !pod.isBeingDeleted &&
     !verdict.nodeProblem;
   return verdict.state === 'Lost' && report === undefined && !holdsClaim;
 }

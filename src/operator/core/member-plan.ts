@@ -69,7 +69,7 @@ export type MemberPlan = MemberTemplate &
     readonly ordinal: number;
     readonly workloadName: string;
     readonly bootstrap: MemberBootstrap;
-    /** '' for Memory before its instance is known. */
+    /** '' for Memory before its pod is known. */
     readonly volumeId: string;
     /** The name of the volume's claim, if it has one. */
     readonly claimName?: string | undefined;

@@ -147,7 +147,7 @@ export function freeNames(
   const taken = new Set<string>([
     ...observed.takenNames,
     ...observed.volumes.map((volume) => volume.memberName),
-    ...observed.instances.map((instance) => instance.memberName),
+    ...observed.pods.map((pod) => pod.memberName),
     ...state.members.map(({ name }) => name),
   ]);
   const found: string[] = [];

@@ -38,34 +38,34 @@ export function problemOf(
   member: MemberFacts,
   around: Leadership,
 ): Problem | undefined {
-  const { listed, instance, report, workload, outage, old, isRemoved } = member;
-  const silent = { kind: 'Silent', detail: observed.nodes && instance?.nodeName } as const;
-  const isStopped = instance?.isBeingDeleted === false && instance.container.state !== 'running';
+  const { listed, pod, report, workload, outage, old, isRemoved } = member;
+  const silent = { kind: 'Silent', detail: observed.nodes && pod?.nodeName } as const;
+  const isStopped = pod?.isBeingDeleted === false && pod.container.state !== 'running';
   // Without a quorum no member is listed, so the member's own problem is the better reason.
   if (listed === undefined) {
     if (isStopped) return { kind: 'NotRunning' };
     if (isRemoved) return { kind: 'Unlisted' };
-    return instance && !report ? silent : { kind: 'NoQuorum' };
+    return pod && !report ? silent : { kind: 'NoQuorum' };
   }
   // A member that the operator does not run is judged by its report alone. The pod of a deleted
   // workload answers until the garbage collector gets to it.
   if (!workload && !old)
-    return report && !instance ? raftProblemOf(around, report, listed) : { kind: 'NoWorkload' };
+    return report && !pod ? raftProblemOf(around, report, listed) : { kind: 'NoWorkload' };
   if (workload?.isBeingDeleted) return { kind: 'WorkloadDeleted' };
-  if (instance === undefined) return { kind: workload ? 'NoProcess' : 'PodStopped' };
+  if (pod === undefined) return { kind: workload ? 'NoProcess' : 'PodStopped' };
   // Only its node can confirm the end of a pod, and a dead node never does.
-  const isLate = isStuckTerminating(instance, nowMs - reconcileLimits.nodeSilenceMs);
-  if (instance.isBeingDeleted) return { kind: isLate ? 'StopUnconfirmed' : 'Stopping' };
-  if (workload && awaitsRestart(instance, workload)) return { kind: 'AwaitsRestart' };
+  const isLate = isStuckTerminating(pod, nowMs - reconcileLimits.nodeSilenceMs);
+  if (pod.isBeingDeleted) return { kind: isLate ? 'StopUnconfirmed' : 'Stopping' };
+  if (workload && awaitsRestart(pod, workload)) return { kind: 'AwaitsRestart' };
   if (isStopped) return { kind: 'NotRunning' };
   if (report?.isLoading === true) return { kind: 'Loading' };
   // The checks below say more about a member without a leader.
   if (outage && outage !== 'NoLeader') return { kind: outage };
   if (report === undefined) return silent;
-  if (listed.isLearner || instance.isReady || isWronglyAlarmed(report))
+  if (listed.isLearner || pod.isReady || isWronglyAlarmed(report))
     return raftProblemOf(around, report, listed);
   // A member that has just started has no leader either, and that needs no advice.
-  const { container, heldBy } = instance;
+  const { container, heldBy } = pod;
   const hasRun =
     container.state === 'running' && nowMs - container.startedMs >= reconcileLimits.downMsMin;
   const isCutOff = report.leader === 0n && around.leaderId !== 0n && hasRun;

@@ -10,8 +10,7 @@ export function describeProblem(member: MemberState): string {
   const { problem } = member.verdict;
   if (problem === undefined) return '';
   if (problem.kind === 'Node') return describeNodeProblem(member);
-  if (problem.kind === 'NotRunning')
-    return (member.instance && notRunningReason(member.instance)) ?? '';
+  if (problem.kind === 'NotRunning') return (member.pod && notRunningReason(member.pod)) ?? '';
   const sentence: Sentence = sentences[problem.kind];
   return typeof sentence === 'string' ? sentence : sentence(member, problem.detail);
 }
@@ -36,17 +35,17 @@ export function withReason(member: MemberState): string {
  * because without a quorum the only other reason would be that the member is not listed.
  */
 export function unhealthyReason(member: MemberState): string {
-  const { instance, report, volume, workload, verdict } = member;
+  const { pod, report, volume, workload, verdict } = member;
   const problem = describeProblem(member);
   if (isHealthy(member) || isLost(member) || verdict.nodeProblem) return problem;
   const refusal = workload?.refusal ?? volume?.refusal;
   if (refusal !== undefined) return refusal;
-  if (instance === undefined || instance.isBeingDeleted) return problem;
-  const obstacle = notRunningReason(instance);
+  if (pod === undefined || pod.isBeingDeleted) return problem;
+  const obstacle = notRunningReason(pod);
   if (obstacle !== undefined) return obstacle;
   // A crashing process runs briefly between failures; its last failure is still the reason.
-  const isRetrying = report === undefined && !instance.isReady && instance.lastEnd !== '';
-  return isRetrying ? `restarting after: ${lastExitReason(instance)}` : problem;
+  const isRetrying = report === undefined && !pod.isReady && pod.lastEnd !== '';
+  return isRetrying ? `restarting after: ${lastExitReason(pod)}` : problem;
 }
 
 /** `name: reason` for each unhealthy member. */
@@ -58,11 +57,11 @@ export function describeUnhealthy(members: readonly MemberState[]): readonly str
 export function describeMemberProblems({ members }: ClusterState): readonly string[] {
   return describeUnhealthy(
     members.filter(
-      ({ verdict, instance, report }) =>
+      ({ verdict, pod, report }) =>
         (verdict.cause ?? 'Network') !== 'Network' ||
-        instance?.isBeingDeleted ||
-        instance?.container.state === 'terminated' ||
-        (!report && instance?.lastEnd),
+        pod?.isBeingDeleted ||
+        pod?.container.state === 'terminated' ||
+        (!report && pod?.lastEnd),
     ),
   );
 }

@@ -12,20 +12,20 @@ import type { StepInput } from './step.ts';
  */
 export function withoutAbortedBootstrap(input: StepInput): StepInput {
   const { cluster, observed } = input;
-  const { workloads, instances, views } = observed;
+  const { workloads, pods, views } = observed;
   if (!isInMemory(cluster) || formedClusterId(cluster) !== '') return input;
   if (workloads.some(({ bootstrap }) => bootstrap.initialClusterState === 'existing')) return input;
   const keepsPod = (workload: ObservedWorkload): boolean => {
     // `etcd-ts up` records no volume for a member in memory.
     const { volumeId } = workload;
     if (volumeId !== '' && !observed.volumes.some(({ id }) => id === volumeId)) return false;
-    const pod = instances.find(({ memberName }) => memberName === workload.memberName);
+    const pod = pods.find(({ memberName }) => memberName === workload.memberName);
     return (
       pod?.isBeingDeleted === false && !workload.isBeingDeleted && !awaitsRestart(pod, workload)
     );
   };
   const lasting = workloads.filter(keepsPod).map(({ memberName }) => memberName);
-  const founders = [...workloads, ...instances.filter(({ isFounder }) => isFounder)];
+  const founders = [...workloads, ...pods.filter(({ isFounder }) => isFounder)];
   if (founders.every(({ memberName }) => lasting.includes(memberName))) return input;
   const answering = views.filter(
     ({ kind, memberName }) => kind === 'reported' && lasting.includes(memberName),

@@ -9,7 +9,7 @@ import { hasAntiAffinityConflict, isEligible, matches } from './scheduling.ts';
 import type { MemberFacts, MemberState } from './state.ts';
 import type { StepInput } from './step.ts';
 
-type Placed = Pick<MemberFacts, 'instance' | 'volume' | 'report'>;
+type Placed = Pick<MemberFacts, 'pod' | 'volume' | 'report'>;
 
 /** The deleted Node that the volume is local to. Zonal volumes are unaffected. */
 export function deletedNodeOf(
@@ -35,21 +35,18 @@ export function deletedNodeOf(
 }
 
 /** Why a member's node or volume keeps it from serving, until a node returns. */
-export function nodeProblemOf(
-  input: StepInput,
-  { instance, volume }: Placed,
-): NodeProblem | undefined {
+export function nodeProblemOf(input: StepInput, { pod, volume }: Placed): NodeProblem | undefined {
   const { observed } = input;
-  const node = observed.nodes?.get(instance?.nodeName ?? '');
+  const node = observed.nodes?.get(pod?.nodeName ?? '');
   if (node?.silentSinceMs !== undefined) return { kind: 'Silent', node };
-  if (observed.nodes === undefined || volume === undefined || instance?.nodeName !== '')
+  if (observed.nodes === undefined || volume === undefined || pod?.nodeName !== '')
     return undefined;
   const terms = observed.volumeAffinities?.get(volume.id);
   // Without the right to read the volume, only the node that it was made for is known.
   const reaches = (one: ObservedNode): boolean =>
     terms === undefined ? (volume.selectedNode ?? one.name) === one.name : matches(one, terms);
   // No node that returns would help a claim that gets no volume.
-  if (!isUnschedulable(instance) || volume.refusal !== undefined) return undefined;
+  if (!isUnschedulable(pod) || volume.refusal !== undefined) return undefined;
   const near = [...observed.nodes.values()].filter(reaches);
   const ready = near.filter(({ silentSinceMs }) => silentSinceMs === undefined);
   if (ready.length > 0) return crowdingOf(input, ready);
@@ -61,7 +58,7 @@ export function nodeProblemOf(
 function crowdingOf(input: StepInput, near: readonly ObservedNode[]): NodeProblem | undefined {
   const { observed } = input;
   const rivalOn = (node: ObservedNode) =>
-    observed.instances.find((one) => hasAntiAffinityConflict(input, one, node));
+    observed.pods.find((one) => hasAntiAffinityConflict(input, one, node));
   // A cordon ends, so such a node is waited for.
   const rivals = near.filter((one) => isEligible(input, uncordoned(one))).map(rivalOn);
   const [rival] = rivals;

@@ -17,8 +17,8 @@ import type { ObservedAccess } from './observed/users.ts';
  * One snapshot of a cluster, taken by its platform (Kubernetes, or local processes) and
  * the only thing reconcile looks at besides the resource itself. Words are neutral: a *workload*
  * is what keeps one member's process running (a StatefulSet with one replica; a supervised
- * process), a *volume* is its data (a PersistentVolumeClaim; a directory), an *instance* is one
- * life of the process's container (a pod).
+ * process), a *volume* is its data (a PersistentVolumeClaim; a directory), and a *pod* is,
+ * under `etcd-ts up`, one run of that process.
  *
  * Duties of a platform:
  * - Read your own writes: every action this operator has executed must be visible (wait until the
@@ -33,7 +33,7 @@ export interface Observed extends ObservedPlacement {
   readonly workloads: readonly ObservedWorkload[];
   /** Includes Memory volumes, one for each pod (`readMemoryVolume`). */
   readonly volumes: readonly ObservedVolume[];
-  readonly instances: readonly ObservedInstance[];
+  readonly pods: readonly ObservedPod[];
   /**
    * Member names that must not be given to a new member although no volume of this cluster has
    * them: volumes that an earlier cluster of the same name left behind, for example.
@@ -77,7 +77,7 @@ export interface Observed extends ObservedPlacement {
 export type ObservedOldMember = {
   readonly name: string;
   readonly peerUrl: string;
-  readonly instance: ObservedInstance | undefined;
+  readonly pod: ObservedPod | undefined;
   readonly volumeName: string;
   readonly loss: 'VolumeRetained' | 'VolumeLost' | 'StoppedForRecovery' | 'Uninstalled' | undefined;
 };
@@ -110,7 +110,7 @@ export type ObservedWorkload = {
   readonly ordinal: number;
   /** How the member is told to start on an empty disk (see MemberBootstrap). */
   readonly bootstrap: MemberBootstrap;
-  /** The template the workload asks for; the instance may still run an older one. */
+  /** The template the workload asks for; the pod may still run an older one. */
   readonly templateHash: string;
   /** The image that the operator set; '' if unknown. */
   readonly image: string;
@@ -121,11 +121,11 @@ export type ObservedWorkload = {
   /** The requested number of processes; the operator always sets 1. */
   readonly replicas: number;
   /**
-   * The target revision; instances of any other are about to restart. '' means not yet known, and
-   * undefined means that no instance will be restarted.
+   * The target revision; pods of any other are about to restart. '' means not yet known, and
+   * undefined means that no pod will be restarted.
    */
   readonly revision: string | undefined;
-  /** Whether any change of its template restarts the instance, also one that others make. */
+  /** Whether any change of its template restarts the pod, also one that others make. */
   readonly isRolling?: boolean;
   /** Whether it holds a restart back, as one that `kubectl rollout restart` has asked for. */
   readonly isRestartAsked?: boolean;
@@ -142,7 +142,7 @@ export type ObservedWorkload = {
   readonly isBeingDeleted: boolean;
 };
 
-export type ObservedInstance = {
+export type ObservedPod = {
   readonly memberName: string;
   /** The pod's UID; for a process its pid and start time. */
   readonly uid: string;
@@ -163,7 +163,7 @@ export type ObservedInstance = {
   readonly heldBy?: string;
   /** By the API server's clock. Absent on other platforms. */
   readonly createdMs?: number;
-  /** When the instance was created; absent once its process has started. */
+  /** When the pod was created; absent once its process has started. */
   readonly waitingSinceMs?: number;
   readonly restartCount: number;
   /** The last output of the process that most recently exited; '' if none has. */

@@ -3,7 +3,7 @@
 import { type ExitReason, exitReasonField, exitReasons } from '../../base/reports/exit-reason.ts';
 import { shortened } from '../../base/text/shortened.ts';
 import { reconcileLimits } from './limits.ts';
-import type { ObservedInstance, ObservedWorkload } from './observed.ts';
+import type { ObservedPod, ObservedWorkload } from './observed.ts';
 import type { MemberFacts } from './state.ts';
 
 /** Whether the volume still exists and holds data, however damaged. */
@@ -22,7 +22,7 @@ export function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean
   }
   if (listed === undefined) return false;
   // A pod on a dead node holds a deleted claim, and with it the name of the next one.
-  if (volume?.state === 'deleting' && facts.instance !== undefined) return true;
+  if (volume?.state === 'deleting' && facts.pod !== undefined) return true;
   const hasStarted = listed.name !== '' || !listed.isLearner;
   return hasStarted && (isGone || medium === 'Memory');
 }
@@ -31,9 +31,9 @@ export function isVolumeGone(facts: MemberFacts, medium: '' | 'Memory'): boolean
  * Whether the member's claim is deleted but still held by its pod. Until the pod ends, the member
  * serves with all its data and may have the last copy, so one missed answer is no loss.
  */
-export function isOnTerminatingClaim({ instance, report, volume, workload }: MemberFacts): boolean {
-  if (volume?.state !== 'deleting' || (report === undefined && !instance?.isReady)) return false;
-  return instance?.isBeingDeleted === false && volume.id === workload?.volumeId;
+export function isOnTerminatingClaim({ pod, report, volume, workload }: MemberFacts): boolean {
+  if (volume?.state !== 'deleting' || (report === undefined && !pod?.isReady)) return false;
+  return pod?.isBeingDeleted === false && volume.id === workload?.volumeId;
 }
 
 /**
@@ -41,38 +41,38 @@ export function isOnTerminatingClaim({ instance, report, volume, workload }: Mem
  * member on an empty or unreadable disk. One refusal is not enough, because the file system may be
  * mounted late.
  */
-export function endsWith({ workload, instance, report }: MemberFacts, reason: ExitReason): boolean {
-  if (workload === undefined || instance === undefined || report !== undefined) return false;
-  if (instance.isBeingDeleted || instance.container.state === 'running') return false;
-  if (instance.restartCount < reconcileLimits.emptyStartsMin) return false;
-  return exitReasonOf(instance) === reason;
+export function endsWith({ workload, pod, report }: MemberFacts, reason: ExitReason): boolean {
+  if (workload === undefined || pod === undefined || report !== undefined) return false;
+  if (pod.isBeingDeleted || pod.container.state === 'running') return false;
+  if (pod.restartCount < reconcileLimits.emptyStartsMin) return false;
+  return exitReasonOf(pod) === reason;
 }
 
 /**
  * Whether the server keeps exiting because its disk is empty or unreadable, also while it finds no
  * peer to ask. A process that has only just started again is judged by its last run.
  */
-export function exitsWithoutData({ instance, report }: MemberFacts, nowMs: number): boolean {
-  if (instance === undefined || report !== undefined) return false;
-  const { container, restartCount } = instance;
+export function exitsWithoutData({ pod, report }: MemberFacts, nowMs: number): boolean {
+  if (pod === undefined || report !== undefined) return false;
+  const { container, restartCount } = pod;
   if (restartCount < reconcileLimits.emptyStartsMin) return false;
   if (container.state === 'running' && nowMs - container.startedMs >= reconcileLimits.downMsMin)
     return false;
-  return exitReasonOf(instance) !== 'Other';
+  return exitReasonOf(pod) !== 'Other';
 }
 
 /** Whether the server, which has no data yet, last exited because no other member answered it. */
-export function foundNoPeer(instance: ObservedInstance): boolean {
-  return !instance.isReady && exitReasonOf(instance) === 'NoPeer';
+export function foundNoPeer(pod: ObservedPod): boolean {
+  return !pod.isReady && exitReasonOf(pod) === 'NoPeer';
 }
 
 /** The server exits with 0 only when it is told to stop, or learns that it was removed. */
-export function exitsCleanly({ lastEnd }: ObservedInstance): boolean {
+export function exitsCleanly({ lastEnd }: ObservedPod): boolean {
   return lastEnd.endsWith('(exit code 0)');
 }
 
-export function exitsAsRemoved(instance: ObservedInstance, nowMs: number): boolean {
-  return isCrashLooping(instance, nowMs) && exitsCleanly(instance);
+export function exitsAsRemoved(pod: ObservedPod, nowMs: number): boolean {
+  return isCrashLooping(pod, nowMs) && exitsCleanly(pod);
 }
 
 /**
@@ -93,33 +93,30 @@ function withoutRequests(output: string): string {
 const exitReasonPattern = new RegExp(`"${exitReasonField}": ?"(\\w+)"`);
 
 /** Why the server last exited. Nothing in its log counts but the code, and a later release's is `Other`. */
-export function exitReasonOf({ lastOutput }: Pick<ObservedInstance, 'lastOutput'>): ExitReason {
+export function exitReasonOf({ lastOutput }: Pick<ObservedPod, 'lastOutput'>): ExitReason {
   const code = exitReasonPattern.exec(lastOutput)?.[1];
   return exitReasons.find((known) => known === code) ?? 'Other';
 }
 
 /** Whether the process is older than its workload's template, and is about to be replaced. */
-export function awaitsRestart(instance: ObservedInstance, workload: ObservedWorkload): boolean {
+export function awaitsRestart(pod: ObservedPod, workload: ObservedWorkload): boolean {
   if (workload.isRestartAsked) return false;
-  const isOfRevision = (workload.revision ?? instance.revision) === instance.revision;
-  return instance.templateHash !== workload.templateHash || !isOfRevision;
+  const isOfRevision = (workload.revision ?? pod.revision) === pod.revision;
+  return pod.templateHash !== workload.templateHash || !isOfRevision;
 }
 
 /** Whether the workload's controller has seen a change that restarts this pod, and has not deleted it. */
-export function hasOutdatedRevision(
-  instance: ObservedInstance,
-  workload: ObservedWorkload,
-): boolean {
-  if (instance.isBeingDeleted || workload.isBeingDeleted || !workload.revision) return false;
-  return instance.revision !== workload.revision;
+export function hasOutdatedRevision(pod: ObservedPod, workload: ObservedWorkload): boolean {
+  if (pod.isBeingDeleted || workload.isBeingDeleted || !workload.revision) return false;
+  return pod.revision !== workload.revision;
 }
 
 /** Why the process is not running, as kubelet or the server reports it; undefined if it runs. */
-export function notRunningReason(instance: ObservedInstance): string | undefined {
-  const { container, message, heldBy } = instance;
+export function notRunningReason(pod: ObservedPod): string | undefined {
+  const { container, message, heldBy } = pod;
   if (container.state === 'running') return undefined;
   if (heldBy !== undefined) return `waiting: ${heldBy}`;
-  const end = lastExitReason(instance);
+  const end = lastExitReason(pod);
   if (container.state === 'waiting') {
     // Between two starts kubelet only says how long it waits.
     const why = end === '' ? shortened(message, messageMax) : end;
@@ -133,8 +130,8 @@ export function notRunningReason(instance: ObservedInstance): string | undefined
 }
 
 /** Why the process last exited: kubelet's reason, or the process's last log line. */
-export function lastExitReason(instance: ObservedInstance): string {
-  const { lastEnd, lastOutput, restoringSinceMs } = instance;
+export function lastExitReason(pod: ObservedPod): string {
+  const { lastEnd, lastOutput, restoringSinceMs } = pod;
   if (restoringSinceMs !== undefined && !lastEnd.startsWith('OOMKilled')) {
     return fullRestoreError(lastOutput) || lastEnd;
   }
@@ -144,18 +141,18 @@ export function lastExitReason(instance: ObservedInstance): string {
   const output = withoutRequests(lastOutput);
   if (heapPattern.test(output)) return `out of memory: ${memoryAdvice}`;
   if (output.includes(noSpaceCode)) return `its volume is full (${noSpaceCode}): ${spaceAdvice}`;
-  const said = exitReasonOf(instance) === 'NoPeer' ? aloneReason : lastSentence(output);
+  const said = exitReasonOf(pod) === 'NoPeer' ? aloneReason : lastSentence(output);
   return said === '' ? lastEnd : said;
 }
 
 /** Node.js sizes its heap by the limit, and may give up before the kernel does. */
 const heapPattern = /JavaScript heap out of memory|OOMErrorHandler/;
 
-export function isOutOfMemory({ lastEnd, lastOutput }: ObservedInstance): boolean {
+export function isOutOfMemory({ lastEnd, lastOutput }: ObservedPod): boolean {
   return lastEnd.startsWith('OOMKilled') || heapPattern.test(withoutRequests(lastOutput));
 }
 
-export function isDiskFull({ lastOutput }: ObservedInstance): boolean {
+export function isDiskFull({ lastOutput }: ObservedPod): boolean {
   return withoutRequests(lastOutput).includes(noSpaceCode);
 }
 
@@ -210,23 +207,23 @@ function printable(text: string): string {
  * Detects repeated crashes. The restart count includes those of long ago, but kubelet's pause
  * before the next start grows only with crashes in a row.
  */
-export function isCrashLooping(instance: ObservedInstance, nowMs: number): boolean {
-  const { container, restartCount, endedMs = nowMs } = instance;
+export function isCrashLooping(pod: ObservedPod, nowMs: number): boolean {
+  const { container, restartCount, endedMs = nowMs } = pod;
   if (container.state !== 'waiting' || container.reason !== 'CrashLoopBackOff') return false;
   const { crashRestartsMin, backOffMsMin } = reconcileLimits;
   return restartCount >= crashRestartsMin && nowMs - endedMs >= backOffMsMin;
 }
 
 /** Whether the container is down and will not start soon, so that replacing it loses nothing. */
-export function isStuck({ container }: ObservedInstance): boolean {
+export function isStuck({ container }: ObservedPod): boolean {
   return container.state === 'waiting' && lastingReasons.has(container.reason);
 }
 
-export function isUnschedulable({ container }: ObservedInstance): boolean {
+export function isUnschedulable({ container }: ObservedPod): boolean {
   return container.state === 'waiting' && container.reason === 'Unschedulable';
 }
 
-export function cannotPullImage({ container }: ObservedInstance): boolean {
+export function cannotPullImage({ container }: ObservedPod): boolean {
   return container.state === 'waiting' && pullReasons.includes(container.reason);
 }
 
@@ -250,23 +247,20 @@ const lastingReasons: ReadonlySet<string> = new Set([
 ]);
 
 /** Whether a process that is being deleted should have ended by now. */
-export function isStuckTerminating(
-  { endsByMs = Infinity }: ObservedInstance,
-  nowMs: number,
-): boolean {
+export function isStuckTerminating({ endsByMs = Infinity }: ObservedPod, nowMs: number): boolean {
   return nowMs > endsByMs;
 }
 
 /** Whether the founder of a restored cluster may have acknowledged writes. */
-export function mayHaveServed(instance: ObservedInstance): boolean {
-  const { restored, container, restoringSinceMs } = instance;
+export function mayHaveServed(pod: ObservedPod): boolean {
+  const { restored, container, restoringSinceMs } = pod;
   return (
     restored !== undefined || (container.state === 'running' && restoringSinceMs === undefined)
   );
 }
 
 /** A pod on a dead node never ends. Once it is overdue and silent, it is not waited for. */
-export function isRunning({ workload, instance, report }: MemberFacts, nowMs: number): boolean {
+export function isRunning({ workload, pod, report }: MemberFacts, nowMs: number): boolean {
   if (workload !== undefined) return true;
-  return instance !== undefined && (report !== undefined || !isStuckTerminating(instance, nowMs));
+  return pod !== undefined && (report !== undefined || !isStuckTerminating(pod, nowMs));
 }

@@ -3,10 +3,10 @@
 import { type OutageCause, outageReasons } from '../../base/reports/outage.ts';
 import { labelKeys } from '../resources/labels.ts';
 import type { ObservedNode } from './observed/placement.ts';
-import type { MemberView, ObservedInstance } from './observed.ts';
+import type { MemberView, ObservedPod } from './observed.ts';
 
 type Seen = {
-  readonly instance: ObservedInstance | undefined;
+  readonly pod: ObservedPod | undefined;
   readonly view: MemberView | undefined;
 };
 export type Sentence = string | ((member: Seen, detail?: string | number) => string);
@@ -27,9 +27,9 @@ export const sentences = {
   NoProcess: 'no process yet',
   PodStopped: 'its pod has stopped',
   Stopping: 'its process is stopping',
-  StopUnconfirmed: ({ instance }) =>
-    `node ${instance?.nodeName} does not confirm that its process has ended; if the node is permanently lost, ` +
-    `kubectl delete node ${instance?.nodeName} reschedules or replaces the member`,
+  StopUnconfirmed: ({ pod }) =>
+    `node ${pod?.nodeName} does not confirm that its process has ended; if the node is permanently lost, ` +
+    `kubectl delete node ${pod?.nodeName} reschedules or replaces the member`,
   AwaitsRestart: 'waits for its restart',
   Loading: 'is loading a snapshot',
   Unheard: cannotServe('Unheard', 'the network between the peer ports, in both directions'),
@@ -41,7 +41,7 @@ export const sentences = {
     if (view?.kind !== 'unreachable') return 'the operator has not connected to it yet';
     return `does not answer${node ? ` on node ${node}` : ''}: ${view.reason}`;
   },
-  Unready: ({ instance }) => instance?.heldBy ?? 'not ready',
+  Unready: ({ pod }) => pod?.heldBy ?? 'not ready',
   CutOff:
     "has no leader, although the others have one: check the cluster's DNS and the network to their peer port; its log names the error",
   OtherId: 'answers with another member id',
@@ -63,7 +63,7 @@ export type NodeProblem = {
   /** Its silent node, or the last to fall silent of those that reach its volume. */
   readonly node?: ObservedNode | undefined;
   /** The pod whose anti-affinity keeps it off the nodes. */
-  readonly rival?: ObservedInstance;
+  readonly rival?: ObservedPod;
 };
 
 function cannotServe(outage: OutageCause, suspect: string): string {

@@ -20,7 +20,7 @@ const paused = (one: EtcdCluster): EtcdCluster => ({
   ...one,
   metadata: { ...one.metadata, annotations: { 'etcd-ts.dev/reconcile': 'disabled' } },
 });
-const refused = { workload: { refusal: 'no' }, instance: false } as const;
+const refused = { workload: { refusal: 'no' }, pod: false } as const;
 
 const rows: readonly (readonly [string, string, ...Parameters<typeof run>])[] = [
   ['a healthy cluster', 'Ready', cluster, healthy],
@@ -66,7 +66,7 @@ test('a full store that nothing remedies is Stalled after ten minutes', () => {
 
 const crashing = (more: object): MemberOptions => ({
   report: false,
-  instance: {
+  pod: {
     ...{ isReady: false, container: { state: 'waiting', reason: 'CrashLoopBackOff' } },
     ...{ restartCount: 3, endedMs: 0, ...more },
   },
@@ -116,7 +116,7 @@ test('a stall for lack of memory lasts while the process tries again, and ends w
   assert.match(conditionIn(status, 'Stalled')?.message ?? '', /raise spec.podTemplate/);
   assert.equal(status.remedies?.length, 1);
   const old = { templateHash: 'old' };
-  const outdated = { ...again, workload: old, instance: { ...again.instance, ...old } };
+  const outdated = { ...again, workload: old, pod: { ...again.pod, ...old } };
   assert.equal(
     conditionIn(passes.after(1, { 'main-1': outdated }).status, 'Stalled')?.status,
     'False',
@@ -149,7 +149,7 @@ test('a setting that keeps authentication off is Stalled at once, and a missing 
 test('a member that finds no leader beside a quorum points to DNS and the network', () => {
   const alone = {
     ...healthy,
-    'main-2': { report: { leader: 0n, memberList: undefined }, instance: { isReady: false } },
+    'main-2': { report: { leader: 0n, memberList: undefined }, pod: { isReady: false } },
   };
   const reasonAfter = (ms: number) => run(ready, alone, {}, startMs + ms).status.members[2]?.reason;
   assert.equal(reasonAfter(29_000), 'not ready');

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
 import { readNode } from './observed/placement.ts';
-import type { ObservedInstance } from './observed.ts';
+import type { ObservedPod } from './observed.ts';
 import { hasAntiAffinityConflict } from './scheduling.ts';
 import type { StepInput } from './step.ts';
 
@@ -22,7 +22,7 @@ function repelsWith(scope: object, nextTrack = 'blue'): boolean {
   const input = { cluster: onTrack(nextTrack), observed } as unknown as StepInput;
   return hasAntiAffinityConflict(
     input,
-    { memberName: 'main-0', nodeName: 'a' } as ObservedInstance,
+    { memberName: 'main-0', nodeName: 'a' } as ObservedPod,
     node,
   );
 }

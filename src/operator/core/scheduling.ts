@@ -10,7 +10,7 @@ import { labelKeys, memberLabels, selects } from '../resources/labels.ts';
 import { oncePer } from '../resources/memoize.ts';
 import type { MemberTemplate } from './member-plan.ts';
 import type { ObservedNode } from './observed/placement.ts';
-import type { ObservedInstance } from './observed.ts';
+import type { ObservedPod } from './observed.ts';
 import type { MemberState } from './state.ts';
 import type { StepInput } from './step.ts';
 
@@ -26,7 +26,7 @@ const nextPodRules = oncePer(({ cluster, observed }: StepInput) => {
   const { spec } = cluster.spec.podTemplate;
   const tolerations: V1Toleration[] = [...(spec.tolerations ?? [])];
   const nodeSelector: Record<string, string> = { ...spec.nodeSelector };
-  for (const pod of observed.instances) {
+  for (const pod of observed.pods) {
     const workload = observed.workloads.find(({ memberName }) => memberName === pod.memberName);
     if (workload?.templateHash !== pod.templateHash) continue;
     const sent = workload.template?.podTemplate.spec;
@@ -93,12 +93,12 @@ export function reschedulingBlocker(
   member: MemberState,
 ): SchedulingBlocker | undefined {
   const { cluster, observed } = input;
-  const { instance, volume, verdict } = member;
-  const present = observed.nodes?.get(instance?.nodeName ?? '');
-  if (verdict.votes === 'no' || instance === undefined || present === undefined) return undefined;
+  const { pod, volume, verdict } = member;
+  const present = observed.nodes?.get(pod?.nodeName ?? '');
+  if (verdict.votes === 'no' || pod === undefined || present === undefined) return undefined;
   // The taint of a silent node is not for a person to remove, and that node has its own remedy.
   if (verdict.nodeProblem && verdict.votes !== 'yes') return undefined;
-  const others = observed.instances.filter(({ memberName }) => memberName !== member.name);
+  const others = observed.pods.filter(({ memberName }) => memberName !== member.name);
   const suitsTemplate = (node: ObservedNode): boolean =>
     isSelected(input, node) &&
     !others.some((pod) => hasAntiAffinityConflict(input, pod, node, cluster.spec));
@@ -112,7 +112,7 @@ export function reschedulingBlocker(
   const nodeName = present.name;
   // A taint that the present pod tolerates bars the next one only because the template has changed.
   const keys = untoleratedTaints(input, present)
-    .filter((taint) => !tolerates(instance.tolerations ?? [], taint))
+    .filter((taint) => !tolerates(pod.tolerations ?? [], taint))
     .map(({ key }) => key);
   const [key] = keys;
   if (key === undefined || !suitsTemplate(present)) return { nodeName, cause: 'Template' };
@@ -124,7 +124,7 @@ export function reschedulingBlocker(
 /** Whether a required anti-affinity, the pod's or that of `template`, keeps others off `node`. */
 export function hasAntiAffinityConflict(
   { cluster, observed }: StepInput,
-  { memberName, nodeName }: ObservedInstance,
+  { memberName, nodeName }: ObservedPod,
   node: ObservedNode,
   template?: Pick<MemberTemplate, 'podTemplate'>,
 ): boolean {

@@ -9,8 +9,8 @@ import type {
   LogEnd,
   MemberReport,
   MemberView,
-  ObservedInstance,
   ObservedOldMember,
+  ObservedPod,
   ObservedWorkload,
 } from './observed.ts';
 import type { NodeProblem, Problem } from './problem-kinds.ts';
@@ -72,7 +72,7 @@ export type MemberFacts = {
   readonly entry: ListedMember | undefined;
   readonly workload: ObservedWorkload | undefined;
   readonly volume: ObservedVolume | undefined;
-  readonly instance: ObservedInstance | undefined;
+  readonly pod: ObservedPod | undefined;
   readonly view: MemberView | undefined;
   readonly report: MemberReport | undefined;
   /** Undefined for a foreign member. */
@@ -163,8 +163,8 @@ export function isInMemory({ spec }: EtcdCluster): boolean {
 }
 
 /** Whether clients can use the member. A ready pod outweighs an answer that the operator missed. */
-export function isServing({ verdict, instance }: MemberState): boolean {
-  return verdict.state === 'Healthy' || instance?.isReady === true;
+export function isServing({ verdict, pod }: MemberState): boolean {
+  return verdict.state === 'Healthy' || pod?.isReady === true;
 }
 
 /** The first member by rank, and within a rank from the highest ordinal down. */

@@ -11,7 +11,7 @@ import {
 import { Passes } from '../../../test/support/operator/reconcile-rows.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { FailoverRecord } from '../features/failover/rate-limit.ts';
-import { readInstance } from '../kubernetes-client/read-objects.ts';
+import { readPod } from '../kubernetes-client/read-objects.ts';
 import { operatorFeatures } from '../reconcile.ts';
 import type { Observed } from './observed.ts';
 import { planInputOf } from './pass.ts';
@@ -72,13 +72,13 @@ const phases: readonly [string, MemberOptions, string][] = [
   ['a learner', { listed: { isLearner: true } }, 'Learner learner '],
   [
     'a process that cannot start',
-    { instance: { container: { state: 'waiting', reason: 'ErrImagePull' } }, report: false },
+    { pod: { container: { state: 'waiting', reason: 'ErrImagePull' } }, report: false },
     'Pending unknown waiting: ErrImagePull',
   ],
   [
     'a process of `up` that failed, with its cause once',
     {
-      instance: {
+      pod: {
         container: { state: 'terminated', reason: 'exit code 1', exitCode: 1 },
         lastOutput: '{"msg":"failed to start etcd","error":"no space"}\n',
       },
@@ -89,7 +89,7 @@ const phases: readonly [string, MemberOptions, string][] = [
   [
     'a process of `up` that was killed',
     {
-      instance: { container: { state: 'terminated', reason: 'SIGKILL', exitCode: 128 } },
+      pod: { container: { state: 'terminated', reason: 'SIGKILL', exitCode: 128 } },
       report: false,
     },
     'Unhealthy unknown ended: SIGKILL',
@@ -151,7 +151,7 @@ for (const [outage, options, cause, reason] of [
 }
 
 const imageMissing = {
-  instance: {
+  pod: {
     isReady: false,
     container: { state: 'waiting', reason: 'ImagePullBackOff' },
     message: 'Back-off pulling image "x:1"',
@@ -179,7 +179,7 @@ test('the status gives a reason for each member when there is no quorum', () => 
     three,
     {
       'main-0': { ...imageMissing, listed: false },
-      'main-1': { listed: false, report: false, instance: ended },
+      'main-1': { listed: false, report: false, pod: ended },
       'main-2': { listed: false, report: { leader: 0n } },
     },
     { isConfirmed: false, leader: 0n },
@@ -218,7 +218,7 @@ test('one member down is degraded and available', () => {
 });
 
 test('a lost quorum is not available', () => {
-  const down = { report: false, instance: { isReady: false } } as const;
+  const down = { report: false, pod: { isReady: false } } as const;
   const status = statusFor(
     three,
     { 'main-0': {}, 'main-1': down, 'main-2': down },
@@ -232,7 +232,7 @@ test('a lost quorum is not available', () => {
 test('an election is not a lost quorum unless it lasts or too few members answer', () => {
   const followed = (silenceMs: number) => [streamOf('main-1', 2n, 0n, { silenceMs })];
   const leaderless = { isConfirmed: false, leader: 0n } as const;
-  const dead = { ...healthy3, 'main-0': { report: false, instance: { isReady: false } } } as const;
+  const dead = { ...healthy3, 'main-0': { report: false, pod: { isReady: false } } } as const;
   const electing = statusFor(three, dead, { ...leaderless, streams: followed(1_500) });
   assert.equal(electing.phase, 'Degraded');
   assert.equal(condition(electing, 'Available'), 'False Electing');
@@ -247,7 +247,7 @@ test('an election is not a lost quorum unless it lasts or too few members answer
 
 /** Three founders without a leader. Their logs begin with three committed entries. */
 function foundersAt(raftIndex: number): EtcdClusterStatus {
-  const founder = { instance: { isReady: false }, report: { raftIndex } };
+  const founder = { pod: { isReady: false }, report: { raftIndex } };
   const members = { 'main-0': founder, 'main-1': founder, 'main-2': founder };
   return statusFor(clusterOf({ size: 3 }), members, { leader: 0n, isConfirmed: false });
 }
@@ -277,7 +277,7 @@ test('warnings name an even size, a foreign member and an alarm', () => {
   const status = statusFor(clusterOf({ size: 2 }, formed), {
     'main-0': { report: { alarms: ['NOSPACE'] } },
     'main-1': {},
-    other: { listed: { name: 'other' }, workload: false, volume: false, instance: false },
+    other: { listed: { name: 'other' }, workload: false, volume: false, pod: false },
   });
   assert.deepEqual(status.warnings, [
     'member main-0: alarm NOSPACE',
@@ -356,7 +356,7 @@ test('long storage warnings are truncated', () => {
   assert.ok(storageOf(three, [long]).length < 600);
 });
 
-const unready = { ...healthy3, 'main-2': { instance: { isReady: false } } };
+const unready = { ...healthy3, 'main-2': { pod: { isReady: false } } };
 const awaiting: StepOutcome = { then: 'wait', ms: 1, reason: 'WaitingForHealth', message: '' };
 
 function statusAfter(
@@ -389,7 +389,7 @@ for (const [what, statusBefore] of Object.entries(plannedStarts)) {
     assert.equal(condition(starting, 'Degraded'), 'True MembersUnhealthy');
     assert.equal(statusAfter(starting, unready, 58_000).phase, 'Progressing');
     assert.equal(statusAfter(starting, unready, 60_000).phase, 'Degraded');
-    const crashed = { instance: { isReady: false, lastEnd: 'Error (exit code 1)' } };
+    const crashed = { pod: { isReady: false, lastEnd: 'Error (exit code 1)' } };
     assert.equal(statusAfter(starting, { ...unready, 'main-2': crashed }).phase, 'Degraded');
   });
 }
@@ -404,10 +404,10 @@ test('a member that fails on its own makes the cluster Degraded at once', () => 
 test('a pod whose new claim is not bound yet raises a warning only after 30 s, and once', () => {
   const conditions = [{ type: 'PodScheduled', status: 'False', reason: 'Unschedulable' }];
   const pod = { metadata: { creationTimestamp: new Date(startMs) }, status: { conditions } };
-  const { container, waitingSinceMs = 0 } = readInstance(pod, false);
+  const { container, waitingSinceMs = 0 } = readPod(pod, false);
   const joining: MemberOptions = {
     ...{ listed: { isLearner: true, name: '' }, report: false, volume: { state: 'pending' } },
-    instance: { isReady: false, container, waitingSinceMs },
+    pod: { isReady: false, container, waitingSinceMs },
   };
   const passes = new Passes({ size: 4 }, { ...healthy3, 'main-3': joining });
   const warns = (seconds: number) =>

@@ -166,13 +166,13 @@ function phaseOf(input: PlanInput, outcome: StepOutcome): ClusterPhase {
  */
 function isStarting({ cluster, nowMs }: PlanInput, member: MemberState): boolean {
   const { status } = cluster;
-  const { instance } = member;
+  const { pod } = member;
   if (status?.phase !== 'Creating' && status?.phase !== 'Progressing') return false;
   const before = status.members.find(({ name }) => name === member.name);
   if (before === undefined || isLost(member)) return false;
-  const isCurrent = instance?.templateHash === member.workload?.templateHash;
-  if (isCurrent && instance?.isBeingDeleted === false) {
-    if (member.verdict.state === 'Down' || instance.lastEnd !== '') return false;
+  const isCurrent = pod?.templateHash === member.workload?.templateHash;
+  if (isCurrent && pod?.isBeingDeleted === false) {
+    if (member.verdict.state === 'Down' || pod.lastEnd !== '') return false;
   }
   if (!before.isHealthy) {
     return nowMs - Date.parse(before.lastTransitionTime) < reconcileLimits.startingMs;

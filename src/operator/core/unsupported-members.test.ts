@@ -18,7 +18,7 @@ const names = ['main-0', 'main-1', 'main-2'];
 
 function on(image: string): MemberOptions {
   const templateHash = hashOf(clusterOf({ image }));
-  return { workload: { image, templateHash }, instance: { templateHash } };
+  return { workload: { image, templateHash }, pod: { templateHash } };
 }
 
 const allOn = (image: string) => Object.fromEntries(names.map((name) => [name, on(image)]));

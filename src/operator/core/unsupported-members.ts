@@ -22,9 +22,9 @@ export function isUnsupportedImage(input: PlanInput, image: string): boolean {
   const { cluster, observed, settings, state } = input;
   if (settings.ignoresImages) return false;
   if (hasUnsupportedTag(image, settings.defaultImage)) return true;
-  const reported = state.members.flatMap(({ workload, instance }) => {
-    if (workload?.image !== image || instance?.templateHash !== workload.templateHash) return [];
-    const stream = observed.streams.find(({ instanceUid }) => instanceUid === instance.uid);
+  const reported = state.members.flatMap(({ workload, pod }) => {
+    if (workload?.image !== image || pod?.templateHash !== workload.templateHash) return [];
+    const stream = observed.streams.find(({ podUid }) => podUid === pod.uid);
     return stream?.last?.dataFormat ?? [];
   });
   // The status has an earlier report, for the times when no stream is open.

@@ -5,7 +5,7 @@ import type { MemberStatus } from '../api/etcd-cluster.ts';
 import { reconcileLimits } from './limits.ts';
 import { type Leadership, lossOf, problemOf } from './member-problem.ts';
 import { nodeProblemOf } from './node-problem.ts';
-import type { ObservedInstance } from './observed.ts';
+import type { ObservedPod } from './observed.ts';
 import {
   cannotPullImage,
   isDiskFull,
@@ -51,7 +51,7 @@ export function judgeMembers(
 }
 
 function symptomOf({ observed }: StepInput, member: MemberFacts, problem?: Problem): Symptom {
-  const { instance, report, workload, volume, identity } = member;
+  const { pod, report, workload, volume, identity } = member;
   if (problem === undefined) return { state: 'Healthy', cause: undefined };
   if (problem.kind === 'Node') return { state: 'Down', cause: 'Node' };
   const isRefused = workload
@@ -59,12 +59,12 @@ function symptomOf({ observed }: StepInput, member: MemberFacts, problem?: Probl
     : identity && observed.refusedWrites?.some(({ what }) => what.endsWith(` ${member.name}`));
   if (isRefused) return { state: 'Down', cause: 'Admission' };
   if (volume?.refusal !== undefined) return { state: 'Down', cause: 'Volume' };
-  const pod = instance?.isBeingDeleted === false ? instance : undefined;
-  const failure = pod && failureOf(pod);
+  const live = pod?.isBeingDeleted === false ? pod : undefined;
+  const failure = live && failureOf(live);
   if (failure !== undefined) return { state: 'Down', cause: failure };
-  const cause = pod?.heldBy === undefined ? undefined : 'Pod';
+  const cause = live?.heldBy === undefined ? undefined : 'Pod';
   if (report !== undefined) return { state: 'Unready', cause };
-  const mayServe = !(identity ?? member.old) || pod?.isReady;
+  const mayServe = !(identity ?? member.old) || live?.isReady;
   if (mayServe) return { state: 'Unseen', cause: 'Network' };
   // An open stream shows that it has started, also if an answer is missed and kubelet is late.
   return { state: member.logEnd === undefined ? 'Starting' : 'Unready', cause };
@@ -80,26 +80,26 @@ function withHang(
   const mayHang =
     !member.old &&
     (seen.state === 'Starting' || seen.state === 'Unready') &&
-    member.instance?.isBeingDeleted === false &&
-    !member.instance.isReady;
+    member.pod?.isBeingDeleted === false &&
+    !member.pod.isReady;
   const hung = { state: 'Down', cause: seen.cause ?? 'Hang' } as const;
   const symptom = mayHang && hasFailedUpdate(input, member, hasQuorumOrElection) ? hung : seen;
   const sinceMs = sinceOf(input, member, symptom, hasQuorumOrElection);
   return { ...(mayHang && isSilentTooLong(input, member, sinceMs) ? hung : symptom), sinceMs };
 }
 
-function failureOf(instance: ObservedInstance): Verdict['cause'] {
-  const { container, restartCount } = instance;
-  if (cannotPullImage(instance)) return 'Image';
-  if (isUnschedulable(instance)) return 'Scheduling';
+function failureOf(pod: ObservedPod): Verdict['cause'] {
+  const { container, restartCount } = pod;
+  if (cannotPullImage(pod)) return 'Image';
+  if (isUnschedulable(pod)) return 'Scheduling';
   // `etcd-ts up` has no back-off state, and counts planned restarts, which end with 0.
   const crashes =
     container.state === 'terminated'
       ? container.exitCode !== 0 && restartCount >= reconcileLimits.restartsMax
       : container.state === 'waiting' && container.reason === 'CrashLoopBackOff';
-  if (crashes && isDiskFull(instance)) return 'Volume';
-  if (crashes) return isOutOfMemory(instance) ? 'Memory' : 'Crash';
-  return isStuck(instance) ? 'Pod' : undefined;
+  if (crashes && isDiskFull(pod)) return 'Volume';
+  if (crashes) return isOutOfMemory(pod) ? 'Memory' : 'Crash';
+  return isStuck(pod) ? 'Pod' : undefined;
 }
 
 /** Whether the update has given the member up, and its process does no work for the cluster. */
@@ -120,8 +120,8 @@ function hasFailedUpdate(
  * proven template silence is no evidence: a member opens its port only once it has heard a leader.
  */
 function isSilentTooLong(input: StepInput, member: MemberFacts, sinceMs: number): boolean {
-  const { report, logEnd, workload, instance } = member;
-  if ((report ?? logEnd ?? instance?.restoringSinceMs) !== undefined) return false;
+  const { report, logEnd, workload, pod } = member;
+  if ((report ?? logEnd ?? pod?.restoringSinceMs) !== undefined) return false;
   const { deadlineMs } = input.cluster.spec.updateStrategy ?? defaultUpdateStrategy;
   if (input.nowMs - sinceMs < Math.max(deadlineMs, reconcileLimits.downMsMin)) return false;
   return workload?.isAltered === true || isUnproven(input, member);

@@ -16,17 +16,17 @@ import { quorumOf, type Tristate } from './state.ts';
 
 const unready = { isReady: false } as const;
 const crashLoop = { state: 'waiting', reason: 'CrashLoopBackOff' } as const;
-const silent = { report: false, instance: unready } as const;
+const silent = { report: false, pod: unready } as const;
 
 /** Each state has what the operator sees of a voter, and its voting status. */
 const states = {
   answers: [{}, 'yes', 'yes'],
   differs: [{ report: { store: 'alone', alarms: ['CORRUPT'] } }, 'yes', 'no'],
-  suspect: [{ report: { alarms: ['CORRUPT'] }, instance: unready }, 'yes', 'unknown'],
-  stopping: [{ instance: { ...unready, isBeingDeleted: true } }, 'unknown', 'yes'],
+  suspect: [{ report: { alarms: ['CORRUPT'] }, pod: unready }, 'yes', 'unknown'],
+  stopping: [{ pod: { ...unready, isBeingDeleted: true } }, 'unknown', 'yes'],
   silent: [silent, 'unknown', 'unknown'],
   'holds its deleted claim': [{ ...silent, volume: { state: 'deleting' } }, 'unknown', 'unknown'],
-  crashes: [{ ...silent, instance: { ...unready, container: crashLoop } }, 'no', 'unknown'],
+  crashes: [{ ...silent, pod: { ...unready, container: crashLoop } }, 'no', 'unknown'],
   lost: [{ ...silent, volume: false }, 'no', 'no'],
 } as const satisfies Record<string, readonly [MemberOptions, votes: Tristate, hasData: Tristate]>;
 type State = keyof typeof states;

@@ -33,13 +33,13 @@ export function dataOf(
   member: MemberFacts,
   { state, nodeProblem }: Pick<Verdict, 'state' | 'nodeProblem'>,
 ): Tristate {
-  const { report, volume, workload, instance, old, entry } = member;
+  const { report, volume, workload, pod, old, entry } = member;
   if (report !== undefined) {
     if (state === 'Lost') return 'no';
     const isSuspect = report.alarms.includes('CORRUPT') && report.store !== 'as-the-others';
     return isSuspect ? 'unknown' : 'yes';
   }
-  const runs = instance?.container.state === 'running' && !instance.isBeingDeleted && !nodeProblem;
+  const runs = pod?.container.state === 'running' && !pod.isBeingDeleted && !nodeProblem;
   // A running pod holds its deleted claim, and with it the data, until it ends.
   if (state === 'Lost')
     return runs && volume?.state === 'deleting' && volume.id === workload?.volumeId
@@ -65,7 +65,7 @@ export function voteOf(
   members: readonly MemberState[],
   { membership, tls, leaderId }: Leadership,
 ): Tristate {
-  const { name, entry, verdict, report, instance, workload } = member;
+  const { name, entry, verdict, report, pod, workload } = member;
   const isVoter = entry?.isLearner === false;
   if (membership.kind === 'confirmed' && !isVoter) return 'no';
   // A member whose store differs has no data to recover from, but it still votes.
@@ -80,16 +80,16 @@ export function voteOf(
       : report === undefined;
   if (isIdle && staysDown(member, nowMs)) return 'no';
   const isStopping =
-    instance?.isBeingDeleted ||
+    pod?.isBeingDeleted ||
     workload?.isBeingDeleted ||
-    (instance && workload && awaitsRestart(instance, workload));
+    (pod && workload && awaitsRestart(pod, workload));
   const takesPart = report?.memberId === entry?.id && report?.leader === leaderId;
   return isVoter && takesPart && !isStopping ? 'yes' : 'unknown';
 }
 
 /** A pod whose process has not started for long counts, whatever kubelet says. */
 function staysDown(member: MemberState, nowMs: number): boolean {
-  const { isBeingDeleted, waitingSinceMs = Infinity } = member.instance ?? {};
+  const { isBeingDeleted, waitingSinceMs = Infinity } = member.pod ?? {};
   const isLate = !isBeingDeleted && nowMs - waitingSinceMs > reconcileLimits.downMsMin;
   return isLate || cannotStart(member);
 }
@@ -98,11 +98,11 @@ function staysDown(member: MemberState, nowMs: number): boolean {
  * A restart lasts until the next process answers. A pod that a finalizer holds beyond its grace
  * period may never restart, and a process may never answer without a leader.
  */
-function isRestarting({ instance, workload, verdict }: MemberState, nowMs: number): boolean {
+function isRestarting({ pod, workload, verdict }: MemberState, nowMs: number): boolean {
   const isRecent = nowMs - verdict.sinceMs < reconcileLimits.startingMs;
   if (workload !== undefined && verdict.state === 'Starting' && isRecent) return true;
-  if (instance === undefined || workload === undefined || verdict.state === 'Down') return false;
-  return awaitsRestart(instance, workload) && !isStuckTerminating(instance, nowMs);
+  if (pod === undefined || workload === undefined || verdict.state === 'Down') return false;
+  return awaitsRestart(pod, workload) && !isStuckTerminating(pod, nowMs);
 }
 
 export type Voter = Pick<Verdict, 'votes' | 'hasData'> & {
@@ -141,11 +141,11 @@ export function isAlive({ votes, hasData }: Voter): boolean {
 }
 
 /** Whether a different template may fix the member. */
-export function mayNeedNewTemplate({ verdict, instance, old }: MemberState): boolean {
+export function mayNeedNewTemplate({ verdict, pod, old }: MemberState): boolean {
   const { state, cause } = verdict;
   if (old || state === 'Lost' || cause === undefined || cause === 'Network') return false;
   if (cause !== 'Node' && cause !== 'Volume') return true;
-  return instance?.isBeingDeleted === false && isUnschedulable(instance);
+  return pod?.isBeingDeleted === false && isUnschedulable(pod);
 }
 
 /** Whether the member stays down until its template changes, so a restart costs no vote. */

@@ -30,15 +30,15 @@ const SERIES_MAX = 512;
  */
 export class EventRecorder {
   readonly #client: EventClient;
-  readonly #instance: string;
+  readonly #pod: string;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #series = new Map<string, Series>();
   #sequence = 0;
 
-  constructor(client: EventClient, instance: string, clock: Clock, log: Log) {
+  constructor(client: EventClient, pod: string, clock: Clock, log: Log) {
     this.#client = client;
-    this.#instance = instance;
+    this.#pod = pod;
     this.#clock = clock;
     this.#log = log;
   }
@@ -67,7 +67,7 @@ export class EventRecorder {
         metadata: { namespace, name: series.name },
         eventTime: microTime(nowMs),
         reportingController: `etcd-ts.dev/${fieldManager}`,
-        reportingInstance: this.#instance.slice(0, 128),
+        reportingInstance: this.#pod.slice(0, 128),
         type,
         reason,
         action: reason,

@@ -12,7 +12,7 @@ import { quantityValue } from '../api/quantity.ts';
 import { omitUndefined } from '../api/schema.ts';
 import { type ReplacedVolume, readRestored } from '../core/observed/restore.ts';
 import { type KeptVolume, type ObservedVolume, resizeFailureIn } from '../core/observed/storage.ts';
-import type { ObservedInstance, ObservedWorkload } from '../core/observed.ts';
+import type { ObservedPod, ObservedWorkload } from '../core/observed.ts';
 import { providedSize } from '../core/template/volume-growth.ts';
 import { withClaimLocation } from '../resources/destination-access.ts';
 import { restoreContainerName } from '../resources/founder-restore.ts';
@@ -247,11 +247,7 @@ export function readMemoryVolume(pod: V1Pod): ObservedVolume {
 }
 
 /** `isNodeGone`: the pod names a node and no Node object of that name exists. */
-export function readInstance(
-  pod: V1Pod,
-  isNodeGone: boolean,
-  container = containerName,
-): ObservedInstance {
+export function readPod(pod: V1Pod, isNodeGone: boolean, container = containerName): ObservedPod {
   const own = pod.status?.containerStatuses?.find(({ name }) => name === container);
   const before = pod.status?.initContainerStatuses?.find(
     ({ name }) => name === restoreContainerName,
@@ -325,10 +321,7 @@ type ContainerState = NonNullable<
   NonNullable<NonNullable<V1Pod['status']>['containerStatuses']>[number]['state']
 >;
 
-function readContainer(
-  pod: V1Pod,
-  state: ContainerState | undefined,
-): ObservedInstance['container'] {
+function readContainer(pod: V1Pod, state: ContainerState | undefined): ObservedPod['container'] {
   if (state?.running !== undefined) {
     return { state: 'running', startedMs: toMs(state.running.startedAt) };
   }

@@ -10,7 +10,7 @@ import { CopyLimit } from './copy-limit.ts';
 const two = { 'main-0': {}, 'main-1': {} };
 const learner = { listed: { isLearner: true }, report: false } as const;
 const waiting = (reason: string) =>
-  ({ ...learner, instance: { isReady: false, container: { state: 'waiting', reason } } }) as const;
+  ({ ...learner, pod: { isReady: false, container: { state: 'waiting', reason } } }) as const;
 
 /** Clusters that share one limit, each passed over as its platform does it. */
 class Fleet {

@@ -416,12 +416,12 @@ test('only our gate is taken off, and only from that pod', async () => {
   const schedulingGates = [{ name: 'other.dev/gate' }, { name: freshVolumeGate }];
   const pod: V1Pod = { metadata, spec: { containers: [], schedulingGates } };
   bench.written(resources.pod, pod);
-  const start = (instanceUid: string) =>
+  const start = (podUid: string) =>
     bench.actions.execute(cluster, {
       kind: 'start-instance',
       memberName: 'main-0',
-      instanceName: 'main-0-0',
-      instanceUid,
+      podName: 'main-0-0',
+      podUid,
     });
   await start('another');
   assert.equal(bench.calls.length, 0);
@@ -461,7 +461,7 @@ test('a volumeAttributesClassName that the API server drops counts as refused', 
 
 test('an outdated pod is deleted by its UID, at a version at which it was unready', async () => {
   const bench = new Bench();
-  const named = { memberName: 'main-0', instanceName: 'main-0-0', instanceUid: 'pod' };
+  const named = { memberName: 'main-0', podName: 'main-0-0', podUid: 'pod' };
   const permit = exempt('Recovery', undefined);
   const deleteIf = (uid: string, resourceVersion: string, status: string) => {
     const metadata = { namespace: 'db', name: 'main-0-0', uid, resourceVersion };

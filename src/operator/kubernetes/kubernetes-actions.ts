@@ -18,7 +18,7 @@ import {
   KubernetesError,
   nameOf,
 } from '../kubernetes-client/kubernetes-client.ts';
-import { readInstance } from '../kubernetes-client/read-objects.ts';
+import { readPod } from '../kubernetes-client/read-objects.ts';
 import {
   type ObjectName,
   type Resource,
@@ -114,25 +114,16 @@ export class KubernetesActions {
       case 'ensure-member':
         return await this.#ensureMember(cluster, action.member, action.permit);
       case 'mark-unready':
-        return await this.#markUnready(
-          { namespace, name: action.instanceName },
-          action.instanceUid,
-        );
+        return await this.#markUnready({ namespace, name: action.podName }, action.podUid);
       case 'refresh-instance': {
-        const pod = { namespace, name: action.instanceName };
+        const pod = { namespace, name: action.podName };
         const annotations = { [annotationKeys.refreshed]: String(action.atMs) };
-        return await this.#patch(resources.pod, pod, action.instanceUid, { annotations });
+        return await this.#patch(resources.pod, pod, action.podUid, { annotations });
       }
       case 'delete-instance':
-        return await this.#deleteUnready(
-          { namespace, name: action.instanceName },
-          action.instanceUid,
-        );
+        return await this.#deleteUnready({ namespace, name: action.podName }, action.podUid);
       case 'start-instance':
-        return await this.#startInstance(
-          { namespace, name: action.instanceName },
-          action.instanceUid,
-        );
+        return await this.#startPod({ namespace, name: action.podName }, action.podUid);
     }
   }
 
@@ -345,13 +336,13 @@ export class KubernetesActions {
    */
   async #deleteUnready(name: ObjectName, uid: string): Promise<void> {
     const known = this.#cache.known(resources.pod, name) as V1Pod | undefined;
-    if (known?.metadata?.uid !== uid || readInstance(known, false).isReady)
+    if (known?.metadata?.uid !== uid || readPod(known, false).isReady)
       throw new KubernetesError(409, 'Conflict', `pod ${name.name} has changed`);
     await this.#delete(resources.pod, name, uid, known.metadata.resourceVersion);
   }
 
   /** Removes our scheduling gate. The patch's `test` operations pin the pod and the gate. */
-  async #startInstance(name: ObjectName, uid: string): Promise<void> {
+  async #startPod(name: ObjectName, uid: string): Promise<void> {
     const known = this.#cache.known(resources.pod, name) as V1Pod | undefined;
     const gates = known?.spec?.schedulingGates ?? [];
     const at = gates.findIndex((gate) => gate.name === freshVolumeGate);

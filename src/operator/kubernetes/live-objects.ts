@@ -2,7 +2,7 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { recordedMember } from '../core/identity.ts';
 import { isInMemory } from '../core/state.ts';
-import { readInstance } from '../kubernetes-client/read-objects.ts';
+import { readPod } from '../kubernetes-client/read-objects.ts';
 import { type ObjectName, type Resource, resources } from '../kubernetes-client/resources.ts';
 import {
   annotationKeys,
@@ -101,7 +101,7 @@ function servesFrom(cluster: EtcdCluster, { pods }: ClusterObjects, claim: strin
   return pods.some(
     (pod) =>
       belongsTo(cluster, pod) &&
-      readInstance(pod, false).isReady &&
+      readPod(pod, false).isReady &&
       pod.spec?.volumes?.some((volume) => volume.persistentVolumeClaim?.claimName === claim),
   );
 }

@@ -75,7 +75,7 @@ test('what the operator applied is observed as it was planned', () => {
   );
   assert.deepEqual(observed.volumes[0]?.id, 'disk-main-1');
   assert.equal(observed.volumes[0]?.sizeRequest, cluster.spec.storageSpec.volumeSizeRequest);
-  assert.equal(observed.instances[0]?.templateHash, plan.templateHash);
+  assert.equal(observed.pods[0]?.templateHash, plan.templateHash);
   assert.deepEqual(observed.objects[0], {
     kind: 'Service',
     name: 'main',
@@ -95,8 +95,8 @@ test("an earlier cluster's things are not ours, and their names are taken", () =
   });
   const observed = observeObjects(cluster, found);
   assert.deepEqual(observed.takenNames, ['main-0', 'main-4']);
-  const { workloads, volumes, instances } = observed;
-  assert.deepEqual([workloads, volumes, instances], [[], [], []]);
+  const { workloads, volumes, pods } = observed;
+  assert.deepEqual([workloads, volumes, pods], [[], [], []]);
 });
 
 test("a new cluster waits for an earlier one's remains, but not for volumes that were kept", () => {
@@ -142,8 +142,8 @@ for (const [nodes, expected, why] of [
 ] as const) {
   test(`a pod's node is ${why}`, () => {
     const pods = [pod(cluster, 'main-0')];
-    const [instance] = observeObjects(cluster, objects({ pods, nodes })).instances;
-    assert.equal(instance?.isNodeGone, expected);
+    const [seen] = observeObjects(cluster, objects({ pods, nodes })).pods;
+    assert.equal(seen?.isNodeGone, expected);
   });
 }
 
@@ -178,7 +178,7 @@ test('a stream stays with a pod that has gone until the next one has an address'
   const statefulSets = [statefulSet(cluster, 'main-0')];
   const first = {
     memberName: 'main-0',
-    instanceUid: 'pod-main-0',
+    podUid: 'pod-main-0',
     endpoint: 'http://10.0.0.1:2379',
     isRunning: false,
   };
@@ -193,7 +193,7 @@ test('a stream stays with a pod that has gone until the next one has an address'
   next.status = { podIP: '10.0.0.2' };
   const second = {
     memberName: 'main-0',
-    instanceUid: 'pod-2',
+    podUid: 'pod-2',
     endpoint: 'http://10.0.0.2:2379',
     isRunning: false,
   };
@@ -213,7 +213,7 @@ test('the stream goes to the successor of a terminating pod', () => {
   ]) {
     const targets = memberTargets(cluster, objects({ pods }), []);
     assert.deepEqual(
-      targets.map(({ instanceUid }) => instanceUid),
+      targets.map(({ podUid }) => podUid),
       ['pod-2'],
     );
   }
@@ -222,7 +222,7 @@ test('the stream goes to the successor of a terminating pod', () => {
 test('a member without workload and pod is not listened to any more', () => {
   const last = {
     memberName: 'main-0',
-    instanceUid: 'pod-main-0',
+    podUid: 'pod-main-0',
     endpoint: 'http://10.0.0.1:2379',
     isRunning: false,
   };
@@ -234,6 +234,6 @@ test('a pod without the member label is ignored', () => {
   const labels = memberLabels(cluster, 'main-0');
   delete labels[labelKeys.member];
   stray.metadata = { ...stray.metadata, labels };
-  assert.deepEqual(observeObjects(cluster, objects({ pods: [stray] })).instances, []);
+  assert.deepEqual(observeObjects(cluster, objects({ pods: [stray] })).pods, []);
   assert.deepEqual(memberTargets(cluster, objects({ pods: [stray] }), []), []);
 });

@@ -9,9 +9,9 @@ import { readObject } from '../core/apply-objects.ts';
 import type { Observed } from '../core/observed.ts';
 import { isInMemory } from '../core/state.ts';
 import {
-  readInstance,
   readKeptVolumes,
   readMemoryVolume,
+  readPod,
   readReplacedVolumes,
   readVolume,
   readWorkload,
@@ -51,7 +51,7 @@ export function observeObjects(
         ...(isRestartAsked(one, pods) && { isRestartAsked: true }),
       })),
     volumes: [...claims.map(readVolume), ...(isMemory ? pods.map(readMemoryVolume) : [])],
-    instances: pods.map((pod) => readInstance(pod, isNodeGone(pod, found.nodes))),
+    pods: pods.map((pod) => readPod(pod, isNodeGone(pod, found.nodes))),
     nodes: found.nodes,
     takenNames: takenNames(cluster, found),
     replacedVolumes: readReplacedVolumes(found.volumeClaims),
@@ -147,10 +147,10 @@ export function memberTargets(
     const memberName = pod.metadata?.labels?.[labelKeys.member] ?? '';
     const endpoint = clientEndpoint(pod);
     if (endpoint === undefined) continue;
-    const { uid: instanceUid, container } = readInstance(pod, false);
+    const { uid: podUid, container } = readPod(pod, false);
     targets.set(memberName, {
       memberName,
-      instanceUid,
+      podUid,
       endpoint,
       isRunning: container.state === 'running',
     });

@@ -235,20 +235,20 @@ export class LocalCluster implements Platform {
   }
 
   snapshot(): Snapshot {
-    const instances = [...this.#supervisors.values()].map((supervisor) => {
+    const pods = [...this.#supervisors.values()].map((supervisor) => {
       const one = supervisor.observed();
       const resultFile = this.#volumes.resultFileOf(one.memberName);
       return { ...one, restored: this.#planOf(one.memberName)?.restore && restoredIn(resultFile) };
     });
-    const targets = instances.flatMap(({ memberName, uid: instanceUid, container }) => {
+    const targets = pods.flatMap(({ memberName, uid: podUid, container }) => {
       const plan = this.#planOf(memberName);
-      // A dead instance keeps its stream: the break and the refused reconnect are the evidence.
+      // A dead pod keeps its stream: the break and the refused reconnect are the evidence.
       if (plan === undefined || container.state === 'waiting') return [];
       const urls = { endpoint: plan.clientUrl, probesUrl: probesOf(plan) };
-      return [{ memberName, instanceUid, ...urls, isRunning: true }];
+      return [{ memberName, podUid, ...urls, isRunning: true }];
     });
     return {
-      ...{ instances, targets, takenNames: [], keptVolumes: [], foreignObjects: [] },
+      ...{ pods, targets, takenNames: [], keptVolumes: [], foreignObjects: [] },
       objects: this.#state.objects,
       workloads: this.#state.workloads.map(observedWorkload),
       volumes: this.#volumes.observed(),

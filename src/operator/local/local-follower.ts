@@ -31,9 +31,9 @@ export class LocalFollower {
 
   get observed(): ObservedFollower | undefined {
     if (this.#running === undefined) return undefined;
-    const instance = this.#running.supervisor.observed();
-    const report = instance.container.state === 'running' ? this.#report() : undefined;
-    const obstacle = report ? '' : lastExitReason(instance);
+    const pod = this.#running.supervisor.observed();
+    const report = pod.container.state === 'running' ? this.#report() : undefined;
+    const obstacle = report ? '' : lastExitReason(pod);
     return { uid: name, hash: this.#running.hash, obstacle, report };
   }
 

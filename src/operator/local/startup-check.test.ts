@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import type { ObservedInstance } from '../core/observed.ts';
+import type { ObservedPod } from '../core/observed.ts';
 import { StartupCheck } from './startup-check.ts';
 
 function statusOf(phase: string, isAvailable: boolean): EtcdClusterStatus {
@@ -11,31 +11,31 @@ function statusOf(phase: string, isAvailable: boolean): EtcdClusterStatus {
   return { phase, ready: '2/3', conditions, endpoints } as unknown as EtcdClusterStatus;
 }
 
-const instances = (restartCount: number): readonly ObservedInstance[] => {
-  const instance = {
+const pods = (restartCount: number): readonly ObservedPod[] => {
+  const pod = {
     memberName: 'm-0',
     restartCount,
     lastEnd: '',
     lastOutput: 'a\nno such file\n',
   };
-  return [instance as ObservedInstance];
+  return [pod as ObservedPod];
 };
 
 test('startup succeeds when the cluster is complete, or serves and stays incomplete', () => {
   const judge = new StartupCheck(0);
-  assert.equal(judge.judge(statusOf('Creating', false), instances(0), 1_000), undefined);
-  assert.equal(judge.judge(statusOf('Progressing', true), instances(0), 2_000), undefined);
+  assert.equal(judge.judge(statusOf('Creating', false), pods(0), 1_000), undefined);
+  assert.equal(judge.judge(statusOf('Progressing', true), pods(0), 2_000), undefined);
   const serves = { kind: 'serves', clients: 'http://a,http://b', ready: '2/3' };
-  assert.deepEqual(judge.judge(statusOf('Healthy', true), instances(0), 2_100), serves);
-  assert.deepEqual(judge.judge(statusOf('Degraded', true), instances(0), 12_000), serves);
+  assert.deepEqual(judge.judge(statusOf('Healthy', true), pods(0), 2_100), serves);
+  assert.deepEqual(judge.judge(statusOf('Degraded', true), pods(0), 12_000), serves);
 });
 
 test('a crash-looping member is reported as the cause', () => {
   const judge = new StartupCheck(0);
   const status = statusOf('Creating', false);
-  assert.equal(judge.judge(status, instances(2), 5_000), undefined);
+  assert.equal(judge.judge(status, pods(2), 5_000), undefined);
   const cause = 'm-0: no such file';
-  assert.deepEqual(judge.judge(status, instances(3), 6_000), {
+  assert.deepEqual(judge.judge(status, pods(3), 6_000), {
     kind: 'fails',
     cause,
     isOver: true,
@@ -45,7 +45,7 @@ test('a crash-looping member is reported as the cause', () => {
 test('a slow member does not end the run', () => {
   const judge = new StartupCheck(0);
   const status = statusOf('Creating', false);
-  assert.equal(judge.judge(status, instances(0), 299_000), undefined);
+  assert.equal(judge.judge(status, pods(0), 299_000), undefined);
   const answer = { kind: 'fails', cause: 'being formed', isOver: false };
-  assert.deepEqual(judge.judge(status, instances(0), 300_000), answer);
+  assert.deepEqual(judge.judge(status, pods(0), 300_000), answer);
 });

@@ -1,6 +1,6 @@
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import type { ObservedInstance } from '../core/observed.ts';
+import type { ObservedPod } from '../core/observed.ts';
 import { lastExitReason } from '../core/pod-state.ts';
 
 /** What `etcd-ts up -d` waits for. */
@@ -35,7 +35,7 @@ export class StartupCheck {
 
   judge(
     status: EtcdClusterStatus,
-    instances: readonly ObservedInstance[],
+    pods: readonly ObservedPod[],
     nowMs: number,
   ): StartupResult | undefined {
     const available = conditionIn(status, 'Available');
@@ -50,11 +50,11 @@ export class StartupCheck {
         : undefined;
     }
     this.#servesSinceMs = undefined;
-    const failing = instances.filter(({ restartCount }) => restartCount >= ENDS_MIN);
+    const failing = pods.filter(({ restartCount }) => restartCount >= ENDS_MIN);
     const isOver = failing.length > 0;
     if (!isOver && nowMs - this.#startedMs < WAIT_MS_MAX) return undefined;
-    const reasons = failing.map((instance) => {
-      return `${instance.memberName}: ${lastExitReason(instance) || 'keeps crashing'}`;
+    const reasons = failing.map((pod) => {
+      return `${pod.memberName}: ${lastExitReason(pod) || 'keeps crashing'}`;
     });
     const cause = isOver ? reasons.join('\n') : (available?.message ?? 'no answer');
     return { kind: 'fails', cause, isOver };

@@ -55,7 +55,7 @@ function setUp(t: TestContext, script: string) {
   return { clock, events, changes, plan, supervise, started };
 }
 
-test('a process that was killed is restarted as another instance', async (t) => {
+test('a process that was killed is restarted under another UID', async (t) => {
   const { clock, supervise, events, started } = setUp(t, waits);
   const supervisor = supervise();
   await started();
@@ -64,7 +64,7 @@ test('a process that was killed is restarted as another instance', async (t) => 
   await until('its end is seen', () => supervisor.pid === undefined);
   const ended = supervisor.observed();
   assert.deepEqual(ended.container, { state: 'terminated', reason: 'SIGKILL', exitCode: 128 });
-  assert.equal(ended.uid, before.uid, 'evidence counts against this very instance');
+  assert.equal(ended.uid, before.uid, 'evidence counts against this very process');
   assert.match(events[0] ?? '', /m-0 \(pid \d+\) ended: SIGKILL; its log is /);
   assert.equal(ended.lastOutput, '', 'what it wrote before is not the cause');
   clock.advance(500);

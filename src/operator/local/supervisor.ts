@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
-import type { ObservedInstance } from '../core/observed.ts';
+import type { ObservedPod } from '../core/observed.ts';
 import { lastExitReason } from '../core/pod-state.ts';
 import { lastOutput, sizeOf } from './last-output.ts';
 import {
@@ -67,7 +67,7 @@ export class Supervisor {
   /** The plan with which the current or last process started. */
   #running: ProcessPlan;
   #startedMs = 0;
-  #instance = 0;
+  #runId = 0;
   #restarts = 0;
   #failures = 0;
   #ended: { reason: string; exitCode: number } | undefined;
@@ -134,11 +134,11 @@ export class Supervisor {
     this.#child?.kill('SIGKILL');
   }
 
-  observed(): ObservedInstance {
+  observed(): ObservedPod {
     const { memberName } = this.#plan;
     return {
       memberName,
-      uid: `${memberName}-${this.#instance}`,
+      uid: `${memberName}-${this.#runId}`,
       name: memberName,
       templateHash: this.#running.templateHash,
       revision: '',
@@ -186,7 +186,7 @@ export class Supervisor {
     });
     closeSync(log);
     this.#child = child;
-    this.#instance = child.pid ?? this.#instance + 1;
+    this.#runId = child.pid ?? this.#runId + 1;
     this.#running = this.#plan;
     this.#startedMs = this.#options.clock.wallMs();
     this.#firstSinceMs ??= this.#startedMs;
@@ -226,7 +226,7 @@ export class Supervisor {
     const waitMs = Math.min(RESTART_MS.first * 2 ** this.#failures, RESTART_MS.longest);
     this.#failures += 1;
     const { memberName, logFile } = this.#plan;
-    const pid = this.#instance;
+    const pid = this.#runId;
     const why = [ended.reason, lastExitReason({ ...this.observed(), lastEnd: '' })].filter(
       (words) => words !== '',
     );

@@ -280,8 +280,8 @@ class Up {
 
   /** Sends the startup result to the parent of a background run, once. */
   #answerFirst(status: EtcdClusterStatus, { members }: ClusterState): void {
-    const instances = members.flatMap(({ instance }) => instance ?? []);
-    const judged = this.#judge?.judge(status, instances, systemClock.wallMs());
+    const pods = members.flatMap(({ pod }) => pod ?? []);
+    const judged = this.#judge?.judge(status, pods, systemClock.wallMs());
     if (judged === undefined) return;
     const command = this.#clientCommand(status);
     const problems = this.#accessProblems(status);

@@ -48,7 +48,7 @@ function setUp(ping = () => Promise.resolve(true)) {
 
 const target = (uid: string): StreamTarget => ({
   memberName: 'm-0',
-  instanceUid: uid,
+  podUid: uid,
   endpoint: 'http://m-0:2379',
 });
 
@@ -107,7 +107,7 @@ test('a member that answers again is connected again', async () => {
   assert.equal(state()?.kind, 'connected');
 });
 
-test('a new instance gets a new stream, and nothing of the old one counts any more', async () => {
+test('a new pod gets a new stream, and nothing of the old one counts any more', async () => {
   const { streams, clock, opened, changes, state } = setUp();
   streams.setTargets([target('1')]);
   const [old] = opened;
@@ -124,7 +124,7 @@ test('a new instance gets a new stream, and nothing of the old one counts any mo
   assert.equal(state()?.kind, 'connecting');
 });
 
-test('the same instance keeps its stream', () => {
+test('the same pod keeps its stream', () => {
   const { streams, opened } = setUp();
   streams.setTargets([target('1')]);
   streams.setTargets([target('1')]);

@@ -9,10 +9,10 @@ import { RunningTime, TICK_MS } from './running-time.ts';
 import { ServingReports } from './serving-reports.ts';
 import { isAccessDenied, isAuthRefusal } from './user-tokens.ts';
 
-/** One instance of a member's process, and its address. */
+/** A member's pod, and its address. */
 export type StreamTarget = {
   readonly memberName: string;
-  readonly instanceUid: string;
+  readonly podUid: string;
   readonly endpoint: string;
 };
 
@@ -89,7 +89,7 @@ export class FailoverStreams {
     this.#listeners = listeners;
   }
 
-  /** Opens streams to new instances and closes those to instances that are not named any more. */
+  /** Opens streams to new pods and closes those to pods that are not named any more. */
   setTargets(targets: readonly StreamTarget[]): void {
     for (const [name, { target, cancel }] of this.#streams) {
       if (targets.some((one) => isSameTarget(one, target))) continue;
@@ -115,8 +115,8 @@ export class FailoverStreams {
   observed(): readonly ObservedStream[] {
     return [...this.#streams.values()].map((stream) => {
       const { target, state, last } = stream;
-      const { memberName, instanceUid } = target;
-      return { memberName, instanceUid, state, last: last && this.#reportOf(stream, last) };
+      const { memberName, podUid } = target;
+      return { memberName, podUid, state, last: last && this.#reportOf(stream, last) };
     });
   }
 
@@ -307,7 +307,7 @@ export class FailoverStreams {
 }
 
 export function isSameTarget(one: StreamTarget, other: StreamTarget): boolean {
-  const facts = ['memberName', 'instanceUid', 'endpoint'] as const;
+  const facts = ['memberName', 'podUid', 'endpoint'] as const;
   return facts.every((fact) => one[fact] === other[fact]);
 }
 

@@ -32,7 +32,7 @@ function connectionsTo(t: TestContext, timeouts: number, wait: 'advance' | 'stan
     ...{ expected: () => undefined, credentials: () => ({}) },
   });
   const endpoint = 'http://127.0.0.1:1';
-  connections.setTargets([{ memberName: 'm', instanceUid: '1', endpoint, isRunning: true }]);
+  connections.setTargets([{ memberName: 'm', podUid: '1', endpoint, isRunning: true }]);
   const refreshed = async () => {
     await connections.refreshViews();
     return [connections.views[0]?.kind, calls];

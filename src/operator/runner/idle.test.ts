@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { Passes } from '../../../test/support/operator/reconcile-rows.ts';
 import { BlockedBackoff } from './idle.ts';
 
-const down = { report: false, instance: { isReady: false } } as const;
+const down = { report: false, pod: { isReady: false } } as const;
 
 test('a cluster that stays blocked gets fewer passes, until its obstacle changes', () => {
   const passes = new Passes({}, { 'main-0': {}, 'main-1': {}, 'main-2': down });

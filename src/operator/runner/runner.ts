@@ -224,7 +224,7 @@ export class Runner {
     const observed = this.#snapshot;
     const identity =
       observed && identityOf({ cluster, observed, settings: this.#options.settings }, name);
-    const restored = observed?.instances.find((one) => one.restored !== undefined)?.restored;
+    const restored = observed?.pods.find((one) => one.restored !== undefined)?.restored;
     return (
       identity && { peerUrl: identity.peerUrl, clusterId: expectedClusterId(cluster, restored) }
     );
@@ -312,8 +312,8 @@ export class Runner {
 
   /** Only a ready member has clients. Resolves to whether its removal may go ahead. */
   async #drain(name: string): Promise<boolean> {
-    const instance = this.#snapshot?.instances.find(({ memberName }) => memberName === name);
-    if (instance?.isReady !== true) return true;
+    const pod = this.#snapshot?.pods.find(({ memberName }) => memberName === name);
+    if (pod?.isReady !== true) return true;
     const isUnchanged = await drainMember(name, this.connections, this.#options);
     return isUnchanged && this.#options.platform.mayAct(this.cluster);
   }

@@ -33,7 +33,7 @@ export async function startOperator(
   streams.setTargets(
     members.map(({ name, clientUrl }) => ({
       memberName: name,
-      instanceUid: name,
+      podUid: name,
       endpoint: clientUrl,
     })),
   );

@@ -44,7 +44,7 @@ function verdictOf({ code, output }: Exit) {
     identity: {},
     workload: { volumeId: 'v' },
     volume: { state: 'bound', id: 'v' },
-    instance: {
+    pod: {
       container: { state: 'waiting', reason: 'CrashLoopBackOff' },
       restartCount: 3,
       lastOutput: output,

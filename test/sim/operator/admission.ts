@@ -21,9 +21,9 @@ export class Admission {
   /** The last generation of the manifest in which a write was refused. */
   refusedGeneration = 0;
 
-  podRefusal({ instances }: World, pod: V1PodTemplateSpec): string | undefined {
+  podRefusal({ pods }: World, pod: V1PodTemplateSpec): string | undefined {
     if (pod.spec?.serviceAccountName === 'missing') return 'serviceaccount "missing" not found';
-    return instances.size >= this.quota.pods ? 'exceeded quota: pods' : this.#policyRefusal(pod);
+    return pods.size >= this.quota.pods ? 'exceeded quota: pods' : this.#policyRefusal(pod);
   }
 
   admitClaim({ volumes }: World): void {

@@ -29,10 +29,10 @@ export class AuthModel {
   }
 
   /** Throws unless this process takes the token as that of a user with the role root. */
-  requireRoot(token: string | undefined, instanceUid: string): void {
+  requireRoot(token: string | undefined, podUid: string): void {
     if (!this.isEnabled) return;
     const login = this.#tokens.get(token ?? refuse('UserEmpty'));
-    if (!login?.knownTo.includes(instanceUid)) refuse('InvalidAuthToken');
+    if (!login?.knownTo.includes(podUid)) refuse('InvalidAuthToken');
     if (this.users.get(login.name)?.password !== login.password) refuse('InvalidAuthToken');
     if (!this.isRoot(login)) refuse('PermissionDenied');
   }

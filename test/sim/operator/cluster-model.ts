@@ -1,5 +1,5 @@
 /**
- * A small model of Kubernetes and etcd: each workload keeps one instance alive, volumes carry a
+ * A small model of Kubernetes and etcd: each workload keeps one pod alive, volumes carry a
  * member's identity, and voters elect and replicate. The operator reaches it through platform.ts
  * and members.ts. Together they record these dangers in `violations`:
  * - an empty disk under an identity that has already served,
@@ -51,9 +51,9 @@ import { Nodes } from './nodes.ts';
 import {
   containerOf,
   endAsRemoved,
-  type Instance,
   isOutdated,
   type Listed,
+  type Pod,
   quorum,
   type Volume,
   type Workload,
@@ -82,7 +82,7 @@ export class World {
   readonly violations: string[] = [];
   readonly workloads = new Map<string, Workload>();
   readonly volumes = new Map<string, Volume>();
-  readonly instances = new Map<string, Instance>();
+  readonly pods = new Map<string, Pod>();
   readonly objects = new Map<string, KubernetesObject>();
   readonly nodes = new Nodes(this);
   readonly strains = new Strains(this);
@@ -199,8 +199,8 @@ export class World {
   }
 
   /** All that answer as members; takeover-model.ts adds foreign ones. */
-  get processes(): ReadonlyMap<string, Instance> {
-    return this.instances;
+  get processes(): ReadonlyMap<string, Pod> {
+    return this.pods;
   }
 
   nextId(): number {
@@ -213,7 +213,7 @@ export class World {
     this.nodes.tick();
     this.strains.tick();
     runWorkloads(this);
-    this.#runInstances(ms);
+    this.#runPods(ms);
     this.ports.tick();
     this.policies.note();
     this.#offer();
@@ -228,15 +228,15 @@ export class World {
 
   /** The process dies and its pod comes back. */
   kill(name: string): void {
-    const instance = this.instances.get(name);
-    if (instance === undefined) return;
-    this.instances.delete(name);
+    const pod = this.pods.get(name);
+    if (pod === undefined) return;
+    this.pods.delete(name);
   }
 
   /** The process ends, and no kubelet reports that. */
-  cutPower(name: string, instance: Instance): void {
-    instance.stale = { container: containerOf(instance), isReady: this.isReady(instance) };
-    Object.assign(instance, { memberId: 0n, ticksToRun: 2 });
+  cutPower(name: string, pod: Pod): void {
+    pod.stale = { container: containerOf(pod), isReady: this.isReady(pod) };
+    Object.assign(pod, { memberId: 0n, ticksToRun: 2 });
     if (!this.isMemory()) return;
     Object.assign(this.volumes.get(name) ?? {}, { wiped: true, memberId: 0n, index: 0 });
   }
@@ -280,7 +280,7 @@ export class World {
 
   /** Every process ends at once, and one of them comes back to a wiped disk, perhaps first. */
   blackOut(emptied: string): void {
-    for (const name of [...this.instances.keys()]) this.kill(name);
+    for (const name of [...this.pods.keys()]) this.kill(name);
     this.leader = 0n;
     this.emptyVolume(emptied);
   }
@@ -342,92 +342,92 @@ export class World {
     return this.members.filter(({ isLearner }) => !isLearner);
   }
 
-  #runInstances(ms: number): void {
-    for (const [name, instance] of this.instances) {
-      if (this.workloads.get(name)?.uid !== instance.owner) instance.stopping ||= 2;
-      if (this.nodes.isDown(instance)) {
-        if (instance.stopping > 0) instance.endsByMs ??= this.clock.wallMs() + 30_000;
+  #runPods(ms: number): void {
+    for (const [name, pod] of this.pods) {
+      if (this.workloads.get(name)?.uid !== pod.owner) pod.stopping ||= 2;
+      if (this.nodes.isDown(pod)) {
+        if (pod.stopping > 0) pod.endsByMs ??= this.clock.wallMs() + 30_000;
         continue;
       }
-      instance.stale = undefined;
+      pod.stale = undefined;
       // A probe takes seconds, however far the clock leaps.
-      if (instance.ticksToReady) instance.ticksToReady = ms > 5_000 ? 0 : instance.ticksToReady - 1;
-      if (instance.stopping > 0) {
-        instance.stopping -= 1;
-        if (instance.stopping === 0) this.endPod(name);
+      if (pod.ticksToReady) pod.ticksToReady = ms > 5_000 ? 0 : pod.ticksToReady - 1;
+      if (pod.stopping > 0) {
+        pod.stopping -= 1;
+        if (pod.stopping === 0) this.endPod(name);
         continue;
       }
-      if (instance.gated || instance.memberId !== 0n) continue;
-      if (instance.exited) {
+      if (pod.gated || pod.memberId !== 0n) continue;
+      if (pod.exited) {
         // Kubelet restarts the server, which ends in the same way every time.
-        if (instance.lastOutput || instance.symptoms?.lastEnd) instance.restarts += 1;
+        if (pod.lastOutput || pod.symptoms?.lastEnd) pod.restarts += 1;
         continue;
       }
-      if (!this.#place(name, instance)) continue;
-      if (instance.ticksToRun > 0) instance.ticksToRun -= 1;
-      if (instance.ticksToRun === 0) this.#start(name, instance);
+      if (!this.#place(name, pod)) continue;
+      if (pod.ticksToRun > 0) pod.ticksToRun -= 1;
+      if (pod.ticksToRun === 0) this.#start(name, pod);
     }
   }
 
   endPod(name: string): void {
-    this.instances.delete(name);
+    this.pods.delete(name);
     if (this.isMemory()) this.volumes.delete(name);
   }
 
   /** Returns whether the pod has a running node and its volume. */
-  #place(name: string, instance: Instance): boolean {
+  #place(name: string, pod: Pod): boolean {
     const volume = this.volumes.get(name);
-    instance.wasTried = true;
+    pod.wasTried = true;
     if (volume === undefined || (volume.deleting && !this.isMemory())) return false;
-    if (instance.nodeName === '') {
-      instance.nodeName = schedule(this, instance, volume);
-      if (instance.nodeName !== '') this.trace.push(`  ${name} is on ${instance.nodeName}`);
+    if (pod.nodeName === '') {
+      pod.nodeName = schedule(this, pod, volume);
+      if (pod.nodeName !== '') this.trace.push(`  ${name} is on ${pod.nodeName}`);
     }
-    const node = this.nodes.all.get(instance.nodeName);
+    const node = this.nodes.all.get(pod.nodeName);
     if (node === undefined || node.off !== undefined) return false;
     if (volume.selectedNode === undefined && !this.isMemory()) provision(volume, node);
     return true;
   }
 
   /** The pod's Ready condition. */
-  isReady({ stale, memberId, stopping, ticksToReady }: Instance): boolean {
+  isReady({ stale, memberId, stopping, ticksToReady }: Pod): boolean {
     if (stopping > 0 || ticksToReady || this.#isIsolated(memberId)) return false;
     return (
       stale?.isReady ?? (this.leader !== 0n && this.voters().some(({ id }) => id === memberId))
     );
   }
 
-  #start(name: string, instance: Instance): void {
+  #start(name: string, pod: Pod): void {
     const volume = this.volumes.get(name);
     const workload = this.workloads.get(name);
     if (volume === undefined || workload === undefined) return;
     const isNew = workload.bootstrap.initialClusterState === 'new';
-    const restore = isNew ? instance.restore : undefined;
+    const restore = isNew ? pod.restore : undefined;
     // The init container keeps failing on a bad backup, unless the data is already there.
-    const lastOutput = restore && volume.memberId === 0n && fetchFailure(this, restore, instance);
-    if (lastOutput) return void Object.assign(instance, { lastOutput });
-    if (restore && !restore.name) instance.lastOutput = '';
-    if (failsToStart(this, name, instance, volume)) return;
+    const lastOutput = restore && volume.memberId === 0n && fetchFailure(this, restore, pod);
+    if (lastOutput) return void Object.assign(pod, { lastOutput });
+    if (restore && !restore.name) pod.lastOutput = '';
+    if (failsToStart(this, name, pod, volume)) return;
     if (volume.isDamaged)
-      return void Object.assign(instance, {
+      return void Object.assign(pod, {
         exited: true,
-        lastOutput: exitLine(instance, 'DamagedData'),
+        lastOutput: exitLine(pod, 'DamagedData'),
       });
     if (restore !== undefined) {
-      instance.lastOutput = '';
+      pod.lastOutput = '';
       const isRepeated = this.isUnused && this.token === workload.bootstrap.initialClusterToken;
       if (volume.memberId === 0n && !isRepeated && restore.name) this.restores.push(restore.name);
-      if (volume.memberId === 0n) this.revisions.restore(volume, instance);
-      instance.restored = true;
+      if (volume.memberId === 0n) this.revisions.restore(volume, pod);
+      pod.restored = true;
     }
     if (volume.memberId === 0n) {
       const { peerUrl } = addressOf(this.cluster, name);
       const { bootstrap } = workload;
-      if (bootstrap.initialClusterState === 'new') this.#found(bootstrap, instance);
+      if (bootstrap.initialClusterState === 'new') this.#found(bootstrap, pod);
       const listed = this.members.find((one) => plainUrl(one.peerUrl) === peerUrl);
       if (listed === undefined) {
-        instance.exited = this.members.some(({ id }) => this.runs(id));
-        if (instance.exited) instance.lastOutput = exitLine(instance, 'NoData');
+        pod.exited = this.members.some(({ id }) => this.runs(id));
+        if (pod.exited) pod.lastOutput = exitLine(pod, 'NoData');
         return;
       }
       if (listed.hasServed) {
@@ -438,22 +438,22 @@ export class World {
           this.accuse(`lets ${name} found again under an identity that has served`);
         }
         // The server exits and is restarted, whether its peers refuse it or do not answer.
-        instance.exited = this.members.some(({ id }) => this.runs(id));
-        instance.lastOutput = exitLine(instance, 'NoData');
+        pod.exited = this.members.some(({ id }) => this.runs(id));
+        pod.lastOutput = exitLine(pod, 'NoData');
         return;
       }
       listed.hasServed = true;
       listed.name = name;
       volume.memberId = listed.id;
     }
-    if (instance.recovery !== undefined && volume.recovery !== instance.recovery) {
-      this.#goOnAlone(name, volume, instance.recovery);
-      if (!this.replica.recover(volume)) this.revisions.recover(volume, instance);
+    if (pod.recovery !== undefined && volume.recovery !== pod.recovery) {
+      this.#goOnAlone(name, volume, pod.recovery);
+      if (!this.replica.recover(volume)) this.revisions.recover(volume, pod);
     }
     if (!this.members.some(({ id }) => id === volume.memberId))
-      return endAsRemoved(instance, this.clock.wallMs());
-    if (!enableAuthAsFounder(this, instance)) return;
-    instance.memberId = volume.memberId;
+      return endAsRemoved(pod, this.clock.wallMs());
+    if (!enableAuthAsFounder(this, pod)) return;
+    pod.memberId = volume.memberId;
     // A process starts as a follower.
     if (this.leader === volume.memberId) this.leader = 0n;
   }
@@ -491,7 +491,7 @@ export class World {
     return intact.length < quorum(voters.length);
   }
 
-  #found(bootstrap: MemberBootstrap, founder: Instance): void {
+  #found(bootstrap: MemberBootstrap, founder: Pod): void {
     const isOther = this.token !== '' && bootstrap.initialClusterToken !== this.token;
     this.token = bootstrap.initialClusterToken;
     const former = isOther ? this.clusterId : undefined;
@@ -506,7 +506,7 @@ export class World {
   }
 
   /** Starts a different cluster, because a new token gives new ids. */
-  #replace(founder: Instance): void {
+  #replace(founder: Pod): void {
     const isLeft = [...this.volumes.values()].some(
       ({ memberId, retained, deleting }) =>
         memberId !== 0n &&
@@ -594,7 +594,7 @@ export class World {
   #collect(): void {
     for (const [name, volume] of this.volumes) {
       if (this.random.below(3) === 0) volume.bytes = bytesOf(volume.sizeRequest);
-      if (volume.deleting && !this.instances.get(name)?.nodeName) this.volumes.delete(name);
+      if (volume.deleting && !this.pods.get(name)?.nodeName) this.volumes.delete(name);
     }
     for (const name of this.ourDown) if (this.isBack(name)) this.ourDown.delete(name);
   }
@@ -607,17 +607,17 @@ export class World {
 
   /** Whether this member's process has ended, or Kubernetes is about to end it. */
   isLeaving(name: string): boolean {
-    const [instance, workload] = [this.instances.get(name), this.workloads.get(name)];
-    return !instance || !workload || isOutdated(instance, workload);
+    const [pod, workload] = [this.pods.get(name), this.workloads.get(name)];
+    return !pod || !workload || isOutdated(pod, workload);
   }
 
   /** Whether the member has a pod, and Kubernetes has been told to end it. */
   isStopping(name: string): boolean {
-    return this.instances.has(name) && this.isLeaving(name);
+    return this.pods.has(name) && this.isLeaving(name);
   }
 
   get hasReadyPod(): boolean {
-    return [...this.instances.values()].some((pod) => this.isReady(pod));
+    return [...this.pods.values()].some((pod) => this.isReady(pod));
   }
 
   isMemory(): boolean {
@@ -636,7 +636,7 @@ export class World {
 
   runs(id: bigint): boolean {
     if (this.#isIsolated(id)) return false;
-    for (const { memberId, stopping } of this.instances.values()) {
+    for (const { memberId, stopping } of this.pods.values()) {
       if (memberId === id && stopping === 0) return true;
     }
     return false;
@@ -695,8 +695,8 @@ export class World {
     const { spec }: V1Service = this.objects.get(`Service/${this.cluster.metadata.name}`) ?? {};
     this.#wasOffered =
       this.cluster.status?.clusterID === this.clusterId.toString(16) ||
-      [...this.instances.values()].some(
-        ({ pod }) => spec && selects(spec.selector, pod.metadata?.labels),
+      [...this.pods.values()].some(
+        ({ manifest }) => spec && selects(spec.selector, manifest.metadata?.labels),
       );
   }
 

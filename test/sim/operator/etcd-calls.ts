@@ -35,7 +35,7 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
         world.blame('promotes into a lost quorum', ...downAmong(world, world.voters(), lacking));
       world.lists.beforeChange();
       member.isLearner = false;
-      Object.assign(world.instances.get(member.name) ?? {}, { ticksToReady: 2 });
+      Object.assign(world.pods.get(member.name) ?? {}, { ticksToReady: 2 });
     }),
     on(Cluster.MemberRemove, ({ ID }) => remove(world, listed(ID))),
     on(Cluster.MemberUpdate, ({ ID, peerURLs: [peerUrl = ''] }) => {
@@ -117,7 +117,7 @@ function remove(world: World, member: World['members'][number]): void {
   world.lists.beforeChange();
   world.members = world.members.filter((one) => one !== member);
   world.ourDown.delete(member.name);
-  for (const instance of world.instances.values()) {
-    if (instance.memberId === member.id) endAsRemoved(instance, world.clock.wallMs());
+  for (const pod of world.pods.values()) {
+    if (pod.memberId === member.id) endAsRemoved(pod, world.clock.wallMs());
   }
 }

@@ -48,7 +48,7 @@ export class Facts {
     const world = this.#world;
     const facts: [string, unknown][] = Object.entries(clusterFacts(world));
     for (const { id, name } of world.members) {
-      const pod = world.instances.get(name);
+      const pod = world.pods.get(name);
       facts.push([`process ${name}`, world.runs(id) && !world.isStopping(name)]);
       facts.push([`node ${name}`, `${pod?.nodeName} ${world.volumes.get(name)?.selectedNode}`]);
     }
@@ -62,7 +62,7 @@ function clusterFacts(world: World) {
   const { spec, metadata } = world.cluster;
   const nodes = [...world.nodes.all.values()];
   const healthOf = (id: bigint, name: string): string => {
-    const pod = world.instances.get(name);
+    const pod = world.pods.get(name);
     return `${world.runs(id)} ${world.isCaughtUp(id)} ${pod && world.isReady(pod)}`;
   };
   return {
@@ -82,7 +82,7 @@ function clusterFacts(world: World) {
       .voters()
       .map(({ id, name }) => healthOf(id, name))
       .join(),
-    placement: [...world.instances.values()].map(({ nodeName }) => nodeName).join(),
+    placement: [...world.pods.values()].map(({ nodeName }) => nodeName).join(),
     power: nodes.map(({ name, off, silentSinceMs }) => `${name} ${!off} ${silentSinceMs}`).join(),
     cordons: nodes.map(({ name, cordon }) => `${name} ${!cordon}`).join(),
     refusals: [...world.workloads.values()].map(({ refusal }) => refusal).join(),

@@ -1,13 +1,13 @@
 import { founderVariables } from '../../../src/operator/resources/founder-password.ts';
 import type { World } from './cluster-model.ts';
-import type { Instance } from './objects.ts';
+import type { Pod } from './objects.ts';
 
 /** What a starting member does with the password in its pod. False if it ends for lack of one. */
-export function enableAuthAsFounder({ api, auth }: World, instance: Instance): boolean {
-  const { containers, volumes } = instance.pod.spec ?? {};
+export function enableAuthAsFounder({ api, auth }: World, pod: Pod): boolean {
+  const { containers, volumes } = pod.manifest.spec ?? {};
   const container = containers?.find(({ name }) => name === 'etcd');
   const file = container?.env?.find(({ name }) => name === founderVariables.passwordFile)?.value;
-  if (file === undefined || instance.clusterState !== 'new' || auth.isEnabled) return true;
+  if (file === undefined || pod.clusterState !== 'new' || auth.isEnabled) return true;
   const mount = container?.volumeMounts?.find(({ mountPath }) => file.startsWith(mountPath));
   const secret = volumes?.find(({ name }) => name === mount?.name)?.secret;
   const password = api.passwordIn(secret?.secretName ?? '');
@@ -18,8 +18,8 @@ export function enableAuthAsFounder({ api, auth }: World, instance: Instance): b
 }
 
 /** A restore gives root the password that its init container gets. */
-export function setRestoredRootPassword({ api, auth }: World, { pod }: Instance): void {
-  const variable = pod.spec?.initContainers
+export function setRestoredRootPassword({ api, auth }: World, { manifest }: Pod): void {
+  const variable = manifest.spec?.initContainers
     ?.flatMap(({ env = [] }) => env)
     .find(({ name }) => name === 'ETCD_TS_RESTORE_ROOT_PASSWORD');
   const password = api.passwordIn(variable?.valueFrom?.secretKeyRef?.name ?? '');

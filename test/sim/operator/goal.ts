@@ -12,14 +12,14 @@ import { checkUpdates } from './updates.ts';
 /** Returns whether the manifest keeps members stopped, and checks that they are, with their data. */
 export function checkStopped({
   cluster: { spec, status },
-  instances,
+  pods,
   members,
   volumes,
 }: World): boolean {
   const fenced = spec.fencedMembers ?? [];
   const stopped = spec.hibernate ? members.map(({ name }) => name) : (status?.fencedMembers ?? []);
   for (const name of stopped)
-    assert.ok(!instances.has(name) || instances.get(name)?.endsByMs, `${name} is not stopped`);
+    assert.ok(!pods.has(name) || pods.get(name)?.endsByMs, `${name} is not stopped`);
   if (spec.hibernate) assert.equal(status?.phase, 'Hibernated');
   for (const name of spec.hibernate ? [] : fenced) {
     const isRefused = conditionIn(status, 'Fenced')?.message.includes(`${name} is not fenced: `);
@@ -34,7 +34,7 @@ export function checkGoal(world: World, { state }: ReconcileResult, asked: numbe
   const { size } = spec;
   const done = ownMembers(state).filter((one) => isHealthy(one) && one.isUpdated && !one.isLearner);
   // The pod of a removed member stays on a dead node, and so does its volume.
-  const isHeld = (name: string): boolean => world.instances.get(name)?.endsByMs !== undefined;
+  const isHeld = (name: string): boolean => world.pods.get(name)?.endsByMs !== undefined;
   const used = [...world.volumes].filter(([name, { retained }]) => !retained && !isHeld(name));
   const present = state.members.filter(({ name }) => !isHeld(name));
   assert.deepEqual(

@@ -28,7 +28,7 @@ import { methods } from '../../../src/proto/generated/descriptors.ts';
 import { clientsOf } from './clients.ts';
 import type { World } from './cluster-model.ts';
 import { clusterHandlers } from './etcd-calls.ts';
-import { type Instance, listOf } from './objects.ts';
+import { listOf, type Pod } from './objects.ts';
 import type { Wire } from './platform.ts';
 import { refuse } from './rpc.ts';
 import { OldWorld } from './takeover-model.ts';
@@ -103,11 +103,11 @@ export class WorldMembers implements Members {
 
   /** A stream needs a token when it opens, and keeps its last report when it breaks. */
   streams(): readonly ObservedStream[] {
-    const { instances, workloads, clock, leader, term } = this.#world;
+    const { pods, workloads, clock, leader, term } = this.#world;
     const nowMs = clock.wallMs();
     for (const [memberName, known] of this.#streams) {
       const isRefused =
-        !instances.get(memberName)?.stale && !this.#world.strains.has('unseen', memberName);
+        !pods.get(memberName)?.stale && !this.#world.strains.has('unseen', memberName);
       // A dead node and a partition send no reset: the stream stays open until its keepalive fails.
       const isSilent = !isRefused && nowMs - (known.last?.receivedMs ?? 0) < 20_000;
       const state = { kind: 'broken', sinceMs: nowMs, isRefused } as const;
@@ -115,12 +115,12 @@ export class WorldMembers implements Members {
       else if (known.state.kind !== 'broken' && !isSilent)
         this.#streams.set(memberName, { ...known, state });
     }
-    for (const [memberName, instance] of instances) {
-      const { uid: instanceUid, memberId } = instance;
+    for (const [memberName, pod] of pods) {
+      const { uid: podUid, memberId } = pod;
       const volume = this.#world.volumeOf(memberId);
       if (!this.#isReachable(memberName) || volume === undefined) continue;
-      const isOpen = this.#streams.get(memberName)?.instanceUid === instanceUid;
-      if (!isOpen && !this.#hasToken(memberName, instanceUid)) continue;
+      const isOpen = this.#streams.get(memberName)?.podUid === podUid;
+      if (!isOpen && !this.#hasToken(memberName, podUid)) continue;
       const isLed = this.#world.runs(memberId);
       // A member reports the end of its log only along with another change.
       const told = isOpen ? this.#streams.get(memberName)?.last : undefined;
@@ -135,12 +135,12 @@ export class WorldMembers implements Members {
         },
         ...{ lastTerm: volume.term, lastIndex, receivedMs: nowMs },
         ...(this.#world.replica.isActiveOn(volume) && { isReplica: true as const }),
-        dataFormat: formatOf(instance),
-        clients: clientsOf(this.#world, instance),
+        dataFormat: formatOf(pod),
+        clients: clientsOf(this.#world, pod),
         millisSinceLeaderHeard: isLed ? this.#leaderSilenceMs(memberId) : 60_000,
       };
       const state = { kind: 'connected', sinceMs: 0 } as const;
-      this.#streams.set(memberName, { memberName, instanceUid, state, last });
+      this.#streams.set(memberName, { memberName, podUid, state, last });
     }
     return [...this.#streams.values()];
   }
@@ -160,7 +160,7 @@ export class WorldMembers implements Members {
   readonly clientOf = (name: string): MemberCalls | undefined => {
     if (!this.targets.some(({ memberName }) => memberName === name)) return undefined;
     const call = async <Q, R>(method: Method<Q, R>, request: Q, how: 'read' | 'write') => {
-      const instance = await this.#enter(name).catch((error: unknown) => {
+      const pod = await this.#enter(name).catch((error: unknown) => {
         this.#world.isLoginRefused ||= isAuthRefusal(error);
         // Like Status, this call needs a user, but no role.
         const isServed = method.path === methods.Replica.ReplicaState.path && this.#isUser(error);
@@ -169,7 +169,7 @@ export class WorldMembers implements Members {
         throw error;
       });
       const rpc = method.path.slice(method.path.lastIndexOf('/') + 1);
-      return await this.#wire[how](rpc, () => this.#answer(name, instance, method, request), name);
+      return await this.#wire[how](rpc, () => this.#answer(name, pod, method, request), name);
     };
     return {
       read: (method, request) => call(method, request, 'read'),
@@ -193,7 +193,7 @@ export class WorldMembers implements Members {
     };
   };
 
-  #answer<Q, R>(name: string, { memberId }: Instance, method: Method<Q, R>, request: Q): R {
+  #answer<Q, R>(name: string, { memberId }: Pod, method: Method<Q, R>, request: Q): R {
     const world = this.#world;
     const { path } = method;
     if (this.#isLearner(memberId)) refuse('NotSupportedForLearner');
@@ -216,20 +216,19 @@ export class WorldMembers implements Members {
   }
 
   /** Connects, and logs in where the member asks for that, with the operator's own token cache. */
-  async #enter(name: string): Promise<Instance> {
+  async #enter(name: string): Promise<Pod> {
     const { tokens, credentials } = this.#options;
-    const instance = this.#world.processes.get(name);
-    if (instance === undefined || !this.#isReachable(name)) throw new Error('connection refused');
+    const pod = this.#world.processes.get(name);
+    if (pod === undefined || !this.#isReachable(name)) throw new Error('connection refused');
     for (let logins = 0; ; logins += 1) {
       const { user } = credentials(name);
       const token = tokens.tokenOf(user);
       try {
-        this.#world.auth.requireRoot(token, instance.uid);
-        return instance;
+        this.#world.auth.requireRoot(token, pod.uid);
+        return pod;
       } catch (error) {
         if (user === undefined || logins === 8 || !needsNewToken(error, token)) throw error;
-        const logIn = (one: UserCredentials) =>
-          this.#logIn(one, this.#isLearner(instance.memberId));
+        const logIn = (one: UserCredentials) => this.#logIn(one, this.#isLearner(pod.memberId));
         await tokens.renew(user, token, logIn).catch((cause: unknown) => {
           throw new Error(`${(error as Error).message}; no login as ${user.name}`, { cause });
         });
@@ -256,10 +255,10 @@ export class WorldMembers implements Members {
     return isAccessDenied(error) && (hasCertificate || mentions(error, 'PermissionDenied'));
   }
 
-  #hasToken(name: string, instanceUid: string): boolean {
+  #hasToken(name: string, podUid: string): boolean {
     const { tokens, credentials } = this.#options;
     try {
-      this.#world.auth.requireRoot(tokens.tokenOf(credentials(name).user), instanceUid);
+      this.#world.auth.requireRoot(tokens.tokenOf(credentials(name).user), podUid);
       return true;
     } catch {
       return false;
@@ -267,10 +266,10 @@ export class WorldMembers implements Members {
   }
 
   #isReachable(name: string): boolean {
-    const instance = this.#world.processes.get(name);
-    if (instance === undefined || instance.memberId === 0n || instance.stopping > 0) return false;
+    const pod = this.#world.processes.get(name);
+    if (pod === undefined || pod.memberId === 0n || pod.stopping > 0) return false;
     if (this.#world.strains.has('unseen', name)) return false;
-    return instance.tls?.client !== 'tls' || this.#options.credentials(name).tls !== undefined;
+    return pod.tls?.client !== 'tls' || this.#options.credentials(name).tls !== undefined;
   }
 
   #isLearner(memberId: bigint): boolean {
@@ -283,19 +282,19 @@ export class WorldMembers implements Members {
   }
 
   async #view(memberName: string): Promise<MemberView> {
-    const instance = this.#world.processes.get(memberName);
+    const pod = this.#world.processes.get(memberName);
     const silent = { kind: 'unreachable', memberName, reason: 'connection refused' } as const;
     // A new operator whose read of its certificate has failed can ask no member with TLS.
-    const isUnasked = instance?.tls?.client === 'tls' && !this.#options.credentials(memberName).tls;
+    const isUnasked = pod?.tls?.client === 'tls' && !this.#options.credentials(memberName).tls;
     if (isUnasked || this.#world.strains.has('unseen', memberName))
       this.#world.unanswered.add(memberName);
-    if (instance === undefined || !this.#isReachable(memberName)) return silent;
+    if (pod === undefined || !this.#isReachable(memberName)) return silent;
     if (this.#reach.isUnanswered(memberName)) {
       this.#world.trace.push(`  ${memberName} does not answer`);
       this.#world.unanswered.add(memberName);
       return silent;
     }
-    let report = this.#report(memberName, instance.memberId);
+    let report = this.#report(memberName, pod.memberId);
     try {
       await this.#enter(memberName);
     } catch (error) {

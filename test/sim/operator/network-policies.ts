@@ -84,7 +84,7 @@ export class NetworkPolicies {
   /** Looks at the world after each change, since a write may be judged minutes after its cause. */
   note(): void {
     if (this.#random === undefined) return;
-    const { cluster, workloads, instances, auth } = this.#world;
+    const { cluster, workloads, pods, auth } = this.#world;
     const { spec } = cluster;
     const [founder] = workloads.values();
     if (founder) this.#hasStartedEmpty ??= founder.restore === undefined;
@@ -96,7 +96,7 @@ export class NetworkPolicies {
       this.#foreign.length > 0 ||
       spec.networkPolicy?.enabled === false;
     this.#mayOpen ||= auth.isEnabled || this.#isExposed || spec.networkPolicy !== undefined;
-    const mustBeClosed = this.#hasStartedEmpty && !this.#isExempt && instances.size > 0;
+    const mustBeClosed = this.#hasStartedEmpty && !this.#isExempt && pods.size > 0;
     if (mustBeClosed && this.#admitted(2379).includes('stranger'))
       this.#world.accuse('lets every namespace reach a new cluster');
   }

@@ -72,7 +72,7 @@ export function nodeFault(world: World, isWhole: boolean): void {
 function canSpare(world: World, victims: readonly Node[]): boolean {
   const left = world.voters().filter(({ name }) => {
     const home = world.isMemory()
-      ? world.instances.get(name)?.nodeName
+      ? world.pods.get(name)?.nodeName
       : world.volumes.get(name)?.affinity?.value;
     return !victims.some((one) => one.name === home);
   });

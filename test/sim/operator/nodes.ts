@@ -1,7 +1,7 @@
 /** Machines, their Node objects, and what Kubernetes' controllers do about their pods. */
 import type { V1Node, V1PodDisruptionBudget } from '@kubernetes/client-node';
 import type { World } from './cluster-model.ts';
-import { type Instance, quorum } from './objects.ts';
+import { type Pod, quorum } from './objects.ts';
 
 export const hostLabel = 'kubernetes.io/hostname';
 export const zoneLabel = 'topology.kubernetes.io/zone';
@@ -41,20 +41,20 @@ export class Nodes {
   }
 
   /** Whether the pod is bound to a node whose kubelet does not run. */
-  isDown({ nodeName }: Instance): boolean {
+  isDown({ nodeName }: Pod): boolean {
     const node = this.all.get(nodeName);
     return nodeName !== '' && (node === undefined || node.off !== undefined);
   }
 
-  podsOn(nodeName: string): readonly (readonly [string, Instance])[] {
-    return [...this.#world.instances].filter(([, one]) => one.nodeName === nodeName);
+  podsOn(nodeName: string): readonly (readonly [string, Pod])[] {
+    return [...this.#world.pods].filter(([, one]) => one.nodeName === nodeName);
   }
 
   powerOff(node: Node, forMs: number): void {
     const sinceMs = this.#world.clock.wallMs();
     if (node.off !== undefined) return;
     node.off = { sinceMs, untilMs: sinceMs + forMs };
-    for (const [name, instance] of this.podsOn(node.name)) this.#world.cutPower(name, instance);
+    for (const [name, pod] of this.podsOn(node.name)) this.#world.cutPower(name, pod);
   }
 
   /** The machine goes with its disks. */
@@ -104,26 +104,25 @@ export class Nodes {
       const offMs = nowMs - (node.off?.sinceMs ?? nowMs);
       if (offMs >= afterMs.silent) node.silentSinceMs ??= nowMs - offMs + afterMs.silent;
       if (node.off === undefined && node.cordon?.isDrain !== true) continue;
-      for (const [name, instance] of this.podsOn(node.name)) {
-        if (instance.stale && offMs >= afterMs.silent) instance.stale.isReady = false;
-        if (offMs >= afterMs.evicted) instance.stopping ||= 1;
-        if (node.cordon?.isDrain && instance.stopping === 0) this.#evict(name, instance);
+      for (const [name, pod] of this.podsOn(node.name)) {
+        if (pod.stale && offMs >= afterMs.silent) pod.stale.isReady = false;
+        if (offMs >= afterMs.evicted) pod.stopping ||= 1;
+        if (node.cordon?.isDrain && pod.stopping === 0) this.#evict(name, pod);
       }
     }
   }
 
   /** The eviction API, with the budget that the operator has written. */
-  #evict(name: string, instance: Instance): void {
+  #evict(name: string, pod: Pod): void {
     const world = this.#world;
     const budget: V1PodDisruptionBudget | undefined = [...world.objects.values()].find(
       ({ kind }) => kind === 'PodDisruptionBudget',
     );
-    const ready = [...world.instances.values()].filter((one) => world.isReady(one));
-    const left = ready.filter((one) => one !== instance);
+    const ready = [...world.pods.values()].filter((one) => world.isReady(one));
+    const left = ready.filter((one) => one !== pod);
     const { minAvailable = 0 } = budget?.spec ?? {};
     // A percentage is of the replicas of the pods' StatefulSets.
-    if (left.length < (minAvailable === '100%' ? world.instances.size : Number(minAvailable)))
-      return;
+    if (left.length < (minAvailable === '100%' ? world.pods.size : Number(minAvailable))) return;
     const { length } = world.voters();
     // A lone member in memory may be evicted, and nothing brings its cluster back.
     if (world.isMemory() && (length === 1 || !world.hasSettled)) return;
@@ -134,7 +133,7 @@ export class Nodes {
     }
     world.trace.push(`${name} is evicted`);
     world.events.push('evicted');
-    instance.stopping = 2;
+    pod.stopping = 2;
   }
 }
 

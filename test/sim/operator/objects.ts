@@ -12,7 +12,7 @@ import {
   type MemberTls,
   templateIn,
 } from '../../../src/operator/core/member-plan.ts';
-import type { ListedMember, ObservedInstance } from '../../../src/operator/core/observed.ts';
+import type { ListedMember, ObservedPod } from '../../../src/operator/core/observed.ts';
 import { readWorkload } from '../../../src/operator/kubernetes-client/read-objects.ts';
 
 export type Workload = {
@@ -35,7 +35,7 @@ export type Workload = {
   /** Whether its controller has yet to see the change of that revision. */
   isUnobserved?: boolean;
   /** The pod as admission has stored it. */
-  pod: V1PodTemplateSpec;
+  manifest: V1PodTemplateSpec;
   isAltered: boolean;
   /** Why its last pod was refused. */
   refusal?: string | undefined;
@@ -89,7 +89,7 @@ export type Volume = {
   retainedMs?: number;
   keptUntilMs?: number;
 };
-export type Instance = {
+export type Pod = {
   uid: string;
   /** Its workload's UID. */
   owner: string;
@@ -109,13 +109,13 @@ export type Instance = {
   /** Kubelet's probe notices a promotion only after these ticks. */
   ticksToReady?: number;
   stopping: number;
-  pod: V1PodTemplateSpec;
+  manifest: V1PodTemplateSpec;
   /** '' until the pod is scheduled. */
   nodeName: string;
   /** Whether the scheduler has looked at the pod. */
   wasTried?: boolean;
   /** What kubelet last reported, while its node is down. */
-  stale?: { readonly container: ObservedInstance['container']; isReady: boolean } | undefined;
+  stale?: { readonly container: ObservedPod['container']; isReady: boolean } | undefined;
   /** The end of the grace period of a pod that no kubelet stops. */
   endsByMs?: number;
   memberId: bigint;
@@ -126,7 +126,7 @@ export type Instance = {
   restore: RestoreSource | undefined;
   restored: boolean;
   /** What a test shows of a process that does not run. */
-  symptoms?: Partial<ObservedInstance> | undefined;
+  symptoms?: Partial<ObservedPod> | undefined;
 };
 export type Listed = {
   id: bigint;
@@ -145,20 +145,20 @@ export function emptyVolume(id: string, sizeRequest = ''): Volume {
   return { id, ...disk, ...fresh, ...log, memberId: 0n, recovery: undefined, replaces: undefined };
 }
 
-export function isOutdated(instance: Instance, workload: Workload): boolean {
+export function isOutdated(pod: Pod, workload: Workload): boolean {
   return (
-    instance.owner !== workload.uid ||
-    instance.revision !== workload.revision ||
+    pod.owner !== workload.uid ||
+    pod.revision !== workload.revision ||
     (workload.bootstrap.initialClusterState === 'new' &&
-      !isDeepStrictEqual(instance.restore, workload.restore)) ||
-    (workload.recovery !== undefined && instance.recovery !== workload.recovery)
+      !isDeepStrictEqual(pod.restore, workload.restore)) ||
+    (workload.recovery !== undefined && pod.recovery !== workload.recovery)
   );
 }
 
-export function endAsRemoved(instance: Instance, endedMs: number): void {
+export function endAsRemoved(pod: Pod, endedMs: number): void {
   const container = { state: 'waiting', reason: stuckReason } as const;
   const symptoms = { container, endedMs, lastEnd: 'Completed (exit code 0)' };
-  Object.assign(instance, { memberId: 0n, exited: true, symptoms });
+  Object.assign(pod, { memberId: 0n, exited: true, symptoms });
 }
 
 export function quorum(voters: number): number {
@@ -172,7 +172,7 @@ export function workloadOf(plan: MemberPlan, uid: string, stored: V1StatefulSet)
   const revision = `${templateHash} ${quotaBytes}${plan.replacedPod ?? ''}`;
   const records = {
     template: templateIn(plan),
-    pod: stored.spec?.template ?? {},
+    manifest: stored.spec?.template ?? {},
     isAltered: readWorkload(stored).isAltered,
     address: { peerUrl: plan.peerUrl, clientUrl: plan.clientUrl },
   };
@@ -185,8 +185,8 @@ export function listOf(members: readonly Listed[]): readonly ListedMember[] {
   });
 }
 
-export function containerOf(instance: Instance): ObservedInstance['container'] {
-  const { exited, memberId, lastOutput, stale, nodeName, wasTried } = instance;
+export function containerOf(pod: Pod): ObservedPod['container'] {
+  const { exited, memberId, lastOutput, stale, nodeName, wasTried } = pod;
   if (stale !== undefined) return stale.container;
   if (nodeName === '')
     return { state: 'waiting', reason: wasTried ? 'Unschedulable' : 'SchedulingGated' };

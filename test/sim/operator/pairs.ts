@@ -30,7 +30,7 @@ const onDisks =
   (world, ...rest) =>
     !world.isMemory() && event(world, ...rest);
 const nodeOf = (world: World, { name }: Listed) =>
-  world.nodes.all.get(world.instances.get(name)?.nodeName ?? '');
+  world.nodes.all.get(world.pods.get(name)?.nodeName ?? '');
 
 const requests = {
   'scale out': set('size', 5),

@@ -117,8 +117,8 @@ export class Peers {
   }
 
   #isAll(stage: 'plain' | 'tls'): boolean {
-    const { workloads, instances, members } = this.#world;
-    const running = [...instances.values()].filter(({ stopping }) => stopping === 0);
+    const { workloads, pods, members } = this.#world;
+    const running = [...pods.values()].filter(({ stopping }) => stopping === 0);
     return (
       [...workloads.values(), ...running].every(({ tls }) => (tls?.peer ?? 'plain') === stage) &&
       members.every(({ peerUrl }) => peerUrl.startsWith('https:') === (stage === 'tls'))

@@ -12,7 +12,7 @@ import { isRepelling, reaches, takes } from './scheduler.ts';
 /** The nodes or zones without which the voters are no quorum. */
 function singlePoints(world: World, label: string): readonly string[] {
   const places = world.voters().map(({ name }) => {
-    const nodeName = world.instances.get(name)?.nodeName ?? '';
+    const nodeName = world.pods.get(name)?.nodeName ?? '';
     return label === hostLabel ? nodeName : (world.nodes.all.get(nodeName)?.labels[label] ?? '');
   });
   return places.filter(
@@ -44,7 +44,7 @@ export function isFaultToleranceTrue(world: World, status: EtcdClusterStatus): b
   if (verdict === 'Unknown') return status.phase !== 'Healthy';
   if (verdict === 'True') {
     const nodes = voters.map(({ name }) =>
-      world.nodes.all.get(world.instances.get(name)?.nodeName ?? ''),
+      world.nodes.all.get(world.pods.get(name)?.nodeName ?? ''),
     );
     return points.length === 0 && nodes.every((one) => one && one.silentSinceMs === undefined);
   }
@@ -57,7 +57,7 @@ export function isFaultToleranceTrue(world: World, status: EtcdClusterStatus): b
 export function overdueNodes(world: World): readonly string[] {
   return world.voters().flatMap(({ name }) => {
     if (world.cluster.spec.fencedMembers?.includes(name)) return [];
-    const node = world.nodes.all.get(world.instances.get(name)?.nodeName ?? '');
+    const node = world.nodes.all.get(world.pods.get(name)?.nodeName ?? '');
     const isOverdue = node?.off && world.clock.wallMs() - node.off.sinceMs >= 60_000;
     const volume = world.volumes.get(name);
     const isIntact =
@@ -68,17 +68,17 @@ export function overdueNodes(world: World): readonly string[] {
 
 /** The nodes that this pod waits for, which may be none; undefined if a running one can take it. */
 function awaitedNodes(world: World, name: string): readonly Node[] | undefined {
-  const { nodes, instances, volumes } = world;
-  const instance = instances.get(name);
+  const { nodes, pods, volumes } = world;
+  const pod = pods.get(name);
   const able = [...nodes.all.values()].filter((one) =>
-    instance?.nodeName ? one.name === instance.nodeName : reaches(one, volumes.get(name)),
+    pod?.nodeName ? one.name === pod.nodeName : reaches(one, volumes.get(name)),
   );
-  if (instance === undefined) return undefined;
+  if (pod === undefined) return undefined;
   const running = able.filter(({ off }) => off === undefined);
   if (running.length === 0) return able;
-  const fitting = running.filter((one) => takes({ ...one, cordon: undefined }, instance.pod.spec));
+  const fitting = running.filter((one) => takes({ ...one, cordon: undefined }, pod.manifest.spec));
   const isCrowdedOut = fitting.length > 0 && fitting.every((one) => isRepelling(world, one));
-  return instance.nodeName === '' && isCrowdedOut ? [] : undefined;
+  return pod.nodeName === '' && isCrowdedOut ? [] : undefined;
 }
 
 /** Called with each stored status, because the operator cannot know what happens between two. */
@@ -141,14 +141,14 @@ export function judgeReplacement(world: World, name: string): void {
 
 /** Whether a learner can have no node but this voter's, beside two voters that have all data. */
 function makesRoom(world: World, name: string): boolean {
-  const waiting = [...world.instances.values()].find(({ nodeName }) => nodeName === '');
+  const waiting = [...world.pods.values()].find(({ nodeName }) => nodeName === '');
   const others = world.voters().filter((one) => one.name !== name);
   if (!waiting || !world.members.some(({ isLearner }) => isLearner)) return false;
-  const open = [...world.nodes.all.values()].filter((one) => takes(one, waiting.pod.spec));
+  const open = [...world.nodes.all.values()].filter((one) => takes(one, waiting.manifest.spec));
   return (
     others.length >= 2 &&
     others.every(({ id }) => world.isCaughtUp(id)) &&
     open.every((one) => isRepelling(world, one)) &&
-    open.some((one) => one.name === world.instances.get(name)?.nodeName)
+    open.some((one) => one.name === world.pods.get(name)?.nodeName)
   );
 }

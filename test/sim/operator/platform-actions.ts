@@ -69,8 +69,8 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
       return writeSecret(world, secretOf(world.cluster, action.secret));
     }
     case 'refresh-instance': {
-      const instance = world.instances.get(action.memberName);
-      if (instance?.uid === action.instanceUid) instance.refreshedMs = action.atMs;
+      const pod = world.pods.get(action.memberName);
+      if (pod?.uid === action.podUid) pod.refreshedMs = action.atMs;
       return;
     }
     case 'ensure-volume': {
@@ -94,17 +94,17 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
       world.peers.judgePlan(action.member);
       return ensureMember(world, action.member, stored, action.permit);
     case 'start-instance': {
-      const instance = world.instances.get(action.memberName);
-      if (instance?.uid !== action.instanceUid) return conflict();
-      instance.gated = false;
+      const pod = world.pods.get(action.memberName);
+      if (pod?.uid !== action.podUid) return conflict();
+      pod.gated = false;
       return;
     }
     case 'delete-instance':
-      return deletePod(world, action.memberName, action.instanceUid);
+      return deletePod(world, action.memberName, action.podUid);
     case 'mark-unready': {
       // A kubelet that runs corrects the mark at once.
-      const { uid, stale } = world.instances.get(action.memberName) ?? {};
-      if (stale !== undefined && uid === action.instanceUid) stale.isReady = false;
+      const { uid, stale } = world.pods.get(action.memberName) ?? {};
+      if (stale !== undefined && uid === action.podUid) stale.isReady = false;
       return;
     }
     case 'save-backup':
@@ -117,7 +117,7 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
 
 /** The deletion names the version at which the pod was unready. */
 function deletePod(world: World, name: string, uid: string): void {
-  const pod = world.instances.get(name);
+  const pod = world.pods.get(name);
   if (pod?.uid !== uid || world.isReady(pod)) return conflict();
   // A late deletion may meet an unready pod whose restart has been taken back meanwhile.
   if (!pod.wasOutdated && !world.isLeaving(name))
@@ -125,9 +125,9 @@ function deletePod(world: World, name: string, uid: string): void {
   pod.stopping ||= 1;
 }
 
-function settlePod({ instances }: World, name: string): void {
-  const instance = instances.get(name);
-  if (instance?.clusterState === 'new') instance.clusterState = 'existing';
+function settlePod({ pods }: World, name: string): void {
+  const pod = pods.get(name);
+  if (pod?.clusterState === 'new') pod.clusterState = 'existing';
 }
 
 export function conflict(): never {
@@ -169,7 +169,7 @@ function changeVolume(world: World, action: Extract<PlatformAction, { volumeName
       return;
     case 'set-volume-aside': {
       const { clusterId } = action;
-      const pod = world.instances.get(memberName);
+      const pod = world.pods.get(memberName);
       if (pod && pod.endsByMs === undefined) world.accuse(`takes the disk of ${memberName} away`);
       judgeSettingAside(world, clusterId, volume);
       world.aside.set(`${clusterId}/${memberName}`, { memberName, clusterId, volume });
@@ -336,7 +336,7 @@ function judgeRestart(world: World, name: string, next: Workload, ground?: Permi
   // Without a login or an answer nothing can ask for a handover. The leader makes one as it stops.
   const mayHandOver = world.voters().length > 1 && !world.isLoginRefused && !isBlind;
   if (listed.id === world.leader && mayHandOver) blame('while it leads', 'leader');
-  if (world.hasQuorum && !hasNodeFor(world, name, next.pod.spec))
+  if (world.hasQuorum && !hasNodeFor(world, name, next.manifest.spec))
     blame('although no node takes its next pod', 'cordons', 'power');
   world.ourDown.add(name);
 }

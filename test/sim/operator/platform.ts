@@ -9,7 +9,7 @@ import {
 import { readObject } from '../../../src/operator/core/apply-objects.ts';
 import { readNode } from '../../../src/operator/core/observed/placement.ts';
 import type { ObservedVolume } from '../../../src/operator/core/observed/storage.ts';
-import type { ObservedInstance, ObservedWorkload } from '../../../src/operator/core/observed.ts';
+import type { ObservedPod, ObservedWorkload } from '../../../src/operator/core/observed.ts';
 import { RefusedWrites } from '../../../src/operator/features/admission/io/refused-writes.ts';
 import {
   KubernetesActions,
@@ -30,7 +30,7 @@ import { restoreHash } from '../../../src/operator/resources/founder-restore.ts'
 import { volumeRefusal } from './admission.ts';
 import type { World } from './cluster-model.ts';
 import { nodeObject } from './nodes.ts';
-import { containerOf, type Instance, type Volume, type Workload } from './objects.ts';
+import { containerOf, type Pod, type Volume, type Workload } from './objects.ts';
 import { noteStranded } from './placement.ts';
 import { conflict, execute } from './platform-actions.ts';
 import { fetchOf } from './restore-fetch.ts';
@@ -57,7 +57,7 @@ export class WorldPlatform implements Platform {
 
   /** The pods and nodes of the last pass. */
   #cached:
-    | (Pick<PlatformObserved, 'instances' | 'nodes'> & { readonly ms: number; readonly at: number })
+    | (Pick<PlatformObserved, 'pods' | 'nodes'> & { readonly ms: number; readonly at: number })
     | undefined;
 
   constructor(world: World, wire: Wire) {
@@ -82,8 +82,8 @@ export class WorldPlatform implements Platform {
   }
 
   snapshot(): Snapshot {
-    const targets = [...this.#world.instances].map(([memberName, { uid: instanceUid }]) => {
-      return { memberName, instanceUid, endpoint: memberName, isRunning: true };
+    const targets = [...this.#world.pods].map(([memberName, { uid: podUid }]) => {
+      return { memberName, podUid, endpoint: memberName, isRunning: true };
     });
     return { ...observe(this.#world), targets };
   }
@@ -95,7 +95,7 @@ export class WorldPlatform implements Platform {
       const now = { ...observe(this.#world), refusedWrites };
       const before = this.#cached;
       this.#cached = {
-        instances: now.instances,
+        pods: now.pods,
         nodes: now.nodes,
         ms: clock.wallMs(),
         at: seen.at,
@@ -103,11 +103,11 @@ export class WorldPlatform implements Platform {
       if (!seen.isStale || before === undefined || clock.wallMs() - before.ms > 5_000) return now;
       seen.nodesAt = before.at;
       // Watches lag by a tick. The operator's own writes do not, and a missing pod is looked up.
-      const instances = now.instances.map((one) => {
-        const old = before.instances.find(({ uid }) => uid === one.uid);
+      const pods = now.pods.map((one) => {
+        const old = before.pods.find(({ uid }) => uid === one.uid);
         return old?.isFounder === one.isFounder ? { ...old, isGated: one.isGated } : one;
       });
-      return { ...now, instances, nodes: before.nodes };
+      return { ...now, pods, nodes: before.nodes };
     });
   }
 
@@ -161,7 +161,7 @@ export class WorldPlatform implements Platform {
     if (found.workloads.length + found.volumes.length + world.aside.size === 0) return;
     await this.#wire.write('revoke', () => {
       for (const workload of world.workloads.values()) {
-        world.admission.admitTemplate(workload.pod);
+        world.admission.admitTemplate(workload.manifest);
         renew(world, workload);
       }
       for (const volume of world.volumes.values()) renew(world, volume);
@@ -237,7 +237,7 @@ function observe(world: World): PlatformObserved {
     objects: [...world.objects.values()].map(readObject),
     workloads: [...world.workloads].map(([name, one]) => observedWorkload(world, name, one)),
     volumes: ours.map(([name, one]) => observedVolume(world, name, one)),
-    instances: [...world.instances].map(([name, one]) => observedInstance(world, name, one)),
+    pods: [...world.pods].map(([name, one]) => observedPod(world, name, one)),
     takenNames: earlier.map(([name]) => name),
     keptVolumes: earlier.flatMap(([memberName, { id, retained, hasPeerTls }]) => {
       const name = `data-${memberName}`;
@@ -302,7 +302,7 @@ function observedVolume(world: World, memberName: string, volume: Volume): Obser
   const { id, retained, deleting, origin, replaces, sizeRequest, bytes } = volume;
   const { selectedNode, className, keptUntilMs } = volume;
   const isPending = !world.isMemory() && selectedNode === undefined;
-  const isEnding = world.isMemory() && (world.instances.get(memberName)?.stopping ?? 0) > 0;
+  const isEnding = world.isMemory() && (world.pods.get(memberName)?.stopping ?? 0) > 0;
   return {
     memberName,
     name: `data-${memberName}`,
@@ -324,7 +324,7 @@ function observedVolume(world: World, memberName: string, volume: Volume): Obser
   };
 }
 
-function observedInstance(world: World, memberName: string, one: Instance): ObservedInstance {
+function observedPod(world: World, memberName: string, one: Pod): ObservedPod {
   return {
     memberName,
     uid: one.uid,
@@ -346,8 +346,8 @@ function observedInstance(world: World, memberName: string, one: Instance): Obse
     isBeingDeleted: one.stopping > 0,
     endsByMs: one.endsByMs,
     nodeName: one.nodeName,
-    tolerations: one.pod.spec?.tolerations,
-    nodeSelector: one.pod.spec?.nodeSelector,
+    tolerations: one.manifest.spec?.tolerations,
+    nodeSelector: one.manifest.spec?.nodeSelector,
     isNodeGone: one.nodeName !== '' && !world.nodes.all.has(one.nodeName),
     ...one.symptoms,
   };

@@ -4,7 +4,7 @@ import { conditionIn } from '../../../src/operator/api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
 import { annotationKeys } from '../../../src/operator/resources/labels.ts';
 import type { World } from './cluster-model.ts';
-import type { Instance } from './objects.ts';
+import type { Pod } from './objects.ts';
 
 type Opening = {
   readonly name: string;
@@ -15,7 +15,7 @@ type Opening = {
   readonly isInData?: (world: World) => boolean;
 };
 
-const argsOf = ({ spec }: Instance['pod']) =>
+const argsOf = ({ spec }: Pod['manifest']) =>
   spec?.containers.find(({ name }) => name === 'etcd')?.args ?? [];
 const listensPlain = (args: readonly string[], flag: string) =>
   args.some((arg) => arg.startsWith(flag) && arg.includes('http:'));
@@ -79,7 +79,7 @@ export class Ports {
     if (templateHash !== undefined) this.#excused.add(templateHash);
   }
 
-  #isExcused({ metadata }: Instance['pod']): boolean {
+  #isExcused({ metadata }: Pod['manifest']): boolean {
     return this.#excused.has(metadata?.annotations?.[annotationKeys.templateHash]);
   }
 
@@ -96,21 +96,21 @@ export class Ports {
     const world = this.#world;
     const { spec } = world.cluster;
     const isTrue = (type: 'TLSReady' | 'AuthReady') => conditionIn(status, type)?.status === 'True';
-    for (const [name, { pod, memberId, stopping }] of world.instances) {
+    for (const [name, { manifest, memberId, stopping }] of world.pods) {
       if (memberId === 0n || stopping > 0) continue;
       const open = openings.find(
-        ({ isForbidden, isOpen }) => isForbidden(spec, world) && isOpen(argsOf(pod)),
+        ({ isForbidden, isOpen }) => isForbidden(spec, world) && isOpen(argsOf(manifest)),
       );
       if (open && isTrue('TLSReady'))
         world.blame(`says TLSReady while ${name} opens ${open.name}`, `process ${name}`);
-      this.#judgeScheme(status, name, pod);
+      this.#judgeScheme(status, name, manifest);
       if (spec.auth?.enabled && !world.auth.isEnabled && isTrue('AuthReady'))
         world.accuse('says AuthReady while authentication is disabled');
     }
   }
 
   /** Clients are sent to another scheme only when every member serves it. */
-  #judgeScheme(status: EtcdClusterStatus, name: string, pod: Instance['pod']): void {
+  #judgeScheme(status: EtcdClusterStatus, name: string, pod: Pod['manifest']): void {
     const [before, scheme] = [this.#world.cluster.status, status].map(
       (one) => one?.endpoints.client.split(':')[0],
     );
@@ -139,8 +139,8 @@ export class Ports {
     const allowedMs = this.#allowedMs.get(opening);
     if (allowedMs !== undefined && world.clock.wallMs() - allowedMs < lateWriteMs) return;
     const [name] =
-      [...world.instances, ...world.workloads].find(
-        ([, { pod }]) => !this.#isExcused(pod) && opening.isOpen(argsOf(pod)),
+      [...world.pods, ...world.workloads].find(
+        ([, { manifest }]) => !this.#isExcused(manifest) && opening.isOpen(argsOf(manifest)),
       ) ?? [];
     if (opening.isInData?.(world)) this.#allowedMs.set(opening, world.clock.wallMs());
     else if (name === undefined) {
@@ -151,23 +151,23 @@ export class Ports {
   /** Members may be cut off by a wrong guess, and never by a change of the operator's. */
   #connect(): void {
     const world = this.#world;
-    const { members, workloads, instances } = world;
+    const { members, workloads, pods } = world;
     const needsTls = members.some(({ peerUrl }) => peerUrl.startsWith('https:'));
-    const misfits = (peerUrl: string, { tls }: Pick<Instance, 'tls'>) => {
+    const misfits = (peerUrl: string, { tls }: Pick<Pod, 'tls'>) => {
       const stage: TlsStage = tls?.peer ?? 'plain';
       return stage === 'plain' ? needsTls : stage === 'tls' && peerUrl.startsWith('http:');
     };
     this.cutOff.clear();
-    for (const [name, instance] of instances) {
-      const listed = members.find(({ id }) => id === instance.memberId);
-      if (!listed || instance.stopping > 0 || !misfits(listed.peerUrl, instance)) continue;
-      if (!this.#isGuessed && !this.#isExcused(instance.pod))
+    for (const [name, pod] of pods) {
+      const listed = members.find(({ id }) => id === pod.memberId);
+      if (!listed || pod.stopping > 0 || !misfits(listed.peerUrl, pod)) continue;
+      if (!this.#isGuessed && !this.#isExcused(pod.manifest))
         world.accuse(`cuts ${name} off from its peers`);
       if (members.length > 1) this.cutOff.add(listed.id);
     }
     const isWrong = () =>
       members.some(({ name, peerUrl }) =>
-        [workloads.get(name), instances.get(name)].some((part) => !part || misfits(peerUrl, part)),
+        [workloads.get(name), pods.get(name)].some((part) => !part || misfits(peerUrl, part)),
       );
     this.#isGuessed = workloads.size === 0 || (this.#isGuessed && isWrong());
   }

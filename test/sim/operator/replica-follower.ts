@@ -107,7 +107,7 @@ export class Follower {
     const world = this.#world;
     if (!world.hasQuorum) return 'the replica has no leader';
     const isServed = world.voters().some(({ id, name }) => {
-      const stage = world.instances.get(name)?.tls?.client ?? 'plain';
+      const stage = world.pods.get(name)?.tls?.client ?? 'plain';
       return world.runs(id) && stage !== (isSecured ? 'plain' : 'tls');
     });
     if (!isServed) return 'the TLS settings do not fit the replica';

@@ -12,7 +12,7 @@ import { methods } from '../../../src/proto/generated/descriptors.ts';
 import type { PromotionRequest, ReplicaRecord } from '../../../src/proto/generated/replicapb.ts';
 import { AuthModel } from './auth-model.ts';
 import type { World } from './cluster-model.ts';
-import type { Instance, Volume } from './objects.ts';
+import type { Pod, Volume } from './objects.ts';
 import { Follower, Source } from './replica-follower.ts';
 import { ReplicaJudge } from './replica-judge.ts';
 import { revisionOf } from './revisions.ts';
@@ -97,7 +97,7 @@ export class ReplicaModel {
   }
 
   /** A cluster begins: with a seed, a backup or no data. */
-  found({ restore }: Instance, former: bigint | undefined): void {
+  found({ restore }: Pod, former: bigint | undefined): void {
     const world = this.#world;
     this.judge.judgeFounding(restore, former);
     this.#log = [];

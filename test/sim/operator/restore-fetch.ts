@@ -1,10 +1,10 @@
 import { type RestoreSource, seedOf } from '../../../src/operator/api/cluster/restore.ts';
 import type { World } from './cluster-model.ts';
-import type { Instance } from './objects.ts';
+import type { Pod } from './objects.ts';
 import { formatOf } from './updates.ts';
 
 /** Why a founder's init container cannot get its data now; '' if it can. */
-export function fetchFailure({ replica }: World, from: RestoreSource, founder: Instance): string {
+export function fetchFailure({ replica }: World, from: RestoreSource, founder: Pod): string {
   if (seedOf(from) === undefined)
     return from.name === 'good' || from.name === 'first' ? '' : 'there is no such backup';
   if (formatOf(founder) === 3) return 'unknown command "replica"';
@@ -12,7 +12,7 @@ export function fetchFailure({ replica }: World, from: RestoreSource, founder: I
 }
 
 /** What the pod's status shows of that container. Only a replica's status needs the details. */
-export function fetchOf({ clusterId, cluster, clock }: World, pod: Instance) {
+export function fetchOf({ clusterId, cluster, clock }: World, pod: Pod) {
   const backup = cluster.spec.replica && pod.restore?.name;
   const restored = { clusterID: clusterId.toString(16), ...(backup && { backup }) };
   if (pod.restored) return { restored };

@@ -3,7 +3,7 @@
  * model every log entry is a write, so a revision is a log index plus the bumps so far.
  */
 import { revisionBump } from '../../../src/base/revision-bump.ts';
-import type { Instance, Volume } from './objects.ts';
+import type { Pod, Volume } from './objects.ts';
 
 export function revisionOf(volume: Volume | undefined): number {
   return (volume?.index ?? 0) + (volume?.bumps ?? 0);
@@ -16,14 +16,14 @@ export class Revisions {
   #served = 0;
 
   /** The backup may be from the cluster's first moment. */
-  restore(volume: Volume, { pod }: Instance): void {
-    const args = pod.spec?.initContainers?.flatMap((one) => one.args ?? []) ?? [];
+  restore(volume: Volume, { manifest }: Pod): void {
+    const args = manifest.spec?.initContainers?.flatMap((one) => one.args ?? []) ?? [];
     if (this.areModelled)
       volume.bumps = valueOf(args, '--bump-from') + valueOf(args, '--bump-revision');
   }
 
-  recover(volume: Volume, { pod }: Instance): void {
-    const args = pod.spec?.containers.flatMap((one) => one.args ?? []) ?? [];
+  recover(volume: Volume, { manifest }: Pod): void {
+    const args = manifest.spec?.containers.flatMap((one) => one.args ?? []) ?? [];
     const from = Math.max(revisionOf(volume), valueOf(args, '--force-new-cluster-bump-from'));
     if (this.areModelled) volume.bumps = from + revisionBump - volume.index;
   }

@@ -366,9 +366,9 @@ class Run {
 
   /** A pod on a claim may end at any time, also in a bootstrap, a rollout or a repair. */
   #killAny(): void {
-    const { instances, hasLastingVolumes, trace } = this.world;
-    if (instances.size === 0 || !hasLastingVolumes) return;
-    const name = this.#pick([...instances.keys()]);
+    const { pods, hasLastingVolumes, trace } = this.world;
+    if (pods.size === 0 || !hasLastingVolumes) return;
+    const name = this.#pick([...pods.keys()]);
     trace.push(`fault: kill ${name}`);
     this.world.kill(name);
   }

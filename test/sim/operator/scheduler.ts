@@ -3,7 +3,7 @@ import type { V1LabelSelector, V1PodSpec } from '@kubernetes/client-node';
 import type { World } from './cluster-model.ts';
 import { chance, pick } from './draw.ts';
 import { hostLabel, type Node, zoneLabel } from './nodes.ts';
-import type { Instance, Volume } from './objects.ts';
+import type { Pod, Volume } from './objects.ts';
 
 /** The node label that each storage class ties its volumes to. */
 export const storageClasses: Readonly<Record<string, string>> = {
@@ -31,14 +31,14 @@ export function isRepelling({ nodes }: World, { name }: Node): boolean {
   return nodes
     .podsOn(name)
     .some(
-      ([, { pod }]) =>
-        pod.spec?.affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution,
+      ([, { manifest }]) =>
+        manifest.spec?.affinity?.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution,
     );
 }
 
 /** Whether the member's next pod would get a node once its present one has ended. */
 export function hasNodeFor(world: World, name: string, spec: V1PodSpec | undefined): boolean {
-  const present = world.instances.get(name)?.nodeName;
+  const present = world.pods.get(name)?.nodeName;
   return [...world.nodes.all.values()].some(
     (node) =>
       takes(node, spec) &&
@@ -48,22 +48,22 @@ export function hasNodeFor(world: World, name: string, spec: V1PodSpec | undefin
 }
 
 /** The name of the pod's node; '' if none fits. */
-export function schedule(world: World, { pod: { spec } }: Instance, volume: Volume): string {
-  const { nodes, instances, random } = world;
+export function schedule(world: World, { manifest: { spec } }: Pod, volume: Volume): string {
+  const { nodes, pods, random } = world;
   if (storageClasses[volume.className ?? 'network'] === undefined) return '';
   type Rule = { readonly topologyKey: string; readonly labelSelector?: V1LabelSelector };
   const beside = (node: Node, { topologyKey: key, labelSelector }: Rule) =>
-    [...instances.values()].filter(
-      ({ nodeName, pod }) =>
+    [...pods.values()].filter(
+      ({ nodeName, manifest }) =>
         node.labels[key] !== undefined &&
         nodes.all.get(nodeName)?.labels[key] === node.labels[key] &&
         labelSelector !== undefined &&
         (labelSelector.matchExpressions ?? []).every(
           ({ key: label, operator, values = [] }) =>
-            values.includes(pod.metadata?.labels?.[label] ?? '') === (operator === 'In'),
+            values.includes(manifest.metadata?.labels?.[label] ?? '') === (operator === 'In'),
         ) &&
         Object.entries(labelSelector.matchLabels ?? {}).every(
-          ([label, value]) => pod.metadata?.labels?.[label] === value,
+          ([label, value]) => manifest.metadata?.labels?.[label] === value,
         ),
     );
   const count = (node: Node, rule: Rule) =>

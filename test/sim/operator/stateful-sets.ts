@@ -10,15 +10,15 @@ export function hasSparingController(seed: number): boolean {
 
 export function runWorkloads(world: World): void {
   for (const [name, workload] of world.workloads) {
-    const instance = world.instances.get(name);
+    const pod = world.pods.get(name);
     workload.isUnobserved = false;
-    if (instance === undefined) createPod(world, name, workload);
-    else if (isOutdated(instance, workload) && instance.stopping === 0) {
-      instance.wasOutdated = true;
+    if (pod === undefined) createPod(world, name, workload);
+    else if (isOutdated(pod, workload) && pod.stopping === 0) {
+      pod.wasOutdated = true;
       // The controller takes its time: the old pod looks healthy until then.
       workload.isUnobserved = world.random.below(3) > 0;
-      const isSpared = world.sparesUnreadyPods && !world.isReady(instance);
-      if (!workload.isUnobserved && !isSpared) instance.stopping = 1 + world.random.below(2);
+      const isSpared = world.sparesUnreadyPods && !world.isReady(pod);
+      if (!workload.isUnobserved && !isSpared) pod.stopping = 1 + world.random.below(2);
     }
   }
 }
@@ -26,10 +26,10 @@ export function runWorkloads(world: World): void {
 function createPod(world: World, name: string, workload: Workload): void {
   const isMemory = world.isMemory();
   if (isMemory) world.volumes.delete(name);
-  workload.refusal = world.admission.podRefusal(world, workload.pod);
+  workload.refusal = world.admission.podRefusal(world, workload.manifest);
   if (workload.refusal !== undefined) return;
   const uid = `pod-${world.nextId()}`;
-  world.instances.set(name, {
+  world.pods.set(name, {
     uid,
     owner: workload.uid,
     ...(workload.hasHadPod && { createdMs: world.clock.wallMs() }),
@@ -41,7 +41,7 @@ function createPod(world: World, name: string, workload: Workload): void {
     ...(workload.bootstrap.initialClusterState === 'new' && { clusterState: 'new' }),
     ticksToRun: 1 + world.random.below(3),
     stopping: 0,
-    pod: workload.pod,
+    manifest: workload.manifest,
     nodeName: '',
     memberId: 0n,
     exited: false,
@@ -57,7 +57,7 @@ function createPod(world: World, name: string, workload: Workload): void {
 /** The workload's `status.updateRevision`; '' until the controller has seen the last change. */
 export function updateRevisionOf(world: World, name: string, workload: Workload): string {
   if (workload.isUnobserved) return '';
-  const pod = world.instances.get(name);
+  const pod = world.pods.get(name);
   // The model's revision leaves out a recovery and a restore, which change the real template.
   const isChanged = pod?.owner === workload.uid && pod.stopping === 0 && isOutdated(pod, workload);
   return isChanged && pod.revision === workload.revision

@@ -1,5 +1,5 @@
 import type { MemberReport } from '../../../src/operator/core/observed.ts';
-import type { Instance } from './objects.ts';
+import type { Pod } from './objects.ts';
 
 const quota = 100;
 /** Stands for a quota with room for the outgrown data. */
@@ -21,9 +21,9 @@ export class StoreModel {
   #alarm: bigint | undefined;
   readonly #fileSizes = new Map<string, number>();
 
-  readonly #pods: () => ReadonlyMap<string, Partial<Instance>>;
+  readonly #pods: () => ReadonlyMap<string, Partial<Pod>>;
 
-  constructor(pods: () => ReadonlyMap<string, Partial<Instance>>) {
+  constructor(pods: () => ReadonlyMap<string, Partial<Pod>>) {
     this.#pods = pods;
   }
 
@@ -33,7 +33,7 @@ export class StoreModel {
 
   #quotaOf(name: string): number {
     // The old members of a takeover have no pod of ours.
-    const containers = this.#pods().get(name)?.pod?.spec?.containers ?? [];
+    const containers = this.#pods().get(name)?.manifest?.spec?.containers ?? [];
     return containers.some(({ args }) => args?.includes(largerQuotaOption)) ? largerQuota : quota;
   }
 

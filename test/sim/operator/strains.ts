@@ -1,7 +1,7 @@
 /** Faults that last a while and destroy nothing: partitions, slow voters, full disks and memory. */
 import type { V1Container } from '@kubernetes/client-node';
 import type { World } from './cluster-model.ts';
-import type { Instance, Volume } from './objects.ts';
+import type { Pod, Volume } from './objects.ts';
 
 /**
  * An `unseen` member is cut off from the operator, and an `isolated` one from its peers. In a
@@ -38,13 +38,13 @@ export class Strains {
   }
 
   /** One attempt of kubelet. Returns whether the server ends for lack of memory or space. */
-  endsAtStart(instance: Instance, { resources }: Partial<V1Container>, volume: Volume): boolean {
+  endsAtStart(pod: Pod, { resources }: Partial<V1Container>, volume: Volume): boolean {
     const lacksMemory = Number.parseInt(resources?.limits?.['memory'] ?? '0', 10) < this.neededMi;
     if (!lacksMemory && volume.bytes !== volume.fullBytes) return false;
-    instance.restarts += 1;
-    instance.symptoms = {
+    pod.restarts += 1;
+    pod.symptoms = {
       container: { state: 'waiting', reason: 'CrashLoopBackOff' },
-      endedMs: instance.symptoms?.endedMs ?? this.#world.clock.wallMs(),
+      endedMs: pod.symptoms?.endedMs ?? this.#world.clock.wallMs(),
       lastEnd: lacksMemory ? 'OOMKilled (exit code 137)' : 'Error (exit code 1)',
       lastOutput: lacksMemory ? '' : 'ENOSPC: no space left on device',
     };

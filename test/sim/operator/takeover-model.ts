@@ -30,7 +30,7 @@ import { clusterOf } from '../../support/operator/operator-fixtures.ts';
 import { World } from './cluster-model.ts';
 import { downAmong } from './facts.ts';
 import type { Node } from './nodes.ts';
-import { emptyVolume, type Instance, type Listed, quorum, type Volume } from './objects.ts';
+import { emptyVolume, type Listed, type Pod, quorum, type Volume } from './objects.ts';
 import { OldApi } from './old-api.ts';
 
 const claimKind = 'PersistentVolumeClaim';
@@ -51,7 +51,7 @@ export class OldWorld extends World {
   wipes = 0;
   /** These two are by the name of the StatefulSet's pod. */
   readonly #disks = new Map<string, Volume>();
-  readonly #processes = new Map<string, Instance>();
+  readonly #processes = new Map<string, Pod>();
   readonly #hashed = new Set<bigint>();
   /** The pods that were retired. The operator may also delete one that it has scaled away. */
   readonly #retired = new Set<string | undefined>();
@@ -92,8 +92,8 @@ export class OldWorld extends World {
       .flatMap(({ endpoints = [] }) => endpoints.map(({ hostname }) => hostname));
   }
 
-  override get processes(): ReadonlyMap<string, Instance> {
-    return new Map([...this.instances, ...this.#processes]);
+  override get processes(): ReadonlyMap<string, Pod> {
+    return new Map([...this.pods, ...this.#processes]);
   }
 
   override runs(id: bigint): boolean {
@@ -120,7 +120,7 @@ export class OldWorld extends World {
 
   /** An old pod stays with its volume. */
   nodeOf(name: string): Node | undefined {
-    return this.nodes.all.get(this.#homes.get(name) ?? this.instances.get(name)?.nodeName ?? '');
+    return this.nodes.all.get(this.#homes.get(name) ?? this.pods.get(name)?.nodeName ?? '');
   }
 
   override kill(name: string): void {
@@ -173,7 +173,7 @@ export class OldWorld extends World {
     }
     super.tick(ms);
     // Kubelet also counts the restarts of a member that ends while there is no leader.
-    for (const one of this.instances.values()) if (one.lastOutput && !one.exited) one.restarts += 1;
+    for (const one of this.pods.values()) if (one.lastOutput && !one.exited) one.restarts += 1;
     for (const pod of this.old.list<V1Pod>('Pod')) this.#reportOn(pod);
     this.store.compact();
     const isHeld = [...this.workloads.values()].some(({ template }) =>
@@ -386,7 +386,7 @@ export class OldWorld extends World {
     if (this.#hasRisen) this.accuse(`lets the version rise before ${name} returns`);
     if (disk.memberId !== member.id) Object.assign(disk, { memberId: member.id, index: 0 });
     Object.assign(member, { name, hasServed: true });
-    this.#processes.set(name, { uid, memberId: member.id, stopping: 0 } as Instance);
+    this.#processes.set(name, { uid, memberId: member.id, stopping: 0 } as Pod);
     this.#failed.delete(name);
   }
 

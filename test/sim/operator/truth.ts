@@ -52,7 +52,7 @@ export function judgeStatus(world: World, status: EtcdClusterStatus, recalled = 
   const areReady =
     world.hasQuorum &&
     voters.every(({ name }) => {
-      const pod = world.instances.get(name);
+      const pod = world.pods.get(name);
       return pod !== undefined && world.isReady(pod);
     });
   const isWhole = serves && voters.every(({ id }) => world.runs(id));
@@ -74,7 +74,7 @@ export function judgeStatus(world: World, status: EtcdClusterStatus, recalled = 
         world.isCaughtUp(one.id) &&
         !world.isLeaving(one.name) &&
         !isGivenUp(one) &&
-        !world.instances.get(one.name)?.ticksToReady,
+        !world.pods.get(one.name)?.ticksToReady,
     );
 
   const isFormed = (before?.clusterID ?? '') !== '' && before?.restoring === undefined;

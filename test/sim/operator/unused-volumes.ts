@@ -15,7 +15,7 @@ import type { Volume } from './objects.ts';
 /** What the destination has after the data of the kept volumes. */
 export type Aftermath = 'nothing' | 'unreadable' | 'a drill' | 'a rebuild';
 
-type Seen = Pick<Observed, 'keptVolumes' | 'volumes' | 'workloads' | 'instances'>;
+type Seen = Pick<Observed, 'keptVolumes' | 'volumes' | 'workloads' | 'pods'>;
 
 /** Every Job ends within this time. */
 const jobMs = 10_000;

@@ -12,7 +12,7 @@ import { newerFormatExitCode } from '../../../src/version.ts';
 import { podSettings } from '../../support/operator/operator-fixtures.ts';
 import type { World } from './cluster-model.ts';
 import { chance, pick } from './draw.ts';
-import type { Instance, Volume } from './objects.ts';
+import type { Pod, Volume } from './objects.ts';
 import { largerQuotaOption } from './store-model.ts';
 
 /** No other image opens what this one has written. */
@@ -32,17 +32,17 @@ const schedule = {
 export const schedules = [readEtcdBackupSchedule(schedule)];
 
 /** The newest format that a member opens. */
-export function formatOf({ pod }: Instance): number {
-  const { image = '' } = serverOf(pod);
+export function formatOf({ manifest }: Pod): number {
+  const { image = '' } = serverOf(manifest);
   return image.includes(newer) ? 5 : image === oldImage ? 3 : 4;
 }
 
 /** The last line of a server that fails. The old image gives no code. */
-export function exitLine(instance: Instance, reason: ExitReason): string {
-  return JSON.stringify(formatOf(instance) < 4 ? { msg: 'failed' } : { [exitReasonField]: reason });
+export function exitLine(pod: Pod, reason: ExitReason): string {
+  return JSON.stringify(formatOf(pod) < 4 ? { msg: 'failed' } : { [exitReasonField]: reason });
 }
 
-function serverOf(pod: Instance['pod']): Partial<V1Container> {
+function serverOf(pod: Pod['manifest']): Partial<V1Container> {
   return pod.spec?.containers.find((one) => one.name === 'etcd') ?? {};
 }
 
@@ -77,48 +77,42 @@ export function noteImage({ cluster }: World, volume: Volume | undefined, image:
 }
 
 /** One attempt of kubelet. Returns whether the pod's own settings keep the server from serving. */
-export function failsToStart(
-  world: World,
-  name: string,
-  instance: Instance,
-  volume: Volume,
-): boolean {
-  const { image = '', args } = serverOf(instance.pod);
+export function failsToStart(world: World, name: string, pod: Pod, volume: Volume): boolean {
+  const { image = '', args } = serverOf(pod.manifest);
   const flaw = flawOf([image, args]);
-  const format = formatOf(instance);
+  const format = formatOf(pod);
   // Format 4 is that of a replica alone.
   const written = format === 4 ? 3 : format;
   if (flaw === 'mistyped' || flaw === 'withdrawn') {
     // A withdrawn image has run in a pod that nothing has seen, and cannot be pulled again.
     if (flaw === 'withdrawn') Object.assign(volume, { format: written, mayRefuse: true });
-    instance.symptoms = { container: { state: 'waiting', reason: 'ImagePullBackOff' } };
+    pod.symptoms = { container: { state: 'waiting', reason: 'ImagePullBackOff' } };
     return true;
   }
   // The init container ends first, and has nothing to do on a volume with data.
-  if (instance.restore && instance.clusterState === 'new' && volume.memberId !== 0n)
-    instance.restored = true;
+  if (pod.restore && pod.clusterState === 'new' && volume.memberId !== 0n) pod.restored = true;
   if (format === 3 && volume.memberId !== 0n && world.replica.isActiveOn(volume)) {
-    crash(instance, newerFormatExitCode);
+    crash(pod, newerFormatExitCode);
     return true;
   }
   if ((volume.format ?? 0) > format && volume.memberId !== 0n) {
     if (!volume.mayRefuse) world.accuse(`starts ${image} on the newer data of ${name}`);
     world.events.push('newer data refused');
-    crash(instance, newerFormatExitCode);
+    crash(pod, newerFormatExitCode);
     return true;
   }
   volume.format = written;
-  if (flaw === 'hangs') instance.symptoms = { container: { state: 'running', startedMs: 0 } };
-  if (flaw === 'crashes') crash(instance, 1);
-  if (flaw !== undefined || world.strains.endsAtStart(instance, serverOf(instance.pod), volume))
+  if (flaw === 'hangs') pod.symptoms = { container: { state: 'running', startedMs: 0 } };
+  if (flaw === 'crashes') crash(pod, 1);
+  if (flaw !== undefined || world.strains.endsAtStart(pod, serverOf(pod.manifest), volume))
     return true;
-  if (volume.fullBytes !== undefined) instance.symptoms = undefined;
+  if (volume.fullBytes !== undefined) pod.symptoms = undefined;
   return false;
 }
 
-function crash(instance: Instance, exitCode: number): void {
-  instance.restarts += 1;
-  instance.symptoms = {
+function crash(pod: Pod, exitCode: number): void {
+  pod.restarts += 1;
+  pod.symptoms = {
     container: { state: 'waiting', reason: 'CrashLoopBackOff' },
     lastEnd: `Error (exit code ${exitCode})`,
   };

@@ -16,7 +16,7 @@ import type {
   ListedMember,
   MemberReport,
   Observed,
-  ObservedInstance,
+  ObservedPod,
   ObservedWorkload,
 } from '../../../src/operator/core/observed.ts';
 import { isInMemory } from '../../../src/operator/core/state.ts';
@@ -114,7 +114,7 @@ export type MemberOptions = {
   readonly listed?: Partial<ListedMember> | false;
   readonly workload?: Partial<ObservedWorkload> | false;
   readonly volume?: Partial<ObservedVolume> | false;
-  readonly instance?: Partial<ObservedInstance> | false;
+  readonly pod?: Partial<ObservedPod> | false;
   readonly report?: Partial<MemberReport> | false | 'foreign';
 };
 
@@ -154,16 +154,16 @@ export function observedOf(
       if (options.volume === false) return [];
       return [{ ...volumeOf(cluster, name), ...options.volume }];
     }),
-    instances: entries.flatMap(({ name, options }) => {
-      if (options.instance === false) return [];
-      return [{ ...instanceOf(name, hash), ...options.instance }];
+    pods: entries.flatMap(({ name, options }) => {
+      if (options.pod === false) return [];
+      return [{ ...podOf(name, hash), ...options.pod }];
     }),
     views: entries.map(({ name, options, id }) => {
       const { report } = options;
       if (report === 'foreign') {
         return { kind: 'foreign', memberName: name, reason: 'a stranger answers' };
       }
-      if (report === false || options.instance === false) {
+      if (report === false || options.pod === false) {
         return { kind: 'unreachable', memberName: name, reason: 'connection refused' };
       }
       const isLearner = listed.find((one) => one.id === id)?.isLearner === true;
@@ -210,7 +210,7 @@ export function volumeOf(cluster: EtcdCluster, name: string): ObservedVolume {
   };
 }
 
-export function instanceOf(name: string, templateHash: string): ObservedInstance {
+export function podOf(name: string, templateHash: string): ObservedPod {
   return {
     memberName: name,
     uid: `pod-${name}`,
@@ -274,7 +274,7 @@ export function streamOf(
 ): ObservedStream {
   return {
     memberName: name,
-    instanceUid: `pod-${name}`,
+    podUid: `pod-${name}`,
     state: more.state ?? { kind: 'connected', sinceMs: startMs - 60_000 },
     last: {
       memberId: id,

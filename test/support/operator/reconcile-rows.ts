@@ -165,10 +165,10 @@ export function testRows(rows: readonly Row[]): void {
 
 /** Members run the current template unless the row says which one. */
 function withTemplate(options: MemberOptions, hash: string): MemberOptions {
-  const { workload, instance } = options;
+  const { workload, pod } = options;
   return {
     ...options,
     ...(workload !== false && { workload: { templateHash: hash, ...workload } }),
-    ...(instance !== false && { instance: { templateHash: hash, ...instance } }),
+    ...(pod !== false && { pod: { templateHash: hash, ...pod } }),
   };
 }

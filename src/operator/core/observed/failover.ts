@@ -4,8 +4,8 @@ import type { OutageCause } from '../../../base/reports/outage.ts';
 /** The Failover.Observe stream to one member. */
 export type ObservedStream = {
   readonly memberName: string;
-  /** The instance the stream was opened to; evidence counts against this one only. */
-  readonly instanceUid: string;
+  /** The pod the stream was opened to; evidence counts against this one only. */
+  readonly podUid: string;
   readonly state:
     | { readonly kind: 'connecting'; readonly sinceMs: number }
     | { readonly kind: 'connected'; readonly sinceMs: number }

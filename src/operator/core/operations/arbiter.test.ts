@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runPair } from '../../../../test/sim/operator/pairs.ts';
-import type { MemberOptions } from '../../../../test/support/operator/operator-fixtures.ts';
 import {
   clusterOf,
   hashOf,
+  type MemberOptions,
   templateOf,
 } from '../../../../test/support/operator/operator-fixtures.ts';
 import { doing, Passes } from '../../../../test/support/operator/reconcile-rows.ts';
@@ -18,10 +18,10 @@ const three = { 'main-0': {}, 'main-1': {}, 'main-2': {} };
 const waiting = (reason: string, more: object = {}) =>
   ({
     report: false,
-    instance: { isReady: false, container: { state: 'waiting', reason }, ...more },
+    pod: { isReady: false, container: { state: 'waiting', reason }, ...more },
   }) as const;
 const unplaced = { ...waiting('Unschedulable'), listed: { isLearner: true } };
-const lost = { volume: false, instance: false } as const;
+const lost = { volume: false, pod: false } as const;
 
 function line({ status }: ReconcileResult): readonly string[] {
   return operationsIn(status).map(({ kind, member, successor, phase }) =>
@@ -74,7 +74,7 @@ test('volumes grow while a learner waits for a node', () => {
 });
 
 test('voters get a new template beside a learner without a node, and not beside one that crashes', () => {
-  const old = { workload: { templateHash: 'old' }, instance: { templateHash: 'old' } };
+  const old = { workload: { templateHash: 'old' }, pod: { templateHash: 'old' } };
   const beside = (learner: MemberOptions) =>
     doing(new Passes({ size: 5 }, { ...three, 'main-2': old, 'main-3': learner }).after(0));
   assert.equal(beside(unplaced), 'ensure-member main-2');
@@ -89,7 +89,7 @@ test('a cluster is told to start over only if all its members have lost their da
     return stall(passes.after(601)) ?? '';
   };
   assert.match(adviceFor(lost), /^NeedsRestore: no member has usable data/);
-  assert.match(adviceFor({ instance: false }), /Let the members reach each other/);
+  assert.match(adviceFor({ pod: false }), /Let the members reach each other/);
 });
 
 test('at its deadline a wait stalls the cluster with the cause and a command, and one event', () => {
@@ -114,7 +114,7 @@ test('a crash loop restarts neither clock, and a member without memory is never 
   });
   const passes = new Passes({}, { ...three, 'main-1': killed });
   const first = passes.after(0);
-  passes.after(300, { 'main-1': { report: false, instance: { isReady: false } } });
+  passes.after(300, { 'main-1': { report: false, pod: { isReady: false } } });
   const last = passes.after(300, { 'main-1': killed });
   const { state, cause, since } = last.status.members[1] ?? {};
   assert.deepEqual([state, cause, since], ['Down', 'Memory', first.status.members[1]?.since]);
@@ -131,7 +131,7 @@ test('one of two voters is restarted for an unschedulable learner only if it may
     const templateHash = hashOf(before);
     const old = {
       workload: { templateHash, template: templateOf(before) },
-      instance: { templateHash },
+      pod: { templateHash },
     };
     return doing(new Passes({}, { 'main-0': old, 'main-1': old, 'main-2': unplaced }).after(0));
   };
@@ -161,9 +161,9 @@ test('a removed member does not count against the quorum that a ready pod shows'
     const container = { state: 'waiting', reason: 'CrashLoopBackOff' } as const;
     const learner = { isLearner: true, leader: 0n, memberList: undefined };
     const members = {
-      'main-0': { report: false, instance: { isReady: false, container, lastEnd } },
+      'main-0': { report: false, pod: { isReady: false, container, lastEnd } },
       'main-1': { report: false },
-      'main-2': { report: learner, instance: { isReady: false } },
+      'main-2': { report: learner, pod: { isReady: false } },
     } as const;
     return new Passes({ size: 1 }, members).after(60).status.phase;
   };
@@ -214,7 +214,9 @@ for (const [story, point, event] of [
 test("a successor may share its predecessor's node, unless it is to leave that node", async () => {
   const mayShare = async (story: string) => {
     const { workloads } = (await runPair({ story })).world;
-    return [...workloads.values()].some(({ pod }) => JSON.stringify(pod.spec).includes('NotIn'));
+    return [...workloads.values()].some(({ manifest }) =>
+      JSON.stringify(manifest.spec).includes('NotIn'),
+    );
   };
   assert.deepEqual([await mayShare('replace'), await mayShare('rebalance')], [true, false]);
 });

@@ -28,7 +28,7 @@ function waitReason(kind: 'restart' | 'remove', target: MemberOptions, other: Me
 }
 
 test('while a sidecar keeps a voter unready, only a member in the same state may restart', () => {
-  const unready = { instance: { isReady: false, heldBy: 'container agent is not ready' } };
+  const unready = { pod: { isReady: false, heldBy: 'container agent is not ready' } };
   assert.equal(waitReason('restart', unready, unready), undefined);
   assert.equal(
     waitReason('restart', {}, unready),
@@ -38,7 +38,7 @@ test('while a sidecar keeps a voter unready, only a member in the same state may
 
 test('the vote of a corrupt member counts only for removing a member that does not answer', () => {
   const corrupt = { report: { store: 'alone', alarms: ['CORRUPT'] } } as const;
-  const lost = { report: false, volume: false, instance: { isReady: false } } as const;
+  const lost = { report: false, volume: false, pod: { isReady: false } } as const;
   assert.equal(waitReason('remove', lost, corrupt), undefined);
   assert.equal(
     waitReason('remove', {}, corrupt),
@@ -50,7 +50,7 @@ test('a pod that its StatefulSet has not replaced may be deleted only if outdate
   const mayDelete = (revision: string, isReady: boolean) => {
     const { member } = threeVoters({
       workload: { revision: 'new' },
-      instance: { revision, isReady },
+      pod: { revision, isReady },
     });
     return pendingRestartPermit(member) !== undefined;
   };

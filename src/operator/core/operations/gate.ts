@@ -113,9 +113,9 @@ export function nonVotingPermit(member: MemberState): Permit | undefined {
  * only an unready pod. A controller that leaves a ready one alone is not working, and would not
  * create the next pod either.
  */
-export function pendingRestartPermit({ instance, workload }: MemberState): Permit | undefined {
-  if (!instance || !workload || instance.isReady) return undefined;
-  return hasOutdatedRevision(instance, workload) ? permitFor('Restarting', workload) : undefined;
+export function pendingRestartPermit({ pod, workload }: MemberState): Permit | undefined {
+  if (!pod || !workload || pod.isReady) return undefined;
+  return hasOutdatedRevision(pod, workload) ? permitFor('Restarting', workload) : undefined;
 }
 
 export function mayRemove(input: PlanInput, member: MemberState): boolean {

@@ -199,12 +199,12 @@ function catchUp(input: PlanInput, learner: MemberState, predecessor?: string): 
 /** Gives a member its volume and then its workload. One that has a volume keeps its identity. */
 export function start(
   input: PlanInput,
-  { name, instance, volume }: MemberState,
+  { name, pod, volume }: MemberState,
   predecessor?: string,
 ): StepOutcome {
   const { cluster, state } = input;
   // A pod on a dead node never ends. Its successor starts once it is gone.
-  if (instance?.isBeingDeleted === true && !isStuckTerminating(instance, input.nowMs)) {
+  if (pod?.isBeingDeleted === true && !isStuckTerminating(pod, input.nowMs)) {
     return blockedBy('AddingMember', `the old process of ${name} still exists`);
   }
   const hasClaim = !isInMemory(cluster);

@@ -83,7 +83,7 @@ export function withRestoreOutage(input: PlanInput, stall: Cause): Cause | undef
   const mayGoBack =
     observed.replacedVolumes?.some(({ clusterId }) => clusterId === restore.replaces) &&
     !cluster.status?.restoring?.mayHaveServed &&
-    !observed.instances.some(mayHaveServed);
+    !observed.pods.some(mayHaveServed);
   const { field, withdrawn } = restoreRequest(restore);
   const how = `remove ${field}, and the old cluster resumes with its own data`;
   const back = mayGoBack ? [withdrawalRemedy(input, how, withdrawn)] : [];
@@ -172,18 +172,18 @@ export function persistentFailure(input: PlanInput): Cause | undefined {
 }
 
 function lastingCauseOf({ cluster, nowMs }: PlanInput, member: MemberState): Verdict['cause'] {
-  const { instance, workload, volume, report, isUpdated, verdict } = member;
-  if (!instance || !workload || report || verdict.state === 'Lost' || !isUpdated) return undefined;
-  if (instance.isBeingDeleted || awaitsRestart(instance, workload)) return undefined;
-  const { container } = instance;
+  const { pod, workload, volume, report, isUpdated, verdict } = member;
+  if (!pod || !workload || report || verdict.state === 'Lost' || !isUpdated) return undefined;
+  if (pod.isBeingDeleted || awaitsRestart(pod, workload)) return undefined;
+  const { container } = pod;
   if (container.state === 'waiting' && container.reason === 'InvalidImageName') return 'Image';
   // The verdict stands while the process tries again.
   const wasReported =
     conditionIn(cluster.status, 'Stalled')?.reason === cannotRunReason &&
     cluster.status?.remedies?.some((remedy) => remedy.member === member.name);
-  if (!wasReported && !isCrashLooping(instance, nowMs)) return undefined;
-  if (isOutOfMemory(instance)) return 'Memory';
-  return isDiskFull(instance) && !(volume && isGrowing(volume)) ? 'Volume' : undefined;
+  if (!wasReported && !isCrashLooping(pod, nowMs)) return undefined;
+  if (isOutOfMemory(pod)) return 'Memory';
+  return isDiskFull(pod) && !(volume && isGrowing(volume)) ? 'Volume' : undefined;
 }
 
 /** Attributes each suggestion to the member's current problem. */
@@ -253,14 +253,14 @@ function suggestionsFor(input: PlanInput, member: MemberState): readonly Suggest
 
 function ownSuggestions(input: PlanInput, member: MemberState): readonly Suggestion[] {
   const { cluster, settings, state, nowMs } = input;
-  const { name, instance, report } = member;
+  const { name, pod, report } = member;
   const { cause } = member.verdict;
   const edit = (what: string, spec?: object) => ({
     action: `For ${name}, ${what}`,
     command: spec ? settings.advice.patch(cluster, spec) : settings.advice.edit(cluster),
   });
-  if (instance && exitsAsRemoved(instance, nowMs)) return [];
-  if (cause === 'Volume' && instance && isDiskFull(instance))
+  if (pod && exitsAsRemoved(pod, nowMs)) return [];
+  if (cause === 'Volume' && pod && isDiskFull(pod))
     return [
       {
         ...edit('raise spec.storageSpec.volumeSizeRequest', largerVolumesPatch),
@@ -293,8 +293,8 @@ function ownSuggestions(input: PlanInput, member: MemberState): readonly Suggest
       ),
     ];
   // Without the right to read Nodes, only a pod that never ends shows a dead one.
-  return instance?.nodeName && isStuckTerminating(instance, nowMs)
-    ? [nodeDeletionRemedy({ name: instance.nodeName })]
+  return pod?.nodeName && isStuckTerminating(pod, nowMs)
+    ? [nodeDeletionRemedy({ name: pod.nodeName })]
     : [];
 }
 

@@ -58,7 +58,7 @@ function holdsLastNode(input: PlanInput, member: MemberState): boolean {
   const rivals = [...(observed.nodes?.values() ?? [])]
     .filter((node) => isEligible(input, node) && matches(node, terms))
     .map((node) =>
-      observed.instances.filter((one) =>
+      observed.pods.filter((one) =>
         hasAntiAffinityConflict(input, { ...one, memberName: learner.name }, node),
       ),
     );

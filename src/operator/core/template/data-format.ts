@@ -1,7 +1,7 @@
 import { etcdTsVersion, newerFormatExitCode } from '../../../version.ts';
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import type { MemberPlan } from '../member-plan.ts';
-import type { ObservedInstance } from '../observed.ts';
+import type { ObservedPod } from '../observed.ts';
 import { cannotPullImage, isOnTerminatingClaim } from '../pod-state.ts';
 import { isInMemory, type MemberState } from '../state.ts';
 import type { PlanInput } from '../step.ts';
@@ -44,9 +44,9 @@ function guardsData(input: PlanInput, image: string): boolean {
 }
 
 /** Whether the member's own image has found a newer format on its volume. */
-export function refusesData({ workload, instance, report }: MemberState): boolean {
-  if (report !== undefined || instance?.templateHash !== workload?.templateHash) return false;
-  return new RegExp(`exit code ${newerFormatExitCode}\\b`).test(instance?.lastEnd ?? '');
+export function refusesData({ workload, pod, report }: MemberState): boolean {
+  if (report !== undefined || pod?.templateHash !== workload?.templateHash) return false;
+  return new RegExp(`exit code ${newerFormatExitCode}\\b`).test(pod?.lastEnd ?? '');
 }
 
 type DataImage = Omit<NonNullable<EtcdClusterStatus['dataImages']>[number], 'volume'>;
@@ -58,28 +58,29 @@ type DataImage = Omit<NonNullable<EtcdClusterStatus['dataImages']>[number], 'vol
  */
 export function dataImageOf(
   { cluster }: PlanInput,
-  { workload, instance, volume }: MemberState,
+  { workload, pod, volume }: MemberState,
 ): DataImage {
   const all = cluster.status?.dataImages ?? [];
   const before: DataImage = all.find((one) => one.volume === volume?.id) ?? {};
   if (!workload?.image) return before;
   const givenImage = workload.image;
-  const pod = instance?.templateHash === workload.templateHash ? instance : undefined;
+  const current = pod?.templateHash === workload.templateHash ? pod : undefined;
   const earlier = before.isUnstarted ? before.image : (before.givenImage ?? before.image);
   const { image, firstPod }: DataImage =
     before.givenImage === givenImage ? before : { image: earlier };
-  if (image === givenImage || (pod && hasRun(pod))) return { image: givenImage };
-  const isMistake = pod
-    ? cannotPullImage(pod)
+  if (image === givenImage || (current && hasRun(current))) return { image: givenImage };
+  const isMistake = current
+    ? cannotPullImage(current)
     : workload.refusal !== undefined && !all.some((one) => one.image === givenImage);
-  if (isMistake && (firstPod === undefined || firstPod === pod?.uid))
+  if (isMistake && (firstPod === undefined || firstPod === current?.uid))
     return { image, givenImage, isUnstarted: true };
-  const mayStart = pod?.container.state === 'waiting' && pod.nodeName !== '' && !pod.isBeingDeleted;
-  return { image, givenImage, firstPod: firstPod ?? (mayStart ? pod.uid : undefined) };
+  const mayStart =
+    current?.container.state === 'waiting' && current.nodeName !== '' && !current.isBeingDeleted;
+  return { image, givenImage, firstPod: firstPod ?? (mayStart ? current.uid : undefined) };
 }
 
 /** Kubelet also reports an end for the container of a deleted pod that never started. */
-function hasRun({ container, lastEnd, restartCount }: ObservedInstance): boolean {
+function hasRun({ container, lastEnd, restartCount }: ObservedPod): boolean {
   if (container.state === 'running' || restartCount > 0) return true;
   return lastEnd !== '' && !lastEnd.startsWith('ContainerStatusUnknown');
 }

@@ -41,7 +41,7 @@ function running(requests: typeof defaultRequests | undefined): Members {
   const template = readTemplate(memberStatefulSet(cluster, plan).metadata);
   const templateHash = hashOf(cluster, { defaultRequests: requests });
   const { bootstrap } = plan;
-  const member = { workload: { template, templateHash, bootstrap }, instance: { templateHash } };
+  const member = { workload: { template, templateHash, bootstrap }, pod: { templateHash } };
   return { 'main-0': member, 'main-1': member, 'main-2': member };
 }
 
@@ -100,7 +100,7 @@ test('a pod that a later LimitRange refuses is started without the default, for 
   const cluster = clusterOf({}, { status: { ...formed.status, defaultRequests } });
   const members = running(defaultRequests);
   const workload = { ...(members['main-1']?.workload as object), refusal: 'above its limit' };
-  const refused: Members = { ...members, 'main-1': { workload, instance: false } };
+  const refused: Members = { ...members, 'main-1': { workload, pod: false } };
   assert.equal(dependsOnPolicies(inputOf(cluster, observedOf(cluster, refused))), true);
   assert.deepEqual(pass(cluster, refused, undefined).status.defaultRequests, defaultRequests);
   const result = pass(cluster, refused, ['cpu', 'memory']);

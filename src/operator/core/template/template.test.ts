@@ -14,7 +14,7 @@ const template = templateOf(cluster);
 
 function running(templateHash: string, recorded?: MemberTemplate) {
   return {
-    'main-0': { workload: { templateHash, template: recorded }, instance: { templateHash } },
+    'main-0': { workload: { templateHash, template: recorded }, pod: { templateHash } },
   };
 }
 
@@ -38,15 +38,15 @@ test('the last good template stays while a new one is not healthy everywhere', (
     { ...spec, image: 'broken', updateStrategy: { canaryDuration: '0s' } },
     { status: { clusterID: 'c1', lastGoodTemplate } },
   );
-  const { workload, instance } = running(hashOf(next))['main-0'];
-  const stuck = { 'main-0': { workload, instance: { ...instance, isReady: false } } };
+  const { workload, pod } = running(hashOf(next))['main-0'];
+  const stuck = { 'main-0': { workload, pod: { ...pod, isReady: false } } };
   assert.deepEqual(run(next, stuck).status.lastGoodTemplate, lastGoodTemplate);
   assert.equal(run(next, running(hashOf(next))).status.lastGoodTemplate?.image, 'broken');
 });
 
 test('a cluster whose workloads are all gone comes back with its image, not the operator’s', () => {
   const lastGoodTemplate = { hash: '', image: 'registry.example/etcd-ts:v0.0.1', template: '' };
-  const gone = { workload: false, instance: false, report: false, listed: false } as const;
+  const gone = { workload: false, pod: false, report: false, listed: false } as const;
   const { actions } = run(clusterOf(spec, { status: { clusterID: 'c1', lastGoodTemplate } }), {
     'main-0': gone,
   });

@@ -94,8 +94,8 @@ function namesHttps(input: StepInput, next: TlsStage): boolean {
   const stages = stagesOf(input, 'client');
   const namesOther = status?.endpoints.client.startsWith(wantsTls ? 'http:' : 'https:') === true;
   // A pod outlives its workload for a moment, as when the cluster hibernates.
-  const { instances, workloads } = input.observed;
-  const hasLeftover = instances
+  const { pods, workloads } = input.observed;
+  const hasLeftover = pods
     .filter((pod) => isKept(pod) && stageNow(pod, 'client') === other)
     .some((pod) => !workloads.some((one) => isKept(one) && one.memberName === pod.memberName));
   if (stages.has(goal) && !stages.has(other) && !(namesOther && hasLeftover)) return wantsTls;
@@ -121,7 +121,7 @@ function stageOf(
   const stages = stagesOf(input, surface);
   if (stages.size === 0) return hasFormed ? stageWithoutWorkloads(input, surface, goal) : goal;
   // An older copy of a workload must not reopen a port that any member or pod has closed.
-  const pods = input.observed.instances.filter(isKept);
+  const pods = input.observed.pods.filter(isKept);
   const isClosed = stages.has('tls') || pods.some((pod) => stageNow(pod, surface) === 'tls');
   if (goal === 'tls' && hasFormed && isClosed) return goal;
   const [first = goal] = stages;
@@ -258,7 +258,7 @@ function runsItsTemplate({ observed }: StepInput): boolean {
   return observed.workloads
     .filter(isKept)
     .every(({ memberName, templateHash }) =>
-      observed.instances.some(
+      observed.pods.some(
         (one) =>
           one.memberName === memberName && !one.isBeingDeleted && one.templateHash === templateHash,
       ),

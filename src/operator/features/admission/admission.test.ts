@@ -12,16 +12,16 @@ import {
 const one = clusterOf({ size: 1 }, formed);
 const three = clusterOf({ size: 3 }, formed);
 const refusal = 'exceeded quota: team';
-const refused = { workload: { refusal }, instance: false } as const;
-const outdated = { workload: { refusal, templateHash: 'old' }, instance: false } as const;
-const unready = { instance: { isReady: false } };
+const refused = { workload: { refusal }, pod: false } as const;
+const outdated = { workload: { refusal, templateHash: 'old' }, pod: false } as const;
+const unready = { pod: { isReady: false } };
 
 const fast = clusterOf({ size: 1, storageSpec: { storageClassName: 'fast' } });
 const waiting = { container: { state: 'waiting', reason: 'Unschedulable' } } as const;
 const claim = (className: string) =>
   ({ state: 'pending', awaits: { className }, refusal: `${className} not found` }) as const;
-const unprovisioned = { instance: waiting, report: false, volume: claim('fats') } as const;
-const stopped = { ...unprovisioned, workload: false, instance: false } as const;
+const unprovisioned = { pod: waiting, report: false, volume: claim('fats') } as const;
+const stopped = { ...unprovisioned, workload: false, pod: false } as const;
 
 const service = { what: 'applying Service main', why: refusal, atMs: startMs };
 const withoutService = settled(three, 3).filter(
@@ -95,7 +95,7 @@ testRows([
   [
     'a refused Service does not hold up a member',
     three,
-    { 'main-0': {}, 'main-1': {}, 'main-2': { workload: false, instance: false } },
+    { 'main-0': {}, 'main-1': {}, 'main-2': { workload: false, pod: false } },
     'ensure-member main-2',
     { objects: withoutService, refusedWrites: [service] },
   ],

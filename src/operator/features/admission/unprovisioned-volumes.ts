@@ -16,7 +16,7 @@ export const recreateUnprovisioned = phaseRequester(
     const { storageClassName, volumeAttributesClassName } = cluster.spec.storageSpec;
     // A pod on a dead node never ends, and a wait for it would hold up every other operation.
     const member = state.members
-      .filter(({ instance }) => !instance || !isStuckTerminating(instance, nowMs))
+      .filter(({ pod }) => !pod || !isStuckTerminating(pod, nowMs))
       .find(
         ({ volume }) =>
           volume?.awaits !== undefined &&
@@ -25,10 +25,10 @@ export const recreateUnprovisioned = phaseRequester(
             ![undefined, volumeAttributesClassName].includes(volume.awaits.attributesClassName)),
       );
     if (member?.volume === undefined) return proceed;
-    const { name, volume, workload, instance } = member;
+    const { name, volume, workload, pod } = member;
     if (workload?.isBeingDeleted === false)
       return act('ReplacingMember', stopAll('NoVolume', [workload]));
-    if ((workload ?? instance) !== undefined || volume.state === 'deleting') {
+    if ((workload ?? pod) !== undefined || volume.state === 'deleting') {
       return waitFor('ReplacingMember', `the unused claim of ${name} is being deleted`);
     }
     const message = `deleted ${volume.name}: it got no volume, and the manifest names another class`;

@@ -232,8 +232,8 @@ test('a refused pod without resources names the field that sets them', () => {
 
 test('a backup of members without a quorum says why they do not answer, on one line', () => {
   const members = {
-    'main-0': { instance: { isReady: false } },
-    'main-1': { instance: false },
+    'main-0': { pod: { isReady: false } },
+    'main-1': { pod: false },
   } as const;
   const { status } = run(clusterOf({}, formed), members, { leader: 0n, isConfirmed: false });
   const noLogin = loginObstacleOf({ ...clusterOf({}), status });

@@ -80,7 +80,7 @@ test('the operator takes a trial neither for a member nor for a leftover', () =>
     status: { podIP: '192.0.2.1' },
   };
   const found = { pods: [pod], statefulSets: [], volumeClaims: [], others: [], nodes: undefined };
-  assert.deepEqual(observeObjects(cluster, found).instances, []);
+  assert.deepEqual(observeObjects(cluster, found).pods, []);
   assert.deepEqual(memberTargets(cluster, found, []), []);
   assert.deepEqual(leftoversOf(cluster, found).leaving, []);
 });
@@ -90,7 +90,7 @@ test('under required anti-affinity a trial runs beside a follower, and leaves wi
   const rules = [{ topologyKey: 'kubernetes.io/hostname', labelSelector }];
   const podAntiAffinity = { requiredDuringSchedulingIgnoredDuringExecution: rules };
   const { cluster, restore } = restoring({ spec: { affinity: { podAntiAffinity } } });
-  const on = (nodeName: string) => ({ instance: { nodeName } });
+  const on = (nodeName: string) => ({ pod: { nodeName } });
   const members = { 'main-0': on('a'), 'main-1': on('b'), 'main-2': on('c') };
   const begun = (...args: Parameters<typeof run>) =>
     run(...args).actions.find((action) => action.kind === 'try-restore') ?? assert.fail();

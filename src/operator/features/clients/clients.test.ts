@@ -109,7 +109,7 @@ function running() {
   const world = new CertificateWorld(clusterOf(spec));
   const tls = { peer: 'plain', client: 'tls', clientCertAuth: true } as const;
   const templateHash = hashOf(world.cluster, { image: 'registry.example/etcd-ts:v0.9.0', tls });
-  const member = { workload: { templateHash, tls }, instance: { templateHash } };
+  const member = { workload: { templateHash, tls }, pod: { templateHash } };
   const passes = new Passes(spec, { 'main-0': member });
   /** Without `groups`, the member reports no clients. */
   const after = (seconds: number, groups?: ClientGroup[]) => {

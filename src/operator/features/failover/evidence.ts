@@ -1,11 +1,11 @@
 import type { FailoverReport, ObservedStream } from '../../core/observed/failover.ts';
-import type { ObservedInstance } from '../../core/observed.ts';
+import type { ObservedPod } from '../../core/observed.ts';
 import { failoverBounds } from './rate-limit.ts';
 
 /**
  * Evidence that a leader is dead comes in two kinds:
  * - Its process is known to be gone: connections are refused, its container has ended, or its pod
- *   or node no longer exists. This counts only against the instance that the stream was opened to.
+ *   or node no longer exists. This counts only against the pod that the stream was opened to.
  * - Silence: its state is unknown (node cut off, process stopped), but a quorum of voters has not
  *   heard from it for several heartbeats. One observer's broken connection never counts.
  *
@@ -26,7 +26,7 @@ export type EvidenceKind =
 export type SuspectedLeader = {
   readonly memberId: bigint;
   readonly term: number;
-  readonly instance: ObservedInstance | undefined;
+  readonly pod: ObservedPod | undefined;
   /** Undefined if it was never observed, as after an operator restart; only silence counts then. */
   readonly stream: ObservedStream | undefined;
 };
@@ -56,13 +56,13 @@ export function examineLeader(
 }
 
 function processGone(accused: SuspectedLeader, stream: ObservedStream): EvidenceKind | undefined {
-  const { instance } = accused;
+  const { pod } = accused;
   if (stream.state.kind === 'connected') return undefined;
   // A later term may have been won by the member's next process, to which no stream is open yet.
   if ((stream.last?.term ?? 0) < accused.term) return undefined;
-  if (instance === undefined || instance.uid !== stream.instanceUid) return 'PodGone';
-  if (instance.container.state === 'terminated') return 'ContainerEnded';
-  if (instance.isNodeGone) return 'NodeGone';
+  if (pod === undefined || pod.uid !== stream.podUid) return 'PodGone';
+  if (pod.container.state === 'terminated') return 'ContainerEnded';
+  if (pod.isNodeGone) return 'NodeGone';
   if (stream.state.kind === 'broken' && stream.state.isRefused) return 'ConnectionRefused';
   return undefined;
 }

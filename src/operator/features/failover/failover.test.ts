@@ -8,7 +8,7 @@ import {
   streamOf,
 } from '../../../../test/support/operator/operator-fixtures.ts';
 import type { ObservedStream } from '../../core/observed/failover.ts';
-import type { Observed, ObservedInstance } from '../../core/observed.ts';
+import type { Observed, ObservedPod } from '../../core/observed.ts';
 import type { StepOutcome } from '../../core/step.ts';
 import { chooseCandidate } from './evidence.ts';
 import { planFailover } from './forget-dead-leader.ts';
@@ -64,8 +64,8 @@ const streams = (...changed: ObservedStream[]): Partial<Observed> => ({
 });
 const leaderStream = (more: Parameters<typeof streamOf>[3]): Partial<Observed> =>
   streams(streamOf('main-0', 1n, 1n, more));
-const leaderPod = (more: Partial<ObservedInstance> | undefined): Partial<Observed> => ({
-  instances: killed().instances.flatMap((one) => {
+const leaderPod = (more: Partial<ObservedPod> | undefined): Partial<Observed> => ({
+  pods: killed().pods.flatMap((one) => {
     if (one.memberName !== 'main-0') return [one];
     return more === undefined ? [] : [{ ...one, ...more }];
   }),

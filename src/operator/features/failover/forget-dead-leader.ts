@@ -40,7 +40,7 @@ const heartbeatMsDefault = 100;
  * evidence is clear the operator asks the survivors to forget it and one of them to campaign, so
  * that writes go on after a round trip. It cannot break safety: the election is an ordinary one.
  *
- * It looks at streams, instances and the last known member list only, so the runner can run it by
+ * It looks at streams, pods and the last known member list only, so the runner can run it by
  * itself the moment a stream breaks, without asking members that may not answer. Acts only when a
  * quorum of voters survives and still follows that leader in that term.
  */
@@ -72,7 +72,7 @@ export function planFailover(input: StepInput): ChoreOutcome {
       memberId: leaderId,
       term,
       stream: streamOfLeader,
-      instance: observed.instances.find(({ uid }) => uid === streamOfLeader?.instanceUid),
+      pod: observed.pods.find(({ uid }) => uid === streamOfLeader?.podUid),
     },
     survivors.map(({ report }) => report),
     quorum,

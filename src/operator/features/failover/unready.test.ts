@@ -19,7 +19,7 @@ for (const [claim, ages, isReady, expected] of [
 ] as const) {
   test(claim, () => {
     const streams = ages.map((ageMs, at) => streamOf(`main-${at}`, BigInt(at + 1), 1n, { ageMs }));
-    const members = { 'main-0': {}, 'main-1': { instance: { isReady } }, 'main-2': {} };
+    const members = { 'main-0': {}, 'main-1': { pod: { isReady } }, 'main-2': {} };
     const marks = planUnready(inputOf(cluster, observedOf(cluster, members, { streams })));
     assert.deepEqual(
       marks.map(({ memberName }) => memberName),

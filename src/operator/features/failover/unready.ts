@@ -19,14 +19,14 @@ export function planUnready({ cluster, observed, nowMs }: StepInput): readonly U
   const open = observed.streams.filter(({ state, last }) => state.kind === 'connected' && last);
   const silent = open.filter(({ last }) => nowMs - (last?.receivedMs ?? nowMs) > limitMs);
   if (open.length - silent.length < quorumOf(observed.streams.length)) return [];
-  return observed.instances
-    .filter(({ uid, isReady }) => isReady && silent.some(({ instanceUid }) => instanceUid === uid))
+  return observed.pods
+    .filter(({ uid, isReady }) => isReady && silent.some(({ podUid }) => podUid === uid))
     .map(({ memberName, name, uid }) => ({
       kind: 'mark-unready',
       memberName,
-      instanceName: name,
-      instanceUid: uid,
+      podName: name,
+      podUid: uid,
     }));
 }
 
-export type UnreadyAction = Extract<Action, { readonly instanceUid: string }>;
+export type UnreadyAction = Extract<Action, { readonly podUid: string }>;

@@ -12,8 +12,8 @@ import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import type { ReconcileResult } from '../../core/pass.ts';
 import { reconcile } from '../../reconcile.ts';
 
-const stopped = { workload: false, instance: false, report: false } as const;
-const down = { report: false, instance: { isReady: false } } as const;
+const stopped = { workload: false, pod: false, report: false } as const;
+const down = { report: false, pod: { isReady: false } } as const;
 const three = { 'main-0': {}, 'main-1': {}, 'main-2': {} };
 const none = { 'main-0': stopped, 'main-1': stopped, 'main-2': stopped };
 const noQuorum = { isConfirmed: false, leader: 0n };
@@ -37,14 +37,14 @@ testRows([
   [
     'the next member waits for the end of the last',
     asleep,
-    { ...three, 'main-2': { ...stopped, instance: {} } },
+    { ...three, 'main-2': { ...stopped, pod: {} } },
     'wait: main-2 is stopping',
   ],
   ['the leader stops last', asleep, { ...three, 'main-2': stopped }, 'delete-member main-1'],
   [
     'a founder is told to join before any member stops',
     asleep,
-    { ...three, 'main-1': { instance: { isFounder: true } } },
+    { ...three, 'main-1': { pod: { isFounder: true } } },
     'settle-member main-1',
   ],
   ['a hibernated cluster is left alone', asleep, none, 'nothing'],
@@ -64,7 +64,7 @@ testRows([
   [
     'a pod on a dead node does not keep the cluster from waking',
     clusterOf({}, formed),
-    { ...none, 'main-0': { ...stopped, instance: { isBeingDeleted: true, endsByMs: 0 } } },
+    { ...none, 'main-0': { ...stopped, pod: { isBeingDeleted: true, endsByMs: 0 } } },
     'ensure-member main-0',
   ],
   ['a fenced follower stops', fencing('main-1'), three, 'delete-member main-1'],

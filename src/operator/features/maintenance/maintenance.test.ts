@@ -56,7 +56,7 @@ const loose: MemberOptions = { report: { dbSize: 300 * mib, dbSizeInUse: 50 * mi
 const tight: MemberOptions = { report: { dbSize: 60 * mib, dbSizeInUse: 50 * mib } };
 const nightly = { schedule: '0 3 * * *' };
 const due = { defragSchedule: nightly.schedule, nextDefragTime: ago(60) };
-const down: MemberOptions = { instance: { isReady: false }, report: false };
+const down: MemberOptions = { pod: { isReady: false }, report: false };
 
 const rows: readonly Row[] = [
   [
@@ -178,7 +178,7 @@ function statusAfter(cluster: EtcdCluster, members: Readonly<Record<string, Memb
   const hash = hashOf(cluster);
   const current = Object.entries(members).map(([name, options]) => {
     const templateHash = { templateHash: hash };
-    return [name, { ...options, workload: templateHash, instance: templateHash }];
+    return [name, { ...options, workload: templateHash, pod: templateHash }];
   });
   const objects = settled(cluster, 2);
   const observed = observedOf(cluster, Object.fromEntries(current), { objects });

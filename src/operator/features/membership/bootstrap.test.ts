@@ -42,11 +42,11 @@ for (const size of [1, 3]) {
       world.tick();
     }
     const container = { state: 'waiting', reason: 'ImagePullBackOff' } as const;
-    for (const pod of world.instances.values()) pod.symptoms = { container, isReady: false };
+    for (const pod of world.pods.values()) pod.symptoms = { container, isReady: false };
     world.set('etcdOptions', ['--snapshot-count=7']);
     while (!world.isLeaving('main-0')) await operator.pass();
     isKubeletLate = false;
-    for (const pod of world.instances.values()) pod.symptoms = undefined;
+    for (const pod of world.pods.values()) pod.symptoms = undefined;
     await operator.pass();
     assert.deepEqual([world.hasQuorum, world.cluster.status?.clusterID], [true, '']);
     await operator.settle();
@@ -76,6 +76,6 @@ test('ready founders that the operator cannot reach get a new template one at a 
     if (pass >= 15) assert.ok(names.filter((name) => world.isLeaving(name)).length <= 1);
   }
   assert.deepEqual(world.violations, []);
-  for (const { pod } of world.instances.values())
-    assert.ok(pod.spec?.containers[0]?.args?.includes('--snapshot-count=7'));
+  for (const { manifest } of world.pods.values())
+    assert.ok(manifest.spec?.containers[0]?.args?.includes('--snapshot-count=7'));
 });

@@ -45,7 +45,7 @@ export const restartBootstrap = phaseRequester(
       return act('Bootstrapping', rest);
     }
     // A restore has stopped all members. It takes a name that no pod on a dead node holds.
-    const awaited = observed.instances.filter(
+    const awaited = observed.pods.filter(
       (one) => state.lifecycle !== 'Restoring' || !isStuckTerminating(one, nowMs),
     );
     const stopping = awaited.some(
@@ -76,7 +76,7 @@ export const bootstrapMembers = requester({ needs: ['unformed'] }, (input) => {
   const subject = source
     ? ({ kind: 'Restore', cause: seedOf(source) ? 'Seed' : 'Backup' } as const)
     : ({ kind: 'Bootstrap', cause: 'NewCluster' } as const);
-  const isRestoring = input.observed.instances.some((one) => one.restoringSinceMs !== undefined);
+  const isRestoring = input.observed.pods.some((one) => one.restoringSinceMs !== undefined);
   const loading =
     source && isRestoring && ({ phase: 'Verifying', limitMs: restoreLimitMs(source) } as const);
   return requested(
@@ -129,7 +129,7 @@ function lateRestore({ cluster, observed, nowMs }: PlanInput): string | undefine
   const source = bootstrapSource(cluster);
   if (source === undefined) return undefined;
   const seconds = restoreTimeoutSeconds(source);
-  const late = observed.instances.find(
+  const late = observed.pods.find(
     ({ restoringSinceMs = nowMs }) => nowMs - restoringSinceMs > seconds * 1_000,
   );
   if (late === undefined) return undefined;
@@ -164,12 +164,12 @@ function isUsable(volume: { readonly isRetained: boolean; readonly state: string
  * would lose its data. A founder on a claim can always be restarted.
  */
 function mayBeForming(input: PlanInput, member: MemberState | undefined): boolean {
-  if (!isInMemory(input.cluster) || member?.instance === undefined) return false;
-  const { isGated, container } = member.instance;
+  if (!isInMemory(input.cluster) || member?.pod === undefined) return false;
+  const { isGated, container } = member.pod;
   // An update may have given up an earlier pod of this name, so a hang counts only if it lasts.
   const ranMs = container.state === 'running' ? input.nowMs - container.startedMs : 0;
   if (member.verdict.cause === 'Hang' && ranMs < reconcileLimits.downMsMin) return !isGated;
-  return !isGated && !isStuck(member.instance) && !cannotStart(member);
+  return !isGated && !isStuck(member.pod) && !cannotStart(member);
 }
 
 /**
@@ -178,16 +178,16 @@ function mayBeForming(input: PlanInput, member: MemberState | undefined): boolea
  */
 function awaitsTurn(input: PlanInput, member: MemberState): boolean {
   const founders = input.state.members.filter(({ workload }) => workload !== undefined);
-  if (cannotStart(member) || !founders.some(({ instance }) => instance?.isReady)) return false;
+  if (cannotStart(member) || !founders.some(({ pod }) => pod?.isReady)) return false;
   const due = founders.filter(({ workload }) => !isAsWanted(input, workload));
   const next = due.find((one) => !staysReady(one)) ?? due[0];
   const others = founders.filter((one) => one !== member && staysReady(one));
   return member !== next || others.length < foundersOf(input).length - 1;
 }
 
-function staysReady({ instance, workload }: MemberState): boolean {
-  if (instance === undefined || workload === undefined) return false;
-  return instance.isReady && !instance.isBeingDeleted && !awaitsRestart(instance, workload);
+function staysReady({ pod, workload }: MemberState): boolean {
+  if (pod === undefined || workload === undefined) return false;
+  return pod.isReady && !pod.isBeingDeleted && !awaitsRestart(pod, workload);
 }
 
 function announce({ cluster }: PlanInput, founders: readonly string[]): Action {
@@ -209,7 +209,7 @@ function foundersOf(input: PlanInput): readonly string[] {
   const isOurs = (name: string): boolean =>
     !observed.takenNames.includes(name) &&
     // The pod of an earlier cluster on a dead node holds its name.
-    !observed.instances.some((one) => one.memberName === name && isStuckTerminating(one, nowMs)) &&
+    !observed.pods.some((one) => one.memberName === name && isStuckTerminating(one, nowMs)) &&
     observed.volumes.every((volume) => volume.memberName !== name || isUsable(volume));
   if (bootstrapSource(cluster) === undefined) return freeNames(input, cluster.spec.size, isOurs);
   const free = freeNames(input, reconcileLimits.ordinalsMax, isOurs);

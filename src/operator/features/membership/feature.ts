@@ -81,14 +81,9 @@ function recordedClusterId({ cluster, state }: PlanInput): string {
 /** An event for each member that cannot start, when that begins or its cause changes. */
 function memberNotices({ state, cluster }: PlanInput): readonly Action[] {
   return state.members.flatMap((member): readonly Action[] => {
-    const { name, instance, verdict, isRemoved } = member;
+    const { name, pod, verdict, isRemoved } = member;
     // A member that is given up has events of its own, and its volume may only be retained.
-    if (
-      instance?.isBeingDeleted !== false ||
-      !isStuck(instance) ||
-      verdict.state === 'Lost' ||
-      isRemoved
-    )
+    if (pod?.isBeingDeleted !== false || !isStuck(pod) || verdict.state === 'Lost' || isRemoved)
       return [];
     const reason = unhealthyReason(member);
     const before = cluster.status?.members.find((one) => one.name === name)?.reason;
@@ -100,13 +95,13 @@ function memberNotices({ state, cluster }: PlanInput): readonly Action[] {
 
 function memberStatus(input: PlanInput, member: MemberState, now: string): MemberStatus {
   const { state } = input;
-  const { listed, report, volume, instance, workload, verdict, isLeader, isLearner } = member;
+  const { listed, report, volume, pod, workload, verdict, isLeader, isLearner } = member;
   const before = input.cluster.status?.members.find(({ name }) => name === member.name);
   const isRemoved = state.list === undefined && before?.phase === 'Removing';
   const phase = isRemoved ? 'Removing' : memberPhase(state, member);
   // Without a quorum, the previous status may be the only record of a silent member's identity.
   const known = state.list === undefined && report === undefined ? before : undefined;
-  const node = input.observed.nodes?.get(instance?.nodeName ?? '');
+  const node = input.observed.nodes?.get(pod?.nodeName ?? '');
   const zone = node?.labels['topology.kubernetes.io/zone'];
   const isSame = before?.phase === phase && before.isHealthy === isHealthy(member);
   const promotedTime = promotedTimeOf(input, member);
@@ -129,7 +124,7 @@ function memberStatus(input: PlanInput, member: MemberState, now: string): Membe
     templateHash: workload?.templateHash ?? '',
     ...identityStatus(state, member),
     volume: volume?.name ?? member.old?.volumeName ?? '',
-    node: instance?.nodeName ?? '',
+    node: pod?.nodeName ?? '',
     ...(zone && { zone }),
     reason: unhealthyReason(member),
     state: verdict.state,
@@ -166,10 +161,10 @@ function roleOf({ isLeader, isLearner, listed, report }: MemberState): MemberSta
 }
 
 function memberPhase(state: ClusterState, member: MemberState): MemberPhase {
-  const { listed, instance, verdict, isLearner, report } = member;
+  const { listed, pod, verdict, isLearner, report } = member;
   if (state.list !== undefined && listed === undefined) return 'Removing';
   if (verdict.state === 'Lost') return 'Replacing';
-  if (instance === undefined || instance.container.state === 'waiting') return 'Pending';
+  if (pod === undefined || pod.container.state === 'waiting') return 'Pending';
   if (verdict.state === 'Healthy') return isLearner ? 'Learner' : 'Ready';
   return report === undefined && (listed?.name ?? '') === '' ? 'Joining' : 'Unhealthy';
 }

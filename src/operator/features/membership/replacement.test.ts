@@ -20,7 +20,7 @@ import { replaceAnnotation } from '../../core/operations/remedy.ts';
 const three = { 'main-0': {}, 'main-1': {}, 'main-2': {} };
 const four = { ...three, 'main-3': {} };
 const learning = { ...three, 'main-3': { listed: { isLearner: true } } };
-const down = { report: false, instance: { isReady: false } } as const;
+const down = { report: false, pod: { isReady: false } } as const;
 const oneDown = { ...three, 'main-1': down };
 
 function asking(id: string, cluster = clusterOf({}, formed)): EtcdCluster {

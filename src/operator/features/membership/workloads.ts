@@ -82,14 +82,14 @@ function planCleanup({ cluster, state, nowMs }: PlanInput): StepOutcome {
       event('Normal', 'WorkloadDeleted', message),
     ]);
   }
-  for (const { name, workload, instance, volume } of removed) {
+  for (const { name, workload, pod, volume } of removed) {
     const isLeft = volume !== undefined && volume.state !== 'deleting';
     // Kubernetes holds a deleted claim until its pod has ended. Releasing it now applies
     // `whenScaled` even if the cluster is deleted while the pod is still stopping.
     if (isLeft && volume.isOwned !== undefined) return release(cluster, volume);
     if (workload !== undefined) return waitFor('RemovingMember', `${name} is being deleted`);
     // Memory: the volume is the pod itself and goes with it. A dead node never confirms the end.
-    if (volume && instance && !isStuckTerminating(instance, nowMs))
+    if (volume && pod && !isStuckTerminating(pod, nowMs))
       return waitFor('RemovingMember', `the process of ${name} is stopping`);
     if (isLeft) return release(cluster, volume);
   }

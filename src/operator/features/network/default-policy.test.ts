@@ -166,7 +166,7 @@ test('an allowed empty start is closed, unless the founder finds a backup after 
   assert.equal(allowed().admitted(), insiders);
   assert.equal(allowed().start().change({ annotations: {} }).admitted(), insiders);
   const restored = { backup: 'pvc://backups/a', clusterID: 'c1' };
-  assert.equal(allowed().start({ instance: { restored } }).admitted(), everyone);
+  assert.equal(allowed().start({ pod: { restored } }).admitted(), everyone);
 });
 
 test('the port opens only once etcd requires a login, and closes before that ends', () => {
@@ -188,9 +188,9 @@ test('the port opens only once every pod asks for a certificate', () => {
   const scene = Scene.running().change({ spec: certificates });
   assert.equal(scene.start({ workload: { tls: secured } }).admitted(), insiders);
   const both = { tls: { ...secured, client: 'both' } } as const;
-  assert.equal(scene.start({ workload: both, instance: both }).admitted(), insiders);
+  assert.equal(scene.start({ workload: both, pod: both }).admitted(), insiders);
   const done = { tls: secured };
-  assert.equal(scene.start({ workload: done, instance: done }).admitted(), everyone);
+  assert.equal(scene.start({ workload: done, pod: done }).admitted(), everyone);
 });
 
 test('an exposed Service opens the port, and it closes again after the status was lost', () => {

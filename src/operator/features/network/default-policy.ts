@@ -46,7 +46,7 @@ export function needsNoPolicy(
 /** Whether what the manifest asks for has taken effect. */
 function mayOpen({ cluster, observed }: PlanInput, isAuthEnabled: boolean): boolean {
   const { spec } = cluster;
-  const members = [...observed.workloads, ...observed.instances];
+  const members = [...observed.workloads, ...observed.pods];
   const checksCertificates =
     members.length > 0 && members.every(({ tls }) => tls?.client === 'tls' && tls.clientCertAuth);
   const service: V1Service | undefined = observed.objects.find(

@@ -22,6 +22,6 @@ export function hasStartedEmpty({ cluster, observed, settings, state }: PlanInpu
   }
   if (!source?.allowsEmpty || spec.restore) return isRecorded;
   // An empty start is allowed after the founder has found no backup, and one may turn up after all.
-  const hasRestored = observed.instances.some(({ restored }) => restored !== undefined);
+  const hasRestored = observed.pods.some(({ restored }) => restored !== undefined);
   return !hasRestored && (isRecorded || !state.hasFormed);
 }

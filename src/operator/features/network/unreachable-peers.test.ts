@@ -13,15 +13,15 @@ import { conditionIn } from '../../api/conditions.ts';
 import { reconcile } from '../../reconcile.ts';
 
 const settings = { ...podSettings, operatorNamespace: 'system' };
-const instance = { isReady: false };
-const silent: MemberOptions = { instance, report: false };
+const pod = { isReady: false };
+const silent: MemberOptions = { pod, report: false };
 /** Only its peer port answers. */
 const unjoined: MemberOptions = { ...silent };
-const leaderless: MemberOptions = { instance, report: { leader: 0n } };
-const loading: MemberOptions = { instance, report: { leader: 0n, isLoading: true } };
+const leaderless: MemberOptions = { pod, report: { leader: 0n } };
+const loading: MemberOptions = { pod, report: { leader: 0n, isLoading: true } };
 const pending: MemberOptions = {
   report: false,
-  instance: { ...instance, container: { state: 'waiting', reason: 'ContainerCreating' } },
+  pod: { ...pod, container: { state: 'waiting', reason: 'ContainerCreating' } },
 };
 const healthy: MemberOptions = {};
 
@@ -65,7 +65,7 @@ test('so are the members of a formed cluster, also after a restart', () => {
 
 test('so is a new member that has found no peer', () => {
   const lastOutput = '{"exit-reason":"NoPeer"}';
-  const learner = { ...silent, listed: { isLearner: true }, instance: { ...instance, lastOutput } };
+  const learner = { ...silent, listed: { isLearner: true }, pod: { ...pod, lastOutput } };
   assert.match(problemAfter(0, [healthy, healthy, learner]), /^main-2 cannot reach/);
 });
 

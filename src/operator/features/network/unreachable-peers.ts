@@ -48,7 +48,7 @@ function suggestion({ cluster, settings, state }: PlanInput): Suggestion {
 /** Enough voters are running to elect a leader, and none has one. */
 function describeMajority(input: PlanInput): string | undefined {
   const { members, hasFormed, membership } = input.state;
-  if (members.some(({ instance, report }) => instance?.isReady || report?.leader)) return undefined;
+  if (members.some(({ pod, report }) => pod?.isReady || report?.leader)) return undefined;
   // Founders have no data to load, and a default-deny policy may hide them from the operator too.
   const isUp = (member: MemberState): boolean =>
     !hasFormed || member.report !== undefined || hasOnlyPeerPort(input, member);
@@ -65,11 +65,11 @@ function describeMajority(input: PlanInput): string | undefined {
 /** The others have a leader. */
 function describeMinority(input: PlanInput): string | undefined {
   const problems = input.state.members.flatMap((member) => {
-    const { name, instance, report, isLearner } = member;
+    const { name, pod, report, isLearner } = member;
     const problem = `${name} cannot reach the other members`;
     if (member.isRemoved) return [];
     // A new member exits instead of waiting.
-    const hasGivenUp = instance !== undefined && foundNoPeer(instance);
+    const hasGivenUp = pod !== undefined && foundNoPeer(pod);
     if (hasGivenUp && !report && !hasOnlyPeerPort(input, member)) return [problem];
     if (!isWaiting(input, member)) return [];
     if (report?.leader === 0n) return [problem];
@@ -81,12 +81,12 @@ function describeMinority(input: PlanInput): string | undefined {
 }
 
 /** Whether its process has been running and unhealthy for a while, without a known cause. */
-function isWaiting({ nowMs }: PlanInput, { instance, verdict, report }: MemberState): boolean {
-  if (instance?.container.state !== 'running' || instance.isBeingDeleted) return false;
+function isWaiting({ nowMs }: PlanInput, { pod, verdict, report }: MemberState): boolean {
+  if (pod?.container.state !== 'running' || pod.isBeingDeleted) return false;
   if (verdict.state === 'Healthy' || report?.isLoading) return false;
   // An update takes any member that does not come up for hung.
   if ((verdict.cause ?? 'Hang') !== 'Hang') return false;
-  return nowMs - Math.max(instance.container.startedMs, verdict.sinceMs) >= APART_MS;
+  return nowMs - Math.max(pod.container.startedMs, verdict.sinceMs) >= APART_MS;
 }
 
 /** A member opens its peer port after loading its data, and its client port after joining. */

@@ -70,10 +70,10 @@ function cordonedHome(input: PlanInput, { volume }: MemberState): ObservedNode |
 
 /** The cordoned node that the member runs on, or that its evicted pod waits for. */
 function cordonedNodeOf(input: PlanInput, member: MemberState): ObservedNode | undefined {
-  const { instance } = member;
-  if (instance === undefined) return undefined;
-  if (isUnschedulable(instance)) return cordonedHome(input, member);
-  const node = input.observed.nodes?.get(instance.nodeName);
+  const { pod } = member;
+  if (pod === undefined) return undefined;
+  if (isUnschedulable(pod)) return cordonedHome(input, member);
+  const node = input.observed.nodes?.get(pod.nodeName);
   return node && isCordoned(input, node) ? node : undefined;
 }
 
@@ -90,8 +90,7 @@ function nextOf({ cluster }: PlanInput, members: readonly MemberState[]): Member
 export const leaveCordonedNodes = requester({ order: 'Leaving', needs: ['quorum'] }, (input) => {
   if (!movesMembers(input)) return [];
   // A storage class may bind each new claim to a cordoned node, so learners go only after a pause.
-  const isEarly = (one: MemberState) =>
-    one.isLearner && !one.instance?.nodeName && !isDown(input, one);
+  const isEarly = (one: MemberState) => one.isLearner && !one.pod?.nodeName && !isDown(input, one);
   // The Node of an evicted member may be deleted. Its successor is still needed then.
   const isEvicted = (one: MemberState) =>
     !isServing(one) && hasBegun(input.cluster.status, 'Replace', cause, one);

@@ -14,8 +14,8 @@ test('a restore waits for a pod on a dead node only until it is overdue, and avo
   const restore = { destination: { pvc: { claimName: 'backups' } }, name: 'b', replaces: 'c1' };
   const pass = (endsByMs: number, status: object, more: object = {}) => {
     const cluster = clusterOf({ size: 3, restore }, { status: { clusterID: 'c1', ...status } });
-    const instance = { isBeingDeleted: true, endsByMs };
-    const members = { 'main-0': { workload: false, report: false, instance } } as const;
+    const pod = { isBeingDeleted: true, endsByMs };
+    const members = { 'main-0': { workload: false, report: false, pod } } as const;
     const around = { objects: settled(cluster, 1), volumes: [], ...more };
     return reconcile(inputOf(cluster, observedOf(cluster, members, around)));
   };

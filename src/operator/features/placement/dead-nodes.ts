@@ -42,8 +42,7 @@ export function strandedOutcome(
   if (hasQuorum(state) && member.listed === undefined) {
     // The scheduler's anti-affinity counts a terminating pod, and this one never ends.
     const text = 'it is removed, but its pod keeps new members out of that zone';
-    const isBlockingZone =
-      member.instance?.nodeName && risksOf(input).some((one) => one.isAvoidable);
+    const isBlockingZone = member.pod?.nodeName && risksOf(input).some((one) => one.isAvoidable);
     return isBlockingZone ? { text, remedy: nodeRemedy(input, member) } : undefined;
   }
   if (hasQuorum(state) && isLost(member)) return undefined;

@@ -83,8 +83,8 @@ function faultTolerant(input: PlanInput): BareCondition | undefined {
   const isPlaced = (one: MemberState): boolean =>
     // Without its workload a pod is about to end, and does not show what admission has added.
     one.workload !== undefined &&
-    Boolean(one.instance?.nodeName) &&
-    !one.instance?.isNodeGone &&
+    Boolean(one.pod?.nodeName) &&
+    !one.pod?.isNodeGone &&
     // Without a login the list may be a guess, and a member that is down may have been removed.
     (!state.isLoginRefused || isServing(one)) &&
     !one.verdict.nodeProblem;
@@ -118,8 +118,8 @@ function tolerance(
 /** Moves the leadership off a node that is about to be drained, before its pod is evicted. */
 const transferLeaderOnCordon = chore({ needs: ['quorum', 'login'], goesFirst: true }, (input) => {
   const { cluster, observed, state } = input;
-  const isOnCordonedNode = ({ instance }: MemberState): boolean => {
-    const node = observed.nodes?.get(instance?.nodeName ?? '');
+  const isOnCordonedNode = ({ pod }: MemberState): boolean => {
+    const node = observed.nodes?.get(pod?.nodeName ?? '');
     return node !== undefined && isCordonedOrTainted(input, node);
   };
   const { leader } = state;

@@ -30,8 +30,8 @@ function nodes(all: string, changes: Readonly<Record<string, Partial<ObservedNod
 function on(all: string, more: Readonly<Record<string, MemberOptions>> = {}) {
   const placed = all.split(' ').map((nodeName, at) => {
     const options = more[`main-${at}`] ?? {};
-    const instance = { nodeName, ...options.instance };
-    return [`main-${at}`, { ...options, instance }];
+    const pod = { nodeName, ...options.pod };
+    return [`main-${at}`, { ...options, pod }];
   });
   return Object.fromEntries(placed) as Record<string, MemberOptions>;
 }
@@ -70,7 +70,7 @@ const unschedulable = {
 const claim = { isOwned: false, selectedNode: 'b1' };
 const dead = on('a1 b1 c1', { 'main-1': { report: false, volume: claim } });
 const pending = on('a1 b1 c1', {
-  'main-1': { report: false, volume: claim, instance: unschedulable },
+  'main-1': { report: false, volume: claim, pod: unschedulable },
 });
 const ill = cluster({}, ['main-1']);
 const replaced = 'retain-volume main-1, remove-member main-1';
@@ -125,7 +125,7 @@ testRows([
   [
     'never below the quorum',
     ill,
-    { ...dead, 'main-2': { instance: { nodeName: 'c1', isReady: false } } },
+    { ...dead, 'main-2': { pod: { nodeName: 'c1', isReady: false } } },
     named(50),
     nodes('a1 b1 c1', { b1: silent(50) }),
   ],
@@ -197,7 +197,7 @@ testRows([
         workload: false,
         report: false,
         volume: { state: 'deleting' },
-        instance: { isBeingDeleted: true, endsByMs: startMs - 1 },
+        pod: { isBeingDeleted: true, endsByMs: startMs - 1 },
       },
     }),
     'add-learner main-3',
@@ -270,7 +270,7 @@ test('the moved member leaves when its successor votes, and a successor without 
   assert.equal(doing(run(moving(1), on('a1 a1 c1 b1'), nodes('a1 b1 c1'))), 'remove-member main-1');
   const old = { templateHash: 'old' };
   const outdated = on('a1 a1 c1 b1', {
-    'main-2': { workload: old, instance: { ...old, nodeName: 'c1' } },
+    'main-2': { workload: old, pod: { ...old, nodeName: 'c1' } },
   });
   assert.equal(doing(run(moving(1), outdated, nodes('a1 b1 c1'))), 'remove-member main-1');
   const caughtUp = on('a1 a1 c1 b1', { 'main-3': { listed: { isLearner: true } } });
@@ -280,7 +280,7 @@ test('the moved member leaves when its successor votes, and a successor without 
     'the budget is for four voters before there are four',
   );
   const stuck = on('a1 a1 c1 b1', {
-    'main-3': { listed: { isLearner: true }, report: false, instance: unschedulable },
+    'main-3': { listed: { isLearner: true }, report: false, pod: unschedulable },
   });
   assert.match(doing(run(moving(1), stuck, nodes('a1 b1 c1'))), /^wait: learner main-3/);
   assert.equal(doing(run(moving(6), stuck, nodes('a1 b1 c1'))), 'remove-member main-3');
@@ -311,7 +311,7 @@ test('a cluster with a voter on a silent node is not called fault tolerant', () 
 test('without a login, a silent learner leaves the number of voters unknown', () => {
   const members = on('a1 b1 c1', {
     'main-0': { report: { isLoginRefused: true } },
-    'main-2': { listed: { isLearner: true }, report: false, instance: { isReady: false } },
+    'main-2': { listed: { isLearner: true }, report: false, pod: { isReady: false } },
   });
   const { status } = run(ill, members, nodes('a1 b1 c1'));
   assert.equal(conditionIn(status, 'FaultTolerant')?.reason, 'NotPlaced');
@@ -330,7 +330,7 @@ test('without a quorum the status names the command that declares a node lost', 
 });
 
 test('zones that wait for nodes are no lost quorum', () => {
-  const waiting = { report: false, instance: unschedulable, volume: claim } as const;
+  const waiting = { report: false, pod: unschedulable, volume: claim } as const;
   const streams = [streamOf('main-2', 3n, 0n)];
   const more = {
     ...nodes('c1'),
@@ -398,7 +398,7 @@ test('a member that another keeps off its only node is replaced, or the status f
     const rule = { topologyKey: 'kubernetes.io/hostname', labelSelector: { matchLabels } };
     const podAntiAffinity = { requiredDuringSchedulingIgnoredDuringExecution: [rule] };
     const apart = cluster({ podTemplate: { spec: { affinity: { podAntiAffinity } } } }, ['main-1']);
-    const members = { ...pending, 'main-2': { instance: { nodeName: 'b1' } } };
+    const members = { ...pending, 'main-2': { pod: { nodeName: 'b1' } } };
     return run(apart, members, {
       ...nodes(all),
       ...pinned('kubernetes.io/hostname', 'b1'),
@@ -414,7 +414,7 @@ test('a member that another keeps off its only node is replaced, or the status f
   assert.match(warnings.join(), /kubectl delete pod -n db main-2-0/);
 });
 
-const outdated = { workload: { templateHash: 'old' }, instance: { templateHash: 'old' } };
+const outdated = { workload: { templateHash: 'old' }, pod: { templateHash: 'old' } };
 const lastToUpdate = on('a1 b1 c1', { 'main-1': outdated });
 const localDisk = pinned('kubernetes.io/hostname', 'b1');
 const notRestarted = (why: string) =>
@@ -430,7 +430,7 @@ const oneEachSpec = {
     },
   },
 };
-const admitted = { instance: { tolerations: tainted.taints } };
+const admitted = { pod: { tolerations: tainted.taints } };
 
 testRows([
   [

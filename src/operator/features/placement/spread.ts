@@ -33,8 +33,8 @@ export function risksOf(input: PlanInput): readonly Risk[] {
   const { observed, state } = input;
   const all = voters(state);
   const tolerated = all.length - quorumOf(all.length);
-  const nodeOf = ({ instance }: MemberState): ObservedNode | undefined => {
-    const name = instance?.nodeName ?? '';
+  const nodeOf = ({ pod }: MemberState): ObservedNode | undefined => {
+    const name = pod?.nodeName ?? '';
     const unknown = { name, labels: {}, taints: [], silentSinceMs: undefined };
     return name === '' ? undefined : (observed.nodes?.get(name) ?? unknown);
   };

@@ -53,7 +53,7 @@ test('a quorum is lost for good when too few voters have data, and the furthest 
 test('a learner that was added a moment before, and never began, holds nothing up', () => {
   const unstarted = { listed: { isLearner: true, name: '' }, report: false } as const;
   assert.equal(found([{}, lost, lost, unstarted])?.best, 'main-0');
-  const withoutWorkload = { ...unstarted, workload: false, instance: false } as const;
+  const withoutWorkload = { ...unstarted, workload: false, pod: false } as const;
   assert.equal(found([{}, lost, lost, withoutWorkload])?.best, 'main-0');
 });
 
@@ -80,12 +80,12 @@ test('a quorum that could come back is never called lost for good', () => {
   assert.equal(found([led, lost, lost]), undefined, 'a member still hears a leader');
   const learner = { listed: { isLearner: true }, volume: false, report: false } as const;
   assert.equal(found([{}, {}, lost, learner]), undefined, 'a learner has no vote');
-  const foreign = { listed: { name: 'elsewhere' }, ...lost, workload: false, instance: false };
+  const foreign = { listed: { name: 'elsewhere' }, ...lost, workload: false, pod: false };
   assert.equal(found([{}, lost, foreign as Seen]), undefined, 'one that others run may be well');
 });
 
 test('a running pod that holds its deleted claim has not lost its data by missing an answer', () => {
-  const leaving = { volume: { state: 'deleting' }, instance: { isReady: false } } as const;
+  const leaving = { volume: { state: 'deleting' }, pod: { isReady: false } } as const;
   assert.equal(found([{}, { ...silent, ...leaving }, lost]), undefined);
 });
 
@@ -96,14 +96,14 @@ const givenUp = (...members: readonly Seen[]) =>
 test('a silent learner without a workload does not promise a quorum', () => {
   const learner = { ...silent, listed: { isLearner: true } };
   assert.deepEqual(givenUp({}, lost, learner), []);
-  assert.deepEqual(givenUp({}, lost, { ...learner, workload: false, instance: false }), ['main-2']);
+  assert.deepEqual(givenUp({}, lost, { ...learner, workload: false, pod: false }), ['main-2']);
 });
 
 test('a silent member that exits as removed does not promise a quorum', () => {
   const container = { state: 'waiting', reason: 'CrashLoopBackOff' } as const;
   const exiting = (code: number) => ({
     ...silent,
-    instance: { container, isReady: false, lastEnd: `Completed (exit code ${code})` },
+    pod: { container, isReady: false, lastEnd: `Completed (exit code ${code})` },
   });
   assert.deepEqual(givenUp({}, exiting(1), lost, lost), []);
   assert.deepEqual(givenUp({}, exiting(0), lost, lost), ['main-1']);
@@ -171,7 +171,7 @@ test('a removed member that the survivor still lists does not keep a lost quorum
           phase: id === 3 ? phase : 'Ready',
         }) as MemberStatus,
     );
-    const input = seen([{}, lost, { report: false, instance: ended }], false, recorded);
+    const input = seen([{}, lost, { report: false, pod: ended }], false, recorded);
     assert.equal(lostQuorumOf(...input), undefined, 'a liveness probe may have ended a voter');
     return unresponsiveMembers(...input).map(({ name }) => name);
   };

@@ -110,8 +110,8 @@ function mayCompleteQuorum(
  * exits at every start, so a quorum that counts on it would be awaited forever. A liveness probe
  * ends a server in the same way, so its data still counts, and only a person can give it up.
  */
-function exitsAsRemoved({ instance, verdict }: MemberState): boolean {
-  return verdict.cause === 'Crash' && instance !== undefined && exitsCleanly(instance);
+function exitsAsRemoved({ pod, verdict }: MemberState): boolean {
+  return verdict.cause === 'Crash' && pod !== undefined && exitsCleanly(pod);
 }
 
 /** Returns undefined if the member is silent or still follows a leader, because its log may change. */

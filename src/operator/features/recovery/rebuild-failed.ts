@@ -47,19 +47,19 @@ function lastingCrashOf(
   { cluster, state, nowMs }: PlanInput,
   member: MemberState,
 ): string | undefined {
-  const { instance, workload, isLearner, isUpdated, verdict, report, old } = member;
+  const { pod, workload, isLearner, isUpdated, verdict, report, old } = member;
   const isRepairable = verdict.cause === 'Crash' || verdict.cause === 'Volume';
-  if (!isRepairable || !instance || report || isLearner || !(old ?? isUpdated)) return undefined;
+  if (!isRepairable || !pod || report || isLearner || !(old ?? isUpdated)) return undefined;
   // An old pod that crashes on fresh data would be retired and brought back without end.
   if (old && state.takeover === 'GivingBack') return undefined;
   // A pod that is about to be restarted, as for a larger volume, says nothing about the next one.
-  if (!old && (!workload || awaitsRestart(instance, workload))) return undefined;
+  if (!old && (!workload || awaitsRestart(pod, workload))) return undefined;
   const others = voters(state).filter((one) => one !== member);
   // The old members of a takeover say nothing about our template.
   const alike = others.filter((one) => !one.old);
   const isProven = old ?? (alike.length > 0 && alike.every((one) => one.isUpdated));
   const isAlone = isProven && others.length > 1 && healthyCount(others) === others.length;
-  return isAlone && isCrashLooping(instance, nowMs)
-    ? `it keeps crashing (${lastExitReason(instance)})`
+  return isAlone && isCrashLooping(pod, nowMs)
+    ? `it keeps crashing (${lastExitReason(pod)})`
     : undefined;
 }

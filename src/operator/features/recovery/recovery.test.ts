@@ -20,10 +20,10 @@ import { reconcile } from '../../reconcile.ts';
 const lost: MemberOptions = {
   volume: false,
   report: false,
-  instance: { isReady: false, container: { state: 'waiting', reason: 'Unschedulable' } },
+  pod: { isReady: false, container: { state: 'waiting', reason: 'Unschedulable' } },
 };
-const stopped: MemberOptions = { ...lost, workload: false, instance: false };
-const isolated: MemberOptions = { instance: { isReady: false } };
+const stopped: MemberOptions = { ...lost, workload: false, pod: false };
+const isolated: MemberOptions = { pod: { isReady: false } };
 const two = { 'main-0': lost, 'main-1': isolated, 'main-2': lost };
 
 type Given = {
@@ -116,11 +116,11 @@ test('a confirmed recovery stops the others, keeps their volumes and restarts th
   const waiting = pass({ ...rest, 'main-4': ending }, { before: stopping, annotations });
   assert.match(doing(waiting), /^wait: waiting for a member to stop: main-4/);
   const keeping = pass(
-    { ...rest, 'main-4': { ...ending, instance: false } },
+    { ...rest, 'main-4': { ...ending, pod: false } },
     { before: waiting, annotations },
   );
   assert.equal(doing(keeping), 'retain-volume main-4');
-  const onDeadNode = { ...ending, instance: { isBeingDeleted: true, endsByMs: 0 } };
+  const onDeadNode = { ...ending, pod: { isBeingDeleted: true, endsByMs: 0 } };
   const overdue = pass({ ...rest, 'main-4': onDeadNode }, { before: waiting, annotations });
   assert.equal(doing(overdue), 'retain-volume main-4');
 
@@ -141,8 +141,8 @@ for (const [sentence, isReady, expected] of [
     const annotations = { [recoverAnnotation]: wordOf(first) };
     const before = pass(two, { before: first, annotations });
     const workload = { recovery: wordOf(first), templateHash: 'old' };
-    const instance = { isReady, templateHash: 'old' };
-    const survivor = { 'main-1': { id: 2n, workload, instance, report: false } } as const;
+    const pod = { isReady, templateHash: 'old' };
+    const survivor = { 'main-1': { id: 2n, workload, pod, report: false } } as const;
     assert.match(doing(pass(survivor, { before, annotations })), expected);
   });
 }
@@ -218,7 +218,7 @@ test('a silent member with data blocks recovery, and the status says how to set 
   const silent = {
     ...two,
     'main-3': lost,
-    'main-4': { report: false, instance: { isReady: false } },
+    'main-4': { report: false, pod: { isReady: false } },
   };
   const result = pass(silent as Record<string, MemberOptions>);
   assert.equal(result.status.recovery, undefined);

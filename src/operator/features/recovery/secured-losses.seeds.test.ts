@@ -11,7 +11,7 @@ import { Operator } from '../../../../test/sim/operator/operator.ts';
 import { Person } from '../../../../test/sim/operator/person.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../../../base/random.ts';
-import type { ObservedInstance } from '../../core/observed.ts';
+import type { ObservedPod } from '../../core/observed.ts';
 
 const secured = { tls: {}, auth: { enabled: true }, maintenance: { nospace: 'Remediate' } };
 
@@ -51,7 +51,7 @@ const losses: Readonly<Record<string, Loss>> = {
   'one store differs from the others': {
     staying: 2,
     cause: (world) => {
-      world.store.corrupt = world.instances.get('main-1')?.memberId;
+      world.store.corrupt = world.pods.get('main-1')?.memberId;
     },
   },
   'a volume is gone, and both passwords were changed by hand': {
@@ -268,7 +268,7 @@ test('a user that is deleted by hand just after the operator’s new password co
 test('a survivor that reaches no other pod is recovered once, since it leads by itself', async () => {
   const world = new World(clusterOf({ size: 3, ...secured }), seededRandom(1));
   await new Operator(world).settle();
-  const id = world.instances.get('main-1')?.memberId ?? 0n;
+  const id = world.pods.get('main-1')?.memberId ?? 0n;
   lose(world, 'main-0', 'main-2');
   world.strains.begin('isolated', id, 600_000);
   const person = new Person(world);
@@ -282,14 +282,14 @@ test('a survivor that reaches no other pod is recovered once, since it leads by 
 
 /** Every process ends, and these members lose their volumes. */
 function lose(world: World, ...names: readonly string[]): void {
-  for (const name of [...world.instances.keys()]) world.kill(name);
+  for (const name of [...world.pods.keys()]) world.kill(name);
   for (const name of names) world.loseVolume(name);
 }
 
 /** The member's process does not run again in this pod. */
-function stop(world: World, name: string, symptoms: Partial<ObservedInstance>, lostNode = '') {
-  const instance = world.instances.get(name) ?? assert.fail('it has no pod');
-  Object.assign(instance, { exited: true, memberId: 0n, symptoms });
+function stop(world: World, name: string, symptoms: Partial<ObservedPod>, lostNode = '') {
+  const pod = world.pods.get(name) ?? assert.fail('it has no pod');
+  Object.assign(pod, { exited: true, memberId: 0n, symptoms });
   Object.assign(
     world.volumes.get(name) ?? {},
     { isDamaged: symptoms.restartCount !== undefined },

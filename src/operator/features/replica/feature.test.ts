@@ -37,7 +37,7 @@ test('a new replica has one founder, which seeds and can never start empty', () 
   const spec = { replica: { source }, bootstrap: { restore: { destination, latest: true } } };
   const cluster = clusterOf(spec);
   assert.deepEqual(kindsOf(run(cluster, {})), ['ensure-volume']);
-  const bare = { workload: false, instance: false, listed: false, report: false } as const;
+  const bare = { workload: false, pod: false, listed: false, report: false } as const;
   const creating = clusterOf(spec, { status: run(cluster, {}).status });
   const [plan] = run(creating, { 'main-0': bare }).actions.filter((one) => 'member' in one);
   const pod = memberPodTemplate(cluster, plan?.member ?? assert.fail()).spec;
@@ -147,7 +147,7 @@ test('reseeds stops no member of a cluster on an image before 0.8, even after a 
     const plain = clusterOf({ version });
     const [template, templateHash] = [templateOf(plain), hashOf(plain)];
     const workload = { template, templateHash, image: template.image };
-    cluster.members = { workload, instance: { templateHash } };
+    cluster.members = { workload, pod: { templateHash } };
     const asked = cluster.settled().ask({ reseeds: 'c1-primary' }).pass();
     const hash = restoreHash(requestedRestore(cluster.cluster) ?? assert.fail());
     const trial = { uid: 't', hash, state: 'passed', message: '', isBeingDeleted: false } as const;

@@ -107,7 +107,7 @@ export function seedRefusal(input: PlanInput): Cause | undefined {
 /** A seed that has failed once is named at once, although its pod keeps trying. */
 export function failedSeed({ cluster, observed, settings, state }: PlanInput): Cause | undefined {
   if (state.hasFormed || seedOf(bootstrapSource(cluster)) === undefined) return undefined;
-  const failed = observed.instances.find(
+  const failed = observed.pods.find(
     (one) => one.restoringSinceMs !== undefined && one.lastOutput !== '' && !one.isBeingDeleted,
   );
   if (failed === undefined) return undefined;

@@ -58,9 +58,9 @@ function withReplacedId(input: StepInput): StepInput {
   return { ...input, cluster: { ...cluster, status } };
 }
 
-/** The restore result appears only on the founder's first instance, so the status keeps it. */
+/** The restore result appears only on the founder's first pod, so the status keeps it. */
 function restoredOf({ cluster, observed }: PlanInput): RestoredStatus | undefined {
-  const founder = observed.instances.find(({ restored }) => restored !== undefined);
+  const founder = observed.pods.find(({ restored }) => restored !== undefined);
   // A seed reports only its cluster's ID, and is no backup.
   const seen = cluster.spec.replica && !founder?.restored?.backup ? undefined : founder?.restored;
   const before = cluster.status?.restored;

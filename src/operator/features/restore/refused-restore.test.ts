@@ -28,7 +28,7 @@ function refused(refusal: Partial<RestoreRefusal>, spec = {}, annotations = {}) 
   const founder = {
     ...({ listed: false, report: false } as const),
     workload: { restoreHash: restoreHash(cluster.spec.bootstrap?.restore ?? assert.fail()) },
-    instance: { restoreRefusal, restoringSinceMs: startMs, isReady: false },
+    pod: { restoreRefusal, restoringSinceMs: startMs, isReady: false },
   };
   const observed = observedOf(cluster, { 'main-0': founder }, { objects: settled(cluster, 3) });
   const { status, actions } = reconcile(inputOf(cluster, observed));

@@ -11,7 +11,7 @@ import { volumeSizeFor } from '../storage/copy-limit.ts';
 
 export function refusedRestore(input: PlanInput): Cause | undefined {
   const { restoreRefusal: refused, memberName = '' } =
-    input.observed.instances.find((one) => one.restoreRefusal) ?? {};
+    input.observed.pods.find((one) => one.restoreRefusal) ?? {};
   if (refused === undefined) return undefined;
   const { code, refusal, choices, storeBytes = 0 } = refused;
   if (code === 'no-space') return tooSmall(input, memberName, storeBytes);

@@ -11,7 +11,7 @@ import {
 } from '../../../../test/support/operator/operator-fixtures.ts';
 import { doing, run } from '../../../../test/support/operator/reconcile-rows.ts';
 import { conditionIn } from '../../api/conditions.ts';
-import type { ObservedInstance } from '../../core/observed.ts';
+import type { ObservedPod } from '../../core/observed.ts';
 import { KubernetesError } from '../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../kubernetes-client/resources.ts';
 import { kubectlAdvice } from '../../resources/pod-settings.ts';
@@ -102,13 +102,13 @@ for (const [sentence, token, expected] of [
     const initialClusterToken = cluster.metadata.uid + token;
     const bootstrap = { ...bootstrapOf(clusterOf(spec), ['main-0']), initialClusterToken };
     const workload = { bootstrap, volumeId: '' };
-    const member = { workload, instance: { isGated: true }, report: false } as const;
+    const member = { workload, pod: { isGated: true }, report: false } as const;
     assert.equal(doing(run(cluster, { 'main-0': member })), expected);
   });
 }
 
 /** A pass after `spec.restore` was removed, with the founder's pod in this state. */
-function withdrawnBeside(instance: Partial<ObservedInstance>) {
+function withdrawnBeside(pod: Partial<ObservedPod>) {
   const parsed = clusterOf({ restore: { ...source, replaces: 'c1' } }).spec.restore;
   const restoring = { replaces: 'c1', source: parsed ?? assert.fail() };
   const cluster = clusterOf({}, { status: { clusterID: 'c1', restoring } });
@@ -116,14 +116,14 @@ function withdrawnBeside(instance: Partial<ObservedInstance>) {
   const bootstrap = { ...bootstrapOf(clusterOf({}), ['main-0']), initialClusterToken };
   const workload = { bootstrap, createdMs: startMs - 900_000 };
   const old = { memberName: 'main-0', name: 'old', id: 'd', clusterId: 'c1', removal: '' };
-  const member = { workload, instance: { isReady: false, ...instance }, report: false } as const;
+  const member = { workload, pod: { isReady: false, ...pod }, report: false } as const;
   return run(cluster, { 'main-0': member }, { replacedVolumes: [old] });
 }
 
 const waiting = (reason: string) => ({ container: { state: 'waiting', reason } as const });
 const creating = waiting('ContainerCreating');
 const later = { createdMs: startMs - 10_000 };
-for (const [sentence, instance, isStopped] of [
+for (const [sentence, pod, isStopped] of [
   ['stops the first pod before it starts', { ...creating, createdMs: startMs - 899_000 }, true],
   ['waits for a later pod, which may find data that has served', { ...creating, ...later }, false],
   ['stops a later pod that stays unstarted', { ...creating, createdMs: startMs - 600_000 }, true],
@@ -131,7 +131,7 @@ for (const [sentence, instance, isStopped] of [
   ['stops a later pod whose download fails', { ...waiting('CrashLoopBackOff'), ...later }, true],
 ] as const) {
   test(`a withdrawn restore ${sentence}`, () => {
-    const { actions } = withdrawnBeside(instance);
+    const { actions } = withdrawnBeside(pod);
     const kinds = actions.map(({ kind }) => kind);
     assert.equal(kinds.includes('delete-member'), isStopped);
   });

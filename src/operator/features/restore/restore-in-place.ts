@@ -105,7 +105,7 @@ function takeBack(input: PlanInput): StepOutcome {
   const running = state.members.filter((one) => isRunning(one, nowMs));
   const hasRun =
     cluster.status?.restoring?.mayHaveServed ??
-    running.some(({ instance }) => instance && mayHaveServed(instance));
+    running.some(({ pod }) => pod && mayHaveServed(pod));
   if (own.length === 0 || hasRun) return noWayBack(input);
   const unsure = state.members.find(
     (one) => one.workload && successors.includes(one.workload) && isUndecided(one, nowMs),
@@ -140,10 +140,10 @@ function noWayBack(input: PlanInput): StepOutcome {
 /** The bound volumes of a restore that was taken back, once no process can write to them. */
 export function volumesToRead(
   cluster: EtcdCluster,
-  { volumes, workloads, instances }: Pick<Observed, 'volumes' | 'workloads' | 'instances'>,
+  { volumes, workloads, pods }: Pick<Observed, 'volumes' | 'workloads' | 'pods'>,
 ): readonly ObservedVolume[] {
   if (activeRestore(cluster) !== undefined) return [];
-  const used = [...workloads, ...instances].map(({ memberName }) => memberName);
+  const used = [...workloads, ...pods].map(({ memberName }) => memberName);
   const recorded = cluster.status?.clusterID;
   return volumes.filter(
     ({ replaces, state, memberName }) =>
@@ -165,7 +165,7 @@ function doubtAbout(input: PlanInput, made: readonly ObservedVolume[]): StepOutc
   if (open === undefined) return undefined;
   const { volume, reading } = open;
   const what = `the old cluster resumes only if ${volume.name} has taken no writes`;
-  const pod = observed.instances.find(({ memberName }) => memberName === volume.memberName);
+  const pod = observed.pods.find(({ memberName }) => memberName === volume.memberName);
   const why = reading?.kind === 'unreadable' ? reading.why : pod && `pod ${pod.name} does not end`;
   if (why === undefined) return waitFor('Restoring', `${what}, so it is being read`);
   return withRemedies(fail('Restoring', `${what}, but it cannot be read: ${why}`), {
@@ -179,14 +179,14 @@ function doubtAbout(input: PlanInput, made: readonly ObservedVolume[]): StepOutc
  * operator was away. Its restore settles both: it fails only on a volume without data. A pod that
  * cannot start settles nothing, and does not hold up the way back.
  */
-function isUndecided({ workload, instance, volume }: MemberState, nowMs: number): boolean {
-  if (instance?.container.state === 'running') return true;
+function isUndecided({ workload, pod, volume }: MemberState, nowMs: number): boolean {
+  if (pod?.container.state === 'running') return true;
   const { createdMs, refusal } = workload ?? {};
   if (createdMs === undefined || refusal !== undefined || volume?.state !== 'bound') return false;
-  if (instance === undefined) return true;
-  const podMs = instance.createdMs ?? createdMs;
+  if (pod === undefined) return true;
+  const podMs = pod.createdMs ?? createdMs;
   const isLater = podMs - createdMs > firstPodMsMax;
   const isOverdue = nowMs - podMs > reconcileLimits.joinMsMax;
-  const hasFailed = instance.lastEnd !== '' || isStuck(instance) || isUnschedulable(instance);
+  const hasFailed = pod.lastEnd !== '' || isStuck(pod) || isUnschedulable(pod);
   return isLater && !isOverdue && !hasFailed;
 }

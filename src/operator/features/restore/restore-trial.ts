@@ -43,7 +43,7 @@ function successorMayHaveServed({ cluster, observed }: StepInput): boolean {
   const founders = observed.workloads
     .filter(({ bootstrap }) => isOfRestoredCluster(cluster, bootstrap))
     .map(({ memberName }) => memberName);
-  return observed.instances.some((one) => founders.includes(one.memberName) && mayHaveServed(one));
+  return observed.pods.some((one) => founders.includes(one.memberName) && mayHaveServed(one));
 }
 
 function longestKnownFirst({ status }: StepInput['cluster']): readonly string[] {

@@ -30,7 +30,7 @@ function pass(spec: object, more: Partial<Observed>, status: object = {}): Recon
   const before = { clusterID: 'c1', ...status } as Partial<EtcdClusterStatus>;
   const cluster = clusterOf({ size: 3, ...spec }, { status: before });
   const templateHash = hashOf(cluster);
-  const member = { workload: { templateHash }, instance: { templateHash } };
+  const member = { workload: { templateHash }, pod: { templateHash } };
   const members = Object.fromEntries(names.map((name) => [name, member]));
   const objects = settled(cluster, 3);
   return reconcile(inputOf(cluster, observedOf(cluster, members, { objects, ...more })));
@@ -177,7 +177,7 @@ test('a founder reports the whole refusal of its restore, and that it is past it
   const founder = {
     ...({ listed: false, report: false } as const),
     workload: { restoreHash: restoreHash(source), bootstrap: bootstrapOf(cluster, ['main-0']) },
-    instance: {
+    pod: {
       container: { state: 'waiting', reason: 'CrashLoopBackOff' } as const,
       ...{
         restoringSinceMs: startMs,

@@ -107,7 +107,7 @@ test('a kept claim no longer expires once the cluster has gone back', () => {
   const former = {
     listed: false,
     workload: false,
-    instance: false,
+    pod: false,
     report: false,
     volume,
   } as const;

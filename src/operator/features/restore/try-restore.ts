@@ -50,11 +50,11 @@ export const tryRestore = chore({ order: 'Objects', goesFirst: true }, (input) =
 function exclusiveNodes({ members, template }: ClusterState): readonly string[] {
   return members
     .toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader))
-    .flatMap(({ instance, workload, verdict }) => {
+    .flatMap(({ pod, workload, verdict }) => {
       const affinity: V1Affinity = (workload?.template ?? template).podTemplate.spec.affinity ?? {};
       const rules = affinity.podAntiAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
-      const isPlaced = instance?.nodeName && !instance.isBeingDeleted && !verdict.nodeProblem;
-      return rules?.length && isPlaced ? [instance.nodeName] : [];
+      const isPlaced = pod?.nodeName && !pod.isBeingDeleted && !verdict.nodeProblem;
+      return rules?.length && isPlaced ? [pod.nodeName] : [];
     });
 }
 

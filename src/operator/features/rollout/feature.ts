@@ -31,9 +31,7 @@ const report: Reporter = (input) => {
 function formatOf({ cluster, observed, state }: PlanInput) {
   const before = cluster.status?.lastGoodTemplate;
   const said = ownMembers(state).flatMap(
-    ({ instance }) =>
-      observed.streams.find(({ instanceUid }) => instanceUid === instance?.uid)?.last?.dataFormat ??
-      [],
+    ({ pod }) => observed.streams.find(({ podUid }) => podUid === pod?.uid)?.last?.dataFormat ?? [],
   );
   const kept = before?.image === state.template.image ? before.dataFormat : undefined;
   const dataFormat = said.length > 0 ? Math.min(...said) : kept;

@@ -10,14 +10,14 @@ import { act, chore, type PlanInput } from '../../core/step.ts';
 
 declare module '../../core/observed.ts' {
   interface Observed {
-    /** The UIDs of the instances that their workloads should have replaced some seconds ago. */
-    readonly lingeringInstances?: readonly string[] | undefined;
+    /** The UIDs of the pods that their workloads should have replaced some seconds ago. */
+    readonly lingeringPods?: readonly string[] | undefined;
   }
 }
 
 export const deleteLingeringPods = chore({ order: 'Pods' }, (input) => {
   const actions = deletionsDue(input).flatMap((deletion) => {
-    const message = `deleted the outdated pod ${deletion.instanceName}, which its StatefulSet did not replace`;
+    const message = `deleted the outdated pod ${deletion.podName}, which its StatefulSet did not replace`;
     return isBackingOff(input, deletion) ? [] : [deletion, event('Normal', 'PodDeleted', message)];
   });
   return act('RollingOut', actions);
@@ -25,10 +25,10 @@ export const deleteLingeringPods = chore({ order: 'Pods' }, (input) => {
 
 function deletionsDue({ observed, state }: PlanInput) {
   return state.members.flatMap((member) => {
-    const { name: memberName, instance } = member;
+    const { name: memberName, pod } = member;
     const permit = pendingRestartPermit(member);
-    if (!permit || !instance || !observed.lingeringInstances?.includes(instance.uid)) return [];
-    const pod = { memberName, instanceName: instance.name, instanceUid: instance.uid };
-    return [{ kind: 'delete-instance', ...pod, permit } as const];
+    if (!permit || !pod || !observed.lingeringPods?.includes(pod.uid)) return [];
+    const named = { memberName, podName: pod.name, podUid: pod.uid };
+    return [{ kind: 'delete-instance', ...named, permit } as const];
   });
 }

@@ -6,7 +6,7 @@ import { World } from '../../../../test/sim/operator/cluster-model.ts';
 import { Operator } from '../../../../test/sim/operator/operator.ts';
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { seededRandom } from '../../../base/random.ts';
-import { readInstance } from '../../kubernetes-client/read-objects.ts';
+import { readPod } from '../../kubernetes-client/read-objects.ts';
 
 const limit = (memory: string) => ({ limits: { memory } });
 
@@ -18,18 +18,18 @@ async function formed(spec: object = {}) {
   await operator.settle();
   const resize = async (resources: V1ResourceRequirements, startedMs = 0): Promise<number> => {
     const own = { name: 'etcd', image: '', imageID: '', ready: true, restartCount: 0, resources };
-    const { memoryLimitBytes = assert.fail() } = readInstance(
+    const { memoryLimitBytes = assert.fail() } = readPod(
       { status: { containerStatuses: [own] } },
       false,
     );
-    const before = [...world.instances.values()];
+    const before = [...world.pods.values()];
     for (const pod of before)
       pod.symptoms = { memoryLimitBytes, container: { state: 'running', startedMs } };
     // The record is in the status, so a new operator has it too.
     operator.kill();
     await operator.settle();
     assert.deepEqual([world.violations, world.cluster.status?.phase], [[], 'Healthy']);
-    return before.filter((pod) => ![...world.instances.values()].includes(pod)).length;
+    return before.filter((pod) => ![...world.pods.values()].includes(pod)).length;
   };
   return { world, resize };
 }

@@ -17,12 +17,12 @@ import type { PlanInput, Reporter } from '../../core/step.ts';
  * `TIME BYTES`: the start of the member's process, and the first limit that was seen with it. The
  * manifest does not tell, because an autoscaler may have set another limit at admission.
  */
-function startedWith({ cluster }: PlanInput, { name, instance }: MemberState): string | undefined {
-  if (instance?.container.state !== 'running') return undefined;
-  const time = isoSeconds(instance.container.startedMs);
+function startedWith({ cluster }: PlanInput, { name, pod }: MemberState): string | undefined {
+  if (pod?.container.state !== 'running') return undefined;
+  const time = isoSeconds(pod.container.startedMs);
   const before = cluster.status?.members.find((one) => one.name === name)?.startedWith;
   if (before?.startsWith(`${time} `)) return before;
-  const { memoryLimitBytes } = instance;
+  const { memoryLimitBytes } = pod;
   return memoryLimitBytes === undefined ? undefined : `${time} ${memoryLimitBytes}`;
 }
 
@@ -37,10 +37,10 @@ export const memoryLimits: Reporter = (input, _, soFar) => {
 
 /** An outdated member restarts anyway. */
 function isDue(input: PlanInput, member: MemberState): boolean {
-  const { instance, workload, isUpdated } = member;
-  if (instance?.memoryLimitBytes === undefined || !workload || !isUpdated) return false;
-  if (instance.isBeingDeleted || awaitsRestart(instance, workload)) return false;
-  return instance.memoryLimitBytes < Number(startedWith(input, member)?.split(' ')[1]);
+  const { pod, workload, isUpdated } = member;
+  if (pod?.memoryLimitBytes === undefined || !workload || !isUpdated) return false;
+  if (pod.isBeingDeleted || awaitsRestart(pod, workload)) return false;
+  return pod.memoryLimitBytes < Number(startedWith(input, member)?.split(' ')[1]);
 }
 
 /** One member at a time, the leader last. The new pod has the limit that it is admitted with. */
@@ -52,14 +52,14 @@ export const restartForLoweredMemory = requester(
       verdict.state === 'Healthy' ? Number(!isLeader) : 2,
     );
     if (!member?.workload) return [];
-    const { name, workload, instance } = member;
+    const { name, workload, pod } = member;
     const subject = { kind: 'Update', cause: 'MemoryLimit' } as const;
     const why = 'its memory limit was lowered in place';
     if (isInMemory(input.cluster)) return [replaceMember(input, member, { ...subject, why })];
     const outcome = gated(input, { kind: 'restart', member }, 'RollingOut', (permit) => [
       {
         kind: 'ensure-member',
-        member: { ...memberPlan(input, name, workload), replacedPod: instance?.uid },
+        member: { ...memberPlan(input, name, workload), replacedPod: pod?.uid },
         permit,
       },
       event('Normal', 'RollOutMember', `${name} restarts, because ${why}`),

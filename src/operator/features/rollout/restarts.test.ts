@@ -20,8 +20,8 @@ async function formed(size: number, seed = 1): Promise<World> {
   return world;
 }
 
-const podsOf = ({ instances }: World) => [...instances.values()].map(({ uid }) => uid);
-const nodesOf = ({ instances }: World) => [...instances.values()].map(({ nodeName }) => nodeName);
+const podsOf = ({ pods }: World) => [...pods.values()].map(({ uid }) => uid);
+const nodesOf = ({ pods }: World) => [...pods.values()].map(({ nodeName }) => nodeName);
 
 for (const mishap of ['late', 'deposed'] as const) {
   for (const [write, field, value] of [
@@ -110,12 +110,12 @@ for (const size of [1, 3]) {
 test('if every node has a member, a successor joins on the node of the one that it replaces', async () => {
   for (let seed = 1; seed <= 4; seed += 1) {
     const world = await formed(3, seed);
-    const node = world.instances.get('main-1')?.nodeName;
+    const node = world.pods.get('main-1')?.nodeName;
     world.annotate(replaceAnnotation, world.volumes.get('main-1')?.memberId.toString(16) ?? '');
     await new Operator(world).settle(undefined, () =>
       assert.notEqual(world.cluster.status?.ready, '4/3'),
     );
-    assert.equal(world.instances.get('main-3')?.nodeName, node, `seed ${seed}`);
+    assert.equal(world.pods.get('main-3')?.nodeName, node, `seed ${seed}`);
   }
 });
 
@@ -174,7 +174,7 @@ test('the operator leaves a pod to the controller for ten seconds, and a ready p
   };
   await passAfter(0);
   const name = [...world.workloads.keys()].find((one) => world.isStopping(one));
-  const pod = world.instances.get(name ?? '') ?? assert.fail('no restart has begun');
+  const pod = world.pods.get(name ?? '') ?? assert.fail('no restart has begun');
   pod.ticksToReady = 1;
   assert.equal(await passAfter(9_000), false);
   pod.ticksToReady = 0;

@@ -18,17 +18,17 @@ const all = <T>(member: T) => ({ 'main-0': member, 'main-1': member, 'main-2': m
 const asked = { workload: { isRestartAsked: true } };
 const rolling = (revision: string) => ({
   workload: { isRolling: true, revision: 'new' },
-  instance: { revision },
+  pod: { revision },
 });
 const old = { templateHash: 'old' };
 const heldBy = 'container agent is not ready';
-const held = { workload: old, instance: { ...old, isReady: false, heldBy } };
+const held = { workload: old, pod: { ...old, isReady: false, heldBy } };
 const container = { state: 'waiting', reason: 'ContainerCreating' } as const;
 const waiting = (ms: number) => ({
   'main-0': {
     workload: old,
     report: false,
-    instance: { ...old, container, waitingSinceMs: startMs - ms },
+    pod: { ...old, container, waitingSinceMs: startMs - ms },
   } as const,
 });
 
@@ -79,7 +79,7 @@ test('the annotation restarts members once, and its removal does not', () => {
   const templateHash = hashOf(one, { restartedAt: 'noon' });
   const template = { ...templateOf(one), restartedAt: 'noon' };
   const restarted = {
-    'main-0': { workload: { templateHash, template }, instance: { templateHash } },
+    'main-0': { workload: { templateHash, template }, pod: { templateHash } },
   };
   assert.equal(doing(run(annotated, restarted)), 'nothing');
   assert.equal(doing(run(one, restarted)), 'nothing');
@@ -91,7 +91,7 @@ test('an event says what a member gets, without the values of options', () => {
   const workload = { templateHash, template: { ...templateOf(one), ...had } };
   const told = (spec: object) => {
     const cluster = clusterOf({ size: 1, ...had, ...spec }, formed);
-    const { actions } = run(cluster, { 'main-0': { workload, instance: { templateHash } } });
+    const { actions } = run(cluster, { 'main-0': { workload, pod: { templateHash } } });
     const [notice] = actions.filter((action) => action.kind === 'emit-event');
     return notice?.message.replace(/ \(template \w+\)$/, '');
   };

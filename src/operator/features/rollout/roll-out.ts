@@ -112,8 +112,7 @@ function updateMethod(
   const isNamed = cluster.status?.update?.failedMember === member.name;
   const hasFailed = givenImage
     ? isUpdatedExceptImage(input, member) && (isUnstarted === true || staysDown(input, member))
-    : (member.instance && cannotStart(member)) ||
-      (isNamed && (!member.report || isDown(input, member)));
+    : (member.pod && cannotStart(member)) || (isNamed && (!member.report || isDown(input, member)));
   return hasFailed && mayLeave ? 'rebuild' : inPlace;
 }
 
@@ -189,13 +188,13 @@ function awaitRestart(
 }
 
 /**
- * Stops a workload from restarting its instance by itself, once that runs its template. Otherwise
+ * Stops a workload from restarting its pod by itself, once that runs its template. Otherwise
  * `kubectl rollout restart` would stop all members at once; so it only marks them as outdated.
  */
 export const holdRestarts = chore({ needs: ['quorum'], goesFirst: true }, (input) => {
-  const actions = ownMembers(input.state).flatMap(({ workload, instance }) => {
+  const actions = ownMembers(input.state).flatMap(({ workload, pod }) => {
     if (workload?.isRolling !== true || workload.isBeingDeleted) return [];
-    if (instance?.isBeingDeleted !== false || instance.revision !== workload.revision) return [];
+    if (pod?.isBeingDeleted !== false || pod.revision !== workload.revision) return [];
     const hold = { kind: 'settle-member', ...workloadNamed(workload) } as const;
     return isBackingOff(input, hold) ? [] : [hold];
   });

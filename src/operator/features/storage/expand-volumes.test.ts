@@ -163,7 +163,7 @@ test('a new member never inherits a refused size', () => {
   const learner = {
     workload: false,
     volume: false,
-    instance: false,
+    pod: false,
     listed: { isLearner: true, name: '' },
   } as const;
   const newSize = (storageSpec: object, old: MemberOptions) =>
@@ -198,7 +198,7 @@ test("the driver's error is not reported once the disk has grown", () => {
 });
 
 const waiting = member('10Gi', '8Gi', inUse);
-const down = { report: false, instance: { isReady: false } } as const;
+const down = { report: false, pod: { isReady: false } } as const;
 
 function commands(...given: Parameters<typeof pass>): string {
   const { remedies = [] } = pass(...given).status;

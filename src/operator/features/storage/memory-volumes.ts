@@ -22,13 +22,11 @@ export const trackVolumes = chore({ order: 'Pods', goesFirst: true }, (input) =>
     if (volumeId === '' && volume !== undefined) {
       return [{ kind: 'record-volume', ...workloadNamed(workload), volumeId: volume.id }];
     }
-    const gated = observed.instances.find(
+    const gated = observed.pods.find(
       (one) => one.memberName === memberName && one.isGated && !one.isBeingDeleted,
     );
     if (gated === undefined || gated.uid !== volumeId) return [];
-    return [
-      { kind: 'start-instance', memberName, instanceName: gated.name, instanceUid: gated.uid },
-    ];
+    return [{ kind: 'start-instance', memberName, podName: gated.name, podUid: gated.uid }];
   });
   return act('TrackingVolumes', actions);
 });

@@ -19,7 +19,7 @@ const unprovisioned = (attributesClassName?: string) =>
   ({
     'main-0': {
       workload: false,
-      instance: false,
+      pod: false,
       report: false,
       volume: {
         state: 'pending',

@@ -12,15 +12,15 @@ import {
   testRows,
 } from '../../../../test/support/operator/reconcile-rows.ts';
 import type { KeptVolume, ObservedVolume } from '../../core/observed/storage.ts';
-import type { ObservedInstance } from '../../core/observed.ts';
+import type { ObservedPod } from '../../core/observed.ts';
 
 /** Data and identity: volumes that are kept, emptied, lost or found again, and changes by others. */
 
 const three = clusterOf({ size: 3 }, formed);
 const healthy3 = { 'main-0': {}, 'main-1': {}, 'main-2': {} };
-const gone: MemberOptions = { workload: false, volume: false, instance: false };
+const gone: MemberOptions = { workload: false, volume: false, pod: false };
 const down: MemberOptions = {
-  instance: { isReady: false, container: { state: 'waiting', reason: 'ContainerCreating' } },
+  pod: { isReady: false, container: { state: 'waiting', reason: 'ContainerCreating' } },
   report: false,
 };
 const expiringIn = (ms: number): MemberOptions => ({
@@ -45,7 +45,7 @@ const settledWorkload: MemberOptions = {
 };
 const emptied = (restartCount: number): MemberOptions => ({
   report: false,
-  instance: {
+  pod: {
     isReady: false,
     restartCount,
     container: { state: 'waiting', reason: 'CrashLoopBackOff' },
@@ -56,14 +56,14 @@ const emptied = (restartCount: number): MemberOptions => ({
 });
 const unreadable: MemberOptions = {
   report: false,
-  instance: {
-    ...emptied(2).instance,
+  pod: {
+    ...emptied(2).pod,
     lastOutput: '{"error":"crc mismatch","exit-reason":"DamagedData","msg":"failed to start"}\n',
   },
 };
-const crashing = (waitedSeconds: number, more: Partial<ObservedInstance> = {}): MemberOptions => ({
+const crashing = (waitedSeconds: number, more: Partial<ObservedPod> = {}): MemberOptions => ({
   report: false,
-  instance: {
+  pod: {
     ...{ isReady: false, restartCount: 5, lastOutput: 'Segmentation fault', ...more },
     container: { state: 'waiting', reason: 'CrashLoopBackOff' },
     endedMs: startMs - waitedSeconds * 1_000,
@@ -166,8 +166,8 @@ const rows: readonly Row[] = [
     three,
     {
       'main-0': {},
-      'main-1': { workload: { replicas: 0 }, instance: false },
-      'main-2': { workload: { replicas: 0 }, instance: false },
+      'main-1': { workload: { replicas: 0 }, pod: false },
+      'main-2': { workload: { replicas: 0 }, pod: false },
     },
     'run-member main-1, run-member main-2',
     { isConfirmed: false, leader: 0n },
@@ -188,7 +188,7 @@ const rows: readonly Row[] = [
     {
       'main-0': {},
       'main-1': { workload: { isAltered: true } },
-      'main-2': { workload: { revision: 'new' }, instance: { revision: 'old' } },
+      'main-2': { workload: { revision: 'new' }, pod: { revision: 'old' } },
     },
     'wait: the next member waits for main-2: waits for its restart',
   ],
@@ -218,7 +218,7 @@ const rows: readonly Row[] = [
     three,
     {
       ...healthy3,
-      'main-1': { instance: { isBeingDeleted: true, endsByMs: startMs - 61_000 }, report: false },
+      'main-1': { pod: { isBeingDeleted: true, endsByMs: startMs - 61_000 }, report: false },
     },
     'wait: main-1: node node-a does not confirm that its process has ended; if the node is ' +
       'permanently lost, kubectl delete node node-a reschedules or replaces the member',
@@ -236,7 +236,7 @@ const rows: readonly Row[] = [
     {
       'main-0': {
         report: false,
-        instance: {
+        pod: {
           container: { state: 'waiting', reason: 'ImagePullBackOff' },
           message: 'no such image',
         },
@@ -262,7 +262,7 @@ const rows: readonly Row[] = [
   [
     'a pod that could still found a cluster is told to join',
     three,
-    { ...healthy3, 'main-1': { instance: { isFounder: true } } },
+    { ...healthy3, 'main-1': { pod: { isFounder: true } } },
     'settle-member main-1',
   ],
   [
@@ -296,7 +296,7 @@ const rows: readonly Row[] = [
       'main-0': compared('alone'),
       'main-1': {
         report: { store: 'as-the-others', alarms: ['CORRUPT'], errors: [corrupt(2)] },
-        instance: { isReady: false },
+        pod: { isReady: false },
       },
       'main-2': compared('as-the-others'),
     },
@@ -308,7 +308,7 @@ const rows: readonly Row[] = [
     {
       'main-1': {
         report: { store: 'as-the-others', alarms: ['CORRUPT'], errors: [corrupt(1)] },
-        instance: { isReady: false },
+        pod: { isReady: false },
       },
       'main-2': compared('as-the-others'),
     },
@@ -451,7 +451,7 @@ test('a key in the log never counts as damage, and never reaches the status', ()
   ]) {
     const result = run(three, {
       ...healthy3,
-      'main-1': { report: false, instance: { ...emptied(2).instance, lastOutput: line } },
+      'main-1': { report: false, pod: { ...emptied(2).pod, lastOutput: line } },
     });
     assert.equal(result.outcome.then, 'wait');
     assert.doesNotMatch(JSON.stringify(result.status), /MDB_/);
@@ -461,7 +461,7 @@ test('a key in the log never counts as damage, and never reaches the status', ()
 test('a full heap is told as too little memory, not by its last stack frame', () => {
   const lastOutput =
     'FATAL ERROR: Allocation failed - JavaScript heap out of memory\n12: 0x1a [node]\n';
-  const crashed = { report: false, instance: { ...emptied(2).instance, lastOutput } } as const;
+  const crashed = { report: false, pod: { ...emptied(2).pod, lastOutput } } as const;
   const { status } = run(three, { ...healthy3, 'main-1': crashed });
   assert.match(status.members[1]?.reason ?? '', /out of memory: .*limits\.memory$/);
 });

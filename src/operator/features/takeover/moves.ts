@@ -96,7 +96,7 @@ export function restartVoter(progress: Progress): Move | undefined {
   const votes =
     lists.length > 0 &&
     lists.every(({ members }) => members.some((one) => one.name === next?.name && !one.isLearner));
-  if (!set || !next || next.instance || isLost(next) || !votes) return undefined;
+  if (!set || !next || next.pod || isLost(next) || !votes) return undefined;
   return move('Starting', scaleUp(progress, set), next);
 }
 

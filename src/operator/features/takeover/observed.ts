@@ -21,7 +21,7 @@ declare module '../../core/observed.ts' {
     /** Absent without `spec.bootstrap.adopt`. */
     readonly takeover?: ObservedTakeover | undefined;
     /** The pods of its StatefulSet. */
-    readonly oldInstances?: readonly ObservedInstance[] | undefined;
+    readonly oldPods?: readonly ObservedPod[] | undefined;
   }
 }
 

@@ -18,11 +18,9 @@ export function oldMembersOf(
 ): readonly ObservedOldMember[] {
   const { set, slots, kept } = slotsOf(source, seen);
   const listed = reportsIn(observed).flatMap(({ memberList }) => memberList?.members ?? []);
-  return slots.flatMap(({ name, ordinal, pod, returnPod, claim, claimName }) => {
+  return slots.flatMap(({ name, ordinal, pod: own, returnPod, claim, claimName }) => {
     const { peerUrl = '', claimUid } = source.members[ordinal] ?? {};
-    const found = observed.oldInstances?.find(
-      ({ uid }) => uid === (returnPod ?? pod)?.metadata?.uid,
-    );
+    const found = observed.oldPods?.find(({ uid }) => uid === (returnPod ?? own)?.metadata?.uid);
     const isRetired = ordinal >= kept && !returnPod;
     const mayVote =
       listed.length > 0
@@ -45,11 +43,11 @@ export function oldMembersOf(
         !set && !found && 'Uninstalled',
       ] as const
     ).filter((one) => one !== false);
-    const instance = found && {
+    const pod = found && {
       ...found,
       ...(isRetired && { isBeingDeleted: true, isReady: false }),
     };
-    return { name, peerUrl, instance, loss, volumeName: claimName };
+    return { name, peerUrl, pod, loss, volumeName: claimName };
   });
 }
 

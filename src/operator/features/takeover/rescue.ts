@@ -146,7 +146,7 @@ function suggestFileCopy(
     `The data is still on ${names}, but without a quorum no backup can log in. ` +
     `Keep StatefulSet ${source.name} and all volumes`;
   if (best === undefined) return [suggestRestore(input, `${why}. If you have a backup,`)];
-  const pod = best.instance?.name ?? best.name;
+  const pod = best.pod?.name ?? best.name;
   const file = `${source.dataDir.replaceAll(oldName(source, 0), best.name)}/member/snap/db`;
   const words = [pod, '-c', source.container, '--', 'cat', file].map(inShell).join(' ');
   return [

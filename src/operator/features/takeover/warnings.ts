@@ -21,7 +21,7 @@ export function failedJoin(input: PlanInput): Cause | undefined {
   );
   if (learner === undefined || !isMoving(phase)) return undefined;
   const silentMs = nowMs - learner.verdict.sinceMs;
-  if (silentMs < joinMax.ms && (learner.instance?.restartCount ?? 0) < joinMax.restarts)
+  if (silentMs < joinMax.ms && (learner.pod?.restartCount ?? 0) < joinMax.restarts)
     return undefined;
   const { returnPod, claimName } = old.find(({ member }) => member === learner) ?? {};
   const [pod, at] = [returnPod?.metadata?.name, `-n ${cluster.metadata.namespace}`];
@@ -70,7 +70,7 @@ export function withdrawalOf({ cluster, reason, set }: Progress): Suggestion | u
 export function crowdedNodes({ state, phase, old }: Progress): readonly string[] {
   const all = voters(state);
   if (!isMoving(phase) || old.length < 3) return [];
-  const byNode = Map.groupBy(all, ({ instance }) => instance?.nodeName);
+  const byNode = Map.groupBy(all, ({ pod }) => pod?.nodeName);
   return [...byNode]
     .filter(([node, { length }]) => node && all.length - length < quorumOf(all.length))
     .map(

@@ -52,7 +52,7 @@ function defaultStage(input: StepInput): TlsStage {
   const { cluster, observed } = input;
   // Old members may have to join, and they have no certificate of ours.
   if (isBeingTakenOver(takeoverPhaseOf(cluster))) return 'plain';
-  const [workloads = [], pods = []] = [observed.workloads, observed.instances].map((all) =>
+  const [workloads = [], pods = []] = [observed.workloads, observed.pods].map((all) =>
     all.flatMap(({ tls, isBeingDeleted }) => (isBeingDeleted ? [] : (tls?.peer ?? 'plain'))),
   );
   if ([...workloads, ...pods].includes('tls')) return 'tls';

@@ -189,7 +189,7 @@ function membersBehind({ cluster, observed, state, nowMs }: PlanInput): readonly
   const workloads = observed.workloads.filter(
     ({ tls }) => (tls?.clientCertAuth === true) !== asksClients,
   );
-  const pods = observed.instances.filter((pod) => {
+  const pods = observed.pods.filter((pod) => {
     if (pod.container.state === 'terminated' || isStuckTerminating(pod, nowMs)) return false;
     const workload = observed.workloads.find(({ memberName }) => memberName === pod.memberName);
     const has = pod.tls && tlsText(pod.tls);

@@ -4,7 +4,7 @@ import type { IssuerRef, SurfaceSpec, TlsSurface, TrustRecord } from '../../api/
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { defaultWaits } from '../../core/limits.ts';
 import type { ObservedSecret, ObservedTls } from '../../core/observed/tls.ts';
-import type { ObservedInstance } from '../../core/observed.ts';
+import type { ObservedPod } from '../../core/observed.ts';
 import { isSelfSigned, tlsSecret, union, without } from '../../resources/certificate-text.ts';
 import { peerServiceName } from '../../resources/names.ts';
 import type { CertificateOrder, PairPlan, SecretPlan } from '../../resources/secret-plan.ts';
@@ -44,7 +44,7 @@ export type CertificateInput = ObservedTls & {
   readonly clusterDomain: string;
   /** Where the client Service is reached from outside. */
   readonly externalHosts?: readonly string[];
-  readonly instances?: readonly ObservedInstance[];
+  readonly pods?: readonly ObservedPod[];
   /** The IDs of the connected clients' CAs; absent if that of any client is unknown. */
   readonly clientAuthorities?: readonly string[] | undefined;
   readonly secretSyncMs?: number | undefined;
@@ -119,13 +119,7 @@ type OnePlan = Partial<SurfacePlan> & {
 };
 
 function planOf(input: CertificateInput, surface: TlsSurface, spec: SurfaceSpec): OnePlan {
-  const {
-    cluster,
-    secrets,
-    instances = [],
-    secretSyncMs = defaultWaits.secretSyncMs,
-    nowMs,
-  } = input;
+  const { cluster, secrets, pods = [], secretSyncMs = defaultWaits.secretSyncMs, nowMs } = input;
   const mounted = mountedSecrets(cluster, surface);
   const refused = secrets
     .filter(({ name }) => !input.users?.wanted.some(({ secretName }) => secretName === name))
@@ -157,7 +151,7 @@ function planOf(input: CertificateInput, surface: TlsSurface, spec: SurfaceSpec)
   const times = { secretSyncMs, settleMs, renewBeforeMs: spec.renewBeforeMs };
   const awaited = spec.awaitClients && awaitedClients(input);
   const plan = planSurface(
-    { mounted: wanted, users, caBundle, trust, instances, ...times, awaited },
+    { mounted: wanted, users, caBundle, trust, pods, ...times, awaited },
     nowMs,
   );
   const writes = [...plan.writes, ...recordRemoval(input, surface, plan.record)];

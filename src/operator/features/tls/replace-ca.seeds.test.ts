@@ -161,7 +161,7 @@ for (const [kubelets, syncSeconds, limitSeconds] of [
     world.annotate(replaceCaAnnotation, old);
     do {
       world.tick(5_000);
-      if (kubelets !== 'prompted') for (const pod of world.instances.values()) pod.refreshedMs = 0;
+      if (kubelets !== 'prompted') for (const pod of world.pods.values()) pod.refreshedMs = 0;
       await operator.pass();
       versions.push(files());
       assert.ok(
@@ -178,7 +178,7 @@ test('TLSReady follows the facts while settings change, in hibernation and in a 
   const { world, operator, reason } = await running();
   world.change({ tls: { peer: {}, client: { clientCertAuth: true } } });
   await operator.settle(undefined, () => {
-    const isOpen = [...world.instances.values()].some(({ tls }) => !tls?.clientCertAuth);
+    const isOpen = [...world.pods.values()].some(({ tls }) => !tls?.clientCertAuth);
     if (isOpen) assert.equal(reason(), 'Changing');
   });
   world.change({ hibernate: true });

@@ -88,8 +88,8 @@ export const deliverCertificates = chore({ order: 'Certificates' }, (input) => {
     ({ memberName, name, uid }): Action => ({
       kind: 'refresh-instance',
       memberName,
-      instanceName: name,
-      instanceUid: uid,
+      podName: name,
+      podUid: uid,
       atMs,
     }),
   );
@@ -127,7 +127,7 @@ export const certificatesOf = oncePer((input: PlanInput) => {
     clusterDomain,
     nowMs,
     externalHosts: hosts,
-    instances: observed.instances,
+    pods: observed.pods,
     secretSyncMs: settings.secretSyncMs,
     clientAuthorities: cluster.spec.tls?.client?.awaitClients && clientAuthorities(input).known,
   });

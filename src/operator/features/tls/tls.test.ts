@@ -51,13 +51,13 @@ function memberAt(name: string, stage: TlsStage, isKnownSecured: boolean): Membe
   return {
     listed: { peerUrls: [isKnownSecured ? securedUrl(peerUrl) : peerUrl] },
     workload: { templateHash, tls: now },
-    instance: { templateHash },
+    pod: { templateHash },
   };
 }
 
 const starting: MemberOptions = {
   ...memberAt('main-2', 'both', false),
-  instance: { templateHash: 'old' },
+  pod: { templateHash: 'old' },
 };
 
 const noQuorum = { isConfirmed: false, leader: 0n } as const;
@@ -99,7 +99,7 @@ const rows: readonly Row[] = [
   [
     'members whose workloads were deleted come back with the certificates that there are',
     clusterOf({ size: 1, tls: { peer: { provider: 'secret', secret: { name: 'mine' } } } }, formed),
-    { 'main-0': { workload: false, instance: false } },
+    { 'main-0': { workload: false, pod: false } },
     'ensure-member main-0',
     { tls, isConfirmed: false, leader: 0n },
   ],
@@ -222,7 +222,7 @@ const returns = [
 for (const [when, cluster, stage, isKnownSecured] of returns) {
   test(`workloads that are all deleted ${when} return at the stage that they had`, () => {
     const { status } = run(cluster, members(stage, isKnownSecured), { tls });
-    const deleted = { 'main-0': { workload: false, instance: false, report: false } } as const;
+    const deleted = { 'main-0': { workload: false, pod: false, report: false } } as const;
     const secrets = tls.secrets.filter(({ name }) => secretNames(cluster, true).includes(name));
     const seen = { ...noQuorum, tls: { ...tls, secrets } };
     const [action] = run({ ...cluster, status }, deleted, seen).actions;
@@ -233,7 +233,7 @@ for (const [when, cluster, stage, isKnownSecured] of returns) {
 
 test('a failed read of a Secret starts no plain member on secured data', () => {
   const { status } = run(plain, members('tls', true), { tls });
-  const deleted = { 'main-0': { workload: false, instance: false, report: false } } as const;
+  const deleted = { 'main-0': { workload: false, pod: false, report: false } } as const;
   const refusal = { reason: 'SecretUnreadable', message: 'no answer' } as const;
   const secrets = tls.secrets.map((one) => ({ ...one, refusal }));
   const seen = { ...noQuorum, tls: { ...tls, secrets } };
@@ -242,10 +242,10 @@ test('a failed read of a Secret starts no plain member on secured data', () => {
   assert.equal(action.member.tls?.peer, 'tls');
 });
 
-const withoutWorkload = { workload: false, instance: false, report: false } as const;
+const withoutWorkload = { workload: false, pod: false, report: false } as const;
 const olderCopy = (name: string): MemberOptions => ({
   ...memberAt(name, 'plain', true),
-  instance: { tls: { peer: 'tls', client: 'tls', clientCertAuth: false } },
+  pod: { tls: { peer: 'tls', client: 'tls', clientCertAuth: false } },
 });
 const evidence = [
   ['no record of a stage', { 'main-0': withoutWorkload }, noQuorum, 'tls'],
@@ -319,8 +319,8 @@ function withClientPorts(spec: object, scheme: string, ports: string, running = 
     const now =
       port === 'plain' ? undefined : ({ peer: 'plain', client, clientCertAuth: false } as const);
     const templateHash = hashOf(cluster, { image: running, tls: now });
-    const instance = { templateHash: port === 'old' ? port : templateHash };
-    return [`main-${at}`, { workload: { templateHash, tls: now, image: running }, instance }];
+    const pod = { templateHash: port === 'old' ? port : templateHash };
+    return [`main-${at}`, { workload: { templateHash, tls: now, image: running }, pod }];
   });
   return run(cluster, Object.fromEntries(seen), { tls });
 }

@@ -27,10 +27,10 @@ export function changedMembers(
   const judged = state.members.filter((one) => {
     // A template whose pods are evicted, or deleted by hand, before they come up must still fail.
     const wasUnhealthy = before.some(({ name, isHealthy }) => name === one.name && !isHealthy);
-    const { instance } = one;
+    const { pod } = one;
     const isReplaced =
-      wasUnhealthy && instance?.isBeingDeleted === true && !isStuckTerminating(instance, nowMs);
-    const seen = isReplaced ? { ...one, instance: undefined } : one;
+      wasUnhealthy && pod?.isBeingDeleted === true && !isStuckTerminating(pod, nowMs);
+    const seen = isReplaced ? { ...one, pod: undefined } : one;
     return isChanged(input, one) && !hasOtherCause(input, seen);
   });
   const recorded = (cluster.status?.members ?? []).filter(({ phase }) => phase !== 'Removing');
@@ -44,15 +44,15 @@ export function changedMembers(
       ? state.members.some(({ name, verdict }) => verdict.hasData !== 'no' && !isLearner(name))
       : voters.filter(isAlive).length >= quorumOf(voters.length);
   const mayJoin = !startsAlone(input) && mayReturn;
-  return judged.flatMap(({ name, instance, report, verdict }) => {
+  return judged.flatMap(({ name, pod, report, verdict }) => {
     const isHealthy = verdict.state === 'Healthy';
     // Without a quorum a voter answers but does not get ready, and a new member exits.
     const isJoining = mayJoin && isLearner(name);
     const isWaitingForQuorum =
-      report !== undefined || (isJoining && !(instance && cannotPullImage(instance)));
+      report !== undefined || (isJoining && !(pod && cannotPullImage(pod)));
     if (lacksVoters && isWaitingForQuorum) return [];
     const last = before.find((one) => one.name === name);
-    const restartCount = instance?.restartCount ?? 0;
+    const restartCount = pod?.restartCount ?? 0;
     const restarts = Math.max(0, restartCount - (last?.restartCount ?? restartCount));
     const isSame = last?.isHealthy === isHealthy && !(isHealthy && restarts > 0);
     const since = isSame ? last.since : new Date(nowMs).toISOString();
@@ -78,30 +78,29 @@ function isChanged(input: PlanInput, member: MemberState): boolean {
 
 /** A dead node, a lost, full or refused volume, a stop, loading data, or an operator that is cut off. */
 function hasOtherCause(input: PlanInput, member: MemberState): boolean {
-  const { workload, instance, report, isRemoved, verdict } = member;
+  const { workload, pod, report, isRemoved, verdict } = member;
   if (verdict.state === 'Healthy') return false;
   if (isRemoved || input.state.isUnseen || report?.isLoading === true) return true;
   if (workload?.isBeingDeleted !== false) return true;
   if (verdict.state === 'Lost' || verdict.cause === 'Node' || verdict.cause === 'Volume')
     return true;
-  if (instance === undefined) return false;
-  const isRestoring = instance.restoringSinceMs !== undefined && !cannotPullImage(instance);
+  if (pod === undefined) return false;
+  const isRestoring = pod.restoringSinceMs !== undefined && !cannotPullImage(pod);
 
   // Without a quorum, a local list or the status shows that it ends because it was removed.
   const hasLeft =
     (input.state.membership.kind === 'local' && member.entry === undefined) ||
     input.cluster.status?.members.find(({ name }) => name === member.name)?.phase === 'Removing';
-  if (isRestoring || (hasLeft && exitsCleanly(instance)) || instance.isNodeGone) return true;
-  return instance.isBeingDeleted || awaitsRestart(instance, workload);
+  if (isRestoring || (hasLeft && exitsCleanly(pod)) || pod.isNodeGone) return true;
+  return pod.isBeingDeleted || awaitsRestart(pod, workload);
 }
 
 /** Says how the member has failed; undefined while it may still come up. */
 export function failureOf(input: PlanInput, changed: ChangedMember): string | undefined {
   const member = input.state.members.find(({ name }) => name === changed.name);
-  if (member === undefined || changed.isHealthy || member.instance?.isBeingDeleted)
-    return undefined;
-  const { name, instance } = member;
-  const container = instance?.container;
+  if (member === undefined || changed.isHealthy || member.pod?.isBeingDeleted) return undefined;
+  const { name, pod } = member;
+  const container = pod?.container;
   const why = unhealthyReason(member);
   if (
     changed.crashes >= reconcileLimits.restartsMax &&
@@ -123,17 +122,17 @@ export function failsAtMs({ cluster, state }: PlanInput, { name, since }: Change
 }
 
 /** A pod without a node is not, because an autoscaler may need minutes to add one. */
-function isUnstartable({ workload, instance }: MemberState): boolean {
+function isUnstartable({ workload, pod }: MemberState): boolean {
   if (workload?.refusal !== undefined) return true;
-  return instance !== undefined && isStuck(instance) && !isUnschedulable(instance);
+  return pod !== undefined && isStuck(pod) && !isUnschedulable(pod);
 }
 
 /** Whether the present pod has had its chance. A missing node or mount is not the image's fault. */
 export function staysDown(input: PlanInput, member: MemberState): boolean {
-  const { instance, report, verdict } = member;
-  if (!instance || report || isServing(member) || isUnschedulable(instance)) return false;
+  const { pod, report, verdict } = member;
+  if (!pod || report || isServing(member) || isUnschedulable(pod)) return false;
   if (hasOtherCause(input, member)) return false;
   const { deadlineMs } = input.cluster.spec.updateStrategy ?? defaultUpdateStrategy;
   const hangs = verdict.cause === 'Hang' && input.nowMs - verdict.sinceMs >= deadlineMs;
-  return isStuck(instance) || instance.lastEnd !== '' || hangs;
+  return isStuck(pod) || pod.lastEnd !== '' || hangs;
 }

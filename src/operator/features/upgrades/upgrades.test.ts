@@ -12,7 +12,7 @@ import { readEtcdBackup } from '../../api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../../api/backup/etcd-backup-schedule.ts';
 import { retryAnnotation } from '../../api/cluster/upgrades.ts';
 import { conditionIn } from '../../api/conditions.ts';
-import type { ObservedInstance } from '../../core/observed.ts';
+import type { ObservedPod } from '../../core/observed.ts';
 import type { ReconcileResult } from '../../core/pass.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { dataImagesOf } from '../../core/template/data-format.ts';
@@ -27,12 +27,12 @@ const maintenance = {
 };
 
 /** A member with this spec's template. With `down` it does not answer. */
-function on(spec: object, down?: Partial<ObservedInstance>): MemberOptions {
+function on(spec: object, down?: Partial<ObservedPod>): MemberOptions {
   const template = templateOf(clusterOf(spec));
   const templateHash = hashOf(clusterOf(spec));
   return {
     workload: { template, templateHash, image: template.image },
-    instance: { templateHash, isReady: down === undefined, ...down },
+    pod: { templateHash, isReady: down === undefined, ...down },
     ...(down && { report: false }),
   };
 }
@@ -85,8 +85,8 @@ test('a follower is the canary, the leader is last, and only then is the templat
 test('a restart between two passes begins the canary time anew', () => {
   const passes = changed(next);
   passes.after(0, { 'main-2': on(next) });
-  const instance = { templateHash: hashOf(clusterOf(next)), restartCount: 1 };
-  assert.match(doing(passes.after(60, { 'main-2': { ...on(next), instance } })), /^wait: canary/);
+  const pod = { templateHash: hashOf(clusterOf(next)), restartCount: 1 };
+  assert.match(doing(passes.after(60, { 'main-2': { ...on(next), pod } })), /^wait: canary/);
 });
 
 const troubles: readonly (readonly [string, MemberOptions, seconds: number])[] = [
@@ -96,7 +96,7 @@ const troubles: readonly (readonly [string, MemberOptions, seconds: number])[] =
     on(next, { ...waiting('ErrImagePull'), restoringSinceMs: 0 }),
     30,
   ],
-  ['a refused pod', { workload: { ...on(next).workload, refusal: 'quota' }, instance: false }, 30],
+  ['a refused pod', { workload: { ...on(next).workload, refusal: 'quota' }, pod: false }, 30],
   ['a pod without a node', on(next, waiting('Unschedulable')), 600],
   ['a process that hangs', on(next, {}), 600],
 ];
@@ -197,14 +197,14 @@ test('a member that lacks only a quorum is not rolled back beside a restart unde
   passes.after(0);
   passes.more = noQuorum;
   const unready = (spec: object) => ({ ...on(spec, {}), report: {} });
-  const restarting = { ...unready(good), instance: on(next, {}).instance ?? {} };
+  const restarting = { ...unready(good), pod: on(next, {}).pod ?? {} };
   passes.after(1, { 'main-0': on(good, {}), 'main-1': restarting, 'main-2': unready(next) });
   assert.equal(passes.after(600).status.update?.failedMember, 'main-2');
   assert.equal(planned(passes.after(1)), undefined);
   assert.equal(planned(passes.after(1, { 'main-1': unready(good) }))?.name, 'main-2');
 
-  const instance = { ...restarting.instance, isBeingDeleted: true, endsByMs: 0 };
-  const besideStuckPod = passes.after(1, { 'main-1': { ...restarting, instance } });
+  const pod = { ...restarting.pod, isBeingDeleted: true, endsByMs: 0 };
+  const besideStuckPod = passes.after(1, { 'main-1': { ...restarting, pod } });
   assert.equal(planned(besideStuckPod)?.name, 'main-2');
 });
 
@@ -279,7 +279,7 @@ test('a manifest that is reverted across a data format still says what to do', (
 
 test('a founder keeps its newer image, although the operator has never learned the cluster ID', () => {
   const newer = { image: 'x:v0.99.0' };
-  const imageAfter = (spec: object, down: Partial<ObservedInstance>, status: object) => {
+  const imageAfter = (spec: object, down: Partial<ObservedPod>, status: object) => {
     const member = on({ ...next, ...newer }, down);
     const bootstrap = {
       initialCluster: [{ name: 'main-0', peerUrl: '' }],
@@ -332,7 +332,7 @@ test('the image of a pod that another image overtakes counts as having run', () 
 const later = { image: 'x:v9.0.0' };
 const refused: MemberOptions = {
   workload: { ...on(later).workload, refusal: 'policy' },
-  instance: false,
+  pod: false,
 };
 const pod = (uid: string, reason: string) => on(later, { uid, nodeName: 'a', ...waiting(reason) });
 const deleted = on(later, {
@@ -470,7 +470,7 @@ test('a pod without a node keeps its image, and gets time to start with the old 
 test('a single member keeps the newer image, also in a new workload, until it is exchanged', () => {
   const newer = { image: 'x:v0.99.0' };
   const passes = failed({ ...next, ...newer }, good, 1);
-  for (const members of [{}, { 'main-0': { workload: false, instance: false } } as const]) {
+  for (const members of [{}, { 'main-0': { workload: false, pod: false } } as const]) {
     const plan = planned(passes.after(1, members));
     assert.deepEqual([plan?.image, plan?.etcdOptions], [newer.image, []]);
   }
@@ -482,7 +482,7 @@ test('in memory the canary is a learner, which leaves when it fails', () => {
   const to = { ...next, storageSpec };
   const passes = changed(to, { ...good, storageSpec });
   passes.more = { objects: settled(passes.cluster, 4) };
-  const learner = (down?: Partial<ObservedInstance>) => ({
+  const learner = (down?: Partial<ObservedPod>) => ({
     'main-3': { ...on(to, down), listed: { isLearner: true }, volume: { isOwned: undefined } },
   });
   assert.match(doing(passes.after(0, learner())), /^wait: canary main-3/);
@@ -511,7 +511,7 @@ test('an update waits for a lost voter, unless no successor could start without 
   const workload = { ...on(good).workload, refusal: 'policy' };
   const refused = {
     workload,
-    instance: false,
+    pod: false,
     report: false,
     listed: { isLearner: true },
   } as const;
@@ -524,7 +524,7 @@ test('an update begins before a hibernation only if that waits for a successor t
     const passes = changed({ ...next, maintenance, hibernate: true });
     passes.after(0, {
       'main-2': { ...on(good), volume: { state } },
-      'main-3': { workload, instance: false, report: false, listed: { isLearner: true } },
+      'main-3': { workload, pod: false, report: false, listed: { isLearner: true } },
     });
     return passes.after(3_600).status.update?.phase;
   };
@@ -601,7 +601,7 @@ test('a successor that awaits its first probe stays, and one that stays down lea
 test('a failed member that has come up after all is not given up before its first probe', () => {
   const old = { image: 'etcd-ts:v0.1.0' };
   const passes = failed(good, old);
-  const unready = { ...on(good), instance: { ...on(good).instance, isReady: false } };
+  const unready = { ...on(good), pod: { ...on(good).pod, isReady: false } };
   passes.after(1, { 'main-2': on(good) });
   const removes = (seconds: number) => doing(passes.after(seconds, { 'main-2': unready }));
   assert.doesNotMatch(removes(1), /remove-member/);

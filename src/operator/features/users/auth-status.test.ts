@@ -46,14 +46,14 @@ for (const loginKind of ['password', 'certificate'] as const) {
 
 test('a cluster that lost spec.auth under an earlier release gets its record, and no restart', async () => {
   const { world, operator, runPasses } = await running({ enabled: true });
-  const pod = world.instances.get('main-0');
+  const pod = world.pods.get('main-0');
   world.change({ auth: undefined });
   const { status } = world.cluster;
   world.cluster = { ...world.cluster, status: status && { ...status, auth: undefined } };
   operator.kill();
   await runPasses();
   assert.deepEqual(told(world), [{ enabled: true, rootSecret: 'main-root' }, 'Enabled']);
-  assert.equal(world.instances.get('main-0'), pod);
+  assert.equal(world.pods.get('main-0'), pod);
 });
 
 test('without spec.auth, authentication that is disabled by hand stays off', async () => {

@@ -188,9 +188,9 @@ test('a recreated cluster with users is offered a recovery before its first quor
 test('members are updated one by one, and the leader hands over by itself', () => {
   const spec = { etcdOptions: ['--snapshot-count=5000'], updateStrategy: { canaryDuration: '0s' } };
   const hash = hashOf(clusterOf(spec));
-  const updated = { workload: { templateHash: hash }, instance: { templateHash: hash } };
+  const updated = { workload: { templateHash: hash }, pod: { templateHash: hash } };
   const old = hashOf(clusterOf({}));
-  const outdated = { workload: { templateHash: old }, instance: { templateHash: old } };
+  const outdated = { workload: { templateHash: old }, pod: { templateHash: old } };
   const next = (...members: readonly MemberOptions[]): unknown => {
     const byName = Object.fromEntries(names.map((name, at) => [name, members[at] ?? {}]));
     const [action] = reconciled(spec, undefined, byName).actions;

@@ -97,7 +97,7 @@ function guess(input: StepInput, known: readonly ListedMember[], hasQuorum: bool
     return known.filter((one) => mayCount || !gone.includes(one));
   }
   const hasEnded = (name: string): boolean =>
-    observed.instances.some((one) => one.memberName === name && exitsAsRemoved(one, nowMs));
+    observed.pods.some((one) => one.memberName === name && exitsAsRemoved(one, nowMs));
   const all = known.filter(({ id, name }) => id !== 0n && !hasEnded(name));
   const voters = votersIn(all);
   const { length } = (cluster.status?.members ?? []).filter(
@@ -141,8 +141,8 @@ function knownMembers(input: StepInput): readonly ListedMember[] {
 }
 
 /** The names of the members that have a workload, a pod or a volume. */
-function tracesOf({ observed: { workloads, instances, volumes } }: StepInput): ReadonlySet<string> {
-  const traces = [...workloads, ...instances, ...volumes.filter(({ isRetained }) => !isRetained)];
+function tracesOf({ observed: { workloads, pods, volumes } }: StepInput): ReadonlySet<string> {
+  const traces = [...workloads, ...pods, ...volumes.filter(({ isRetained }) => !isRetained)];
   return new Set(traces.map(({ memberName }) => memberName));
 }
 

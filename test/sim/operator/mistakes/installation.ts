@@ -38,11 +38,11 @@ export class Installation {
     this.api = new Kubernetes(world, original?.api);
     this.manifests = original?.manifests ?? (from as readonly Stored[]);
     if (original === undefined) return;
-    const { members, leader, term, committed, isFormed, token, instances } = original.world;
+    const { members, leader, term, committed, isFormed, token, pods } = original.world;
     const { cluster, clusterId, recoveries } = original.world;
     Object.assign(
       world,
-      structuredClone({ members, leader, term, committed, isFormed, token, instances, recoveries }),
+      structuredClone({ members, leader, term, committed, isFormed, token, pods, recoveries }),
     );
     Object.assign(world, { cluster, clusterId, auth: original.world.auth.copy() });
     world.clock.advance(original.world.clock.wallMs() - world.clock.wallMs());

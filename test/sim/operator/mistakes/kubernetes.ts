@@ -29,7 +29,7 @@ import { restoreContainerName } from '../../../../src/operator/resources/founder
 import { annotationKeys, labelKeys } from '../../../../src/operator/resources/labels.ts';
 import { FakeApiServer } from '../../../support/operator/fake-api-server.ts';
 import type { World } from '../cluster-model.ts';
-import { containerOf, emptyVolume, type Instance, workloadOf } from '../objects.ts';
+import { containerOf, emptyVolume, type Pod, workloadOf } from '../objects.ts';
 import { StoredData } from './stored-data.ts';
 
 export type Stored = KubernetesObject & {
@@ -144,8 +144,7 @@ export class Kubernetes extends FakeApiServer {
     for (const claim of this.all<V1PersistentVolumeClaim>('PersistentVolumeClaim'))
       this.#bind(claim);
     world.workloads.clear();
-    for (const name of world.volumes.keys())
-      if (!world.instances.has(name)) world.volumes.delete(name);
+    for (const name of world.volumes.keys()) if (!world.pods.has(name)) world.volumes.delete(name);
     for (const workload of this.all<V1StatefulSet>('StatefulSet')) this.#run(workload);
     // The world's founders read root's password from its own objects.
     const root = this.find('Secret', 'main-root');
@@ -154,10 +153,10 @@ export class Kubernetes extends FakeApiServer {
     for (const pod of this.all('Pod')) {
       const { uid, labels, deletionTimestamp } = pod.metadata ?? {};
       const member = labels?.[labelKeys.member];
-      const hasEnded = member ? world.instances.get(member)?.uid !== uid : deletionTimestamp;
+      const hasEnded = member ? world.pods.get(member)?.uid !== uid : deletionTimestamp;
       if (hasEnded) this.remove(resourceOf('Pod'), nameOf(pod));
     }
-    for (const [name, instance] of world.instances) this.#report(name, instance);
+    for (const [name, pod] of world.pods) this.#report(name, pod);
   }
 
   #collectGarbage(): void {
@@ -200,7 +199,7 @@ export class Kubernetes extends FakeApiServer {
 
   /** The StatefulSet controller. A pod that would wait for a Secret is left out. */
   #run(statefulSet: V1StatefulSet): void {
-    const { instances, workloads, volumes } = this.#world;
+    const { pods, workloads, volumes } = this.#world;
     const { metadata, spec } = statefulSet;
     const observed = readWorkload(statefulSet);
     const { memberName: name } = observed;
@@ -212,25 +211,25 @@ export class Kubernetes extends FakeApiServer {
         ...statefulSet,
         status: { observedGeneration: metadata?.generation, updateRevision },
       });
-    const instance = instances.get(name);
-    const pod = this.find('Pod', `${name}-0`)?.metadata;
-    if (instance && pod?.deletionTimestamp) instance.stopping ||= 1;
+    const pod = pods.get(name);
+    const stored = this.find('Pod', `${name}-0`)?.metadata;
+    if (pod && stored?.deletionTimestamp) pod.stopping ||= 1;
     if (
-      instance?.clusterState &&
-      pod?.annotations?.[annotationKeys.initialClusterState] === 'existing'
+      pod?.clusterState &&
+      stored?.annotations?.[annotationKeys.initialClusterState] === 'existing'
     )
-      instance.clusterState = 'existing';
+      pod.clusterState = 'existing';
     const secrets = spec?.template.spec?.volumes?.flatMap(({ secret }) =>
       secret?.optional ? [] : (secret?.secretName ?? []),
     );
-    if (!instance && secrets?.some((secret) => !this.find('Secret', secret))) return;
+    if (!pod && secrets?.some((secret) => !this.find('Secret', secret))) return;
     const plan = {
       ...observed.template,
       ...observed,
       ...observed.address,
     } as unknown as MemberPlan;
-    const isHeld = instance && spec?.updateStrategy?.type === 'OnDelete';
-    const revision = isHeld ? instance.revision : updateRevision;
+    const isHeld = pod && spec?.updateStrategy?.type === 'OnDelete';
+    const revision = isHeld ? pod.revision : updateRevision;
     workloads.set(name, { ...workloadOf(plan, observed.uid, statefulSet), revision });
     const claim = this.find<V1PersistentVolumeClaim>(
       'PersistentVolumeClaim',
@@ -239,34 +238,34 @@ export class Kubernetes extends FakeApiServer {
     const disk =
       claim?.status?.phase === 'Bound' && this.data.disks.get(claim.spec?.volumeName ?? '');
     if (disk && !claim.metadata?.deletionTimestamp) volumes.set(name, disk);
-    else if (!instance?.nodeName) volumes.delete(name);
+    else if (!pod?.nodeName) volumes.delete(name);
     if (disk) this.data.judgeStart(name, disk.id);
     if (disk && disk.memberId === 0n && observed.bootstrap.initialClusterState === 'new')
       this.data.prepareFounder(restoreIn(spec?.template.spec));
   }
 
   /** The kubelet. */
-  #report(member: string, instance: Instance): void {
+  #report(member: string, pod: Pod): void {
     const before = this.find<V1Pod>('Pod', `${member}-0`);
-    const { uid, nodeName, pod, owner, revision } = instance;
+    const { uid, nodeName, manifest, owner, revision } = pod;
     const metadata = before?.metadata ?? {
-      ...pod.metadata,
+      ...manifest.metadata,
       namespace,
       name: `${member}-0`,
       uid,
-      labels: { ...pod.metadata?.labels, 'controller-revision-hash': revision },
+      labels: { ...manifest.metadata?.labels, 'controller-revision-hash': revision },
       ownerReferences: [{ apiVersion: 'apps/v1', kind: 'StatefulSet', name: member, uid: owner }],
     };
-    const hasRestored = restoreIn(pod.spec) && instance.memberId !== 0n;
+    const hasRestored = restoreIn(manifest.spec) && pod.memberId !== 0n;
     const terminated = { exitCode: 0, message: JSON.stringify(this.data.restored) };
     const initContainerStatuses = [{ name: restoreContainerName, state: { terminated } }];
     const status = {
-      ...podStatus(instance, this.#world.isReady(instance)),
+      ...podStatus(pod, this.#world.isReady(pod)),
       ...(hasRestored && { initContainerStatuses }),
     };
-    const next = { kind: 'Pod', metadata, spec: { ...pod.spec, nodeName }, status };
+    const next = { kind: 'Pod', metadata, spec: { ...manifest.spec, nodeName }, status };
     if (!isDeepStrictEqual(before?.status, status)) this.put(next);
-    if (instance.stopping > 0) this.terminate(next);
+    if (pod.stopping > 0) this.terminate(next);
   }
 
   /** The client's types say Date, and the API server sends text. */
@@ -275,14 +274,14 @@ export class Kubernetes extends FakeApiServer {
   }
 }
 
-function podStatus(instance: Instance, isReady: boolean): object {
+function podStatus(pod: Pod, isReady: boolean): object {
   const ready = { type: 'Ready', status: isReady ? 'True' : 'False' };
-  if (instance.nodeName === '')
+  if (pod.nodeName === '')
     return {
       conditions: [ready, { type: 'PodScheduled', status: 'False', reason: 'Unschedulable' }],
     };
-  const { state, ...details } = instance.symptoms?.container ?? containerOf(instance);
-  const { lastOutput: message, restarts: restartCount, exited } = instance;
+  const { state, ...details } = pod.symptoms?.container ?? containerOf(pod);
+  const { lastOutput: message, restarts: restartCount, exited } = pod;
   const terminated = message
     ? { reason: 'Error', exitCode: 1, message }
     : { reason: 'Completed', exitCode: 0 };

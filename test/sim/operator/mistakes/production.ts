@@ -148,13 +148,13 @@ function lackOf(
   if (missing && isSecured) return `${titleOf(missing)} is missing`;
   const leaving = objectsOf(api).find(({ metadata }) => metadata?.deletionTimestamp);
   if (leaving) return `${titleOf(leaving)} is being deleted`;
-  const { members, instances, auth } = world;
-  if (!world.allVotersRun() || !world.hasSettled || members.length !== 3 || instances.size !== 3)
+  const { members, pods, auth } = world;
+  if (!world.allVotersRun() || !world.hasSettled || members.length !== 3 || pods.size !== 3)
     return 'there are not three voters';
   // The peers have TLS by the manifest or by default.
   const wanted = isSecured ? 'tls,tls' : 'tls,plain';
   if (
-    [...instances.values()].some(
+    [...pods.values()].some(
       ({ tls }) => `${tls?.peer ?? 'plain'},${tls?.client ?? 'plain'}` !== wanted,
     )
   )

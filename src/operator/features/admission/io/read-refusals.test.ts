@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { instanceOf } from '../../../../../test/support/operator/operator-fixtures.ts';
+import { podOf } from '../../../../../test/support/operator/operator-fixtures.ts';
 import { readVolume } from '../../../kubernetes-client/read-objects.ts';
 import { podRefusalOf, withRefusals } from './read-refusals.ts';
 
@@ -28,10 +28,10 @@ test('a refusal before a success is over', async () => {
 
 test('an error of attaching or mounting holds a pod until that step succeeds', async () => {
   const container = { state: 'waiting', reason: 'ContainerCreating' } as const;
-  const instances = [{ ...instanceOf('main-0', ''), container }];
+  const pods = [{ ...podOf('main-0', ''), container }];
   const heldBy = async (...events: Parameters<typeof clientWith>) => {
-    const observed = { workloads: [], volumes: [], instances };
-    return (await withRefusals(clientWith(...events), 'db', observed)).instances[0]?.heldBy;
+    const observed = { workloads: [], volumes: [], pods };
+    return (await withRefusals(clientWith(...events), 'db', observed)).pods[0]?.heldBy;
   };
   assert.equal(await heldBy([1, 'FailedAttachVolume']), 'note 1');
   assert.equal(await heldBy([1, 'FailedAttachVolume'], [2, 'SuccessfulAttachVolume']), undefined);
@@ -58,7 +58,7 @@ async function resizeAfter(status: object, ...events: readonly (readonly string[
     return { items, resourceVersion: '' } as never;
   };
   const volumes = [readVolume({ status: { phase: 'Bound', ...status } })];
-  const found = await withRefusals({ list }, 'db', { workloads: [], volumes, instances: [] });
+  const found = await withRefusals({ list }, 'db', { workloads: [], volumes, pods: [] });
   return [found.volumes[0]?.resizeFailure, reads];
 }
 

@@ -1,7 +1,7 @@
 import type { EventsV1Event, V1Job, V1Pod } from '@kubernetes/client-node';
 import { shortened } from '../../../../base/text/shortened.ts';
 import { type ObservedVolume, resizeFailureIn } from '../../../core/observed/storage.ts';
-import type { Observed, ObservedInstance } from '../../../core/observed.ts';
+import type { Observed, ObservedPod } from '../../../core/observed.ts';
 import type { ApiVerbs } from '../../../kubernetes-client/kubernetes-client.ts';
 import { matching, resources } from '../../../kubernetes-client/resources.ts';
 
@@ -97,14 +97,14 @@ export async function podRefusalOf(
 export async function withRefusals(
   client: ApiVerbs<'list'>,
   namespace: string,
-  { workloads, volumes, instances }: Pick<Observed, 'workloads' | 'volumes' | 'instances'>,
-): Promise<Pick<Observed, 'workloads' | 'volumes' | 'instances'>> {
+  { workloads, volumes, pods }: Pick<Observed, 'workloads' | 'volumes' | 'pods'>,
+): Promise<Pick<Observed, 'workloads' | 'volumes' | 'pods'>> {
   const explained = async <T extends object>(object: T, uid: string, isWaiting: boolean) => {
     const refusal = isWaiting ? await readRefusal(client, namespace, uid) : undefined;
     return refusal === undefined ? object : { ...object, refusal };
   };
-  const hasPod = (name: string): boolean => instances.some(({ memberName }) => memberName === name);
-  const mounting = async (one: ObservedInstance): Promise<ObservedInstance> => {
+  const hasPod = (name: string): boolean => pods.some(({ memberName }) => memberName === name);
+  const mounting = async (one: ObservedPod): Promise<ObservedPod> => {
     const isMounting =
       one.container.state === 'waiting' && beforeMounts.includes(one.container.reason);
     const why = isMounting ? await readRefusal(client, namespace, one.uid) : undefined;
@@ -119,7 +119,7 @@ export async function withRefusals(
           : withResizeError(client, namespace, one),
       ),
     ),
-    Promise.all(instances.map(mounting)),
+    Promise.all(pods.map(mounting)),
   ]);
-  return { workloads: withPods, volumes: withClaims, instances: withMounts };
+  return { workloads: withPods, volumes: withClaims, pods: withMounts };
 }

@@ -28,7 +28,7 @@ class FleetMarks {
 export class FailoverIo implements FeatureIo {
   readonly #context: Context;
   readonly #failovers: Failovers;
-  /** When each marked instance may be marked again. */
+  /** When each marked pod may be marked again. */
   readonly #marked = new Map<string, number>();
   #isCheckDue = false;
   #isClosed = false;
@@ -110,13 +110,13 @@ export class FailoverIo implements FeatureIo {
   /** A kubelet that still reaches the member undoes a mark, so marks are spaced. */
   #unready(input: StepInput): readonly UnreadyAction[] {
     for (const [uid, untilMs] of this.#marked) if (untilMs <= input.nowMs) this.#marked.delete(uid);
-    return planUnready(input).filter(({ instanceUid }) => !this.#marked.has(instanceUid));
+    return planUnready(input).filter(({ podUid }) => !this.#marked.has(podUid));
   }
 
   /** The only write that needs no lease: it names the pod's UID, and a living kubelet undoes it. */
   async #mark(mark: UnreadyAction): Promise<void> {
     const { platform, clock } = this.#context;
-    const pause = (ms: number) => this.#marked.set(mark.instanceUid, clock.wallMs() + ms);
+    const pause = (ms: number) => this.#marked.set(mark.podUid, clock.wallMs() + ms);
     pause(MARK_PAUSE_MS.done);
     await this.#context.execute(mark).catch((error: unknown) => {
       pause(MARK_PAUSE_MS.failed);

@@ -42,7 +42,7 @@ class Watched {
       { onChange: () => void (this.changes += 1), onTick: () => this.judge() },
     );
     this.streams.setTargets(
-      names.map((memberName) => ({ memberName, instanceUid: `pod-${memberName}`, endpoint: '' })),
+      names.map((memberName) => ({ memberName, podUid: `pod-${memberName}`, endpoint: '' })),
     );
   }
 

@@ -9,7 +9,7 @@ import { resources } from '../../../kubernetes-client/resources.ts';
 import { readVolumes } from './read-volumes.ts';
 
 const names = ['data-main-0-0', 'data-main-1-0'];
-const nothing = { keptVolumes: [], volumes: [], workloads: [], instances: [] };
+const nothing = { keptVolumes: [], volumes: [], workloads: [], pods: [] };
 const keptVolumes = names.map((name) => {
   return { name, id: name, memberName: name.slice(5, -2), clusterUid: 'earlier', isInUse: false };
 });

@@ -27,7 +27,7 @@ import { resolvedSource } from '../named-backups.ts';
 import { volumesToRead } from '../restore-in-place.ts';
 
 type Claim = V1PersistentVolumeClaim;
-type Seen = Pick<Observed, 'keptVolumes' | 'volumes' | 'workloads' | 'instances' | 'restorable'>;
+type Seen = Pick<Observed, 'keptVolumes' | 'volumes' | 'workloads' | 'pods' | 'restorable'>;
 
 export async function readVolumes(
   reader: Reader,

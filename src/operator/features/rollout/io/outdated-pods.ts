@@ -18,13 +18,13 @@ export class OutdatedPods implements FeatureIo {
     this.#clock = clock;
   }
 
-  recall({ workloads, instances }: Observed): Partial<Observed> {
+  recall({ workloads, pods }: Observed): Partial<Observed> {
     const nowMs = this.#clock.monotonicMs();
-    const outdated = instances.filter((pod) =>
+    const outdated = pods.filter((pod) =>
       workloads.some((set) => set.memberName === pod.memberName && hasOutdatedRevision(pod, set)),
     );
     this.#sinceMs = new Map(outdated.map(({ uid }) => [uid, this.#sinceMs.get(uid) ?? nowMs]));
     const late = [...this.#sinceMs].filter(([, ms]) => nowMs - ms >= CONTROLLER_MS_MAX);
-    return { lingeringInstances: late.map(([uid]) => uid) };
+    return { lingeringPods: late.map(([uid]) => uid) };
   }
 }

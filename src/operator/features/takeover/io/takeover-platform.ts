@@ -21,7 +21,7 @@ import type { MemberView } from '../../../core/observed.ts';
 import { haltReasonOf, isMoving } from '../../../core/state.ts';
 import type { ReconcileSettings } from '../../../core/step.ts';
 import { type ApiVerbs, hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
-import { readInstance } from '../../../kubernetes-client/read-objects.ts';
+import { readPod } from '../../../kubernetes-client/read-objects.ts';
 import {
   matching,
   type Resource,
@@ -102,8 +102,8 @@ export function withTakeovers(
           ? await withRefusedWrites(input, seen, (write) => old.dryRun(cluster, write))
           : seen;
       const { container } = takeoverOf(cluster)?.source ?? takeover?.survey?.source ?? {};
-      const oldInstances = takeover?.pods.map((pod) => readInstance(pod, false, container));
-      return { ...own, takeover, oldInstances };
+      const oldPods = takeover?.pods.map((pod) => readPod(pod, false, container));
+      return { ...own, takeover, oldPods };
     },
     intercept: (cluster, action, clientOf) =>
       action.kind === 'take-over'
@@ -439,8 +439,8 @@ function targetsOf(
     const expected = peerUrl
       ? { peerUrl, clusterId: BigInt(`0x${cluster.status?.clusterID}`) }
       : undefined;
-    const instanceUid = metadata?.uid ?? '';
-    return [{ memberName, expected, instanceUid, endpoint, isRunning: true, isForeign: true }];
+    const podUid = metadata?.uid ?? '';
+    return [{ memberName, expected, podUid, endpoint, isRunning: true, isForeign: true }];
   });
 }
 

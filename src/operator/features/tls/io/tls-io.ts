@@ -16,11 +16,10 @@ export function tlsIo(context: Context): FeatureIo {
   const failures = new Map<string, { readonly why: string; readonly untilMs: number }>();
   let secrets: ObservedTls | undefined;
   return {
-    async connect({ users }, { workloads, instances }) {
+    async connect({ users }, { workloads, pods }) {
       const cluster = context.cluster();
       const isSecured =
-        cluster.status?.tlsStages !== undefined ||
-        [...workloads, ...instances].some(({ tls }) => tls);
+        cluster.status?.tlsStages !== undefined || [...workloads, ...pods].some(({ tls }) => tls);
       secrets = await (isStandby
         ? readServerSecret(platform.objects, cluster, isSecured)
         : readTlsObjects(platform.objects, cluster, isSecured, userCertificatesOf(cluster, users)));
