@@ -9,7 +9,7 @@ import { isRollingOut } from '../operator/core/template/last-good.ts';
 import { hasSettingsOf } from '../operator/features/backup/backup-status.ts';
 import {
   mountedSecrets,
-  securedSurfaces,
+  securedPorts,
   withRecordedPeerTls,
 } from '../operator/features/tls/secret-names.ts';
 import { resources } from '../operator/kubernetes-client/resources.ts';
@@ -86,7 +86,7 @@ export async function overviewOf(call: CommandContext, cluster: Cluster, isRepea
     authentication: auth?.status === 'Unknown' ? undefined : auth?.reason,
     ...{ members, certificates, schedules, backup: status.backup, underWay },
     ...{ operation: status.operation, queuedOperations: status.queuedOperations },
-    hasTls: securedSurfaces(cluster).length > 0 || status.tlsStages !== undefined,
+    hasTls: securedPorts(cluster).length > 0 || status.tlsStages !== undefined,
     findings: [...stale, ...findings.filter((one) => !isPlanned(one)), ...access],
     productionGaps: productionGaps(cluster, schedules),
     unread: [...unread],
@@ -197,8 +197,8 @@ async function membersOf(
 }
 
 async function certificatesOf(call: CommandContext, cluster: Cluster) {
-  const secrets = securedSurfaces(withRecordedPeerTls(cluster)).flatMap(([surface]) =>
-    mountedSecrets(cluster, surface),
+  const secrets = securedPorts(withRecordedPeerTls(cluster)).flatMap(([port]) =>
+    mountedSecrets(cluster, port),
   );
   const reads = secrets.map(async ({ name: secret }) => {
     const files = await readSecret(call, secret);

@@ -143,10 +143,10 @@ function certificates(t: TestContext, declared = cluster) {
   while (world.pass() !== '');
   const mounts = { peer: 'main-peer-tls', client: serverSecretName(cluster) };
   const carry = (): void => {
-    for (const [surface, name] of Object.entries({ ...mounts, app: clientSecretName(cluster) })) {
-      mkdirSync(join(folder, surface), { recursive: true });
+    for (const [port, name] of Object.entries({ ...mounts, app: clientSecretName(cluster) })) {
+      mkdirSync(join(folder, port), { recursive: true });
       for (const [file, text] of Object.entries(world.secrets.get(name)?.data ?? {})) {
-        writeFileSync(join(folder, surface, file), text);
+        writeFileSync(join(folder, port, file), text);
       }
     }
   };
@@ -176,8 +176,8 @@ async function write(
 
 /** The output of openssl when it connects to the port with a matching client certificate. */
 function openssl(folder: string, port: number): string {
-  const answers = ['app', 'peer'].map((surface) => {
-    const at = (file: string): string => join(folder, surface, file);
+  const answers = ['app', 'peer'].map((mount) => {
+    const at = (file: string): string => join(folder, mount, file);
     assert.notEqual(readFileSync(at('ca.crt'), 'utf8'), '');
     const files = ['-CAfile', at('ca.crt'), '-cert', at('tls.crt'), '-key', at('tls.key')];
     const to = ['-connect', `127.0.0.1:${port}`, '-verify_hostname', 'localhost', '-x509_strict'];

@@ -1,4 +1,4 @@
-import { replaceCaAnnotation, type TlsSurface } from '../../operator/api/cluster/tls.ts';
+import { replaceCaAnnotation, type TlsPort } from '../../operator/api/cluster/tls.ts';
 import { conditionIn } from '../../operator/api/conditions.ts';
 import { readEtcdUser } from '../../operator/api/users/etcd-user.ts';
 import { sourceSecrets, withRecordedPeerTls } from '../../operator/features/tls/secret-names.ts';
@@ -25,7 +25,7 @@ import {
   waitFlags,
 } from '../wait.ts';
 
-const surfaces = ['client', 'peer'] as const;
+const tlsPorts = ['client', 'peer'] as const;
 
 export const replaceCa: Command = {
   name: 'replace-ca',
@@ -39,8 +39,8 @@ export const replaceCa: Command = {
   ],
   async run(call) {
     const cluster = withRecordedPeerTls(await findCluster(call));
-    const chosen = chosenSurfaces(call, cluster);
-    const ids = (await Promise.all(chosen.map((surface) => oldCas(call, cluster, surface)))).flat();
+    const chosen = chosenPorts(call, cluster);
+    const ids = (await Promise.all(chosen.map((port) => oldCas(call, cluster, port)))).flat();
     const secrets = chosen.includes('client') ? await applicationSecrets(call, cluster) : [];
     const what = `${chosen.join(' and ')} CA of ${cluster.name}`;
     const effect = secrets.length > 0 ? ' Applications fail until they reload their Secrets.' : '';
@@ -65,9 +65,9 @@ export const replaceCa: Command = {
   },
 };
 
-function chosenSurfaces({ flags }: CommandContext, { name, spec }: Cluster): readonly TlsSurface[] {
-  const named = surfaces.filter((surface) => flags.isOn(surface));
-  const others = surfaces.filter((surface) => spec.tls?.[surface] && !flags.isGiven(surface));
+function chosenPorts({ flags }: CommandContext, { name, spec }: Cluster): readonly TlsPort[] {
+  const named = tlsPorts.filter((port) => flags.isOn(port));
+  const others = tlsPorts.filter((port) => spec.tls?.[port] && !flags.isGiven(port));
   const chosen = named.length > 0 ? named : others;
   if (chosen.length === 0) throw new Error(`${name} has no CA to replace: see its spec.tls`);
   return chosen;
@@ -77,18 +77,18 @@ function chosenSurfaces({ flags }: CommandContext, { name, spec }: Cluster): rea
 async function oldCas(
   call: CommandContext,
   cluster: Cluster,
-  surface: TlsSurface,
+  port: TlsPort,
 ): Promise<readonly string[]> {
   const { name, spec, status } = cluster;
-  const source = spec.tls?.[surface]?.source;
+  const source = spec.tls?.[port]?.source;
   if (source === undefined)
-    throw new Error(`${name} has no ${surface} CA: spec.tls.${surface} is not set`);
-  const { trusted = [] } = status.tlsAuthorities?.[surface] ?? {};
+    throw new Error(`${name} has no ${port} CA: spec.tls.${port} is not set`);
+  const { trusted = [] } = status.tlsAuthorities?.[port] ?? {};
   if (trusted.length === 0) {
-    throw new Error(`the status of ${name} lists no ${surface} CA: none is issued yet`);
+    throw new Error(`the status of ${name} lists no ${port} CA: none is issued yet`);
   }
   if (source.kind === 'auto' && source.authoritySecret === undefined) return trusted;
-  const names = sourceSecrets(cluster, surface);
+  const names = sourceSecrets(cluster, port);
   const supplied = await Promise.all(names.map((secret) => casIn(call, secret)));
   const old = trusted.filter((id) => !supplied.flat().includes(id));
   if (old.length > 0) return old;
@@ -98,7 +98,7 @@ async function oldCas(
       ? `Give issuer ${source.issuer.name} a CA with a new key, and run "${reissue}"`
       : `Replace the old CA in Secret ${names.join()} by one with a new key`;
   throw new Error(
-    `nothing was changed: the ${surface} CA is not the operator's own. ` +
+    `nothing was changed: the ${port} CA is not the operator's own. ` +
       `${remedy}. Then run this command again`,
   );
 }
@@ -126,9 +126,9 @@ async function applicationSecrets(
 }
 
 function trustedBy({ spec, status }: Cluster): readonly string[] {
-  return surfaces
-    .filter((surface) => spec.tls?.[surface] !== undefined)
-    .flatMap((surface) => status.tlsAuthorities?.[surface]?.trusted ?? []);
+  return tlsPorts
+    .filter((port) => spec.tls?.[port] !== undefined)
+    .flatMap((port) => status.tlsAuthorities?.[port]?.trusted ?? []);
 }
 
 /** Reasons of a false TLSReady with which the members' Secrets are still kept current. */

@@ -15,7 +15,7 @@ import { type MemberPlan, templateIn, type VolumePlan } from '../core/member-pla
 import type { DeclaredAccess } from '../core/observed/users.ts';
 import type { MemberView, ObservedWorkload } from '../core/observed.ts';
 import { secretOf } from '../features/tls/io/secret-of.ts';
-import { securedSurfaces, withPeerTls } from '../features/tls/secret-names.ts';
+import { securedPorts, withPeerTls } from '../features/tls/secret-names.ts';
 import type { Platform, PlatformObserved, Snapshot } from '../platform.ts';
 import { founderVariables } from '../resources/founder-password.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
@@ -146,7 +146,7 @@ export class LocalCluster implements Platform {
    */
   async conflict(size: number): Promise<string | undefined> {
     const { dir, basePort, clusterName } = this.#options;
-    const [tls] = securedSurfaces(withPeerTls(this.#options.cluster()));
+    const [tls] = securedPorts(withPeerTls(this.#options.cluster()));
     const first = Array.from({ length: size }, (_, ordinal) => ({
       name: `${clusterName}-${ordinal}`,
       ...loopbackUrls(basePort, ordinal),
@@ -400,7 +400,7 @@ export class LocalCluster implements Platform {
     const hasPassword = needsRootLogin(cluster) && existsSync(password);
     const first = restoreArguments(plan, dataDir, resultFile, hasPassword ? password : undefined);
     const secrets = { peer: peerSecretName(cluster), client: serverSecretName(cluster) };
-    const tls = tlsFlags(cluster, plan.tls, (surface) => this.#secrets.folderOf(secrets[surface]));
+    const tls = tlsFlags(cluster, plan.tls, (port) => this.#secrets.folderOf(secrets[port]));
     const flags = serverFlags(plan, {
       dataDir,
       listenPeerUrl: plan.peerUrl,

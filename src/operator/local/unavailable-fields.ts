@@ -2,7 +2,7 @@ import type { RestoreSource } from '../api/cluster/restore.ts';
 import { rootSecret } from '../api/cluster/users.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { isMap } from '../api/unknown-fields.ts';
-import { securedSurfaces } from '../features/tls/secret-names.ts';
+import { securedPorts } from '../features/tls/secret-names.ts';
 
 /** A field applies unless `written` is undefined or false. */
 type Row = readonly [field: string, written: unknown, alternative: string];
@@ -62,8 +62,8 @@ export function unavailableFields(cluster: EtcdCluster, manifest: unknown): read
 }
 
 function tlsRows(cluster: EtcdCluster, isShortForm: boolean): readonly Row[] {
-  return securedSurfaces(cluster).map(([surface, { source }]): Row => {
-    const at = isShortForm ? 'tls' : `tls.${surface}`;
+  return securedPorts(cluster).map(([port, { source }]): Row => {
+    const at = isShortForm ? 'tls' : `tls.${port}`;
     if (source.kind === 'auto') {
       const alternative = `${noSecrets}; remove it, and a CA is generated`;
       return [`${at}.auto.authoritySecret`, source.authoritySecret, alternative];

@@ -1,6 +1,6 @@
 import type { V1EnvVar, V1Volume, V1VolumeMount } from '@kubernetes/client-node';
 import { ownUserAgent, userAgentVariable } from '../../base/reports/client-summary.ts';
-import type { TlsStage, TlsSurface } from '../api/cluster/tls.ts';
+import type { TlsPort, TlsStage } from '../api/cluster/tls.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { MemberTls } from '../core/member-plan.ts';
 import { ports } from './names.ts';
@@ -17,19 +17,19 @@ import {
 export function tlsFlags(
   cluster: EtcdCluster,
   tls: MemberTls | undefined,
-  folderOf: (surface: TlsSurface) => string = tlsMountPath,
+  folderOf: (port: TlsPort) => string = tlsMountPath,
 ): readonly string[] {
-  const file = (surface: TlsSurface, name: keyof typeof tlsFiles): string =>
-    `${folderOf(surface)}/${tlsFiles[name]}`;
-  return surfacesOf(tls).flatMap((surface) => {
-    const prefix = surface === 'peer' ? '--peer-' : '--';
+  const file = (port: TlsPort, name: keyof typeof tlsFiles): string =>
+    `${folderOf(port)}/${tlsFiles[name]}`;
+  return portsOf(tls).flatMap((port) => {
+    const prefix = port === 'peer' ? '--peer-' : '--';
     const pair = [
-      `${prefix}cert-file=${file(surface, 'certificate')}`,
-      `${prefix}key-file=${file(surface, 'key')}`,
+      `${prefix}cert-file=${file(port, 'certificate')}`,
+      `${prefix}key-file=${file(port, 'key')}`,
     ];
-    const asks = surface === 'peer' || tls?.clientCertAuth === true;
+    const asks = port === 'peer' || tls?.clientCertAuth === true;
     const ca = [
-      `${prefix}trusted-ca-file=${file(surface, 'caBundle')}`,
+      `${prefix}trusted-ca-file=${file(port, 'caBundle')}`,
       `${prefix}client-cert-auth=true`,
     ];
     return [
@@ -37,7 +37,7 @@ export function tlsFlags(
       ...(asks ? ca : []),
       // The CA may sign for others too, so the name proves membership. The address cannot, because
       // a new pod's address is not yet in DNS.
-      ...(surface === 'peer'
+      ...(port === 'peer'
         ? [
             `--peer-cert-allowed-hostname=${anyMemberHost(cluster)}`,
             '--peer-skip-client-san-verification=true',
@@ -48,10 +48,10 @@ export function tlsFlags(
 }
 
 export function tlsVolumes(cluster: EtcdCluster, tls: MemberTls | undefined): V1Volume[] {
-  return surfacesOf(tls).map((surface) => ({
-    name: volumeName(surface),
+  return portsOf(tls).map((port) => ({
+    name: volumeName(port),
     secret: {
-      secretName: surface === 'peer' ? peerSecretName(cluster) : serverSecretName(cluster),
+      secretName: port === 'peer' ? peerSecretName(cluster) : serverSecretName(cluster),
       // Readable by the pod's group, to which the process belongs.
       defaultMode: 0o440,
     },
@@ -60,9 +60,9 @@ export function tlsVolumes(cluster: EtcdCluster, tls: MemberTls | undefined): V1
 
 /** Mounts whole folders, because kubelet never refreshes a file that is mounted alone. */
 export function tlsMounts(tls: MemberTls | undefined): V1VolumeMount[] {
-  return surfacesOf(tls).map((surface) => ({
-    name: volumeName(surface),
-    mountPath: tlsMountPath(surface),
+  return portsOf(tls).map((port) => ({
+    name: volumeName(port),
+    mountPath: tlsMountPath(port),
     readOnly: true,
   }));
 }
@@ -84,12 +84,12 @@ export function clientEnvironment(tls: MemberTls | undefined): V1EnvVar[] {
   ];
 }
 
-function surfacesOf(tls: MemberTls | undefined): readonly TlsSurface[] {
-  return (['peer', 'client'] as const).filter((surface) => (tls?.[surface] ?? 'plain') !== 'plain');
+function portsOf(tls: MemberTls | undefined): readonly TlsPort[] {
+  return (['peer', 'client'] as const).filter((port) => (tls?.[port] ?? 'plain') !== 'plain');
 }
 
-function volumeName(surface: TlsSurface): string {
-  return `${surface}-tls`;
+function volumeName(port: TlsPort): string {
+  return `${port}-tls`;
 }
 
 /** `peer=tls,client=both`, for an annotation. */

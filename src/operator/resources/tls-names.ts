@@ -1,4 +1,4 @@
-import type { TlsSurface } from '../api/cluster/tls.ts';
+import type { TlsPort } from '../api/cluster/tls.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { clientServiceName, peerServiceName } from './names.ts';
 
@@ -20,8 +20,8 @@ export function clientSecretName({ metadata }: EtcdCluster): string {
 }
 
 /** The certificate and key of the operator's own CA; never mounted. */
-export function caSecretName({ metadata }: EtcdCluster, surface: TlsSurface): string {
-  return `${metadata.name}-${surface}-ca`;
+export function caSecretName({ metadata }: EtcdCluster, port: TlsPort): string {
+  return `${metadata.name}-${port}-ca`;
 }
 
 /** The Secret that cert-manager writes; the operator copies it to the mounted one. */
@@ -36,8 +36,8 @@ export const tlsFiles = Object.freeze({
   caBundle: 'ca.crt',
 });
 
-export function tlsMountPath(surface: TlsSurface): string {
-  return `/etc/etcd-ts/tls/${surface}`;
+export function tlsMountPath(port: TlsPort): string {
+  return `/etc/etcd-ts/tls/${port}`;
 }
 
 /**
@@ -51,7 +51,7 @@ export function anyMemberHost(cluster: EtcdCluster): string {
 /** The names by which members are dialed: their pods' and, for clients, the service's. */
 export function certifiedHosts(
   cluster: EtcdCluster,
-  surface: TlsSurface,
+  port: TlsPort,
   clusterDomain: string,
 ): readonly string[] {
   const { namespace } = cluster.metadata;
@@ -62,7 +62,7 @@ export function certifiedHosts(
     `${service}.${namespace}.svc.${clusterDomain}`,
   ];
   const pods = spellings(`*.${peerServiceName(cluster)}`);
-  const services = surface === 'client' ? spellings(clientServiceName(cluster)) : [];
+  const services = port === 'client' ? spellings(clientServiceName(cluster)) : [];
   return [...pods, ...services, 'localhost', '127.0.0.1', '::1'];
 }
 

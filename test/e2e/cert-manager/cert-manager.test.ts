@@ -74,8 +74,8 @@ test('an issuer with an authority secures a cluster, and renews without a restar
     },
   });
   await applyManifest(issuer('Issuer', 'ours', { ca: { secretName: 'root' } }));
-  const surface = { provider: 'cert-manager.io', certManager: { issuerRef: { name: 'ours' } } };
-  const tls = { peer: surface, client: { ...surface, clientCertAuth: true } };
+  const port = { provider: 'cert-manager.io', certManager: { issuerRef: { name: 'ours' } } };
+  const tls = { peer: port, client: { ...port, clientCertAuth: true } };
   await byAuthority.apply({ size: 3, tls });
   await secured(byAuthority);
   const pods = await byAuthority.podUids();

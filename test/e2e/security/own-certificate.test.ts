@@ -40,8 +40,8 @@ after(async () => {
 });
 
 test('a new cluster waits for the Secret, then serves with its certificate', async () => {
-  const surface = { provider: 'secret', secret: { name: 'mine' } };
-  const spec = { version: 'v3.5.21', size: 3, tls: { peer: surface, client: surface } };
+  const port = { provider: 'secret', secret: { name: 'mine' } };
+  const spec = { version: 'v3.5.21', size: 3, tls: { peer: port, client: port } };
   await cluster.apply(spec);
   await reaches('Creating', 'SecretMissing');
   assert.deepEqual(await cluster.pods(), []);

@@ -149,13 +149,13 @@ function manifests() {
   });
   if (isFirst) return [own('EtcdCluster', 'main', {})];
   // The member must start with these certificates for years to come.
-  const surface = { auto: { duration: '80000h' } };
+  const port = { auto: { duration: '80000h' } };
   const destination = { pvc: { claimName: 'backups' } };
   const login = { apiVersion: 'v1', kind: 'Secret', metadata: named('ann-login') };
   return [
     { ...login, stringData: { password: 'word' } },
     own('EtcdCluster', 'main', {
-      tls: { peer: surface, client: surface },
+      tls: { peer: port, client: port },
       auth: { enabled: true },
     }),
     own('EtcdRole', 'writer', { permissions: [{ prefix: 'b', access: 'ReadWrite' }] }),

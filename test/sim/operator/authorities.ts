@@ -46,8 +46,8 @@ export function writeSecret(world: World, secret: V1Secret): void {
 
 export function changeAuthorities(world: World, random: Random): void {
   const { written, annotations } = historyOf(world);
-  const surface = pick(random, ['peer', 'client'] as const);
-  const record = world.cluster.status?.tlsAuthorities?.[surface];
+  const port = pick(random, ['peer', 'client'] as const);
+  const record = world.cluster.status?.tlsAuthorities?.[port];
   if (record === undefined) return;
   const replace = () => {
     annotations.push(record.trusted.join());
@@ -55,10 +55,10 @@ export function changeAuthorities(world: World, random: Random): void {
   };
   const others = {
     'revert the annotation': () => world.annotate(replaceCaAnnotation, pick(random, annotations)),
-    'delete the CA': () => world.api.delete('Secret', `main-${surface}-ca`),
+    'delete the CA': () => world.api.delete('Secret', `main-${port}-ca`),
     'put an older Secret back': () => {
       const copies = written.filter(
-        ({ metadata }) => metadata?.name?.includes('peer') === (surface === 'peer'),
+        ({ metadata }) => metadata?.name?.includes('peer') === (port === 'peer'),
       );
       if (copies.length > 0) world.api.apply(pick(random, copies));
     },
@@ -66,16 +66,16 @@ export function changeAuthorities(world: World, random: Random): void {
   const [name, change] = chance(random, 35)
     ? ['replace the CA', replace]
     : pick(random, Object.entries(others));
-  world.trace.push(`${name} (${surface})`);
+  world.trace.push(`${name} (${port})`);
   change();
 }
 
 /** At rest the members trust no CA that was removed, or that the annotation names. */
 export function checkAuthorities(world: World): void {
   const gone = [...historyOf(world).removed, ...caIdsToReplace(world.cluster)];
-  for (const surface of ['peer', 'client'] as const) {
-    if (withRecordedPeerTls(world.cluster).spec.tls?.[surface] === undefined) continue;
-    const trusted = trustedBy(world.api.get('Secret', membersSecrets[surface]));
-    assert.ok(!trusted.some((id) => gone.includes(id)), `an old ${surface} CA is trusted`);
+  for (const port of ['peer', 'client'] as const) {
+    if (withRecordedPeerTls(world.cluster).spec.tls?.[port] === undefined) continue;
+    const trusted = trustedBy(world.api.get('Secret', membersSecrets[port]));
+    assert.ok(!trusted.some((id) => gone.includes(id)), `an old ${port} CA is trusted`);
   }
 }

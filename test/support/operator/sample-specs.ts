@@ -28,7 +28,7 @@ const sources = [
   ...inOtherClouds.map((source) => ({ ...source, latest: true })),
 ];
 const lifetime = { duration: '30d', renewBefore: '1d' };
-const surfaces = [
+const tlsPorts = [
   { provider: 'auto', clientCertAuth: true, auto: { ...lifetime, authoritySecret: 'ca' } },
   { provider: 'secret', secret, commonName: 'etcd', extraNames: ['etcd.example'] },
   {
@@ -154,7 +154,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
       },
     },
     { tls: { peer: { enabled: false }, client: { allowPlaintext: true, awaitClients: true } } },
-    ...surfaces.map((surface) => ({ tls: { peer: surface, client: surface } })),
+    ...tlsPorts.map((port) => ({ tls: { peer: port, client: port } })),
     { tls: { clusterDomain: 'cluster.local', providerCfg: { autoCfg: shortForm } } },
     {
       tls: {

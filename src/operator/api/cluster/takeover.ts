@@ -19,7 +19,7 @@ import {
 export type SecretKey = { readonly name: string; readonly key: string };
 export type Labels = Readonly<Record<string, string>>;
 
-export type OldSurface = {
+export type OldPortTls = {
   /** The CAs that the old members and their clients trust, as PEM. */
   readonly caBundle: string;
   /** The names and addresses in the old certificate. */
@@ -71,7 +71,7 @@ export type Source = {
     /** The size in the confirmed manifest. A later one takes precedence, even if it is smaller. */
     readonly confirmedSize?: string;
   };
-  readonly tls: Readonly<Partial<Record<'peer' | 'client', OldSurface | undefined>>>;
+  readonly tls: Readonly<Partial<Record<'peer' | 'client', OldPortTls | undefined>>>;
   /** The certificate with which the operator calls the old members. */
   readonly login?: { readonly certificate: SecretKey; readonly key: SecretKey } | undefined;
   /** The Secrets that the operator makes, by name and key, and where each value comes from. */

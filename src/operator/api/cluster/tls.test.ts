@@ -31,11 +31,11 @@ test('durations are read as people write them', () => {
   for (const [text, ms] of rows) assert.equal(durationMs(text), ms, text);
 });
 
-test('absent tls asks for nothing, and empty tls secures both surfaces', () => {
+test('absent tls asks for nothing, and empty tls secures both ports', () => {
   for (const none of [undefined, null]) assert.equal(read(none).tls, undefined);
   const { tls, problems, doubts } = read({});
   assert.deepEqual([...problems, ...doubts], []);
-  for (const surface of [tls?.peer, tls?.client]) assert.equal(surface?.source.kind, 'auto');
+  for (const port of [tls?.peer, tls?.client]) assert.equal(port?.source.kind, 'auto');
   assert.deepEqual([tls?.peer?.clientCertAuth, tls?.client?.clientCertAuth], [true, false]);
   assert.equal(tls?.client?.durationMs, 90 * day);
   assert.equal(tls.client.renewBeforeMs, 30 * day);
@@ -52,22 +52,22 @@ test('the opt-out of peer TLS asks for no client TLS', () => {
   assert.deepEqual(read({ peer: { enabled: true } }), read({ peer: {} }));
 });
 
-test('one surface alone says nothing of the other', () => {
+test('one port alone says nothing of the other', () => {
   const { tls } = read({ client: { clientCertAuth: true } });
   assert.equal(tls?.peer, undefined);
   assert.equal(tls?.client?.clientCertAuth, true);
 });
 
-test('the community’s short form means both surfaces', () => {
+test('the community’s short form means both ports', () => {
   const autoCfg = { commonName: 'etcd-operator-system', validityDuration: '365d' };
   const automatic = read({ provider: 'auto', providerCfg: { autoCfg } });
   const certManagerCfg = { ...autoCfg, issuerKind: 'ClusterIssuer', issuerName: 'selfsigned' };
   const managed = read({ provider: 'cert-manager', providerCfg: { certManagerCfg } });
   for (const { tls, problems, doubts } of [automatic, managed]) {
     assert.deepEqual([...problems, ...doubts], []);
-    for (const surface of [tls?.peer, tls?.client]) {
-      assert.equal(surface?.commonName, 'etcd-operator-system');
-      assert.equal(surface.durationMs, 365 * day);
+    for (const port of [tls?.peer, tls?.client]) {
+      assert.equal(port?.commonName, 'etcd-operator-system');
+      assert.equal(port.durationMs, 365 * day);
     }
   }
   const issuer = { name: 'selfsigned', kind: 'ClusterIssuer', group: 'cert-manager.io' };

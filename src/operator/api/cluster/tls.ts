@@ -22,9 +22,9 @@ import {
   toMs,
 } from '../schema.ts';
 
-export type TlsSurface = 'peer' | 'client';
+export type TlsPort = 'peer' | 'client';
 
-export type SurfaceSpec = {
+export type PortTls = {
   readonly source: CertificateSource;
   /** Whether callers must present a certificate; always true between members. */
   readonly clientCertAuth: boolean;
@@ -77,7 +77,7 @@ const lifetime = {
 const issuerName = name('Name of the issuer.');
 const issuerKind = blankable(shortText('Issuer or ClusterIssuer. Default: Issuer.'));
 
-const surfaceFields = z.object({
+const portFields = z.object({
   provider: blankable(
     choice(
       'auto: the operator’s own CA. secret: your certificate. cert-manager.io: Certificate objects.',
@@ -110,7 +110,7 @@ const surfaceFields = z.object({
   }).optional(),
 });
 
-const clientFields = surfaceFields.extend({
+const clientFields = portFields.extend({
   allowPlaintext: flag(
     'The port also accepts plaintext, without a certificate, for as long as this is set.',
   ).optional(),
@@ -120,9 +120,9 @@ const clientFields = surfaceFields.extend({
   ).optional(),
 });
 
-type Surface = Parsed<typeof clientFields>;
+type PortTlsFields = Parsed<typeof clientFields>;
 
-const surfaceChecks: Checks<Parsed<typeof surfaceFields>> = {
+const portChecks: Checks<Parsed<typeof portFields>> = {
   rules: [
     {
       rule: "self.provider != 'secret' || has(self.secret)",
@@ -150,12 +150,12 @@ const peerCertAuth = flag('Members always ask each other for a certificate.')
   .refine((isOn) => isOn, 'must be true: members always ask each other for a certificate')
   .meta({ enum: [true] });
 
-const peerFields = surfaceFields.extend({
+const peerFields = portFields.extend({
   enabled: flag('False keeps the peer port plain, or makes it so. Default: true.').optional(),
   clientCertAuth: peerCertAuth.default(true),
 });
 
-const surfaceChoices = object(
+const portChoices = object(
   'TLS between members (peer) and with clients (client). May be switched on and off while the ' +
     'cluster runs. Empty: both, with certificates from the operator’s own CA.',
   {
@@ -169,11 +169,11 @@ const surfaceChoices = object(
         'TLS between members. Default: a new cluster has it, with the operator’s own CA. A plain ' +
           'one with auth or tls.client gets it with its next update.',
       ),
-      surfaceChecks,
+      portChecks,
     ).optional(),
     client: checked(
       clientFields.describe('TLS with clients. Plain if only peer is set.'),
-      surfaceChecks,
+      portChecks,
     ).optional(),
     provider: blankable(
       choice('For peer and client at once, as the community’s operator writes it.', [
@@ -193,9 +193,9 @@ const surfaceChoices = object(
   },
 );
 
-type Tls = Parsed<typeof surfaceChoices>;
+type Tls = Parsed<typeof portChoices>;
 
-const tls = checked(surfaceChoices, {
+const tls = checked(portChoices, {
   rules: [
     {
       rule: '!(has(self.peer) || has(self.client)) || !(has(self.provider) || has(self.providerCfg))',
@@ -222,8 +222,8 @@ const tls = checked(surfaceChoices, {
   const isPeerDisabled = written.peer?.enabled === false;
   return {
     clusterDomain,
-    peer: peer && !isPeerDisabled ? surfaceOf({ ...peer, clientCertAuth: true }) : undefined,
-    client: client && surfaceOf(client),
+    peer: peer && !isPeerDisabled ? portOf({ ...peer, clientCertAuth: true }) : undefined,
+    client: client && portOf(client),
     ...(isPeerDisabled && { isPeerDisabled }),
   };
 });
@@ -232,8 +232,8 @@ const tls = checked(surfaceChoices, {
  * Its certificates last long, because a manifest without TLS gives no hint that a paused or absent
  * operator would let the members lose each other.
  */
-export const defaultPeerSurface: SurfaceSpec = {
-  ...surfaceOf({ provider: 'auto', clientCertAuth: true, auto: { duration: '1095d' } }),
+export const defaultPeerTls: PortTls = {
+  ...portOf({ provider: 'auto', clientCertAuth: true, auto: { duration: '1095d' } }),
   isDefault: true,
 };
 
@@ -274,7 +274,7 @@ export const tlsFields = {
 };
 
 /** Expands the community's short form. */
-function longForm({ provider = 'auto', providerCfg }: Tls): Surface {
+function longForm({ provider = 'auto', providerCfg }: Tls): PortTlsFields {
   const written: NonNullable<Tls['providerCfg']>['certManagerCfg'] =
     providerCfg?.[isManaged(provider) ? 'certManagerCfg' : 'autoCfg'];
   const {
@@ -287,7 +287,7 @@ function longForm({ provider = 'auto', providerCfg }: Tls): Surface {
   return { provider, clientCertAuth: false, commonName, auto: { duration }, certManager };
 }
 
-function surfaceOf(written: Surface): SurfaceSpec {
+function portOf(written: PortTlsFields): PortTls {
   const { durationMs, renewBeforeMs } = lifetimeOf(written);
   return {
     source: sourceOf(written),
@@ -301,14 +301,14 @@ function surfaceOf(written: Surface): SurfaceSpec {
   };
 }
 
-function sourceOf({ provider, auto, secret, certManager }: Surface): CertificateSource {
+function sourceOf({ provider, auto, secret, certManager }: PortTlsFields): CertificateSource {
   if (provider === 'auto') return { kind: 'auto', authoritySecret: auto?.authoritySecret };
   if (provider === 'secret') return { kind: 'secret', name: secret?.name ?? '' };
   const { name = '', kind = 'Issuer', group = certManagerGroup } = certManager?.issuerRef ?? {};
   return { kind: 'cert-manager', issuer: { name, kind, group } };
 }
 
-function lifetimeOf({ provider, auto, certManager }: Surface) {
+function lifetimeOf({ provider, auto, certManager }: PortTlsFields) {
   const { duration, renewBefore } = (isManaged(provider) ? certManager : auto) ?? {};
   const wantedMs = toMs(duration ?? certificateBounds.durationDefault);
   const durationMs = Math.max(wantedMs, certificateBounds.durationMinMs);

@@ -1,4 +1,4 @@
-import type { TlsStage, TlsSurface } from '../../api/cluster/tls.ts';
+import type { TlsPort, TlsStage } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { clientSecretName, peerSecretName, serverSecretName } from '../../resources/tls-names.ts';
 import { identityOf } from '../identity.ts';
@@ -13,7 +13,7 @@ import type { StepInput } from '../step.ts';
 import { lastGoodOf } from './last-good.ts';
 
 /**
- * Computes the next TLS stage. A surface changes in three steps that keep all members connected:
+ * Computes the next TLS stage. A port changes in three steps that keep all members connected:
  * every member accepts both plain and TLS connections, the peer URLs change, and then only the
  * wanted kind is accepted. The stage is derived from the workloads and the member list, so a
  * restarted operator or a reverted spec continues from there.
@@ -46,7 +46,7 @@ export function tlsStateOf(
   const keepsCertificates =
     next === 'plain' && hasOwnUrl(input, urls ?? [], 'tls') && hasCertificates(input, 'peer');
   const peer = opensPeerPort || keepsCertificates ? 'both' : next;
-  // The client surface waits at `both` for the peer URLs, so one rollout finishes both surfaces.
+  // The client port waits at `both` for the peer URLs, so one rollout finishes both ports.
   const isPeerDone = peer !== 'both' || wantedStage(input.cluster, 'peer') === 'both';
   const canFinishClient = (): boolean => isPeerDone && runsItsTemplate(input);
   const client = stageOf(input, 'client', urls && canFinishClient, hasFormed);
@@ -77,8 +77,8 @@ function undoneWithoutQuorum({ cluster, observed }: StepInput): (() => boolean) 
 }
 
 /** The stage at which the spec wants a port to end. */
-export function wantedStage({ spec }: EtcdCluster, surface: TlsSurface): TlsStage {
-  const wanted = spec.tls?.[surface];
+export function wantedStage({ spec }: EtcdCluster, port: TlsPort): TlsStage {
+  const wanted = spec.tls?.[port];
   if (wanted === undefined) return 'plain';
   return wanted.allowPlaintext ? 'both' : 'tls';
 }
@@ -113,20 +113,20 @@ type Goal = 'plain' | 'tls';
 
 function stageOf(
   input: StepInput,
-  surface: TlsSurface,
+  port: TlsPort,
   canFinish: ((wanted: Goal) => boolean) | undefined,
   hasFormed: boolean,
 ): TlsStage {
-  const goal = wantedStage(input.cluster, surface);
-  const stages = stagesOf(input, surface);
-  if (stages.size === 0) return hasFormed ? stageWithoutWorkloads(input, surface, goal) : goal;
+  const goal = wantedStage(input.cluster, port);
+  const stages = stagesOf(input, port);
+  if (stages.size === 0) return hasFormed ? stageWithoutWorkloads(input, port, goal) : goal;
   // An older copy of a workload must not reopen a port that any member or pod has closed.
   const pods = input.observed.pods.filter(isKept);
-  const isClosed = stages.has('tls') || pods.some((pod) => stageNow(pod, surface) === 'tls');
+  const isClosed = stages.has('tls') || pods.some((pod) => stageNow(pod, port) === 'tls');
   if (goal === 'tls' && hasFormed && isClosed) return goal;
   const [first = goal] = stages;
   if (stages.size === 1 && first === goal) return goal;
-  if (first === 'plain' && stages.size === 1 && !hasCertificates(input, surface)) return 'plain';
+  if (first === 'plain' && stages.size === 1 && !hasCertificates(input, port)) return 'plain';
   if (!hasFormed) return stages.size === 1 ? first : 'both';
   if (goal === 'both') return stages.size === 1 && canFinish === undefined ? first : goal;
   if (stages.size > 1) return stages.has(goal === 'tls' ? 'plain' : 'tls') ? 'both' : goal;
@@ -138,32 +138,29 @@ function stageOf(
  * With every workload gone, only the status remembers a stage. It may be outdated or missing, so it
  * never opens a port, except in a takeover, where it describes the old members that are serving.
  */
-function stageWithoutWorkloads(input: StepInput, surface: TlsSurface, goal: TlsStage): TlsStage {
+function stageWithoutWorkloads(input: StepInput, port: TlsPort, goal: TlsStage): TlsStage {
   if (goal === 'both') return goal;
-  const recorded = recordedStage(input, surface);
+  const recorded = recordedStage(input, port);
   if (goal === 'tls')
     return input.observed.oldMembers?.length && recorded === 'plain' ? 'both' : 'tls';
   // A read that has failed does not show that the certificates are gone.
   const isUnsure = input.observed.tls?.secrets.some(
     ({ refusal }) => refusal?.reason === 'SecretUnreadable',
   );
-  return isUnsure || hasCertificates(input, surface) ? recorded : goal;
+  return isUnsure || hasCertificates(input, port) ? recorded : goal;
 }
 
-function recordedStage(
-  { cluster: { status, metadata } }: StepInput,
-  surface: TlsSurface,
-): TlsStage {
-  return status?.tlsStages?.uid === metadata.uid ? status.tlsStages[surface] : 'plain';
+function recordedStage({ cluster: { status, metadata } }: StepInput, port: TlsPort): TlsStage {
+  return status?.tlsStages?.uid === metadata.uid ? status.tlsStages[port] : 'plain';
 }
 
-function stagesOf({ observed }: StepInput, surface: TlsSurface): ReadonlySet<TlsStage> {
-  return new Set(observed.workloads.filter(isKept).map((workload) => stageNow(workload, surface)));
+function stagesOf({ observed }: StepInput, port: TlsPort): ReadonlySet<TlsStage> {
+  return new Set(observed.workloads.filter(isKept).map((workload) => stageNow(workload, port)));
 }
 
 /** The stage of all workloads together: `both` while they differ. */
-export function commonStage(workloads: readonly ObservedWorkload[], surface: TlsSurface): TlsStage {
-  const stages = new Set(workloads.map((one) => stageNow(one, surface)));
+export function commonStage(workloads: readonly ObservedWorkload[], port: TlsPort): TlsStage {
+  const stages = new Set(workloads.map((one) => stageNow(one, port)));
   const [first = 'plain'] = stages;
   return stages.size > 1 ? 'both' : first;
 }
@@ -232,18 +229,18 @@ function storedPeerUrls(view: MemberView): readonly string[] {
   return list && !list.source ? list.members.flatMap(({ peerUrls }) => peerUrls) : [];
 }
 
-function stageNow({ tls }: Pick<ObservedWorkload, 'tls'>, surface: TlsSurface): TlsStage {
-  return tls?.[surface] ?? 'plain';
+function stageNow({ tls }: Pick<ObservedWorkload, 'tls'>, port: TlsPort): TlsStage {
+  return tls?.[port] ?? 'plain';
 }
 
 function isKept({ isBeingDeleted }: Pick<ObservedWorkload, 'isBeingDeleted'>): boolean {
   return !isBeingDeleted;
 }
 
-/** Whether the surface's Secrets exist. Pods cannot start without them. */
-export function hasCertificates({ cluster, observed }: StepInput, surface: TlsSurface): boolean {
+/** Whether the port's Secrets exist. Pods cannot start without them. */
+export function hasCertificates({ cluster, observed }: StepInput, port: TlsPort): boolean {
   const names =
-    surface === 'peer'
+    port === 'peer'
       ? [peerSecretName(cluster)]
       : [serverSecretName(cluster), clientSecretName(cluster)];
   return names.every((name) =>

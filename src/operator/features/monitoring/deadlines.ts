@@ -3,7 +3,7 @@ import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { omitUndefined, toMs } from '../../api/schema.ts';
 import type { StepInput } from '../../core/step.ts';
 import { tlsSecret } from '../../resources/certificate-text.ts';
-import { mountedSecrets, securedSurfaces } from '../tls/secret-names.ts';
+import { mountedSecrets, securedPorts } from '../tls/secret-names.ts';
 import { overdueMs } from '../tls/validate-secret.ts';
 
 /** An alert that comes earlier than this before an expiry is not urgent. */
@@ -34,8 +34,8 @@ function backupDueTime(
 }
 
 function firstOverdue({ cluster, observed }: StepInput) {
-  const all = securedSurfaces(cluster).flatMap(([surface, { renewBeforeMs }]) =>
-    mountedSecrets(cluster, surface).flatMap(({ name: secret }) => {
+  const all = securedPorts(cluster).flatMap(([port, { renewBeforeMs }]) =>
+    mountedSecrets(cluster, port).flatMap(({ name: secret }) => {
       const { own } = tlsSecret(observed.tls?.secrets ?? [], secret);
       // TLSReady reports one that is missing or unreadable.
       if (own === undefined) return [];

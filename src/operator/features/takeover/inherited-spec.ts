@@ -1,6 +1,6 @@
 import { compactionOptions } from '../../api/cluster/maintenance.ts';
 import type { Phase, Source, TakeoverStatus } from '../../api/cluster/takeover.ts';
-import { type SurfaceSpec, type TlsSurface, tlsFields } from '../../api/cluster/tls.ts';
+import { type PortTls, type TlsPort, tlsFields } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { isMoving } from '../../core/state.ts';
@@ -33,7 +33,7 @@ export function withInheritedSpec(cluster: EtcdCluster): EtcdCluster {
   const { auth, restore, ...held } = given;
   const { hibernate, fencedMembers, networkPolicy, ...rest } = held;
   const [peer, client] = (['peer', 'client'] as const).map((one) =>
-    surfaceOf(cluster, source, phase, one),
+    portOf(cluster, source, phase, one),
   );
   const { clusterDomain, isPeerDisabled } = cluster.spec.tls ?? {};
   const postponed = {
@@ -101,24 +101,23 @@ function holding(cluster: EtcdCluster, { tls: { peer } }: Source): readonly stri
   return [holdVersionOption, ...allowed];
 }
 
-function surfaceOf(
+function portOf(
   cluster: EtcdCluster,
   source: Source,
   phase: Phase,
-  surface: TlsSurface,
-): SurfaceSpec | undefined {
-  const [given, old] = [cluster.spec.tls?.[surface], source.tls[surface]];
-  if (surface === 'peer' && phase === 'Finished' && cluster.spec.tls?.isPeerDisabled)
-    return undefined;
+  port: TlsPort,
+): PortTls | undefined {
+  const [given, old] = [cluster.spec.tls?.[port], source.tls[port]];
+  if (port === 'peer' && phase === 'Finished' && cluster.spec.tls?.isPeerDisabled) return undefined;
   if (old === undefined) return phase === 'Finished' ? given : undefined;
-  const auto = { authoritySecret: ownNames(cluster)[surface] };
-  const own = given ?? tlsFields.spec.tls.parse({ [surface]: { auto } })[surface];
+  const auto = { authoritySecret: ownNames(cluster)[port] };
+  const own = given ?? tlsFields.spec.tls.parse({ [port]: { auto } })[port];
   return (
     own && {
       ...own,
       clientCertAuth: own.clientCertAuth || old.clientCertAuth,
       commonName: old.commonName ?? own.commonName,
-      extraNames: [...own.extraNames, ...(surface === 'client' ? old.hosts : [])],
+      extraNames: [...own.extraNames, ...(port === 'client' ? old.hosts : [])],
     }
   );
 }

@@ -199,13 +199,13 @@ function compare(progress: Progress): StepOutcome {
 
 /** A certificate from `spec.tls` may be one that the old members or their clients would refuse. */
 function checkCertificates({ cluster, observed, source }: Progress): Move | undefined {
-  for (const [surface, name] of [
+  for (const [port, name] of [
     ['peer', peerSecretName(cluster)],
     ['client', serverSecretName(cluster)],
   ] as const) {
-    const old = source.tls[surface];
+    const old = source.tls[port];
     const data = observed.tls?.secrets.find((one) => one.name === name)?.data;
-    const misfit = old && certificateMismatch(surface, old, data);
+    const misfit = old && certificateMismatch(port, old, data);
     if (misfit) return move('Verifying', fail('TakeoverRefused', misfit));
   }
   return undefined;

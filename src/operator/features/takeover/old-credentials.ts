@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
-import type { OldSurface, SecretKey, Source } from '../../api/cluster/takeover.ts';
-import type { CertificateSource, TlsSurface } from '../../api/cluster/tls.ts';
+import type { OldPortTls, SecretKey, Source } from '../../api/cluster/takeover.ts';
+import type { CertificateSource, TlsPort } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import {
   isKeyFor,
@@ -89,14 +89,14 @@ export function findLogin({
 }
 
 /** Undefined for a plain port, and for one whose certificates are an obstacle. */
-export function findSurface(
+export function findPort(
   search: CredentialSearch,
-  surface: TlsSurface,
+  port: TlsPort,
   reachable: readonly string[],
-): OldSurface | undefined {
+): OldPortTls | undefined {
   const { flags, secrets, obstacles, name } = search;
-  const flag = (bare: string) => flags.get(surface === 'peer' ? `peer-${bare}` : bare);
-  if (!flags.get(`listen-${surface}-urls`)?.includes('https:')) return undefined;
+  const flag = (bare: string) => flags.get(port === 'peer' ? `peer-${bare}` : bare);
+  if (!flags.get(`listen-${port}-urls`)?.includes('https:')) return undefined;
   const own = search.fileOf(flag('cert-file'));
   const ca = search.fileOf(flag('trusted-ca-file')) ?? (own && { name: own.name, key: 'ca.crt' });
   const [leaf] = readCertificates(secretText(secrets, own) ?? '');
@@ -120,25 +120,25 @@ export function findSurface(
       ? 'uses auto-TLS'
       : 'has no shared certificate with DNS names and its CA in a Secret';
     obstacles.push(
-      `the ${surface} port ${what}: give all pods one certificate of a CA, from a Secret`,
+      `the ${port} port ${what}: give all pods one certificate of a CA, from a Secret`,
     );
     return undefined;
   }
   const clientCertAuth = isOn(flag('client-cert-auth')) || flag('trusted-ca-file') !== undefined;
   search.carriedOver.push(
-    `${surface} TLS with the CA of Secret ${ca.name}${clientCertAuth ? '; callers need a certificate' : ''}`,
+    `${port} TLS with the CA of Secret ${ca.name}${clientCertAuth ? '; callers need a certificate' : ''}`,
   );
   const commonName = flag('cert-allowed-cn')?.split(',')[0];
   const old = { caBundle: pemOf(trusted), hosts, serverName, clientCertAuth, commonName };
-  const given = search.cluster.spec.tls?.[surface];
-  if (given === undefined) findAuthority(search, surface, ca);
-  else checkGiven(search, surface, old, given.source);
+  const given = search.cluster.spec.tls?.[port];
+  if (given === undefined) findAuthority(search, port, ca);
+  else checkGiven(search, port, old, given.source);
   return old;
 }
 
 function findAuthority(
   { cluster, secrets, copies, obstacles }: CredentialSearch,
-  surface: TlsSurface,
+  port: TlsPort,
   ca: SecretKey,
 ): void {
   const [first, second] = readCertificates(secretText(secrets, ca) ?? '');
@@ -148,19 +148,19 @@ function findAuthority(
       isKeyFor({ certificate, key: text }),
     ) ?? [];
   if (key !== undefined && first && !second && isSelfSigned(first)) {
-    copies[ownNames(cluster)[surface]] = { 'tls.crt': ca, 'tls.key': { name: ca.name, key } };
+    copies[ownNames(cluster)[port]] = { 'tls.crt': ca, 'tls.key': { name: ca.name, key } };
     return;
   }
   obstacles.push(
-    `the new members need ${surface} certificates of the CA in Secret ${ca.name}, which cannot sign ` +
-      `them: set spec.tls.${surface} to that CA's key, its issuer, or a certificate of it`,
+    `the new members need ${port} certificates of the CA in Secret ${ca.name}, which cannot sign ` +
+      `them: set spec.tls.${port} to that CA's key, its issuer, or a certificate of it`,
   );
 }
 
 /** Why the old members or their clients would refuse the files of a Secret, if they would. */
 export function certificateMismatch(
-  surface: TlsSurface,
-  old: OldSurface,
+  port: TlsPort,
+  old: OldPortTls,
   data: Readonly<Record<string, string>> = {},
 ): string | undefined {
   const [chain = [], trusted = [], before = []] = [
@@ -168,7 +168,7 @@ export function certificateMismatch(
     data[tlsFiles.caBundle],
     old.caBundle,
   ].map((pem = '') => readCertificates(pem));
-  const hosts = surface === 'client' ? old.hosts : [];
+  const hosts = port === 'client' ? old.hosts : [];
   const problem = [
     verificationError(chain, before),
     ...hosts.map((host) =>
@@ -179,7 +179,7 @@ export function certificateMismatch(
     without(before, trusted).length > 0 &&
       `${tlsFiles.caBundle} lacks a CA that the old members trust`,
   ].find(Boolean);
-  return problem ? `spec.tls.${surface} does not fit the old certificates: ${problem}` : undefined;
+  return problem ? `spec.tls.${port} does not fit the old certificates: ${problem}` : undefined;
 }
 
 function secretOf(source: CertificateSource | undefined): string | undefined {
@@ -190,8 +190,8 @@ function secretOf(source: CertificateSource | undefined): string | undefined {
 /** Only what an issuer will sign cannot be known before the confirmation. */
 function checkGiven(
   { secrets, obstacles, found }: CredentialSearch,
-  surface: TlsSurface,
-  old: OldSurface,
+  port: TlsPort,
+  old: OldPortTls,
   source: CertificateSource,
 ): void {
   const data = secrets.get(secretOf(source) ?? '');
@@ -200,13 +200,13 @@ function checkGiven(
   );
   const misfit =
     source.kind === 'secret'
-      ? certificateMismatch(surface, old, data)
+      ? certificateMismatch(port, old, data)
       : source.kind === 'auto' &&
         without(before, signer).length > 0 &&
-        `spec.tls.${surface} would sign with another CA than the old one: remove it, or name the old CA in auto.authoritySecret`;
+        `spec.tls.${port} would sign with another CA than the old one: remove it, or name the old CA in auto.authoritySecret`;
   if (misfit) obstacles.push(misfit);
   if (source.kind === 'cert-manager')
     found.push(
-      `issuer ${source.issuer.name}, whose ${surface} certificate is checked before the first member joins`,
+      `issuer ${source.issuer.name}, whose ${port} certificate is checked before the first member joins`,
     );
 }

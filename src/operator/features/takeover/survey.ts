@@ -16,7 +16,7 @@ import {
   type Findings,
   findLogin,
   findPassword,
-  findSurface,
+  findPort,
   secretText,
   tokenOption,
 } from './old-credentials.ts';
@@ -73,8 +73,8 @@ export function survey(cluster: EtcdCluster, installation: Installation): Survey
     pod: inheritedPod(search, set),
     volume,
     tls: {
-      peer: findSurface(search, 'peer', reachable),
-      client: findSurface(search, 'client', reachable),
+      peer: findPort(search, 'peer', reachable),
+      client: findPort(search, 'client', reachable),
     },
     login: findLogin(search),
   };

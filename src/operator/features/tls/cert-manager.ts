@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import type { KubernetesObject } from '@kubernetes/client-node';
-import type { IssuerRef, SurfaceSpec } from '../../api/cluster/tls.ts';
+import type { IssuerRef, PortTls } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { TlsSecret } from '../../resources/certificate-text.ts';
 import { childMetadata } from '../../resources/labels.ts';
@@ -14,7 +14,7 @@ import type { TlsProblem } from './validate-secret.ts';
 export function managedCertificate(
   cluster: EtcdCluster,
   mounted: string,
-  { commonName, durationMs, renewBeforeMs }: SurfaceSpec,
+  { commonName, durationMs, renewBeforeMs }: PortTls,
   issuerRef: IssuerRef,
   hosts: readonly string[],
 ): KubernetesObject & { readonly spec: object } {

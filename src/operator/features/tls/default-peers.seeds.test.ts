@@ -13,7 +13,7 @@ import { oldKinds } from '../../../../test/support/operator/old-installations.ts
 import { clusterOf } from '../../../../test/support/operator/operator-fixtures.ts';
 import { rounds } from '../../../../test/support/rounds.ts';
 import { seededRandom } from '../../../base/random.ts';
-import { defaultPeerSurface } from '../../api/cluster/tls.ts';
+import { defaultPeerTls } from '../../api/cluster/tls.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import { KubernetesError } from '../../kubernetes-client/kubernetes-client.ts';
 import { annotationKeys } from '../../resources/labels.ts';
@@ -334,5 +334,5 @@ for (const peers of ['new', 'upgraded'] as const) {
 }
 
 test('the default peer certificate outlasts a year without an operator at any time', () => {
-  assert.ok(defaultPeerSurface.renewBeforeMs >= 365 * 86_400_000);
+  assert.ok(defaultPeerTls.renewBeforeMs >= 365 * 86_400_000);
 });

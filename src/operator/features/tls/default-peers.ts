@@ -1,5 +1,5 @@
 /** Peer TLS for a manifest that says nothing about it. */
-import { defaultPeerSurface, type TlsStage } from '../../api/cluster/tls.ts';
+import { defaultPeerTls, type TlsStage } from '../../api/cluster/tls.ts';
 import { willRequireAuth } from '../../api/cluster/users.ts';
 import type { Warning } from '../../api/cluster/warnings.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
@@ -30,7 +30,7 @@ export function withDefaultPeers(input: StepInput): StepInput {
   const stage = isPeerUnspecified(input.cluster) ? defaultStage(input) : 'plain';
   if (stage === 'plain') return input;
   const peer = {
-    ...defaultPeerSurface,
+    ...defaultPeerTls,
     ...(stage === 'both' && { allowPlaintext: true as const }),
   };
   return { ...input, cluster: withPeerTls(input.cluster, peer) };

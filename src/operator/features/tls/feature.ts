@@ -16,7 +16,7 @@ import { clientAuthorities } from './awaited-clients.ts';
 import { markVolumes, openPeerPort, openPortWarning, withDefaultPeers } from './default-peers.ts';
 import { tlsIo } from './io/tls-io.ts';
 import type { RotationStep } from './rotation.ts';
-import { securedSurfaces } from './secret-names.ts';
+import { securedPorts } from './secret-names.ts';
 import {
   awaitCertificates,
   certificatesOf,
@@ -70,8 +70,8 @@ function tlsReady(input: PlanInput): BareCondition | undefined {
     return { type, status: 'False', reason: replacing, message: parts.filter(Boolean).join('; ') };
   }
   if (problem !== undefined) return { type, status: 'False', ...problem };
-  if (securedSurfaces(cluster).length === 0 && stages === undefined) return undefined;
-  const isIssued = securedSurfaces(cluster).every(([surface]) => hasCertificates(input, surface));
+  if (securedPorts(cluster).length === 0 && stages === undefined) return undefined;
+  const isIssued = securedPorts(cluster).every(([port]) => hasCertificates(input, port));
   const due = certificates?.writes.map(({ name }) => name).join(', ');
   if (due && (isPaused || (observed.workloads.length === 0 && !isIssued))) {
     const why = isPaused ? ': the cluster is paused' : '';
@@ -86,26 +86,24 @@ function portsVerdict(input: PlanInput): BareCondition {
   const { cluster, observed, state } = input;
   const { stages } = state.tls;
   const isStopped = observed.workloads.length === 0;
-  const surfaces = (['peer', 'client'] as const).map((surface) => {
-    const now = isStopped
-      ? (stages?.[surface] ?? 'plain')
-      : commonStage(observed.workloads, surface);
-    return { surface, now, wanted: wantedStage(cluster, surface) };
+  const tlsPorts = (['peer', 'client'] as const).map((port) => {
+    const now = isStopped ? (stages?.[port] ?? 'plain') : commonStage(observed.workloads, port);
+    return { port, now, wanted: wantedStage(cluster, port) };
   });
-  const lost = surfaces.find(
-    ({ surface, now, wanted }) =>
-      now !== wanted && wanted === 'plain' && !hasCertificates(input, surface),
+  const lost = tlsPorts.find(
+    ({ port, now, wanted }) =>
+      now !== wanted && wanted === 'plain' && !hasCertificates(input, port),
   );
   if (lost !== undefined) {
-    const message = `the members still need their ${lost.surface} certificates, which are missing or unreadable: enable spec.tls.${lost.surface} again until they are reissued`;
+    const message = `the members still need their ${lost.port} certificates, which are missing or unreadable: enable spec.tls.${lost.port} again until they are reissued`;
     return { type, status: 'False', reason: 'SecretMissing', message };
   }
-  if (surfaces.some(({ now, wanted }) => now !== wanted)) {
-    const message = surfaces
-      .map(({ surface, now, wanted }) =>
+  if (tlsPorts.some(({ now, wanted }) => now !== wanted)) {
+    const message = tlsPorts
+      .map(({ port, now, wanted }) =>
         now === wanted
-          ? `${surface}: ${stageNames[now]}`
-          : `${surface}: ${stageNames[now]}, changing to ${stageNames[wanted]}`,
+          ? `${port}: ${stageNames[now]}`
+          : `${port}: ${stageNames[now]}, changing to ${stageNames[wanted]}`,
       )
       .join('; ');
     if (state.isLoginRefused) {
@@ -119,7 +117,7 @@ function portsVerdict(input: PlanInput): BareCondition {
     const message = `the TLS settings take effect with the restart of ${behind}`;
     return { type, status: 'False', reason: 'Changing', message };
   }
-  const message = surfaces.map(({ surface, now }) => `${surface}: ${stageNames[now]}`).join('; ');
+  const message = tlsPorts.map(({ port, now }) => `${port}: ${stageNames[now]}`).join('; ');
   return rotationVerdict(input) ?? settledVerdict(input, message);
 }
 

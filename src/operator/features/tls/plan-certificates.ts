@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 import type { KubernetesObject } from '@kubernetes/client-node';
-import type { IssuerRef, SurfaceSpec, TlsSurface, TrustRecord } from '../../api/cluster/tls.ts';
+import type { IssuerRef, PortTls, TlsPort, TrustRecord } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { defaultWaits } from '../../core/limits.ts';
 import type { ObservedSecret, ObservedTls } from '../../core/observed/tls.ts';
@@ -21,14 +21,9 @@ import {
   withIssuanceStatus,
 } from './cert-manager.ts';
 import type { Delivery } from './delivery.ts';
+import { type DesiredSecret, isSignedBy, type PortPlan, planPort } from './port-secrets.ts';
 import type { AwaitedClients, Rotation } from './rotation.ts';
-import { mountedSecrets, securedSurfaces, sourceSecrets } from './secret-names.ts';
-import {
-  type DesiredSecret,
-  isSignedBy,
-  planSurface,
-  type SurfacePlan,
-} from './surface-secrets.ts';
+import { mountedSecrets, securedPorts, sourceSecrets } from './secret-names.ts';
 import { caId, caIds, recordIn, Trust } from './trust-record.ts';
 import {
   caProblem,
@@ -59,8 +54,8 @@ export type CertificatePlan = {
   readonly problem: TlsProblem | undefined;
   readonly changes: readonly Rotation[];
   readonly clientRotation: Rotation | undefined;
-  /** Absent for a surface whose source has a problem. */
-  readonly records: Readonly<Partial<Record<TlsSurface, TrustRecord>>>;
+  /** Absent for a port whose source has a problem. */
+  readonly records: Readonly<Partial<Record<TlsPort, TrustRecord>>>;
   /** What is happening to CAs that are replaced without the usual overlap; '' if none is. */
   readonly replacement: string;
   readonly deliveries: readonly Delivery[];
@@ -74,12 +69,12 @@ const settleMsMax = 3_600_000;
 
 /**
  * Computes the next content of the Secrets from their current content, the resource and the time.
- * If a source has a problem, nothing is planned for its surface and members keep what they have.
+ * If a source has a problem, nothing is planned for its port and members keep what they have.
  */
 export function planCertificates(input: CertificateInput): CertificatePlan {
-  const plans = securedSurfaces(input.cluster).map(([surface, spec]) => ({
-    surface,
-    ...planOf(input, surface, spec),
+  const plans = securedPorts(input.cluster).map(([port, spec]) => ({
+    port,
+    ...planOf(input, port, spec),
   }));
   const { unwritten = new Map<string, string>() } = input;
   const writes = plans.flatMap((plan) => plan.writes ?? []);
@@ -94,13 +89,13 @@ export function planCertificates(input: CertificateInput): CertificatePlan {
     requests: plans.flatMap(({ requests }) => requests ?? []),
     problem: problems.find((problem) => problem !== undefined),
     changes: plans.flatMap(({ change }) => (change === undefined ? [] : [change])),
-    clientRotation: plans.find(({ surface }) => surface === 'client')?.change,
+    clientRotation: plans.find(({ port }) => port === 'client')?.change,
     records: Object.fromEntries(
-      plans.flatMap(({ surface, record }) => (record ? [[surface, record]] : [])),
+      plans.flatMap(({ port, record }) => (record ? [[port, record]] : [])),
     ),
     replacement: plans
       .filter(({ urgentStep }) => urgentStep !== undefined)
-      .map(({ surface, urgentStep }) => `replacing the ${surface} CA: ${urgentStep}`)
+      .map(({ port, urgentStep }) => `replacing the ${port} CA: ${urgentStep}`)
       .join('; '),
     deliveries: plans.flatMap(({ delivery }) => delivery ?? []),
   };
@@ -111,16 +106,16 @@ function unwritableProblem(name: string, why: string | undefined): TlsProblem | 
   return { reason: 'SecretUnwritable', message: `Secret ${name} cannot be written: ${why}` };
 }
 
-type OnePlan = Partial<SurfacePlan> & {
+type OnePlan = Partial<PortPlan> & {
   readonly requests?: readonly KubernetesObject[];
   readonly problem?: TlsProblem;
   /** Trouble with a certificate that is still usable. */
   readonly warning?: TlsProblem | undefined;
 };
 
-function planOf(input: CertificateInput, surface: TlsSurface, spec: SurfaceSpec): OnePlan {
+function planOf(input: CertificateInput, port: TlsPort, spec: PortTls): OnePlan {
   const { cluster, secrets, pods = [], secretSyncMs = defaultWaits.secretSyncMs, nowMs } = input;
-  const mounted = mountedSecrets(cluster, surface);
+  const mounted = mountedSecrets(cluster, port);
   const refused = secrets
     .filter(({ name }) => !input.users?.wanted.some(({ secretName }) => secretName === name))
     .map(unreadableProblem)
@@ -128,15 +123,15 @@ function planOf(input: CertificateInput, surface: TlsSurface, spec: SurfaceSpec)
   if (refused !== undefined) return { problem: refused };
   const taken = mounted.find(({ name }) => find(input, name)?.isOurs === false);
   if (taken !== undefined) return foreignObjects(taken.name);
-  const trust = new Trust(cluster, surface, secrets, nowMs);
-  const sources = sourcesOf(input, surface, spec, trust);
+  const trust = new Trust(cluster, port, secrets, nowMs);
+  const sources = sourcesOf(input, port, spec, trust);
   if (!('leaves' in sources)) return sources;
   const { requests = [], warning } = sources;
   const withdrawn = sources.caBundle.filter((ca) => trust.isWithdrawn(caId(ca)));
   const caBundle = without(sources.caBundle, withdrawn);
   if (withdrawn.length > 0 && !sources.leaves.every((leaf) => isSignedBy(leaf, caBundle))) {
     const message =
-      `Secret ${sourceSecrets(cluster, surface).join(' or ')} depends on the withdrawn CA ` +
+      `Secret ${sourceSecrets(cluster, port).join(' or ')} depends on the withdrawn CA ` +
       `${caIds(withdrawn)[0]}: supply another CA; until then the members keep their files`;
     return { requests, problem: { reason: 'AuthorityWithdrawn', message } };
   }
@@ -146,15 +141,15 @@ function planOf(input: CertificateInput, surface: TlsSurface, spec: SurfaceSpec)
       leaf: sources.leaves[at] ?? { kind: 'none' },
     }),
   );
-  const users = surface === 'client' ? userSecrets(input, sources.leaves[0]) : [];
+  const users = port === 'client' ? userSecrets(input, sources.leaves[0]) : [];
   const settleMs = Math.min(Math.max(spec.durationMs / 100, secretSyncMs), settleMsMax);
   const times = { secretSyncMs, settleMs, renewBeforeMs: spec.renewBeforeMs };
   const awaited = spec.awaitClients && awaitedClients(input);
-  const plan = planSurface(
+  const plan = planPort(
     { mounted: wanted, users, caBundle, trust, pods, ...times, awaited },
     nowMs,
   );
-  const writes = [...plan.writes, ...recordRemoval(input, surface, plan.record)];
+  const writes = [...plan.writes, ...recordRemoval(input, port, plan.record)];
   return { ...plan, writes, requests, warning };
 }
 
@@ -166,10 +161,10 @@ function awaitedClients({ cluster, clientAuthorities }: CertificateInput): Await
 /** The CA's own Secret may be the only one that survives, so its record lists no removed CA. */
 function recordRemoval(
   input: CertificateInput,
-  surface: TlsSurface,
+  port: TlsPort,
   record: TrustRecord,
 ): readonly SecretPlan[] {
-  const secret = tlsSecret(input.secrets, caSecretName(input.cluster, surface));
+  const secret = tlsSecret(input.secrets, caSecretName(input.cluster, port));
   const { name, found, pair, changedMs } = secret;
   const isOutdated = recordIn(secret)?.trusted.some((id) => !record.trusted.includes(id));
   if (!isOutdated || !found?.isOurs) return [];
@@ -210,16 +205,15 @@ type Sources = {
 
 function sourcesOf(
   input: CertificateInput,
-  surface: TlsSurface,
-  spec: SurfaceSpec,
+  port: TlsPort,
+  spec: PortTls,
   trust: Trust,
 ): OnePlan | Sources {
   const { source } = spec;
-  if (source.kind === 'auto')
-    return signedHere(input, surface, spec, trust, source.authoritySecret);
-  if (source.kind === 'cert-manager') return managedSources(input, surface, spec, source.issuer);
+  if (source.kind === 'auto') return signedHere(input, port, spec, trust, source.authoritySecret);
+  if (source.kind === 'cert-manager') return managedSources(input, port, spec, source.issuer);
   const secret = tlsSecret(input.secrets, source.name);
-  const problem = leafProblem(secret, needsOf(input, surface), input.nowMs);
+  const problem = leafProblem(secret, needsOf(input, port), input.nowMs);
   if (problem !== undefined) return { problem };
   const warning = expiryWarning(secret, input.nowMs);
   return { leaves: [{ kind: 'given', ...secret.pair }], caBundle: secret.bundle, warning };
@@ -228,8 +222,8 @@ function sourcesOf(
 /** Uses the certificates from cert-manager once they are issued. */
 function managedSources(
   input: CertificateInput,
-  surface: TlsSurface,
-  spec: SurfaceSpec,
+  port: TlsPort,
+  spec: PortTls,
   issuer: IssuerRef,
 ): OnePlan | Sources {
   const { cluster, managed, nowMs } = input;
@@ -237,16 +231,12 @@ function managedSources(
     const message = 'this Kubernetes cluster does not serve Certificates of cert-manager.io/v1';
     return { problem: { reason: 'CertManagerMissing', message } };
   }
-  const found = mountedSecrets(cluster, surface).map(({ name, isForMembers }) => {
-    const hosts = isForMembers ? hostsOf(input, surface, spec) : [];
+  const found = mountedSecrets(cluster, port).map(({ name, isForMembers }) => {
+    const hosts = isForMembers ? hostsOf(input, port, spec) : [];
     const request = managedCertificate(cluster, name, spec, issuer, hosts);
     const secret = tlsSecret(input.secrets, issuedSecretName(name));
     const issuing = issuanceStatusOf(managed, name);
-    const problem = leafProblem(
-      secret,
-      isForMembers ? needsOf(input, surface) : clientNeeds,
-      nowMs,
-    );
+    const problem = leafProblem(secret, isForMembers ? needsOf(input, port) : clientNeeds, nowMs);
     const warning =
       renewalFailure(secret, issuing) ?? expiryWarning(secret, nowMs, spec.renewBeforeMs / 2);
     return {
@@ -275,13 +265,13 @@ const clientNeeds: LeafRequirements = { hosts: [], usages: ['client'] };
  */
 function signedHere(
   input: CertificateInput,
-  surface: TlsSurface,
-  spec: SurfaceSpec,
+  port: TlsPort,
+  spec: PortTls,
   trust: Trust,
   given: string | undefined,
 ): OnePlan | Sources {
   const { cluster, nowMs } = input;
-  const secret = tlsSecret(input.secrets, given ?? caSecretName(cluster, surface));
+  const secret = tlsSecret(input.secrets, given ?? caSecretName(cluster, port));
   const { name, found, own, pair: issuer } = secret;
   const problem = caProblem(secret, nowMs);
   const expiresMs = own?.validToDate.getTime() ?? 0;
@@ -296,7 +286,7 @@ function signedHere(
       const record = trust.recordWith(trust.ids);
       const isUrgent = trust.ids.some((id) => trust.isWithdrawn(id));
       const urgentStep = isUrgent ? 'the operator creates a new one' : undefined;
-      return { writes: [newCa(cluster, surface, record, spec, nowMs)], record, urgentStep };
+      return { writes: [newCa(cluster, port, record, spec, nowMs)], record, urgentStep };
     }
   } else if (problem !== undefined) {
     return { problem };
@@ -309,8 +299,8 @@ function signedHere(
   });
   const isRootCa = own !== undefined && isSelfSigned(own);
   const chain = isRootCa ? '' : issuer.certificate;
-  const leaves = mountedSecrets(cluster, surface).map(({ isForMembers }): PairPlan => {
-    const hosts = isForMembers ? hostsOf(input, surface, spec) : [];
+  const leaves = mountedSecrets(cluster, port).map(({ isForMembers }): PairPlan => {
+    const hosts = isForMembers ? hostsOf(input, port, spec) : [];
     return { kind: 'issue', order: order(hosts), issuer, chain };
   });
   const warning = given === undefined ? undefined : expiryWarning(secret, nowMs);
@@ -320,14 +310,14 @@ function signedHere(
 /** The name includes the creation time, because clients look CAs up by name. */
 function newCa(
   cluster: EtcdCluster,
-  surface: TlsSurface,
+  port: TlsPort,
   record: TrustRecord,
-  { durationMs }: SurfaceSpec,
+  { durationMs }: PortTls,
   nowMs: number,
 ): SecretPlan {
   const digits = new Date(nowMs).toISOString().replace(/\D/g, '').slice(0, 14);
   const order: CertificateOrder = {
-    commonName: `${cluster.metadata.name} ${surface} ${digits}`,
+    commonName: `${cluster.metadata.name} ${port} ${digits}`,
     hosts: [],
     notBeforeMs: nowMs - backdatedMs,
     notAfterMs: nowMs + Math.max(caMsMin, 4 * durationMs),
@@ -335,7 +325,7 @@ function newCa(
   const pair = { kind: 'issue', order, issuer: undefined, chain: '' } as const;
   const changedMs = Math.max(nowMs, record.version + 1);
   return {
-    name: caSecretName(cluster, surface),
+    name: caSecretName(cluster, port),
     pair,
     caBundle: '',
     changedMs,
@@ -346,24 +336,24 @@ function newCa(
 
 function hostsOf(
   { cluster, clusterDomain, externalHosts = [] }: CertificateInput,
-  surface: TlsSurface,
-  { extraNames }: SurfaceSpec,
+  port: TlsPort,
+  { extraNames }: PortTls,
 ): readonly string[] {
   const domain = cluster.spec.tls?.clusterDomain ?? clusterDomain;
-  const more = surface === 'client' ? [...extraNames, ...externalHosts] : extraNames;
-  return [...new Set([...certifiedHosts(cluster, surface, domain), ...more])];
+  const more = port === 'client' ? [...extraNames, ...externalHosts] : extraNames;
+  return [...new Set([...certifiedHosts(cluster, port, domain), ...more])];
 }
 
 /** The operator also presents the server certificate when it calls a member. */
-function needsOf({ cluster }: CertificateInput, surface: TlsSurface): LeafRequirements {
+function needsOf({ cluster }: CertificateInput, port: TlsPort): LeafRequirements {
   const { namespace, name } = cluster.metadata;
   const members = `*.${peerServiceName(cluster)}.${namespace}.svc`;
   const service = `${name}.${namespace}.svc`;
-  const asks = cluster.spec.tls?.[surface]?.clientCertAuth === true;
+  const asks = cluster.spec.tls?.[port]?.clientCertAuth === true;
   return {
     hosts: [
       [anyMemberHost(cluster), members],
-      ...(surface === 'client' ? [[service, service] as const] : []),
+      ...(port === 'client' ? [[service, service] as const] : []),
     ],
     usages: asks ? ['server', 'client'] : ['server'],
   };

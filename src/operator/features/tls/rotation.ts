@@ -1,4 +1,4 @@
-/** When each step of a CA's rotation is due. surface-secrets.ts takes the steps. */
+/** When each step of a CA's rotation is due. port-secrets.ts takes the steps. */
 import type { X509Certificate } from 'node:crypto';
 import { caIds } from './trust-record.ts';
 

@@ -1,4 +1,4 @@
-import { defaultPeerSurface, type SurfaceSpec, type TlsSurface } from '../../api/cluster/tls.ts';
+import { defaultPeerTls, type PortTls, type TlsPort } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import {
   caSecretName,
@@ -10,12 +10,9 @@ import {
 
 type MountedSecret = { readonly name: string; readonly isForMembers: boolean };
 
-/** The Secrets of the parties that connect to each other over one surface. */
-export function mountedSecrets(
-  cluster: EtcdCluster,
-  surface: TlsSurface,
-): readonly MountedSecret[] {
-  if (surface === 'peer') return [{ name: peerSecretName(cluster), isForMembers: true }];
+/** The Secrets of the parties that connect to each other over one port. */
+export function mountedSecrets(cluster: EtcdCluster, port: TlsPort): readonly MountedSecret[] {
+  if (port === 'peer') return [{ name: peerSecretName(cluster), isForMembers: true }];
   return [
     { name: serverSecretName(cluster), isForMembers: true },
     { name: clientSecretName(cluster), isForMembers: false },
@@ -30,7 +27,7 @@ export function isPeerUnspecified({ spec: { tls } }: EtcdCluster): boolean {
 /** The cluster as it is once the default applies. */
 export function withPeerTls<Cluster extends EtcdCluster>(
   cluster: Cluster,
-  peer = defaultPeerSurface,
+  peer = defaultPeerTls,
 ): Cluster {
   if (!isPeerUnspecified(cluster)) return cluster;
   const { clusterDomain, client } = cluster.spec.tls ?? {};
@@ -42,22 +39,20 @@ export function withRecordedPeerTls<Cluster extends EtcdCluster>(cluster: Cluste
   return (cluster.status?.tlsStages?.peer ?? 'plain') === 'plain' ? cluster : withPeerTls(cluster);
 }
 
-export function securedSurfaces({
-  spec,
-}: EtcdCluster): readonly (readonly [TlsSurface, SurfaceSpec])[] {
-  return (['peer', 'client'] as const).flatMap((surface) => {
-    const found = spec.tls?.[surface];
-    return found === undefined ? [] : [[surface, found] as const];
+export function securedPorts({ spec }: EtcdCluster): readonly (readonly [TlsPort, PortTls])[] {
+  return (['peer', 'client'] as const).flatMap((port) => {
+    const found = spec.tls?.[port];
+    return found === undefined ? [] : [[port, found] as const];
   });
 }
 
-/** The Secrets that a surface's certificates are copied from, or signed with. */
-export function sourceSecrets(cluster: EtcdCluster, surface: TlsSurface): readonly string[] {
-  const source = cluster.spec.tls?.[surface]?.source;
+/** The Secrets that a port's certificates are copied from, or signed with. */
+export function sourceSecrets(cluster: EtcdCluster, port: TlsPort): readonly string[] {
+  const source = cluster.spec.tls?.[port]?.source;
   if (source === undefined) return [];
   if (source.kind === 'secret') return [source.name];
-  if (source.kind === 'auto') return [source.authoritySecret ?? caSecretName(cluster, surface)];
-  return mountedSecrets(cluster, surface).map(({ name }) => issuedSecretName(name));
+  if (source.kind === 'auto') return [source.authoritySecret ?? caSecretName(cluster, port)];
+  return mountedSecrets(cluster, port).map(({ name }) => issuedSecretName(name));
 }
 
 /**
@@ -67,9 +62,9 @@ export function sourceSecrets(cluster: EtcdCluster, surface: TlsSurface): readon
  */
 export function secretNames(given: EtcdCluster, hasSecuredMembers: boolean): readonly string[] {
   const cluster = withPeerTls(given);
-  const names = securedSurfaces(cluster).flatMap(([surface]) => [
-    ...mountedSecrets(cluster, surface).map(({ name }) => name),
-    ...sourceSecrets(cluster, surface),
+  const names = securedPorts(cluster).flatMap(([port]) => [
+    ...mountedSecrets(cluster, port).map(({ name }) => name),
+    ...sourceSecrets(cluster, port),
   ]);
   const inUse = [serverSecretName(cluster), peerSecretName(cluster), clientSecretName(cluster)];
   return [...new Set([...names, ...(hasSecuredMembers ? inUse : [])])];

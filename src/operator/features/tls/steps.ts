@@ -19,7 +19,7 @@ import { oncePer } from '../../resources/memoize.ts';
 import { externalHosts } from '../network/service.ts';
 import { clientAuthorities } from './awaited-clients.ts';
 import { planCertificates } from './plan-certificates.ts';
-import { securedSurfaces } from './secret-names.ts';
+import { securedPorts } from './secret-names.ts';
 
 /**
  * Switches peer URLs between http and https while all members accept both. It changes one URL at a
@@ -105,7 +105,7 @@ export const awaitCertificates = phaseRequester(
   (input) => {
     const { cluster, observed } = input;
     const problem = certificatesOf(input)?.problem;
-    const isReady = securedSurfaces(cluster).every(([surface]) => hasCertificates(input, surface));
+    const isReady = securedPorts(cluster).every(([port]) => hasCertificates(input, port));
     if (problem === undefined || isReady || observed.workloads.length > 0) {
       return proceed;
     }
@@ -118,7 +118,7 @@ export const awaitCertificates = phaseRequester(
 /** Undefined if the cluster wants no TLS. */
 export const certificatesOf = oncePer((input: PlanInput) => {
   const { cluster, observed, nowMs, settings } = input;
-  if (securedSurfaces(cluster).length === 0 || observed.tls === undefined) return undefined;
+  if (securedPorts(cluster).length === 0 || observed.tls === undefined) return undefined;
   const { clusterDomain = 'cluster.local' } = settings;
   const hosts = externalHosts(cluster, observed);
   return planCertificates({

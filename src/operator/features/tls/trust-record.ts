@@ -7,7 +7,7 @@ import type { X509Certificate } from 'node:crypto';
 import { keyId } from '../../../base/x509/key-id.ts';
 import {
   replaceCaAnnotation,
-  type TlsSurface,
+  type TlsPort,
   type TrustRecord,
   trustRecord,
 } from '../../api/cluster/tls.ts';
@@ -50,14 +50,14 @@ export class Trust {
 
   constructor(
     cluster: EtcdCluster,
-    surface: TlsSurface,
+    port: TlsPort,
     secrets: readonly ObservedSecret[],
     nowMs: number,
   ) {
     const ours = secrets.filter(({ isOurs }) => isOurs);
-    const ca = tlsSecret(ours, caSecretName(cluster, surface));
-    const mounted = mountedSecrets(cluster, surface).map(({ name }) => tlsSecret(ours, name));
-    const [newest] = [cluster.status?.tlsAuthorities?.[surface], ...[...mounted, ca].map(recordIn)]
+    const ca = tlsSecret(ours, caSecretName(cluster, port));
+    const mounted = mountedSecrets(cluster, port).map(({ name }) => tlsSecret(ours, name));
+    const [newest] = [cluster.status?.tlsAuthorities?.[port], ...[...mounted, ca].map(recordIn)]
       .filter((record) => record !== undefined)
       .sort((a, b) => b.version - a.version);
     // Before 0.5.0 there was no record. The members' Secret comes first.

@@ -10,7 +10,7 @@ import {
   SECRET_READ_MS,
 } from '../../../kubernetes-client/kubernetes-client.ts';
 import { type Resource, resourceOf, resources } from '../../../kubernetes-client/resources.ts';
-import { mountedSecrets, secretNames, securedSurfaces } from '../../tls/secret-names.ts';
+import { mountedSecrets, secretNames, securedPorts } from '../../tls/secret-names.ts';
 import { userCertificatesOf } from '../../users/user-certificates.ts';
 import { type Adoption, childAdoption, planAdoption } from '../restored-objects.ts';
 
@@ -30,7 +30,7 @@ export async function adoptRestored(
   if (cached === undefined) return undefined;
   // Secrets are not cached, so they are read only where one may be waiting.
   const tlsReady = conditionIn(cluster.status, 'TLSReady');
-  const isPlain = securedSurfaces(cluster).length === 0 && Boolean(cluster.status?.clusterID);
+  const isPlain = securedPorts(cluster).length === 0 && Boolean(cluster.status?.clusterID);
   const isDue = cached.length > 0 || (tlsReady ? tlsReady.reason === 'NameTaken' : !isPlain);
   const all = [...(isDue ? await tlsAdoptions(client, cluster, users) : []), ...cached];
   for (const { kind, name, patch } of all) {
@@ -68,8 +68,8 @@ async function tlsAdoptions(
     return object === undefined ? [] : childAdoption(cluster, resource.kind, object);
   };
   const ofUsers = userCertificatesOf(cluster, users).wanted.map(({ secretName }) => secretName);
-  const requests = securedSurfaces(cluster).flatMap(([surface, { source }]) =>
-    source.kind === 'cert-manager' ? mountedSecrets(cluster, surface) : [],
+  const requests = securedPorts(cluster).flatMap(([port, { source }]) =>
+    source.kind === 'cert-manager' ? mountedSecrets(cluster, port) : [],
   );
   const adoptions = await Promise.all([
     ...requests.map(({ name }) => read(resources.certificate, name)),

@@ -24,7 +24,7 @@ import { caId, caIds, type Trust } from './trust-record.ts';
 /** A Secret, and the certificate that it should have now. */
 export type DesiredSecret = TlsSecret & { readonly leaf: PairPlan };
 
-export type SurfacePlan = {
+export type PortPlan = {
   readonly writes: readonly SecretPlan[];
   readonly record: TrustRecord;
   /** During a planned rotation of a CA: the next step and when it is due. */
@@ -35,7 +35,7 @@ export type SurfacePlan = {
   readonly delivery: Delivery | undefined;
 };
 
-type Surface = Readers & {
+type PortTlsFields = Readers & {
   /** The members' Secret comes first. */
   readonly mounted: readonly DesiredSecret[];
   readonly users: readonly DesiredSecret[];
@@ -48,15 +48,15 @@ type Surface = Readers & {
 };
 
 /**
- * Moves the Secrets of one surface towards the wanted certificates and CAs. A CA is rotated in
+ * Moves the Secrets of one port towards the wanted certificates and CAs. A CA is rotated in
  * steps: all parties trust the new one too, it signs the clients' certificates, it signs the
  * members', and the old one is removed. Parties that are one step apart trust each other, and what
  * a client loads after the second step works to the end. If the old CA is withdrawn, the new one
  * signs all at once and only the members are waited for. Each step is derived from the Secrets, so
  * an operator crash or a second rotation midway does no harm.
  */
-export function planSurface(surface: Surface, nowMs: number): SurfacePlan {
-  const { mounted, users, caBundle, trust } = surface;
+export function planPort(port: PortTlsFields, nowMs: number): PortPlan {
+  const { mounted, users, caBundle, trust } = port;
   const known = union(
     caBundle,
     ...mounted.map(({ bundle }) => bundle.filter((ca) => trust.has(ca))),
@@ -70,12 +70,12 @@ export function planSurface(surface: Surface, nowMs: number): SurfacePlan {
     (members.isUseless && trust.ids.some((id) => !caIds(caBundle).includes(id)));
   const isUrgent = isWithdrawing || isAbrupt;
   const wasUrgent = members.found?.annotations[secretAnnotations.urgent] === 'true';
-  const delivery = deliveryOf(members.changedMs, surface, nowMs);
-  const rotation = isWithdrawing ? undefined : rotationOf(surface, states, known, nowMs);
+  const delivery = deliveryOf(members.changedMs, port, nowMs);
+  const rotation = isWithdrawing ? undefined : rotationOf(port, states, known, nowMs);
   const isDue = (step: RotationStep): boolean =>
     rotation ? rotation.step === step && nowMs >= rotation.atMs : nowMs >= delivery.doneMs;
 
-  const { contents = [], trusted = known } = nextStep(surface, states, known, isDue, nowMs);
+  const { contents = [], trusted = known } = nextStep(port, states, known, isDue, nowMs);
   const record = trust.recordWith(caIds(trusted));
   const isStillUrgent = isUrgent || (wasUrgent && nowMs < delivery.doneMs);
   const isSigned = isTrusted(members.chain, caBundle);
@@ -94,7 +94,7 @@ export function planSurface(surface: Surface, nowMs: number): SurfacePlan {
 
 /** Undefined if no CA is changing. */
 function rotationOf(
-  { caBundle, settleMs, secretSyncMs, awaited }: Surface,
+  { caBundle, settleMs, secretSyncMs, awaited }: PortTlsFields,
   states: readonly State[],
   known: readonly X509Certificate[],
   nowMs: number,
@@ -138,7 +138,7 @@ type Step = {
 };
 
 function nextStep(
-  { caBundle, renewBeforeMs }: Surface,
+  { caBundle, renewBeforeMs }: PortTlsFields,
   states: readonly State[],
   known: readonly X509Certificate[],
   isDue: (step: RotationStep) => boolean,
