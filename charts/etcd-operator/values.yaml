@@ -128,7 +128,7 @@ affinity: {}
 priorityClassName: ""
 
 podDisruptionBudget:
-  # Keeps one replica running during drains. Created only if there are at least two replicas.
+  # Keeps one operator pod running during drains. Created only if there are at least two.
   enabled: true
 
 nameOverride: ""

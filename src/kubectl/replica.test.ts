@@ -25,7 +25,7 @@ function standby(fields: Partial<ReplicaRecord> = {}, more: object = {}, status:
   const role = { clusterId: clusterID, isConfirmed: true, revision: 40, record };
   const members = { 'main-0': {}, 'main-1': {}, 'main-2': {} };
   const pass = (last: object, isRunning: boolean, hash = '') => {
-    const follower = isRunning ? { uid: 'uid', hash, obstacle: '', report: undefined } : undefined;
+    const follower = isRunning ? { uid: 'uid', hash, blocker: '', report: undefined } : undefined;
     return run(clusterOf(spec, { status: last }), members, { role, follower });
   };
   const first = pass(pass(formed.status, false).status, false);

@@ -105,7 +105,7 @@ const flags = {
     'leader-elect BOOL',
     'false',
     boolean,
-    'act only while holding the Lease; needed for more than one replica',
+    'act only while holding the Lease; needed for more than one operator pod',
   ),
   leaderElectionNamespace: flag(
     'leader-election-namespace NAME',

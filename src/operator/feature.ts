@@ -55,7 +55,7 @@ export type Surroundings = {
   /** Asks for a pass. */
   readonly onChange: () => void;
   /** Whether this operator lacks the lease, and so only watches the members. */
-  readonly isStandby?: boolean;
+  readonly isPassive?: boolean;
 };
 
 /** What a runner gives to the features of its cluster. */

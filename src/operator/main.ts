@@ -86,11 +86,11 @@ class Operator {
   #leadership: Leadership | undefined;
   readonly #controller: Controller;
   /** A controller of its own, so that the one that acts begins with fresh caches. */
-  #standby: Controller | undefined;
+  #passive: Controller | undefined;
   readonly #metrics: OperatorMetrics;
   readonly #events: RecentEventRecorder;
   readonly #crds: InstalledCrds;
-  #isStandby = false;
+  #isPassive = false;
 
   constructor(config: OperatorConfig, kubeConfig: KubeConfig, log: Log) {
     this.#config = config;
@@ -141,7 +141,7 @@ class Operator {
       mayAct: () => this.#isLeading(),
     };
     this.#controller = new Controller(options);
-    this.#standby = new Controller({ ...options, mayAct: () => false, isStandby: true });
+    this.#passive = new Controller({ ...options, mayAct: () => false, isPassive: true });
   }
 
   async run(signal: AbortSignal): Promise<number> {
@@ -171,25 +171,25 @@ class Operator {
       await this.#controller.run(signal);
       return 0;
     }
-    this.#isStandby = true;
+    this.#isPassive = true;
     const { namespace, name } = this.#ownLease;
     const elections = [
       this.#electionFor(
         this.#ownLease,
         this.#identity,
-        () => this.#standby?.standbyReachesMore() ?? false,
+        () => this.#passive?.passiveReachesMore() ?? false,
       ),
     ];
     for (const lease of await this.#sharedLeases(signal)) {
-      // All replicas hold a shared lease under one name, so a new leader need not wait for it.
+      // All pods hold a shared lease under one name, so a new leader need not wait for it.
       elections.push(this.#electionFor(lease, `${namespace}/${name}`));
     }
     const leadership = new Leadership(elections);
     this.#leadership = leadership;
     const waiting = new AbortController();
-    // A replica that gets the lease at once spares the API server the second set of watches.
+    // A pod that gets the lease at once spares the API server the second set of watches.
     systemClock.after(leaderElectionTimes.retryMs, waiting.signal).then(
-      () => this.#standby?.run(waiting.signal),
+      () => this.#passive?.run(waiting.signal),
       () => {},
     );
     try {
@@ -199,9 +199,9 @@ class Operator {
       throw error;
     } finally {
       waiting.abort();
-      this.#standby = undefined; // Its caches would stay in memory.
+      this.#passive = undefined; // Its caches would stay in memory.
     }
-    this.#isStandby = false;
+    this.#isPassive = false;
     const acting = new AbortController();
     const running = this.#controller.run(AbortSignal.any([signal, acting.signal]));
     const end = await leadership.hold();
@@ -243,7 +243,7 @@ class Operator {
     const page = operatorPage({
       clock: systemClock,
       namespaces: this.#config.watchNamespaces,
-      state: () => (this.#isStandby ? 'waits' : this.#controller.isSynced ? 'acts' : 'starts'),
+      state: () => (this.#isPassive ? 'waits' : this.#controller.isSynced ? 'acts' : 'starts'),
       clusters: () => this.#controller.clusters,
       events: () => this.#events.recent,
     });
@@ -257,8 +257,8 @@ class Operator {
     };
     const health: EndpointTable = {
       '/healthz': () => Promise.resolve(answerOf(true)),
-      // A standby is always ready; the leader is ready once its caches are synced.
-      '/readyz': () => Promise.resolve(answerOf(this.#isStandby || this.#controller.isSynced)),
+      // A passive pod is always ready; the leader is ready once its caches are synced.
+      '/readyz': () => Promise.resolve(answerOf(this.#isPassive || this.#controller.isSynced)),
     };
     if (metricsAddress === undefined || healthAddress === undefined) {
       const stops: (() => Promise<void>)[] = [];

@@ -115,7 +115,7 @@ export class OperatorMetrics {
     this.#registerBackups(source);
     new Gauge({
       name: 'etcd_ts_operator_leading',
-      help: '1 while this replica is the leader.',
+      help: '1 while this operator pod is the leader.',
       registers,
       collect() {
         this.set(source.isLeading() ? 1 : 0);

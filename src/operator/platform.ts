@@ -2,7 +2,7 @@ import type { EtcdCluster, EtcdClusterStatus } from './api/etcd-cluster.ts';
 import type { Action, EventNote, EventSubject, PlatformAction } from './core/action.ts';
 import type { DeclaredAccess } from './core/observed/users.ts';
 import type { MemberView, Observed } from './core/observed.ts';
-import type { Obstacle } from './core/status.ts';
+import type { Blocker } from './core/status.ts';
 import type { ApiVerbs } from './kubernetes-client/kubernetes-client.ts';
 import type { ClientOf } from './member-client/member-client.ts';
 import type { MemberTarget } from './member-client/member-connections.ts';
@@ -27,7 +27,7 @@ export interface Platform {
     cluster: EtcdCluster,
     views: readonly MemberView[],
     clientOf: ClientOf,
-  ): Promise<PlatformObserved | Obstacle>;
+  ): Promise<PlatformObserved | Blocker>;
   /** False once the lease is lost, the cluster was paused during the pass, or the program stops. */
   mayAct(cluster: EtcdCluster): boolean;
   /** Resolves to false if the cluster was deleted or changed meanwhile. */

@@ -1,5 +1,5 @@
 /**
- * The real operator, with two replicas, and a fleet of clusters. It asserts what time does not
+ * The real operator, with two operator pods, and a fleet of clusters. It asserts what time does not
  * decide, and prints the figures of docs/reference/benchmarks.md.
  *
  *   make fleet
@@ -9,10 +9,10 @@
  * FLEET_STEPS         some of rest,zone,repairs; the last two run at the last size
  * FLEET_REST_SECONDS  how long each measurement at rest takes
  * FLEET_REAL          0 leaves the real cluster out, which `rest` does not need
- * FLEET_NODE_OPTIONS  NODE_OPTIONS of both replicas
+ * FLEET_NODE_OPTIONS  NODE_OPTIONS of both operator pods
  *
- * Each size has new replicas. Their logs and profiles are in .cache/fleet/fleet/SIZE-leader and
- * SIZE-standby; a profile covers the whole process, and the measurement is its last seconds.
+ * Each size has new operators. Their logs and profiles are in .cache/fleet/fleet/SIZE-leader and
+ * SIZE-passive; a profile covers the whole process, and the measurement is its last seconds.
  * Without make: `LAUNCHER=… test/fleet/own-machine.sh test/fleet/fleet.test.ts`.
  */
 import assert from 'node:assert/strict';
@@ -78,7 +78,7 @@ async function grow(fleet: Fleet, size: number): Promise<void> {
 async function restart(t: TestContext, fleet: Fleet, size: number): Promise<void> {
   const { standIns, kubelets, plane } = fleet;
   const limitMib = size <= CHART_CLUSTERS_MAX ? fleet.chartLimitMib : LARGE_LIMIT_MIB;
-  say(`${size} clusters, and ${limitMib} MiB for each replica`);
+  say(`${size} clusters, and ${limitMib} MiB for each operator pod`);
   // The API server lists these last.
   const names = [...standIns.clusters.keys()].slice(1).slice(-UNREADY_CLUSTERS);
   const unready = () => kubelets.podsIn(1).filter((pod) => names.includes(nameOf(pod).namespace));

@@ -21,8 +21,8 @@ import {
 import { stampClusters } from './copied-clusters.ts';
 import { Kubelets } from './kubelets.ts';
 import { Nodes, prepareMachine } from './nodes.ts';
+import { OperatorPod } from './operator-pod.ts';
 import { RealMember } from './real-member.ts';
-import { Replica } from './replica.ts';
 import { StandIns } from './stand-ins.ts';
 import { Workloads } from './workloads.ts';
 
@@ -61,7 +61,7 @@ export class Fleet implements AsyncDisposable {
   readonly clusters: ObjectCache<StoredCluster>;
   readonly chart: Awaited<ReturnType<ControlPlane['operator']>>;
   /** The leader first. */
-  replicas: Replica[] = [];
+  operators: OperatorPod[] = [];
 
   private constructor(folder: string, plane: ControlPlane, chart: Fleet['chart']) {
     this.folder = folder;
@@ -98,23 +98,23 @@ export class Fleet implements AsyncDisposable {
     return (quantityValue(this.chart.container.resources?.limits?.['memory'] ?? '') ?? 0) / 2 ** 20;
   }
 
-  /** Starts both replicas, the second once the first has the lease. */
+  /** Starts both operator pods, the second once the first has the lease. */
   async startOperator(name: string, limitMib: number, flags: readonly string[] = []) {
     const start = async (role: string): Promise<void> => {
       const folder = join(this.folder, `${name}-${role}`);
-      this.replicas.push(await Replica.start({ ...this.chart, folder, limitMib, flags }));
+      this.operators.push(await OperatorPod.start({ ...this.chart, folder, limitMib, flags }));
     };
     await start('leader');
     await this.until('the operator has the lease', async () => {
       const lease = await this.plane.client.get<Lease>(resources.lease, operatorName);
       return Boolean(lease?.spec?.holderIdentity);
     });
-    await start('standby');
+    await start('passive');
   }
 
-  /** The standby goes first, so that it does not take over. */
+  /** The passive pod goes first, so that it does not take over. */
   async stopOperator(): Promise<void> {
-    for (const replica of this.replicas.splice(0).reverse()) await replica.stop();
+    for (const operator of this.operators.splice(0).reverse()) await operator.stop();
   }
 
   /** Has the running operator form these clusters. */
@@ -159,7 +159,7 @@ export class Fleet implements AsyncDisposable {
     });
   }
 
-  /** `ask` returns true, or else what is missing. A replica that ends fails the wait at once. */
+  /** `ask` returns true, or else what is missing. An operator that ends fails the wait at once. */
   async until(what: string, ask: () => Promise<boolean | string> | boolean | string) {
     const startMs = performance.now();
     for (let toldMs = startMs; ; await sleep(250)) {
@@ -175,7 +175,7 @@ export class Fleet implements AsyncDisposable {
   }
 
   checkReplicas(): void {
-    for (const replica of this.replicas) replica.check();
+    for (const operator of this.operators) operator.check();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

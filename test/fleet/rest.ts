@@ -3,14 +3,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { conditionIn } from '../../src/operator/api/conditions.ts';
 import { type ApiRequest, nameOf, summaryOf, writesIn } from './control-plane.ts';
 import { type Fleet, type StoredCluster, say } from './fleet.ts';
-import { processorMsOf } from './replica.ts';
+import { processorMsOf } from './operator-pod.ts';
 
 /** By default the mean time between two passes over a cluster at rest. */
 const restSeconds = Number(process.env['FLEET_REST_SECONDS'] ?? 90);
 
 export type Rest = {
   readonly seconds: number;
-  /** The leader's, then the standby's. */
+  /** The leader's, then the passive pod's. */
   readonly millicores: readonly number[];
   /** The mean of one reading a second. */
   readonly mebibytes: readonly number[];
@@ -28,16 +28,16 @@ function newsOf({ status }: StoredCluster): string {
 }
 
 export async function measureRest(fleet: Fleet): Promise<Rest> {
-  const { replicas, plane, standIns } = fleet;
+  const { operators, plane, standIns } = fleet;
   const requests = plane.record();
   standIns.calls.clear();
   const before = new Map(fleet.all.map((one) => [nameOf(one).namespace, newsOf(one)]));
-  const [startMs, usedMs] = [performance.now(), replicas.map((one) => one.processorMs)];
+  const [startMs, usedMs] = [performance.now(), operators.map((one) => one.processorMs)];
   const readings: (readonly number[])[] = [];
   while (performance.now() - startMs < restSeconds * 1_000) {
     await sleep(1_000);
     fleet.checkReplicas();
-    readings.push(replicas.map((one) => one.workingSetMib));
+    readings.push(operators.map((one) => one.workingSetMib));
   }
   const passed = (performance.now() - startMs) / 1_000;
   const changed = fleet.all.filter((one) => before.get(nameOf(one).namespace) !== newsOf(one));
@@ -45,14 +45,14 @@ export async function measureRest(fleet: Fleet): Promise<Rest> {
   const made = requests();
   const rest = {
     seconds: passed,
-    millicores: replicas.map((one, at) => (one.processorMs - (usedMs[at] ?? 0)) / passed),
-    mebibytes: replicas.map((_, at) => sum(readings.map((one) => one[at] ?? 0)) / readings.length),
+    millicores: operators.map((one, at) => (one.processorMs - (usedMs[at] ?? 0)) / passed),
+    mebibytes: operators.map((_, at) => sum(readings.map((one) => one[at] ?? 0)) / readings.length),
     requests: made,
     needlessWrites: writesIn(made).filter(({ namespace }) =>
       changed.every((one) => nameOf(one).namespace !== namespace),
     ),
   };
-  say(`at rest for ${passed.toFixed(0)} s, leader + standby:`);
+  say(`at rest for ${passed.toFixed(0)} s, leader + passive:`);
   say(`  ${both(rest.millicores)} millicores, ${both(rest.mebibytes)} MiB`);
   sayCost(fleet, rest.requests);
   return rest;
@@ -66,8 +66,8 @@ export function perCluster(rest: Rest, empty: Rest, count: number): string {
 
 /** Prints what the operator has used since its start, and what it has asked for. */
 export function sayCost(fleet: Fleet, requests: readonly ApiRequest[]): void {
-  const seconds = both(fleet.replicas.map((one) => one.processorMs / 1_000));
-  const peaks = both(fleet.replicas.map((one) => one.peakMib));
+  const seconds = both(fleet.operators.map((one) => one.processorMs / 1_000));
+  const peaks = both(fleet.operators.map((one) => one.peakMib));
   say(`  since its start: ${seconds} s of processor time, at most ${peaks} MiB`);
   say(`  requests to the API: ${summaryOf(requests)}`);
   say(`  calls to stand-ins: ${callsOf(fleet)}`);
@@ -76,8 +76,8 @@ export function sayCost(fleet: Fleet, requests: readonly ApiRequest[]): void {
 /** Returns a function that says who has used the processor since now. */
 export function meterShares(fleet: Fleet): () => string {
   const read = () => ({
-    leader: fleet.replicas[0]?.processorMs ?? 0,
-    standby: fleet.replicas[1]?.processorMs ?? 0,
+    leader: fleet.operators[0]?.processorMs ?? 0,
+    passive: fleet.operators[1]?.processorMs ?? 0,
     'stand-ins': processorMsOf(process.pid),
     // The fleet has process ids of its own, so /proc lists nothing else.
     'all, with the API server and its store': processorMsOf('[0-9]*'),

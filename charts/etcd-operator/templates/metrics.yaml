@@ -39,7 +39,7 @@ spec:
       honorLabels: true
       interval: {{ .Values.metrics.serviceMonitor.interval }}
       # kube-prometheus-stack takes every job with "etcd" in its name for an etcd cluster, and would
-      # report a replica that is down as a lost quorum.
+      # report an operator pod that is down as a lost quorum.
       relabelings:
         - action: keep
           sourceLabels: [__meta_kubernetes_pod_ready]

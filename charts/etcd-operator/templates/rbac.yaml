@@ -89,7 +89,7 @@ subjects:
     namespace: {{ .Release.Namespace }}
 {{- end }}
 ---
-# Leader election among the operator's replicas.
+# Leader election among the operator's pods.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -240,7 +240,7 @@ rules:
 
 ---
 # Source: etcd-operator/templates/rbac.yaml
-# Leader election among the operator's replicas.
+# Leader election among the operator's pods.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -81,7 +81,7 @@ export async function planRemoval(
 }
 
 /**
- * Each current history keeps `keep` backups. Those that were given up share what is left of that
+ * Each current history keeps `keep` backups. Superseded ones share what is left of that
  * number, and keep their last good and last verified backup unless a newer history contains them.
  */
 export function prunable(all: readonly History[], rules: KeepRules): Removal {

@@ -208,7 +208,7 @@ function newestSnapshot(scope: Scope, isNamed: boolean): Choice {
   const damaged = backups.findLast(({ metadata }) => metadata.revision > revision);
   const warnings = [
     ...(damaged ? [`the newer ${snapshotFile(damaged)} is damaged and was passed over`] : []),
-    ...givenUp(scope, history),
+    ...unrestoredDataWarnings(scope, history),
   ];
   return { history, revision, plans: [{ backup, files: [], toRevision: undefined }], warnings };
 }
@@ -217,7 +217,12 @@ function latest(scope: Scope): Choice {
   const history = onlyCurrent(scope, '--latest');
   const plans = plansToEnd(history);
   if (plans.length > 0) {
-    return { history, revision: history.end, plans, warnings: givenUp(scope, history) };
+    return {
+      history,
+      revision: history.end,
+      plans,
+      warnings: unrestoredDataWarnings(scope, history),
+    };
   }
   const last = reachOf(history).at(-1)?.last;
   const why =
@@ -246,7 +251,7 @@ function onlyCurrent(scope: Scope, flag: string): History {
 }
 
 /** Warns about the histories that have data which the chosen one may lack. */
-function givenUp({ all, allowed }: Scope, chosen: History): readonly string[] {
+function unrestoredDataWarnings({ all, allowed }: Scope, chosen: History): readonly string[] {
   return allowed
     .filter(({ givenUpMs }) => givenUpMs === undefined)
     .filter((one) => one.id < chosen.id && one.end > Math.max(1, sharedWith(all, chosen, one.id)))

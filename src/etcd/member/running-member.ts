@@ -294,7 +294,7 @@ export class RunningMember implements Participant {
     void this.clock.after(REMOVED_STOP_MS).then(() => this.#ended.resolve({ kind: 'removed' }));
   }
 
-  /** If the origin is not written, a restore asks which history is meant. */
+  /** Records a new origin after a forced promotion. Without it, a restore must name its history. */
   #renewOrigin(): void {
     const { state, dir, environment } = this.#opened;
     const { promotion } = state.current.replica.record ?? {};

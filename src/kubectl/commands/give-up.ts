@@ -75,7 +75,7 @@ async function imageOf(call: CommandContext, cluster: Cluster): Promise<string> 
 async function outputOf(call: CommandContext, name: string): Promise<readonly string[]> {
   const { api, namespace, clock, output } = call;
   const endMs = clock.monotonicMs() + DEADLINE_SECONDS * 1_000;
-  let obstacle = '';
+  let blocker = '';
   for (; clock.monotonicMs() < endMs; await clock.after(POLL_MS)) {
     const job = await api.get<V1Job>(resources.job, { namespace, name });
     const { items } = await api.list<V1Pod>(
@@ -94,10 +94,10 @@ async function outputOf(call: CommandContext, name: string): Promise<readonly st
     const cause = containerOf(ended)
       ?.state?.terminated?.message?.trim()
       .replace(/^Error: /, '');
-    if (end !== undefined) throw new Error(cause || obstacle || end.message);
-    const pending = items.flatMap((pod) => podPendingReason(pod)?.message ?? []).at(-1) ?? obstacle;
-    if (pending !== obstacle) output.complaint(`Job ${name} waits: ${pending}`);
-    obstacle = pending;
+    if (end !== undefined) throw new Error(cause || blocker || end.message);
+    const pending = items.flatMap((pod) => podPendingReason(pod)?.message ?? []).at(-1) ?? blocker;
+    if (pending !== blocker) output.complaint(`Job ${name} waits: ${pending}`);
+    blocker = pending;
   }
   const see = kubectlCommand(call, 'describe job', name);
   throw new Error(`Job ${name} has not ended within ${DEADLINE_SECONDS} s; see ${see}`);

@@ -71,7 +71,7 @@ export class AssumedCluster {
         : pod,
     );
     const replica = this.replica.observed(members, nowMs);
-    // The Jobs that read unused volumes are assumed to find no obstacle.
+    // The Jobs that read unused volumes are assumed to find no blocker.
     const { volumes } = this.#observed;
     const volumeReadings = new Map(volumes.map(({ id }) => [id, { kind: 'empty' } as const]));
     const assumed = { ...replica, pods, volumeReadings, views: members.views() };

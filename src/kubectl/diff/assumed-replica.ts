@@ -57,7 +57,7 @@ export class AssumedReplica {
     return {
       role: isKnown ? { clusterId, isConfirmed, revision, record } : undefined,
       follower:
-        hash === undefined ? undefined : { uid: 'assumed', hash, obstacle: '', report: undefined },
+        hash === undefined ? undefined : { uid: 'assumed', hash, blocker: '', report: undefined },
     };
   }
 

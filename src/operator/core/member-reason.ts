@@ -41,8 +41,8 @@ export function unhealthyReason(member: MemberState): string {
   const refusal = workload?.refusal ?? volume?.refusal;
   if (refusal !== undefined) return refusal;
   if (pod === undefined || pod.isBeingDeleted) return problem;
-  const obstacle = notRunningReason(pod);
-  if (obstacle !== undefined) return obstacle;
+  const blocker = notRunningReason(pod);
+  if (blocker !== undefined) return blocker;
   // A crashing process runs briefly between failures; its last failure is still the reason.
   const isRetrying = report === undefined && !pod.isReady && pod.lastEnd !== '';
   return isRetrying ? `restarting after: ${lastExitReason(pod)}` : problem;

@@ -13,7 +13,6 @@ import { withKnownRefusals } from './refusals.ts';
 import { type ClusterState, haltReasonOf } from './state.ts';
 import { computeStatus } from './status.ts';
 import {
-  type Chore,
   mayRun,
   type PlanInput,
   proceed,
@@ -21,6 +20,7 @@ import {
   type Step,
   type StepInput,
   type StepOutcome,
+  type SubReconciler,
 } from './step.ts';
 
 /** The pure part of a feature. */
@@ -31,7 +31,7 @@ export type Steps = {
   readonly applyDefaults?: (input: StepInput) => StepInput;
   /** The first outcome of a hold is all that the pass does. Only a hold may wait for a person. */
   readonly hold?: (input: PlanInput) => StepOutcome;
-  readonly chores?: readonly Chore[];
+  readonly subReconcilers?: readonly SubReconciler[];
   readonly requests?: readonly Requester[];
   /** Names what keeps any wait from ending, so that a person need not await the deadline. */
   readonly blocker?: Step<Cause | undefined>;
@@ -47,7 +47,7 @@ const stepsOf = oncePer((features: readonly Steps[]) => ({
     ...features.flatMap(({ applyDefaults = [] }) => applyDefaults),
   ],
   holds: features.flatMap(({ hold = [] }) => hold),
-  chores: inOrder(features.flatMap(({ chores = [] }) => chores)),
+  subReconcilers: inOrder(features.flatMap(({ subReconcilers = [] }) => subReconcilers)),
   requests: inOrder(features.flatMap(({ requests = [] }) => requests)),
   blockers: inOrder(features.flatMap(({ blocker = [] }) => blocker)),
   reports: features.flatMap(({ reports = [] }) => reports),
@@ -114,11 +114,11 @@ function held(input: PlanInput, features: readonly Steps[]): Planned | undefined
 }
 
 function working(input: PlanInput, features: readonly Steps[]): Planned {
-  const { chores, requests, blockers } = stepsOf(features);
+  const { subReconcilers, requests, blockers } = stepsOf(features);
   const planAll = <Result>(steps: readonly Step<Result>[]): readonly Result[] =>
     steps.filter((step) => mayRun(input, step)).map(({ plan }) => plan(input));
-  const planned = (isOfKind: (one: Chore) => boolean | undefined) =>
-    planAll(chores.filter(isOfKind)).map((outcome) => withKnownRefusals(input, outcome));
+  const planned = (isOfKind: (one: SubReconciler) => boolean | undefined) =>
+    planAll(subReconcilers.filter(isOfKind)).map((outcome) => withKnownRefusals(input, outcome));
   const first = planned((one) => one.goesFirst);
   const unreported = planned((one) => one.isUnreported);
   const rest = planned((one) => !one.goesFirst && !one.isUnreported);
@@ -129,18 +129,17 @@ function working(input: PlanInput, features: readonly Steps[]): Planned {
   );
   const cause = ruling.outcome.then === 'wait' && planAll(blockers).find(Boolean);
   const own = cause ? ({ ...cause, then: 'fail' } as const) : ruling.outcome;
-  const ofChore = (then: StepOutcome['then']) =>
-    [...first, ...rest].find((one) => one.then === then);
+  const ofSub = (then: StepOutcome['then']) => [...first, ...rest].find((one) => one.then === then);
   const ownIf = (then: StepOutcome['then']) => (own.then === then ? own : undefined);
   // The conditions report the first of these that there is.
   const precedence = [
     needed,
     ownIf('act'),
     ownIf('fail'),
-    ofChore('act'),
+    ofSub('act'),
     ownIf('wait'),
-    ofChore('wait'),
-    ofChore('fail'),
+    ofSub('wait'),
+    ofSub('fail'),
   ];
   const outcome = precedence.find((one) => one !== undefined) ?? proceed;
   // The operation acts before the rest, while the answers that the gate has judged are fresh.

@@ -1,7 +1,8 @@
 /**
- * The order of the features' steps, where it matters. Chores are executed in this order, and the
- * conditions name the first that acts. Among requests of one rank (operations/request.ts) the first
- * gets the turn, and among blockers the first is reported. Within a row, reconcile.ts decides.
+ * The order of the features' steps, where it matters. Sub-reconcilers are executed in this order,
+ * and the conditions name the first that acts. Among requests of one rank (operations/request.ts)
+ * the first gets the turn, and among blockers the first is reported. Within a row, the order of
+ * the features in reconcile.ts decides.
  */
 const precedence = [
   // The step ends an outage, or nothing else can work before it.

@@ -168,16 +168,16 @@ test('a crashing member whose volume is retained for its replacement gets no eve
   );
 });
 
-test('an obstacle that should pass is Stalled after ten minutes, with its remedy', () => {
-  const obstacle = {
+test('a blocker that should pass is Stalled after ten minutes, with its remedy', () => {
+  const blocker = {
     reason: 'WaitingForCleanup',
     message: 'wait',
     isPassing: true,
     ifOverdue: [{ action: 'Act', command: 'now' }],
   } as const;
-  let status = blockedStatus(clusterOf({}), obstacle, startMs);
+  let status = blockedStatus(clusterOf({}), blocker, startMs);
   const told = [599_000, 600_000, 601_000].map((ms) => {
-    status = blockedStatus({ ...clusterOf({}), status }, obstacle, startMs + ms);
+    status = blockedStatus({ ...clusterOf({}), status }, blocker, startMs + ms);
     return conditionIn(status, 'Stalled')?.message;
   });
   assert.deepEqual(told, ['', 'wait. Act: now', 'wait. Act: now']);

@@ -1,14 +1,11 @@
 /** Reports planned actions that the API server or etcd is known to refuse. */
 
 import { withRemedies } from '../api/conditions.ts';
-import type { Action, PlatformAction } from './action.ts';
-import { describeAction } from './action.ts';
-import type { RefusedWrite } from './observed/admission.ts';
-import { recentRefusals } from './observed/admission.ts';
-import type { Decision, PlanInput, StepInput, StepOutcome } from './step.ts';
-import { fail } from './step.ts';
+import { type Action, describeAction, type PlatformAction } from './action.ts';
+import { type RefusedWrite, recentRefusals } from './observed/admission.ts';
+import { type Decision, fail, type PlanInput, type StepInput, type StepOutcome } from './step.ts';
 
-/** Writes are tried again in every pass, in case the obstacle has gone. */
+/** Writes are tried again in every pass, in case the blocker has gone. */
 export function withKnownRefusals(
   { cluster, observed, state }: PlanInput,
   outcome: StepOutcome,

@@ -94,8 +94,8 @@ function emptyStatus(cluster: EtcdCluster): EtcdClusterStatus {
 const defaults = clusterStatus.parse({}) as EtcdClusterStatus;
 
 /** Why a cluster is blocked, as a condition's reason and message. */
-export type Obstacle = Cause & {
-  /** Whether the obstacle clears by itself soon. Otherwise an event alerts the user. */
+export type Blocker = Cause & {
+  /** Whether the blocker clears by itself soon. Otherwise an event alerts the user. */
   readonly isPassing: boolean;
   /** What helps if it does not clear in time. */
   readonly ifOverdue?: readonly Suggestion[];
@@ -104,21 +104,21 @@ export type Obstacle = Cause & {
 /** The status of a cluster that the operator cannot manage. The last known members are kept. */
 export function blockedStatus(
   cluster: EtcdCluster,
-  obstacle: Obstacle,
+  blocker: Blocker,
   nowMs: number,
 ): EtcdClusterStatus {
   const { metadata, status } = cluster;
   const hasFormed = (status?.clusterID ?? '') !== '';
   const condition = (type: BareCondition['type'], value: BareCondition['status']): Condition =>
-    stampConditions(cluster, { type, status: value, ...obstacle }, isoSeconds(nowMs));
+    stampConditions(cluster, { type, status: value, ...blocker }, isoSeconds(nowMs));
   const { reason, lastTransitionTime = '' } = conditionIn(status, 'Progressing') ?? {};
-  const waitedMs = reason === obstacle.reason ? nowMs - Date.parse(lastTransitionTime) : 0;
-  const isLate = obstacle.isPassing && waitedMs >= reconcileLimits.phaseMsMax;
+  const waitedMs = reason === blocker.reason ? nowMs - Date.parse(lastTransitionTime) : 0;
+  const isLate = blocker.isPassing && waitedMs >= reconcileLimits.phaseMsMax;
   const cause: Cause = isLate
-    ? { ...withRemedies(obstacle, ...(obstacle.ifOverdue ?? [])), reason: 'DeadlineExceeded' }
-    : obstacle;
+    ? { ...withRemedies(blocker, ...(blocker.ifOverdue ?? [])), reason: 'DeadlineExceeded' }
+    : blocker;
   const kstatus = kstatusConditions(
-    obstacle.isPassing && !isLate ? 'Reconciling' : 'Stalled',
+    blocker.isPassing && !isLate ? 'Reconciling' : 'Stalled',
     cause,
   );
   return {
@@ -129,7 +129,7 @@ export function blockedStatus(
     remedies: listed(cluster, cause.remedies ?? []),
     conditions: [
       condition('Available', hasFormed ? 'Unknown' : 'False'),
-      condition('Progressing', obstacle.isPassing ? 'True' : 'False'),
+      condition('Progressing', blocker.isPassing ? 'True' : 'False'),
       condition('Degraded', hasFormed ? 'True' : 'Unknown'),
       condition('StorageHealthy', 'Unknown'),
       ...(conditionIn(status, 'TLSReady') ? [condition('TLSReady', 'Unknown')] : []),

@@ -97,8 +97,8 @@ type Failure = Cause & { readonly then: 'fail'; readonly retries?: readonly Acti
 /** `ms` is the time until the next look. */
 type Wait = Cause & { readonly then: 'wait'; readonly ms: number; readonly isBlocked?: true };
 
-/** A chore has no deadline in the status, so it may wait only until a time that it names. */
-export type ChoreOutcome = Decision | (Wait & { readonly untilMs: number });
+/** A sub-reconciler has no deadline in the status, so it may wait only until a time that it names. */
+export type SubReconcilerOutcome = Decision | (Wait & { readonly untilMs: number });
 
 export const proceed: Decision = { then: 'continue' };
 
@@ -126,7 +126,7 @@ export function pauseUntil(
   { nowMs }: StepInput,
   untilMs: number,
   { reason, message }: Cause,
-): ChoreOutcome | undefined {
+): SubReconcilerOutcome | undefined {
   const ms = Math.min(untilMs - nowMs, reconcileLimits.settleWaitMs);
   return ms > 0 ? { ...waitFor(reason, message, ms), untilMs } : undefined;
 }
@@ -177,15 +177,18 @@ export function mayRun(input: PlanInput, { during, notDuring, needs = [] }: Step
   return meetsPreconditions(input, ...needs);
 }
 
-/** Work that disturbs no member. Every chore runs in every pass, whatever operation waits. */
-export type Chore = Step<ChoreOutcome> & {
+/** Work that disturbs no member. Every sub-reconciler runs in every pass, whatever operation waits. */
+export type SubReconciler = Step<SubReconcilerOutcome> & {
   /** Whether operations rely on it, so that none acts in a pass in which it does. */
   readonly goesFirst?: true;
   /** Whether the conditions leave it out, so that no wait for them depends on it. */
   readonly isUnreported?: true;
 };
 
-export function chore(options: Omit<Chore, 'plan'>, plan: Chore['plan']): Chore {
+export function subReconciler(
+  options: Omit<SubReconciler, 'plan'>,
+  plan: SubReconciler['plan'],
+): SubReconciler {
   return { ...options, plan };
 }
 

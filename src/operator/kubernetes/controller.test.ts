@@ -35,9 +35,9 @@ class Bench {
     objects: readonly KubernetesObject[],
     namespaces: readonly string[] = [],
     refuseList?: FakeApiServer['refuseList'],
-    isStandby = false,
+    isPassive = false,
   ) {
-    this.mayAct = !isStandby;
+    this.mayAct = !isPassive;
     this.server.refuseList = refuseList;
     for (const object of objects) {
       const found = Object.values(resources).find(({ kind }) => kind === object.kind);
@@ -57,7 +57,7 @@ class Bench {
       metrics,
       events: new EventRecorder(this.server, 'test', this.clock, silentLog),
       mayAct: () => this.mayAct,
-      isStandby,
+      isPassive,
     });
     this.#running = this.#controller.run(this.#abort.signal);
   }
@@ -188,7 +188,7 @@ test('claims are protected from Argo CD, also older ones, and a refusal stops no
   assert.equal(bench.changes().filter((write) => write === refused).length, 2);
 });
 
-test('a standby writes nothing, not even a status', async () => {
+test('a passive pod writes nothing, not even a status', async () => {
   const bench = new Bench([manifest], [], undefined, true);
   await bench.pass(20_000);
   assert.ok(bench.isSynced);

@@ -18,12 +18,12 @@ import { type Resource, resources } from '../kubernetes-client/resources.ts';
 import { queueOptions, WorkQueue } from '../kubernetes-client/work-queue.ts';
 import type { OperatorMetrics } from '../metrics.ts';
 import { BLOCKED_RETRY_MS, Runner, type RunnerOptions } from '../runner/runner.ts';
+import { invalidManifest, listForbidden, namespaceTooLarge, objectsTooLarge } from './blockers.ts';
 import { ClusterCaches, parseStored } from './cluster-caches.ts';
 import { CopyLimit } from './copy-limit.ts';
 import type { InstalledCrds } from './installed-crds.ts';
 import { cachingWrites, type KubernetesParts, KubernetesPlatform } from './kubernetes-platform.ts';
-import { invalidManifest, listForbidden, namespaceTooLarge, objectsTooLarge } from './obstacles.ts';
-import { hasUnreachableMembers, standbyReachesMore } from './standby-reachability.ts';
+import { hasUnreachableMembers, passiveReachesMore } from './passive-reachability.ts';
 
 export type ControllerOptions = Pick<RunnerOptions, 'connect'> & {
   readonly client: ListWatchClient & ObjectClient;
@@ -41,8 +41,8 @@ export type ControllerOptions = Pick<RunnerOptions, 'connect'> & {
   readonly copiesMax?: number;
   /** The heap for all caches; by default half of it. */
   readonly cacheBytesMax?: number | undefined;
-  /** Whether it only watches the members, while another replica has the lease. */
-  readonly isStandby?: boolean;
+  /** Whether it only watches the members, while another pod has the lease. */
+  readonly isPassive?: boolean;
 };
 
 /**
@@ -119,8 +119,8 @@ export class Controller {
     return [...this.#runners.values()].map(({ cluster }) => cluster);
   }
 
-  /** Whether this standby reaches the members, and the replica that writes their status does not. */
-  standbyReachesMore(): boolean {
+  /** Whether this passive pod reaches the members, and the pod that writes their status does not. */
+  passiveReachesMore(): boolean {
     const views = [...this.#caches.keys()].flatMap((key) => {
       const cluster = this.#caches.parsed(key);
       if (cluster === undefined) return [];
@@ -131,7 +131,7 @@ export class Controller {
       connections?.pingAll();
       return { cluster, streams: connections?.streams() ?? [] };
     });
-    return this.isSynced && standbyReachesMore(views, this.#options.clock.wallMs());
+    return this.isSynced && passiveReachesMore(views, this.#options.clock.wallMs());
   }
 
   phases(): readonly string[] {
@@ -141,7 +141,7 @@ export class Controller {
   /** Runs until the signal is aborted, then waits for the running passes to finish. */
   async run(signal: AbortSignal): Promise<void> {
     this.#caches.start(signal);
-    if (!this.#options.isStandby) this.#backups.start(signal);
+    if (!this.#options.isPassive) this.#backups.start(signal);
     if (!signal.aborted) await once(signal, 'abort');
     await Promise.all([this.#queue.close(), this.#backups.close()]);
     for (const runner of this.#runners.values()) runner.close();
@@ -166,9 +166,9 @@ export class Controller {
     const manifest = this.#caches.cluster(key);
     const unknown = this.#caches.unknownIn(namespace);
     const isLeaving = manifest === undefined || manifest.metadata?.deletionTimestamp !== undefined;
-    const { isStandby } = this.#options;
+    const { isPassive } = this.#options;
     const isKnown = !unknown.some(({ plural }) => plural === resources.etcdCluster.plural);
-    if (isLeaving && isKnown && !isStandby) {
+    if (isLeaving && isKnown && !isPassive) {
       await this.#releaseUsers(key, this.#partsIn(namespace));
     }
     if (manifest === undefined) {
@@ -178,10 +178,10 @@ export class Controller {
     }
     const tooLarge = objectsTooLarge(this.#caches.trimmedOf(key));
     const parsed = parseStored(manifest);
-    if (isStandby) {
+    if (isPassive) {
       if (parsed.kind === 'refused' || unknown.length > 0 || tooLarge)
         return BLOCKED_RETRY_MS.lasting;
-      return await this.#runnerOf(key, parsed.cluster).standBy(parsed.cluster);
+      return await this.#runnerOf(key, parsed.cluster).watchPassively(parsed.cluster);
     }
     if (parsed.kind === 'refused') return await this.#refuse(key, manifest, parsed.problems);
     if (unknown.some(({ isRefused }) => !isRefused)) return BLOCKED_RETRY_MS.passing;
@@ -196,16 +196,16 @@ export class Controller {
 
   /** Only reports the eviction: in the status, or in an event if the cluster itself is not cached. */
   async #passWithout(evicted: readonly Resource[], namespace: string, key: string) {
-    const { isStandby, events, mayAct } = this.#options;
-    const obstacle = namespaceTooLarge(namespace, evicted);
+    const { isPassive, events, mayAct } = this.#options;
+    const blocker = namespaceTooLarge(namespace, evicted);
     if (evicted.includes(resources.etcdCluster)) {
       const last = this.#runners.get(key)?.cluster;
-      const { reason, message } = obstacle;
+      const { reason, message } = blocker;
       if (last && mayAct()) await events.record(last, { type: 'Warning', reason, message });
       return this.#forget(key);
     }
     const cluster = this.#caches.parsed(key);
-    if (cluster && !isStandby) return await this.#runnerOf(key, cluster).block(cluster, obstacle);
+    if (cluster && !isPassive) return await this.#runnerOf(key, cluster).block(cluster, blocker);
     return this.#forget(key);
   }
 

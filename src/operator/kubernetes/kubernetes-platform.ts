@@ -9,7 +9,7 @@ import {
 import type { Action, EventNote, EventSubject, PlatformAction } from '../core/action.ts';
 import type { DeclaredAccess } from '../core/observed/users.ts';
 import { haltReasonOf } from '../core/state.ts';
-import type { Obstacle } from '../core/status.ts';
+import type { Blocker } from '../core/status.ts';
 import type { ReconcileSettings } from '../core/step.ts';
 import { dependsOnPolicies } from '../core/template/default-requests.ts';
 import { withClaimRefusal } from '../features/admission/io/admit-restore.ts';
@@ -31,12 +31,12 @@ import { PruneGuard } from '../kubernetes-client/prune-guard.ts';
 import { resources } from '../kubernetes-client/resources.ts';
 import type { MemberTarget } from '../member-client/member-connections.ts';
 import type { Platform, PlatformObserved, Revocable, Snapshot } from '../platform.ts';
+import { blockedByLeftovers } from './blockers.ts';
 import type { ClusterCaches } from './cluster-caches.ts';
 import type { CopyLimit } from './copy-limit.ts';
 import { KubernetesActions } from './kubernetes-actions.ts';
 import { findMissing } from './live-objects.ts';
 import { memberTargets, observeObjects } from './observe-kubernetes.ts';
-import { blockedByLeftovers } from './obstacles.ts';
 import { OtherWriters, secondOperator } from './other-writers.ts';
 import { isWorthWriting, type StoredStatus, writeStatus } from './status-writer.ts';
 
@@ -94,7 +94,7 @@ export class KubernetesPlatform implements Platform {
   }
 
   /** An object that the caches lack is looked up at the API server before it counts as missing. */
-  async observe(cluster: EtcdCluster): Promise<PlatformObserved | Obstacle> {
+  async observe(cluster: EtcdCluster): Promise<PlatformObserved | Blocker> {
     const { client, caches, backups, settings, clock } = this.#parts;
     const volumeAffinities = await this.#affinities.read(caches.objectsOf(cluster).volumeClaims);
     const reader = { client, cluster, image: settings.defaultImage, nowMs: clock.wallMs() };
@@ -119,10 +119,10 @@ export class KubernetesPlatform implements Platform {
         onRelabelled,
       });
       const found = caches.objectsOf(cluster);
-      const obstacle =
+      const blocker =
         blockedByLeftovers(cluster, found) ??
         (await claimStrayVolumes(reader, [...found.statefulSets, ...found.volumeClaims]));
-      if (obstacle !== undefined) return obstacle;
+      if (blocker !== undefined) return blocker;
     }
     // Taken first: a later one could lack objects that have not been looked up.
     const snapshot = this.snapshot(cluster, []);

@@ -53,7 +53,7 @@ class LeaseServer implements LeaseClient {
 
 const times = { leaseMs: 15_000, renewDeadlineMs: 10_000, retryMs: 2_000 };
 
-function replica(
+function operatorPod(
   identity: string,
   server: LeaseServer,
   clock: ManualClock,
@@ -88,25 +88,25 @@ async function pass(clock: ManualClock, ms: number): Promise<void> {
   }
 }
 
-test('the first takes the lease and keeps it, the second stands by', async () => {
+test('the first takes the lease and keeps it, the second is passive', async () => {
   const server = new LeaseServer();
   const clock = new ManualClock();
-  const a = replica('a', server, clock);
+  const a = operatorPod('a', server, clock);
   await turns();
-  const b = replica('b', server, clock);
+  const b = operatorPod('b', server, clock);
   await pass(clock, 60_000);
   assert.deepEqual([a.election.isLeading, b.election.isLeading], [true, false]);
   assert.equal(server.lease?.spec?.holderIdentity, 'a');
   assert.equal(server.lease?.spec?.leaseTransitions, 0);
 });
 
-test('a standby logs the holder once, however often the lease is renewed', async () => {
+test('a passive pod logs the holder once, however often the lease is renewed', async () => {
   const [server, clock] = [new LeaseServer(), new ManualClock()];
   const lines: unknown[] = [];
   const log: Log = { ...silentLog, info: (message, fields) => lines.push([message, fields]) };
-  replica('a', server, clock);
+  operatorPod('a', server, clock);
   await pass(clock, 500);
-  replica('b', server, clock, log);
+  operatorPod('b', server, clock, log);
   await pass(clock, 20_000);
   assert.deepEqual(lines, [
     ['another operator has the lease', { holder: 'a', lease: 'n/operator' }],
@@ -116,9 +116,9 @@ test('a standby logs the holder once, however often the lease is renewed', async
 test('a holder that cannot renew stops acting before another may begin', async () => {
   const server = new LeaseServer();
   const clock = new ManualClock();
-  const a = replica('a', server, clock);
+  const a = operatorPod('a', server, clock);
   await turns();
-  const b = replica('b', server, clock);
+  const b = operatorPod('b', server, clock);
   await pass(clock, 5_000);
   server.isDown = true;
   await pass(clock, 9_000);
@@ -135,7 +135,7 @@ test('a holder that cannot renew stops acting before another may begin', async (
 test('a late timer does not keep a holder acting', async () => {
   const server = new LeaseServer();
   const clock = new ManualClock();
-  const a = replica('a', server, clock);
+  const a = operatorPod('a', server, clock);
   await turns();
   assert.equal(a.election.isLeading, true);
   server.isDown = true;
@@ -146,7 +146,7 @@ test('a late timer does not keep a holder acting', async () => {
 test('a holder whose lease was taken is out at its next renewal', async () => {
   const server = new LeaseServer();
   const clock = new ManualClock();
-  const a = replica('a', server, clock);
+  const a = operatorPod('a', server, clock);
   await turns();
   assert.ok(server.lease?.spec !== undefined);
   server.lease = {
@@ -163,9 +163,9 @@ test('a holder whose lease was taken is out at its next renewal', async () => {
 test('a released lease is taken at once', async () => {
   const server = new LeaseServer();
   const clock = new ManualClock();
-  const a = replica('a', server, clock);
+  const a = operatorPod('a', server, clock);
   await turns();
-  const b = replica('b', server, clock);
+  const b = operatorPod('b', server, clock);
   await pass(clock, 4_000);
   a.abort.abort();
   await turns();
@@ -186,7 +186,7 @@ test('only an unchanged lease counts as abandoned, whatever its timestamps say',
       renewTime: '1970-01-01T00:00:00.000000Z',
     },
   };
-  const b = replica('b', server, clock);
+  const b = operatorPod('b', server, clock);
   await pass(clock, 14_000);
   assert.equal(b.election.isLeading, false, 'its renewal is ages ago by our clock');
   await pass(clock, 4_000);
@@ -224,12 +224,12 @@ test('an unanswered call neither blocks acquiring the lease nor loses it', async
   assert.equal(await held, 'aborted');
 });
 
-test('the holder yields to the standby that asks, which then keeps the lease for ten minutes', async () => {
+test('the holder yields to the passive pod that asks, which then keeps the lease for ten minutes', async () => {
   const [server, clock] = [new LeaseServer(), new ManualClock()];
-  const a = replica('a', server, clock);
+  const a = operatorPod('a', server, clock);
   await pass(clock, 500);
-  const bystander = replica('bystander', server, clock);
-  const b = replica('b', server, clock, silentLog, () => true);
+  const bystander = operatorPod('bystander', server, clock);
+  const b = operatorPod('b', server, clock, silentLog, () => true);
   await pass(clock, 4_000);
   assert.deepEqual([a.end(), b.election.isLeading], ['yielded', false]);
   await a.election.release();
@@ -238,7 +238,7 @@ test('the holder yields to the standby that asks, which then keeps the lease for
     [a, bystander, b].map(({ election }) => election.isLeading),
     [false, false, true],
   );
-  replica('a again', server, clock, silentLog, () => true);
+  operatorPod('a again', server, clock, silentLog, () => true);
   await pass(clock, 590_000);
   assert.deepEqual([b.end(), b.election.isLeading], [undefined, true]);
   await pass(clock, 15_000);

@@ -35,7 +35,7 @@ export type LeaderElectionOptions = {
   /** The holder gives up when it could not renew for this long; less than `leaseMs`. */
   readonly renewDeadlineMs: number;
   readonly retryMs: number;
-  /** Whether this replica, while it stands by, asks the holder for the lease. */
+  /** Whether this pod, while it is passive, asks the holder for the lease. */
   readonly asksForLease?: (() => boolean) | undefined;
 };
 
@@ -47,18 +47,18 @@ export const leaderElectionTimes = Object.freeze({
 
 export type LeaseEnd = 'lost' | 'aborted' | 'yielded';
 
-/** On the Lease: the standby that asks for it. Each renewal clears it. */
+/** On the Lease: the passive pod that asks for it. Each renewal clears it. */
 const successorNote = 'etcd-ts.dev/successor';
-/** A replica that got the lease by asking keeps it this long, which bounds any back and forth. */
+/** A pod that got the lease by asking keeps it this long, which bounds any back and forth. */
 const TENURE_MS_MIN = 600_000;
 
 /** The timeout for a release at shutdown; an unreleased lease simply expires. */
 const RELEASE_MS_MAX = 3_000;
 
 /**
- * One acting operator among several replicas, by a Lease object.
+ * One acting operator among several pods, by a Lease object.
  *
- * standby --acquired--> leading --not renewed in time, or taken--> lost (for ever: end the process)
+ * passive --acquired--> leading --not renewed in time, or taken--> lost (for ever: end the process)
  *
  * Clocks of different machines are never compared: a lease counts as abandoned when this process
  * has seen it unchanged for `leaseMs` of its own time. The holder measures its deadline from
@@ -82,7 +82,7 @@ export class LeaderElection {
     this.#log = log;
   }
 
-  /** Whether this replica may act now. It reads the clock, so late timers cannot extend a lease. */
+  /** Whether this pod may act now. It reads the clock, so late timers cannot extend a lease. */
   get isLeading(): boolean {
     return this.#isLeading && this.#sinceRenewalMs() < this.#options.renewDeadlineMs;
   }
@@ -141,7 +141,7 @@ export class LeaderElection {
     return 'aborted';
   }
 
-  /** Lets another replica take over at once instead of after the lease's duration. */
+  /** Lets another pod take over at once instead of after the lease's duration. */
   async release(): Promise<void> {
     if (!this.isLeading) return;
     this.#isLeading = false;
@@ -205,7 +205,7 @@ export class LeaderElection {
   #mayTake({ spec }: Lease): boolean {
     const holder = spec?.holderIdentity ?? '';
     if (holder === this.#options.identity) return true;
-    // Another replica has taken our lease, so there is nothing left to renew.
+    // Another pod has taken our lease, so there is nothing left to renew.
     if (this.#isLeading) {
       this.#isLeading = false;
       return false;

@@ -4,7 +4,7 @@ import type { LeaderElection, LeaseEnd } from './leader-election.ts';
  * Holds several leases together; an operator acts only while it has all of them. All operators
  * acquire them in the same order, and renew those they have while waiting for the next.
  *
- * The first lease elects a replica within an installation. The second elects one of the
+ * The first lease elects an operator pod within an installation. The second elects one of the
  * installations that manage the same clusters, which would otherwise change two members at once.
  */
 export class Leadership {

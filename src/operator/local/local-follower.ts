@@ -33,8 +33,8 @@ export class LocalFollower {
     if (this.#running === undefined) return undefined;
     const pod = this.#running.supervisor.observed();
     const report = pod.container.state === 'running' ? this.#report() : undefined;
-    const obstacle = report ? '' : lastExitReason(pod);
-    return { uid: name, hash: this.#running.hash, obstacle, report };
+    const blocker = report ? '' : lastExitReason(pod);
+    return { uid: name, hash: this.#running.hash, blocker, report };
   }
 
   async execute(cluster: EtcdCluster, action: FollowerAction): Promise<void> {

@@ -98,7 +98,7 @@ class Up {
   /** Why the edited manifest was rejected; empty if it was accepted. */
   #rejection = '';
   /** What the last pass refused or ignored. */
-  #obstacles: readonly string[] = [];
+  #blockers: readonly string[] = [];
   /** What was last said about each topic. */
   readonly #told = new Map<string, readonly string[]>();
 
@@ -200,7 +200,7 @@ class Up {
   #writeStatus(state: RunState): void {
     this.#state = state;
     try {
-      const unapplied = new Set([this.#rejection, ...this.#obstacles].filter((why) => why !== ''));
+      const unapplied = new Set([this.#rejection, ...this.#blockers].filter((why) => why !== ''));
       this.#statusFile.write(this.#local, state, [...unapplied]);
     } catch (error) {
       // Keep running: the members' own disks may still have space.
@@ -234,7 +234,7 @@ class Up {
   #show({ outcome, state, status: computed }: ReconcileResult): void {
     const status = this.#local.status ?? computed;
     const refused = outcome.then === 'fail' ? [outcome.message] : [];
-    this.#obstacles = [
+    this.#blockers = [
       ...refused,
       ...(status.warningDetails ?? [])
         .filter(

@@ -200,12 +200,12 @@ export class MemberClient {
     request: NoInfer<Q>,
     timeoutMs = CHANGE_TIMEOUT_MS,
   ): Promise<R> {
-    await this.#prove();
+    await this.#verifyIdentity();
     return await this.#call(method, request, timeoutMs);
   }
 
   /** Verifies the identity every time, because the address may have been reassigned. */
-  async #prove(): Promise<void> {
+  async #verifyIdentity(): Promise<void> {
     const expected = this.#expected();
     if (expected === undefined)
       throw new ForeignServerError('no member is expected at this address');

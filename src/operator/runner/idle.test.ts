@@ -5,7 +5,7 @@ import { BlockedBackoff } from './idle.ts';
 
 const down = { report: false, pod: { isReady: false } } as const;
 
-test('a cluster that stays blocked gets fewer passes, until its obstacle changes', () => {
+test('a cluster that stays blocked gets fewer passes, until its blocker changes', () => {
   const passes = new Passes({}, { 'main-0': {}, 'main-1': {}, 'main-2': down });
   const pace = new BlockedBackoff();
   const blocked = passes.after(0);

@@ -16,7 +16,7 @@ import { reconcileLimits } from '../core/limits.ts';
 import type { Observed } from '../core/observed.ts';
 import { remediesOf } from '../core/operations/remedy.ts';
 import type { ReconcileResult } from '../core/pass.ts';
-import { blockedStatus, type Obstacle } from '../core/status.ts';
+import { type Blocker, blockedStatus } from '../core/status.ts';
 import {
   type Context,
   type Executor,
@@ -153,9 +153,9 @@ export class Runner {
 
   /**
    * Keeps the streams to the members open, and resolves to the delay before the next call. The
-   * replica with the lease may die with a member's node, and its successor would notice too late.
+   * pod with the lease may die with a member's node, and its successor would notice too late.
    */
-  async standBy(stored: EtcdCluster): Promise<number | undefined> {
+  async watchPassively(stored: EtcdCluster): Promise<number | undefined> {
     await this.#prepare(stored);
     // Credentials matter only for a new stream, and the end of the old one causes a call.
     if (this.#snapshot && this.#follow() && this.connections.isStable) return undefined;
@@ -164,13 +164,13 @@ export class Runner {
   }
 
   /** Writes the status of a cluster that cannot be reconciled, and resolves to the retry delay. */
-  async block(cluster: EtcdCluster, obstacle: Obstacle): Promise<number> {
+  async block(cluster: EtcdCluster, blocker: Blocker): Promise<number> {
     const { platform, clock, settings } = this.#options;
-    const { reason, message, isPassing } = obstacle;
+    const { reason, message, isPassing } = blocker;
     const before = conditionIn(cluster.status, 'Progressing');
     this.cluster = cluster;
-    const remedies = isPassing ? undefined : remediesOf({ cluster, settings }, obstacle);
-    const status = blockedStatus(cluster, { ...obstacle, remedies }, clock.wallMs());
+    const remedies = isPassing ? undefined : remediesOf({ cluster, settings }, blocker);
+    const status = blockedStatus(cluster, { ...blocker, remedies }, clock.wallMs());
     const isWritten = await this.#writeStatus(status);
     if (isWritten && !isPassing && (before?.reason !== reason || before.message !== message)) {
       await platform.record(cluster, { type: 'Warning', reason, message });

@@ -174,7 +174,7 @@ step(
     const node = new ClusterNode(pod.spec?.nodeName ?? '');
     try {
       t.diagnostic(await leavesService(pod, () => node.losePower()));
-      assert.equal(await holder(), identity, 'the standby did not need the lease');
+      assert.equal(await holder(), identity, 'the passive pod did not need the lease');
       await writesGoOn();
     } finally {
       await node.start();

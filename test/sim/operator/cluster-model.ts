@@ -525,8 +525,8 @@ export class World {
 
   /** Whether the user has asked for a restore or a seed that replaces this cluster. */
   isGivenUp(): boolean {
-    const { isReseeded, isStandby } = this.replica.judge;
-    if (isReseeded || isStandby) return isReseeded;
+    const { isReseeded, isPassive } = this.replica.judge;
+    if (isReseeded || isPassive) return isReseeded;
     return this.cluster.spec.restore?.replaces === this.clusterId.toString(16);
   }
 

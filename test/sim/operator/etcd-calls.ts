@@ -53,7 +53,7 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
     })),
     ...world.replica.handlers(ownId),
     on(KV.Compact, () => {
-      if (world.replica.judge.isStandby) world.accuse('compacts a replica');
+      if (world.replica.judge.isPassive) world.accuse('compacts a replica');
       if (world.replica.isActive) fail('this cluster is a replica');
       store.compact();
     }),

@@ -31,8 +31,8 @@ export type OperatorOptions = Partial<Reach> & {
   readonly mishap?: (moment: Moment, call: string) => Mishap | undefined;
   /** Whether this pass sees the pods and nodes of the last one. */
   readonly isStale?: () => boolean;
-  /** Whether a second replica runs beside it, without the lease. */
-  readonly hasStandby?: boolean;
+  /** Whether a second operator pod runs beside it, without the lease. */
+  readonly hasPassivePod?: boolean;
   readonly fleet?: Fleet;
 };
 
@@ -52,7 +52,7 @@ export class Operator {
   readonly #world: World;
   readonly #options: OperatorOptions;
   #runner: Runner;
-  readonly #standby: Runner | undefined;
+  readonly #passive: Runner | undefined;
   #inFlight: LateWrite[] = [];
   #onKilled = (): void => {};
 
@@ -61,7 +61,7 @@ export class Operator {
     this.#options = options;
     world.isPeerPortClosed = options.loginKind?.endsWith('closed port') === true;
     this.#runner = this.#start();
-    this.#standby = options.hasStandby ? this.#start(true) : undefined;
+    this.#passive = options.hasPassivePod ? this.#start(true) : undefined;
   }
 
   /** The calls of the killed runner never return. */
@@ -81,7 +81,7 @@ export class Operator {
       await yieldToLoop();
     this.#drawFor('the end of a pass');
     this.#landAny();
-    await this.#standby?.standBy(this.#world.cluster);
+    await this.#passive?.watchPassively(this.#world.cluster);
   }
 
   /** Lands the writes whose time is up before the clock has advanced by `ms`. */
@@ -155,7 +155,7 @@ export class Operator {
   async notice(): Promise<void> {
     this.#world.look();
     this.#runner.changed();
-    this.#standby?.check();
+    this.#passive?.check();
     await yieldToLoop();
     this.#drawFor('the end of a check');
   }
@@ -172,19 +172,19 @@ export class Operator {
     throw new Error(`the cluster does not settle:\n${world.trace.slice(-20).join('\n')}`);
   }
 
-  #start(isStandby = false): Runner {
+  #start(isPassive = false): Runner {
     const world = this.#world;
     const { features, loginKind = 'password' } = this.#options;
     const isUnanswered = (member: string): boolean => {
       this.#drawFor(`the answer of ${member}`);
       return this.#options.isUnanswered?.(member) === true;
     };
-    const wire = isStandby ? this.#standbyWire() : this.#wire();
+    const wire = isPassive ? this.#passiveWire() : this.#wire();
     const platform = new WorldPlatform(world, wire);
     return new Runner(world.cluster, {
       ...{
         features,
-        isStandby,
+        isPassive,
         rests: true,
         settings: world.policies.settings,
         clock: world.clock,
@@ -207,7 +207,7 @@ export class Operator {
     });
   }
 
-  #standbyWire(): Wire {
+  #passiveWire(): Wire {
     const read = <T>(_: string, work: () => T) => Promise.resolve().then(work);
     const write = <T>(name: string, work: () => T) => {
       if (name !== 'mark-unready') this.#world.accuse(`writes without the lease: ${name}`);

@@ -2,22 +2,22 @@
 
 import assert from 'node:assert/strict';
 import type { Requester } from '../../../src/operator/core/operations/request.ts';
-import type { Chore, PlanInput, Reporter, Step } from '../../../src/operator/core/step.ts';
+import type { PlanInput, Reporter, Step, SubReconciler } from '../../../src/operator/core/step.ts';
 import type { Feature } from '../../../src/operator/feature.ts';
 
 export type Plant = (features: readonly Feature[]) => readonly Feature[];
 type Change = (input: PlanInput) => PlanInput;
 
 /** One step is shown a changed input. */
-export function misled(victim: Chore | Requester, change: Change): Plant {
+export function misled(victim: SubReconciler | Requester, change: Change): Plant {
   const mislead = <Result>(one: Step<Result>): Step<Result> => {
     if (one !== victim) return one;
     return { ...one, plan: (input) => one.plan(change(input)) };
   };
   return (features) =>
-    features.map(({ chores = [], requests = [], ...rest }) => ({
+    features.map(({ subReconcilers = [], requests = [], ...rest }) => ({
       ...rest,
-      chores: chores.map(mislead),
+      subReconcilers: subReconcilers.map(mislead),
       requests: requests.map(mislead),
     }));
 }
@@ -31,11 +31,11 @@ export function misjudging(feature: Feature, requester: Requester, change: Chang
     misled(requester, change)(features.map((one) => (one === feature ? deceived : one)));
 }
 
-export function without(victim: Chore | Requester): Plant {
+export function without(victim: SubReconciler | Requester): Plant {
   return (features) =>
-    features.map(({ chores = [], requests = [], ...rest }) => ({
+    features.map(({ subReconcilers = [], requests = [], ...rest }) => ({
       ...rest,
-      chores: chores.filter((one) => one !== victim),
+      subReconcilers: subReconcilers.filter((one) => one !== victim),
       requests: requests.filter((one) => one !== victim),
     }));
 }

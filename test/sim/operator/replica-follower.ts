@@ -44,8 +44,8 @@ export class Follower {
   get observed(): ObservedFollower | undefined {
     if (this.#deployment === undefined) return undefined;
     const { uid, hash } = this.#deployment;
-    const obstacle = this.#obstacle;
-    return { uid, hash, obstacle, report: obstacle ? undefined : this.#report };
+    const blocker = this.#blocker;
+    return { uid, hash, blocker, report: blocker ? undefined : this.#report };
   }
 
   /** Whether it has answered the operator for so long that no pass can have missed that. */
@@ -53,7 +53,7 @@ export class Follower {
     return this.observed?.report !== undefined && this.#ticks > 3;
   }
 
-  get #obstacle(): string {
+  get #blocker(): string {
     if (this.#world.clock.wallMs() < this.downUntilMs) return 'its node does not answer';
     const image = this.#deployment?.plan.image ?? '';
     return /mistyped|withdrawn|crashes|:v0\.3\./.test(image) ? `${image} does not run` : '';
@@ -78,7 +78,7 @@ export class Follower {
   tick(): void {
     const { replica } = this.#world;
     this.#ticks = this.observed?.report ? this.#ticks + 1 : 0;
-    if (this.#deployment === undefined || this.#obstacle) return;
+    if (this.#deployment === undefined || this.#blocker) return;
     const problem = this.#problemWith(this.#deployment.plan);
     const { stored, isSourceUp, source } = replica;
     this.#report = { problem };

@@ -55,14 +55,14 @@ export class ReplicaJudge {
   }
 
   /** Whether the cluster is a replica that has never taken a write. */
-  get isStandby(): boolean {
+  get isPassive(): boolean {
     return this.#world.replica.isActive && !this.#wasPromoted;
   }
 
   /** Whether the manifest asks for a new seed in the place of this cluster. */
   get isReseeded(): boolean {
     const { reseeds } = this.#world.cluster.spec.replica ?? {};
-    return reseeds === `${this.#id}-primary` || (reseeds === this.#id && this.isStandby);
+    return reseeds === `${this.#id}-primary` || (reseeds === this.#id && this.isPassive);
   }
 
   /** Whether `spec.replica` asks for something that may be refused, or has been. */
@@ -71,7 +71,7 @@ export class ReplicaJudge {
     const { replica: spec } = cluster.spec;
     if (spec === undefined) return false;
     if (replica.stored === undefined || this.isReseeded) return true;
-    const isAsked = this.isStandby && spec.promote?.clusterID === this.#id;
+    const isAsked = this.isPassive && spec.promote?.clusterID === this.#id;
     const value = isAsked ? promotionRequestId(spec.promote) : '';
     return this.#closed.has(value) || this.#objected === value;
   }
@@ -144,7 +144,7 @@ export class ReplicaJudge {
   judgeMember({ name, image, restore, bootstrap }: MemberPlan): void {
     const world = this.#world;
     const present = world.workloads.get(name);
-    if (image === oldImage && present?.image !== oldImage && this.isStandby && !restore)
+    if (image === oldImage && present?.image !== oldImage && this.isPassive && !restore)
       world.blame(`gives the replica's ${name} an image before 0.8`, 'formed');
     const seed = bootstrap.initialClusterState === 'new' ? seedOf(restore) : undefined;
     if (seed && !seed.replaces && !present && world.cluster.spec.replica?.promote)
@@ -161,7 +161,7 @@ export class ReplicaJudge {
       this.#promoted.delete(world.clusterId);
     const truths: Readonly<Record<string, boolean>> = {
       Primary: world.replica.stored === undefined,
-      Replica: this.isStandby,
+      Replica: this.isPassive,
       Promoting: world.replica.stored !== undefined,
       Promoted: this.#wasPromoted,
     };

@@ -178,7 +178,7 @@ class Run {
       isUnanswered: () => this.#isTroubled && this.#chance(5),
       mishap: (moment, call) => this.#mishap(moment, call),
       isStale: () => this.#isTroubled && this.#has.races && this.#chance(10),
-      hasStandby: this.#has.races,
+      hasPassivePod: this.#has.races,
     });
   }
 

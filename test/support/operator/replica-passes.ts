@@ -59,7 +59,7 @@ export class ReplicaPasses {
     for (const action of result.actions) {
       if (action.kind === 'stop-follower') this.follower = undefined;
       if (action.kind === 'run-follower')
-        this.follower = { uid: 'f', hash: action.hash, obstacle: '', report: { problem: '' } };
+        this.follower = { uid: 'f', hash: action.hash, blocker: '', report: { problem: '' } };
     }
     return result;
   }

@@ -17,7 +17,7 @@ type Getter = Pick<ReadTxn, 'get'>;
 type List = {
   readonly prefix: Uint8Array;
   readonly entries: LongEntry[];
-  /** The transaction that has changed the entries and not got them yet. */
+  /** The transaction that has unflushed changes of the entries. */
   changedIn: PointTxn | undefined;
 };
 

@@ -12,7 +12,7 @@ export function memberImage(
 ): string {
   const asked = askedImage(cluster, defaultImage, present);
   if (!hasUnsupportedTag(asked, defaultImage)) return asked;
-  // Until a member has told the role, only an old image that runs shows that this is no replica.
+  // Until a member has told the role, this counts as a replica unless an older image is running.
   const isUnknown = cluster.spec.replica !== undefined && replicaStatusOf(cluster) === undefined;
   const mayKnowRole =
     present === undefined

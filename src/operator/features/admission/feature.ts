@@ -3,11 +3,11 @@
 import type { Cause } from '../../api/conditions.ts';
 import { recentRefusals } from '../../core/observed/admission.ts';
 import { writesRefused } from '../../core/refusals.ts';
-import { chore, type PlanInput, proceed } from '../../core/step.ts';
+import { type PlanInput, proceed, subReconciler } from '../../core/step.ts';
 import type { Feature } from '../../feature.ts';
 import { recreateUnprovisioned } from './unprovisioned-volumes.ts';
 
-const reportRefusals = chore({ order: 'Last' }, ({ observed, nowMs }) => {
+const reportRefusals = subReconciler({ order: 'Last' }, ({ observed, nowMs }) => {
   const refused = recentRefusals(observed.refusedWrites, nowMs);
   return refused.length === 0 ? proceed : writesRefused(refused);
 });
@@ -24,7 +24,7 @@ function refusedPods({ state }: PlanInput): Cause | undefined {
 }
 
 export const admission: Feature = {
-  chores: [reportRefusals],
+  subReconcilers: [reportRefusals],
   requests: [recreateUnprovisioned],
   blocker: { plan: refusedPods },
 };

@@ -5,7 +5,7 @@ import { clusterOf } from '../../../../test/support/operator/operator-fixtures.t
 import { formed, run } from '../../../../test/support/operator/reconcile-rows.ts';
 import { type BackupReport, backupReportText } from '../../../base/reports/backup-report.ts';
 import { type EtcdBackup, readEtcdBackup } from '../../api/backup/etcd-backup.ts';
-import { backupStatus, loginObstacleOf } from './backup-status.ts';
+import { backupStatus, loginBlockerOf } from './backup-status.ts';
 
 const now = '2026-12-21T08:15:00Z';
 const destination = { s3: { bucket: 'bb' }, prefix: 'main' };
@@ -236,7 +236,7 @@ test('a backup of members without a quorum says why they do not answer, on one l
     'main-1': { pod: false },
   } as const;
   const { status } = run(clusterOf({}, formed), members, { leader: 0n, isConfirmed: false });
-  const noLogin = loginObstacleOf({ ...clusterOf({}), status });
+  const noLogin = loginBlockerOf({ ...clusterOf({}), status });
   const pod = ended(1, { failure: { at: 'cluster', message: 'no member answers: a\nb' } });
   assert.equal(
     backupStatus(backupOf({}), jobThat('Failed'), [pod], now, undefined, noLogin).conditions[0]

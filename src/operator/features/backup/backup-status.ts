@@ -59,7 +59,7 @@ export function statusWithoutJob(
 }
 
 /** Why a backup cannot log in to members that run; undefined if nothing is known against it. */
-export function loginObstacleOf({ status }: EtcdCluster): string | undefined {
+export function loginBlockerOf({ status }: EtcdCluster): string | undefined {
   if (status?.phase !== 'QuorumLost') return undefined;
   const names = status.members.filter(({ state }) => state === 'Unready').map(({ name }) => name);
   if (names.length === 0) return undefined;
@@ -191,8 +191,8 @@ function unfinished(
   if (failure !== undefined) {
     return { phase: 'Running', reason: 'TryingAgain', message: again(pods, failure) };
   }
-  const obstacle = last && podPendingReason(last);
-  if (obstacle !== undefined) return { phase: 'Pending', ...obstacle };
+  const blocker = last && podPendingReason(last);
+  if (blocker !== undefined) return { phase: 'Pending', ...blocker };
   // Keep the previous state between pods, and until the Job is marked finished.
   const before = conditionIn(backup.status, 'Complete');
   if (backup.status?.phase === 'Running' && before !== undefined) {

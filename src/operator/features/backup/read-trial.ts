@@ -50,12 +50,12 @@ export function readTrial(
     return { ...facts, state: 'running', message, mayLackRequests };
   }
   const last = pods.at(-1);
-  const obstacle =
+  const blocker =
     last && !containerOf(last)?.state?.terminated ? podPendingReason(last) : undefined;
   const failure = cause && `an attempt failed and will be retried: ${cause}`;
   if (failure && pods.some(hasGivenUp) && ageMs >= RETRIES_MS)
     return { ...facts, state: 'failed', message: failure };
-  return { ...facts, state: 'running', message: obstacle?.message ?? failure ?? '' };
+  return { ...facts, state: 'running', message: blocker?.message ?? failure ?? '' };
 }
 
 /** Whether the restore has ended with an error of its own, and not by a signal or an eviction. */

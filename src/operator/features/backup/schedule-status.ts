@@ -46,7 +46,7 @@ export function scheduleStatus(
   const streaming = stream && lasting(schedule, stream.verdict, now);
   const isStreamBroken = streaming !== undefined && hasFailed(streaming);
   const isScheduled = ofCronJob.reason === 'Scheduled' && !isStreamBroken;
-  const verdict = (isScheduled ? backupObstacle(schedule, backups) : undefined) ?? ofCronJob;
+  const verdict = (isScheduled ? backupBlocker(schedule, backups) : undefined) ?? ofCronJob;
   const ready = verdict.status === 'True' && isStreamBroken ? streaming : verdict;
   const continuous = stream && (stream.coverage ?? status?.continuous);
   const last = backups.findLast((one) => one.status?.phase === 'Completed' && one.status.savedTime);
@@ -76,7 +76,7 @@ const accidents = ['ClusterFailed', 'JobDeleted', 'ResultLost'];
 const missingParts = ['Unschedulable', 'CreateContainerConfigError'];
 
 /** Says so if the newest backup with the present settings shows that they do not work. */
-function backupObstacle(
+function backupBlocker(
   schedule: EtcdBackupSchedule,
   backups: readonly EtcdBackup[],
 ): ReadyCondition | undefined {
@@ -179,8 +179,8 @@ export function unresponsiveStream(
   const { state, lastState } = containerOf(pod) ?? {};
   const ended = state?.running ? undefined : (state?.terminated ?? lastState?.terminated);
   if (ended !== undefined) return failedStream(ended);
-  const obstacle = podPendingReason(pod);
-  if (obstacle !== undefined) return stoppedStream(obstacle.reason, obstacle.message);
+  const blocker = podPendingReason(pod);
+  if (blocker !== undefined) return stoppedStream(blocker.reason, blocker.message);
   const { name, creationTimestamp } = pod.metadata ?? {};
   const ageMs = nowMs - new Date(creationTimestamp ?? nowMs).getTime();
   if (ageMs < STREAM_START_MS) return startingStream('waiting for the pod');

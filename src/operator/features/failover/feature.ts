@@ -1,6 +1,6 @@
 import { isoSeconds } from '../../api/conditions.ts';
 import type { FailoverStatus } from '../../api/etcd-cluster.ts';
-import { chore, type PlanInput, type Reporter } from '../../core/step.ts';
+import { type PlanInput, type Reporter, subReconciler } from '../../core/step.ts';
 import type { Feature } from '../../feature.ts';
 import { planFailover } from './forget-dead-leader.ts';
 import { FailoverIo } from './io/failover-io.ts';
@@ -26,10 +26,10 @@ function failoverStatus({ cluster, observed }: PlanInput): FailoverStatus | unde
   };
 }
 
-const forgetDeadLeader = chore({ order: 'First', goesFirst: true }, planFailover);
+const forgetDeadLeader = subReconciler({ order: 'First', goesFirst: true }, planFailover);
 
 export const failover: Feature = {
-  chores: [forgetDeadLeader],
+  subReconcilers: [forgetDeadLeader],
   reports: [report],
   io: (context) => new FailoverIo(context),
 };

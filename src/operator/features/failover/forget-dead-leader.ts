@@ -6,11 +6,11 @@ import { type ListedMember, newestList, reportsIn } from '../../core/observed.ts
 import { haltReasonOf, quorumOf } from '../../core/state.ts';
 import {
   act,
-  type ChoreOutcome,
   type Decision,
   pauseUntil,
   proceed,
   type StepInput,
+  type SubReconcilerOutcome,
 } from '../../core/step.ts';
 import { chooseCandidate, examineLeader } from './evidence.ts';
 import { failoverBounds, failoverDelayMs } from './rate-limit.ts';
@@ -44,7 +44,7 @@ const heartbeatMsDefault = 100;
  * itself the moment a stream breaks, without asking members that may not answer. Acts only when a
  * quorum of voters survives and still follows that leader in that term.
  */
-export function planFailover(input: StepInput): ChoreOutcome {
+export function planFailover(input: StepInput): SubReconcilerOutcome {
   const { cluster, observed, nowMs, settings } = input;
   if (!cluster.spec.fastFailover.enabled || !settings.fastFailover) return proceed;
   // A restore stops the members deliberately.

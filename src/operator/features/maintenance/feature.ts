@@ -73,7 +73,7 @@ function defragmentedTime(
 }
 
 export const maintenance: Feature = {
-  chores: [reclaimSpace],
+  subReconcilers: [reclaimSpace],
   requests: [defragment, refuseWindows],
   reports: [report],
   io: maintenanceIo,

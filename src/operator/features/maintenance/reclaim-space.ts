@@ -4,7 +4,7 @@ import { type Action, event } from '../../core/action.ts';
 import { alarmsOf } from '../../core/alarms.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { type ClusterState, type MemberState, membersToCall } from '../../core/state.ts';
-import { act, chore, type PlanInput, pauseUntil, proceed } from '../../core/step.ts';
+import { act, type PlanInput, pauseUntil, proceed, subReconciler } from '../../core/step.ts';
 import { usedShareMax } from '../../core/template/volume-quota.ts';
 import { defaultQuotaBytes } from '../../resources/store-quota.ts';
 
@@ -14,7 +14,7 @@ import { defaultQuotaBytes } from '../../resources/store-quota.ts';
  * that all members have applied. No revision is compacted twice, so if that is not enough, later
  * steps still run and may grow the volumes.
  */
-export const reclaimSpace = chore({ needs: ['quorum', 'login'] }, (input) => {
+export const reclaimSpace = subReconciler({ needs: ['quorum', 'login'] }, (input) => {
   const { cluster, state, nowMs } = input;
   if (!isDisarmedByOperator(input)) return proceed;
   const alarms = alarmsOf(state);

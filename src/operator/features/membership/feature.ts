@@ -196,7 +196,7 @@ function causeOf({ verdict, outage, report }: MemberState): Pick<MemberStatus, '
 }
 
 export const membership: Feature = {
-  chores: [ensureServices, ensureDisruptionBudget, resetReplicas],
+  subReconcilers: [ensureServices, ensureDisruptionBudget, resetReplicas],
   requests: [
     restartBootstrap,
     bootstrapMembers,

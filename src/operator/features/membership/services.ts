@@ -2,7 +2,7 @@ import type { KubernetesObject, V1Service } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { planObjects } from '../../core/apply-objects.ts';
 import { isHealthy, isInMemory, managedMembers, voters } from '../../core/state.ts';
-import { chore, type PlanInput, proceed } from '../../core/step.ts';
+import { type PlanInput, proceed, subReconciler } from '../../core/step.ts';
 import { annotationKeys, childMetadata, memberSelector } from '../../resources/labels.ts';
 import { clientServiceName, peerServiceName, ports } from '../../resources/names.ts';
 import { hasStartedEmpty } from '../network/started-empty.ts';
@@ -11,7 +11,7 @@ import { disruptionBudget } from './disruption-budget.ts';
 import { memberPodSelector } from './pod-selector.ts';
 
 /** Creates both services before any member, because pods find each other by the peer service. */
-export const ensureServices = chore({ order: 'Network', goesFirst: true }, (input) => {
+export const ensureServices = subReconciler({ order: 'Network', goesFirst: true }, (input) => {
   const { cluster, state } = input;
   const services: KubernetesObject[] = [
     peerService(cluster, hasStartedEmpty(input)),
@@ -24,23 +24,26 @@ export const ensureServices = chore({ order: 'Network', goesFirst: true }, (inpu
  * Sizes the budget for the larger of the current voters and the wanted size, so that an eviction
  * during scaling cannot break either quorum.
  */
-export const ensureDisruptionBudget = chore({ order: 'Objects', goesFirst: true }, (input) => {
-  const { cluster, observed, state } = input;
-  // A recreated cluster may have more voters than its size, as in the middle of a move.
-  const adopted = state.members.filter(
-    ({ volume }) => volume?.origin && !observed.workloads.length,
-  );
-  // Without a confirmed list the present budget stands: it may be protecting the last survivors.
-  const isUnsure = state.hasFormed && state.list === undefined;
-  if (isUnsure && hasBudget(input) && adopted.length <= cluster.spec.size) return proceed;
-  // A healthy learner is about to vote, and the budget must be ready for that.
-  const isGrowing = managedMembers(state).some((one) => one.isLearner && isHealthy(one));
-  // All founders vote, also if the size was lowered meanwhile.
-  const { length } = state.hasFormed ? voters(state) : observed.workloads;
-  const count = Math.max(cluster.spec.size, length + Number(isGrowing), adopted.length);
-  const budget = disruptionBudget(cluster, blocksDrains(input) ? 'all' : count);
-  return planObjects(input, [budget], 'DisruptionBudgetApplied');
-});
+export const ensureDisruptionBudget = subReconciler(
+  { order: 'Objects', goesFirst: true },
+  (input) => {
+    const { cluster, observed, state } = input;
+    // A recreated cluster may have more voters than its size, as in the middle of a move.
+    const adopted = state.members.filter(
+      ({ volume }) => volume?.origin && !observed.workloads.length,
+    );
+    // Without a confirmed list the present budget stands: it may be protecting the last survivors.
+    const isUnsure = state.hasFormed && state.list === undefined;
+    if (isUnsure && hasBudget(input) && adopted.length <= cluster.spec.size) return proceed;
+    // A healthy learner is about to vote, and the budget must be ready for that.
+    const isGrowing = managedMembers(state).some((one) => one.isLearner && isHealthy(one));
+    // All founders vote, also if the size was lowered meanwhile.
+    const { length } = state.hasFormed ? voters(state) : observed.workloads;
+    const count = Math.max(cluster.spec.size, length + Number(isGrowing), adopted.length);
+    const budget = disruptionBudget(cluster, blocksDrains(input) ? 'all' : count);
+    return planObjects(input, [budget], 'DisruptionBudgetApplied');
+  },
+);
 
 function hasBudget({ observed }: PlanInput): boolean {
   return observed.objects.some(({ kind }) => kind === 'PodDisruptionBudget');

@@ -13,11 +13,11 @@ import { isStuckTerminating } from '../../core/pod-state.ts';
 import { keptMembers } from '../../core/state.ts';
 import {
   act,
-  chore,
   meetsPreconditions,
   type PlanInput,
   proceed,
   type StepOutcome,
+  subReconciler,
   waitFor,
 } from '../../core/step.ts';
 import { retention } from '../storage/retention.ts';
@@ -50,7 +50,7 @@ export const recreateWorkloads = requester({}, (input) =>
  * Resets a manually scaled workload to one replica: zero is a missing member, and two would share a
  * disk. This needs no quorum, because the quorum may depend on that member.
  */
-export const resetReplicas = chore({ order: 'Pods', goesFirst: true }, ({ state }) => {
+export const resetReplicas = subReconciler({ order: 'Pods', goesFirst: true }, ({ state }) => {
   const actions = keptMembers(state).flatMap(({ workload }): Action[] => {
     if (workload === undefined || workload.replicas === 1 || workload.isBeingDeleted) return [];
     const message = `StatefulSet ${workload.name} was manually scaled to ${workload.replicas}; reverted to 1 replica`;

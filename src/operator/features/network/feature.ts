@@ -7,6 +7,6 @@ import { unreachablePeers } from './unreachable-peers.ts';
 
 export const network: Feature = {
   prepare: withPolicyRefusal,
-  chores: [ensureNetworkPolicy, followDefaultPolicy],
+  subReconcilers: [ensureNetworkPolicy, followDefaultPolicy],
   reports: [unprotectedService, admittedClients, blockedBuckets, unreachablePeers],
 };

@@ -2,7 +2,7 @@ import { type Action, event } from '../../core/action.ts';
 import { planObjects } from '../../core/apply-objects.ts';
 import type { ObservedObject } from '../../core/observed.ts';
 import { isBackingOff } from '../../core/refusals.ts';
-import { act, chore, type Decision, type PlanInput, proceed } from '../../core/step.ts';
+import { act, type Decision, type PlanInput, proceed, subReconciler } from '../../core/step.ts';
 import { defaultPolicy, presentDefault, wantedDefault } from './default-policy.ts';
 import { networkPolicy, subjects } from './network-policy.ts';
 
@@ -10,7 +10,7 @@ import { networkPolicy, subjects } from './network-policy.ts';
 const RETRY_MS = 300_000;
 
 /** Creates the policies before any member, and deletes those that the manifest no longer asks for. */
-export const ensureNetworkPolicy = chore({ order: 'Network', goesFirst: true }, (input) => {
+export const ensureNetworkPolicy = subReconciler({ order: 'Network', goesFirst: true }, (input) => {
   const { cluster, observed } = input;
   const { operatorNamespace } = input.settings;
   if (cluster.spec.networkPolicy?.enabled === true && operatorNamespace !== undefined) {
@@ -28,7 +28,7 @@ export const ensureNetworkPolicy = chore({ order: 'Network', goesFirst: true }, 
 });
 
 /** Keeps the default policy up to date. No manifest has asked for it, so nothing waits for it. */
-export const followDefaultPolicy = chore({ isUnreported: true }, (input) => {
+export const followDefaultPolicy = subReconciler({ isUnreported: true }, (input) => {
   const { cluster, observed, policyRefusal, nowMs } = input;
   if (wantedDefault(input) !== 'none') {
     const isResting = policyRefusal && nowMs - policyRefusal.atMs < RETRY_MS;

@@ -84,7 +84,7 @@ function describeMinority(input: PlanInput): string | undefined {
 function isWaiting({ nowMs }: PlanInput, { pod, verdict, report }: MemberState): boolean {
   if (pod?.container.state !== 'running' || pod.isBeingDeleted) return false;
   if (verdict.state === 'Healthy' || report?.isLoading) return false;
-  // An update takes any member that does not come up for hung.
+  // During an update, `Hang` may only mean that the member is unreachable.
   if ((verdict.cause ?? 'Hang') !== 'Hang') return false;
   return nowMs - Math.max(pod.container.startedMs, verdict.sinceMs) >= APART_MS;
 }

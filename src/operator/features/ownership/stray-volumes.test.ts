@@ -31,7 +31,7 @@ function volume(
 function planned(found: Partial<StrayVolumes>, cluster = main): string {
   const plan = planStrayVolumes(cluster, { claims: [], volumes: [], ...found });
   return plan?.kind === 'ask'
-    ? (plan.obstacle.remedies?.[0]?.command ?? '')
+    ? (plan.blocker.remedies?.[0]?.command ?? '')
     : (plan?.kind ?? 'start');
 }
 
@@ -132,7 +132,7 @@ function outcome(found: Partial<StrayVolumes>, cluster = main): readonly string[
   for (;;) {
     const plan = planStrayVolumes(cluster, { volumes: [], ...found, claims });
     if (plan?.kind === 'ask')
-      return (plan.obstacle.remedies ?? []).map(({ command }) => command.replace(/.*dev\//, ''));
+      return (plan.blocker.remedies ?? []).map(({ command }) => command.replace(/.*dev\//, ''));
     if (plan === undefined) break;
     assert.ok(plan.kind === 'label');
     const { name, labels } = plan.claim.metadata ?? {};

@@ -3,7 +3,7 @@ import type { Suggestion } from '../../api/cluster/remedies.ts';
 import { withRemedies } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { isInMemory } from '../../core/state.ts';
-import type { Obstacle } from '../../core/status.ts';
+import type { Blocker } from '../../core/status.ts';
 import { annotationKeys, labelKeys } from '../../resources/labels.ts';
 import { dataVolumeName, maybeOrdinal } from '../../resources/names.ts';
 import { kubectlAdvice } from '../../resources/pod-settings.ts';
@@ -40,7 +40,7 @@ export type StrayVolumes = {
 export type StrayPlan =
   | { readonly kind: 'create' | 'label'; readonly claim: Claim }
   | { readonly kind: 'read'; readonly claims: readonly Claim[] }
-  | { readonly kind: 'ask'; readonly obstacle: Obstacle };
+  | { readonly kind: 'ask'; readonly blocker: Blocker };
 
 /** Stands for the UID of the earlier cluster where no label has it. */
 const unknownOrigin = 'unknown';
@@ -280,11 +280,11 @@ function askToUse(cluster: EtcdCluster, which: string, using: Suggestion): Stray
 }
 
 function ask(message: string, suggestions: readonly Suggestion[]): StrayPlan {
-  const obstacle = withRemedies(
+  const blocker = withRemedies(
     { reason: 'VolumesFound', message, isPassing: false },
     ...suggestions,
   );
-  return { kind: 'ask', obstacle };
+  return { kind: 'ask', blocker };
 }
 
 function labelOf({ metadata }: Claim, key: keyof typeof labelKeys) {

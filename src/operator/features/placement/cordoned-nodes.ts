@@ -24,7 +24,7 @@ function isCordoned(input: PlanInput, node: ObservedNode): boolean {
 }
 
 /** Why the field can have no effect; undefined if it can. */
-function obstacleOf(input: PlanInput): string | undefined {
+function blockerOf(input: PlanInput): string | undefined {
   if (input.observed.nodes === undefined) return 'the operator cannot read Nodes';
   // A successor could land on a cordoned node, and so could the next.
   const taints = [{ key: cordonKey, effect: 'NoSchedule' }];
@@ -36,7 +36,7 @@ function obstacleOf(input: PlanInput): string | undefined {
 function movesMembers(input: PlanInput): boolean {
   const { cluster, state } = input;
   if (cluster.spec.placement.moveOffCordonedNodes !== true) return false;
-  return state.hasFormed && !state.members.some(({ old }) => old) && !obstacleOf(input);
+  return state.hasFormed && !state.members.some(({ old }) => old) && !blockerOf(input);
 }
 
 /**
@@ -109,9 +109,9 @@ export const leaveCordonedNodes = requester({ order: 'Leaving', needs: ['quorum'
 /** Without the field, names the members that a drain strands. One annotation moves one of them. */
 export function cordonReport(input: PlanInput): Required<Pick<Report, 'warnings' | 'remedies'>> {
   const { cluster, state, settings } = input;
-  const obstacle = cluster.spec.placement.moveOffCordonedNodes && obstacleOf(input);
-  const unmet = obstacle
-    ? warn('CannotLeaveCordonedNodes', `${field} has no effect, because ${obstacle}`)
+  const blocker = cluster.spec.placement.moveOffCordonedNodes && blockerOf(input);
+  const unmet = blocker
+    ? warn('CannotLeaveCordonedNodes', `${field} has no effect, because ${blocker}`)
     : [];
   if (!meetsPreconditions(input, 'quorum') || movesMembers(input))
     return { warnings: unmet, remedies: [] };

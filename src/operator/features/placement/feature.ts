@@ -8,7 +8,7 @@ import { forMember } from '../../core/operations/remedy.ts';
 import { hasBegun, operationsIn } from '../../core/operations/request.ts';
 import { isCordonedOrTainted } from '../../core/scheduling.ts';
 import { hasQuorum, isHealthy, isServing, type MemberState, voters } from '../../core/state.ts';
-import { chore, type PlanInput, proceed, type Reporter } from '../../core/step.ts';
+import { type PlanInput, proceed, type Reporter, subReconciler } from '../../core/step.ts';
 import { withRunningSettings } from '../../core/template/last-good.ts';
 import type { Feature } from '../../feature.ts';
 import { cordonReport, leaveCordonedNodes } from './cordoned-nodes.ts';
@@ -116,25 +116,28 @@ function tolerance(
 }
 
 /** Moves the leadership off a node that is about to be drained, before its pod is evicted. */
-const transferLeaderOnCordon = chore({ needs: ['quorum', 'login'], goesFirst: true }, (input) => {
-  const { cluster, observed, state } = input;
-  const isOnCordonedNode = ({ pod }: MemberState): boolean => {
-    const node = observed.nodes?.get(pod?.nodeName ?? '');
-    return node !== undefined && isCordonedOrTainted(input, node);
-  };
-  const { leader } = state;
-  if (leader === undefined || !isOnCordonedNode(leader)) return proceed;
-  // A member that is about to be disturbed would only hand the leadership back.
-  const named = operationsIn(cluster.status).map(({ member }) => member);
-  const members = state.members.filter(
-    (one) => one.isUpdated && !named.includes(one.name) && !isOnCordonedNode(one),
-  );
-  const handOver = planLeaderTransfer({ ...state, members }, leader, 'LeavingNode');
-  return handOver.then === 'act' ? handOver : proceed;
-});
+const transferLeaderOnCordon = subReconciler(
+  { needs: ['quorum', 'login'], goesFirst: true },
+  (input) => {
+    const { cluster, observed, state } = input;
+    const isOnCordonedNode = ({ pod }: MemberState): boolean => {
+      const node = observed.nodes?.get(pod?.nodeName ?? '');
+      return node !== undefined && isCordonedOrTainted(input, node);
+    };
+    const { leader } = state;
+    if (leader === undefined || !isOnCordonedNode(leader)) return proceed;
+    // A member that is about to be disturbed would only hand the leadership back.
+    const named = operationsIn(cluster.status).map(({ member }) => member);
+    const members = state.members.filter(
+      (one) => one.isUpdated && !named.includes(one.name) && !isOnCordonedNode(one),
+    );
+    const handOver = planLeaderTransfer({ ...state, members }, leader, 'LeavingNode');
+    return handOver.then === 'act' ? handOver : proceed;
+  },
+);
 
 export const placement: Feature = {
-  chores: [transferLeaderOnCordon],
+  subReconcilers: [transferLeaderOnCordon],
   requests: [rebuildStranded, leaveCordonedNodes, rebalance],
   reports: [report],
 };

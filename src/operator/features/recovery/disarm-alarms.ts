@@ -1,7 +1,7 @@
 import { type Action, event } from '../../core/action.ts';
 import { corruptAlarmsOf } from '../../core/alarms.ts';
 import { membersToCall, voters } from '../../core/state.ts';
-import { act, chore, proceed } from '../../core/step.ts';
+import { act, proceed, subReconciler } from '../../core/step.ts';
 
 declare module '../../core/action.ts' {
   interface FeatureActions {
@@ -14,7 +14,7 @@ declare module '../../core/action.ts' {
  * Disarms a CORRUPT alarm, which blocks the whole cluster, once its member has left or the
  * comparison of all stores shows that it names the wrong member.
  */
-export const disarmAlarms = chore({ needs: ['quorum'], goesFirst: true }, ({ state }) => {
+export const disarmAlarms = subReconciler({ needs: ['quorum'], goesFirst: true }, ({ state }) => {
   const members = voters(state);
   // The alarm must stay while clients could still read the differing store.
   if (members.some(({ report }) => report?.store === 'alone')) return proceed;

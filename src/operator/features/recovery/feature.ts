@@ -162,7 +162,7 @@ function costOf(input: PlanInput, loss: DataLossStatus): Cause {
 }
 
 export const recovery: Feature = {
-  chores: [disarmAlarms, deleteExpiredVolume],
+  subReconcilers: [disarmAlarms, deleteExpiredVolume],
   requests: [recoverQuorum, rebuildFailed, awaitSurvivors],
   reports: [report],
   io: ({ members }) => ({

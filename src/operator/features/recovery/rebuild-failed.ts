@@ -5,7 +5,7 @@ import { rebuildMember } from '../../core/operations/replace-member.ts';
 import { requester } from '../../core/operations/request.ts';
 import { awaitsRestart, isCrashLooping, lastExitReason } from '../../core/pod-state.ts';
 import { isLost, type MemberState, managedMembers, voters } from '../../core/state.ts';
-import { act, chore, type PlanInput, proceed } from '../../core/step.ts';
+import { act, type PlanInput, proceed, subReconciler } from '../../core/step.ts';
 
 /** Replaces a member whose data is lost or unusable by one with a new ID on a new disk. */
 export const rebuildFailed = requester({ order: 'Data', needs: ['quorum'] }, (input) =>
@@ -18,7 +18,7 @@ export const rebuildFailed = requester({ order: 'Data', needs: ['quorum'] }, (in
 );
 
 /** Deletes a kept claim that has expired. It waits until every member is healthy. */
-export const deleteExpiredVolume = chore(
+export const deleteExpiredVolume = subReconciler(
   { order: 'Volumes', needs: ['quorum'] },
   ({ cluster, observed, state, nowMs }) => {
     if (healthyCount(voters(state)) < Math.max(cluster.spec.size, voters(state).length))

@@ -59,11 +59,11 @@ function troubleOf(input: PlanInput, record: ReplicaRecord): Cause | undefined {
   const { follower, refusedWrites = [] } = observed;
   const isLate = nowMs - record.completeMs > lagMsMax;
   if (record.reportMs > 0 && !isLate) return undefined;
-  const obstacle =
-    refusedWrites.find(({ what }) => what === startingFollower)?.why ?? follower?.obstacle;
+  const blocker =
+    refusedWrites.find(({ what }) => what === startingFollower)?.why ?? follower?.blocker;
   const isHeard = nowMs - record.reportMs <= lagMsMax;
-  if (obstacle) {
-    const message = `the follower does not run: ${obstacle}`;
+  if (blocker) {
+    const message = `the follower does not run: ${blocker}`;
     return withRemedies({ reason: 'FollowerFailing', message }, ...problemRemedies(input, ''));
   }
   const told = [follower?.report, isHeard ? record : undefined].find((one) => one?.problem);

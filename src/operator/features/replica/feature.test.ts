@@ -262,9 +262,9 @@ test('a put at the former source is reported until the field is removed', () => 
   };
   cluster.settled();
   assert.deepEqual(reasons({ formerSource: 'gone' }), []);
-  cluster.follower &&= { ...cluster.follower, obstacle: 'no such Secret' };
+  cluster.follower &&= { ...cluster.follower, blocker: 'no such Secret' };
   assert.deepEqual(reasons({}), ['SourceNotWatched']);
-  cluster.follower &&= { ...cluster.follower, obstacle: '' };
+  cluster.follower &&= { ...cluster.follower, blocker: '' };
   assert.deepEqual(reasons({ formerSource: 'runs' }), ['SourceStillRuns']);
   assert.deepEqual(reasons({ formerSource: 'refuses' }), ['SourceStillRuns']);
   assert.match(cluster.pass().status.warnings.join(), /refuses the follower's credentials/);

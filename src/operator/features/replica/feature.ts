@@ -119,8 +119,8 @@ function warningsOf(input: PlanInput, status: ReplicaStatus) {
           }
         : undefined,
     SourceNotWatched:
-      role === 'Promoted' && observed.follower?.obstacle
-        ? `nothing checks the former source for writes, because the follower does not run: ${observed.follower.obstacle}`
+      role === 'Promoted' && observed.follower?.blocker
+        ? `nothing checks the former source for writes, because the follower does not run: ${observed.follower.blocker}`
         : undefined,
     PromotionNotInSpec:
       role === 'Promoted' && named === undefined
@@ -167,7 +167,7 @@ function notices({ cluster }: PlanInput, { role, promotion }: ReplicaStatus): re
 }
 
 export const replica: Feature = {
-  chores: [ensureFollower],
+  subReconcilers: [ensureFollower],
   requests: [promote, refuseForReplica],
   blocker: { plan: failedSeed },
   reports: [report],

@@ -4,14 +4,14 @@ import { needsRootLogin, rootSecret } from '../../api/cluster/users.ts';
 import { event } from '../../core/action.ts';
 import { formedClusterId } from '../../core/active-restore.ts';
 import { isBackingOff } from '../../core/refusals.ts';
-import { act, chore, type PlanInput, proceed } from '../../core/step.ts';
+import { act, type PlanInput, proceed, subReconciler } from '../../core/step.ts';
 import { isRollingOut, lastGoodOf } from '../../core/template/last-good.ts';
 import { contentHash } from '../../resources/content-hash.ts';
 import { type FollowerPlan, startingFollower } from './observed.ts';
 import { roleOf } from './role.ts';
 
 /** It needs no quorum: the follower waits for one by itself, and two may run at once. */
-export const ensureFollower = chore({ order: 'Last' }, (input) => {
+export const ensureFollower = subReconciler({ order: 'Last' }, (input) => {
   const { cluster, observed } = input;
   const present = observed.follower;
   const follower = followerPlan(input);

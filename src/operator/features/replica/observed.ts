@@ -95,7 +95,7 @@ export type ObservedFollower = {
   /** The hash of its plan; '' if it must be written again. */
   readonly hash: string;
   /** Why its process does not run or answer; '' if it does, or is only starting. */
-  readonly obstacle: string;
+  readonly blocker: string;
   readonly report: FollowerReport | undefined;
 };
 

@@ -117,7 +117,7 @@ test('a forced promotion needs no follower', () => {
   const replica = new ReplicaPasses().settled().ask(forced);
   replica.follower = replica.follower && {
     ...replica.follower,
-    obstacle: 'no node',
+    blocker: 'no node',
     report: undefined,
   };
   assert.deepEqual(kindsOf(replica.pass()), ['request-promotion'], 'it still reports');

@@ -60,7 +60,7 @@ export function requestStatus(input: PlanInput): PromotionStatus | undefined {
   const { record } = observedRole(input) ?? {};
   const { reason, message } =
     (promote.force
-      ? (objectionTo(request, record, before) ?? obstacleOf(input, promote))
+      ? (objectionTo(request, record, before) ?? blockerOf(input, promote))
       : // An open request may still promote, so it counts as refused only once the replica says so.
         (storedRequest(record, request) ?? before)) ?? {};
   return { request, requestTime, ...(reason && { reason, message }) };
@@ -77,7 +77,7 @@ function objectionTo(value: string, record: ReplicaRecord | undefined, before?: 
 }
 
 /** What the operator can tell without the source. */
-function obstacleOf(input: PlanInput, promote: Promote): Refusal | undefined {
+function blockerOf(input: PlanInput, promote: Promote): Refusal | undefined {
   const { restore } = input.cluster.spec;
   if (restore?.replaces !== promote.clusterID) return undefined;
   const message =
@@ -141,7 +141,7 @@ function planPromotion(input: PlanInput, asked: Promote, withdrawal: Suggestion)
 function ownRefusal(input: PlanInput, asked: Promote, record: ReplicaRecord, untilMs: number) {
   if (record.stop) return { reason: 'Stopped', message: `it has stopped: ${record.stop.message}` };
   if (valuesIn(record).indexOf(promotionRequestId(asked)) > 0) return repeated;
-  if (input.nowMs <= untilMs) return obstacleOf(input, asked);
+  if (input.nowMs <= untilMs) return blockerOf(input, asked);
   const message = `it took more than ${promotionMsMax / 1_000} s, and clients may be back at the source`;
   return { reason: 'Expired', message };
 }
@@ -184,7 +184,7 @@ function retry(input: PlanInput, asked: Promote, reason: string): Suggestion {
   const attempt = nextAttempt(input, asked);
   const users = reason === 'UsersChanged' && observedRole(input)?.record?.changedUsers;
   const promote = { attempt, ...(users && { acknowledgeUsers: users }) };
-  const restore = obstacleOf(input, asked) && { restore: null };
+  const restore = blockerOf(input, asked) && { restore: null };
   const first = users ? 'once the same users and roles are here, and ' : '';
   const again = `To try again${restore ? ' without spec.restore' : ''}`;
   return {

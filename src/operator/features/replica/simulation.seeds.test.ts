@@ -179,7 +179,7 @@ const canaries: readonly [string, Plant, readonly Step[], RegExp][] = [
     misled(promote, (input) =>
       withCluster(({ status }) => ({
         status: { ...status, replica: { ...status?.replica, promotion: undefined } },
-      }))(input.observed.follower?.obstacle ? forgetful(input) : input),
+      }))(input.observed.follower?.blocker ? forgetful(input) : input),
     ),
     [
       replicaEvents['promote by force while clients write'],

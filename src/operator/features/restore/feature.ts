@@ -13,7 +13,7 @@ import { laterHistory } from './later-history.ts';
 import { withNamedBackups } from './named-backups.ts';
 import { refusedRestore } from './refused-restore.ts';
 import { restoreInPlace } from './restore-in-place.ts';
-import { restoreObstacle, restoringOf, trialOf } from './restore-trial.ts';
+import { restoreBlocker, restoringOf, trialOf } from './restore-trial.ts';
 import { keepExpiringVolumes, revisionDrop } from './revision-drop.ts';
 import { skippedRestore } from './skipped-restore.ts';
 import { awaitTrial, tryRestore } from './try-restore.ts';
@@ -21,7 +21,7 @@ import { awaitTrial, tryRestore } from './try-restore.ts';
 const report: Reporter = (input, outcome, { phase }) => {
   const isShown = activeRestore(input.cluster) && phase !== 'Paused' && phase !== 'Deleting';
   const restored = restoredOf(input);
-  const obstacle = restoreObstacle(input);
+  const blocker = restoreBlocker(input);
   const restoring = restoringOf(input);
   return {
     status: {
@@ -31,7 +31,7 @@ const report: Reporter = (input, outcome, { phase }) => {
     },
     warnings: [
       ...restoreWarnings(input),
-      ...(obstacle === undefined ? [] : warn('RestoreNotStarted', obstacle)),
+      ...(blocker === undefined ? [] : warn('RestoreNotStarted', blocker)),
     ],
     events: restoreNotices(input, outcome),
     // A passed trial opens a restore only once it is in the status.
@@ -91,7 +91,7 @@ function restoreWarnings({ cluster, observed }: PlanInput): readonly Warning[] {
 
 /** Warns once about a failed trial restore, unless the pass's outcome already reports it. */
 function restoreNotices(plan: PlanInput, outcome: StepOutcome): readonly Action[] {
-  const message = trialOf(plan)?.state === 'failed' ? restoreObstacle(plan) : undefined;
+  const message = trialOf(plan)?.state === 'failed' ? restoreBlocker(plan) : undefined;
   const isReported = outcome.then === 'fail' && outcome.message === message;
   if (message === undefined || isReported || plan.cluster.status?.warnings.includes(message))
     return [];
@@ -100,7 +100,7 @@ function restoreNotices(plan: PlanInput, outcome: StepOutcome): readonly Action[
 
 export const restore: Feature = {
   prepare: (input) => withNamedBackups(withReplacedId(input)),
-  chores: [keepExpiringVolumes, tryRestore],
+  subReconcilers: [keepExpiringVolumes, tryRestore],
   requests: [restoreInPlace, awaitTrial],
   blocker: { plan: refusedRestore },
   reports: [report, revisionDrop, skippedRestore, laterHistory],

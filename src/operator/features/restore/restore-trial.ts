@@ -77,7 +77,7 @@ export function trialOf({ cluster, observed }: StepInput): ObservedTrial | undef
 }
 
 /** Returns what blocks a requested restore, if anything. */
-export function restoreObstacle(input: StepInput): string | undefined {
+export function restoreBlocker(input: StepInput): string | undefined {
   const { cluster } = input;
   const restore = requestedRestore(cluster);
   if (restore === undefined || activeRestore(cluster) !== undefined) return undefined;

@@ -7,7 +7,7 @@ import { revisionBump } from '../../../base/revision-bump.ts';
 import { isReplica } from '../../api/cluster/replica.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { activeRestore, formedClusterId } from '../../core/active-restore.ts';
-import { act, chore, type PlanInput, proceed, type Reporter } from '../../core/step.ts';
+import { act, type PlanInput, proceed, type Reporter, subReconciler } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 
 export const revisionDrop: Reporter = (input, _, soFar) => {
@@ -33,7 +33,7 @@ export const revisionDrop: Reporter = (input, _, soFar) => {
 /**
  * After the revision has dropped, a replaced member's claim may be the last copy of lost writes.
  */
-export const keepExpiringVolumes = chore(
+export const keepExpiringVolumes = subReconciler(
   { order: 'Data', needs: ['disks'], goesFirst: true },
   (input) => {
     const expiring = input.observed.volumes.filter(

@@ -6,17 +6,17 @@ import { isRemote, requestedRestore, restoreLimitMs } from '../../core/active-re
 import { withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { requested, requester } from '../../core/operations/request.ts';
 import type { ClusterState } from '../../core/state.ts';
-import { act, blockedBy, chore, fail, proceed } from '../../core/step.ts';
+import { act, blockedBy, fail, proceed, subReconciler } from '../../core/step.ts';
 import { isReseedRefused } from '../replica/refusals.ts';
 import { missingBackup } from './named-backups.ts';
-import { restoreObstacle, trialOf } from './restore-trial.ts';
+import { restoreBlocker, trialOf } from './restore-trial.ts';
 
 /**
  * Runs a trial restore before `spec.restore` stops any member. Meanwhile the
  * cluster keeps serving and being reconciled. A trial is removed once it is no longer wanted or its
  * result is in the status.
  */
-export const tryRestore = chore({ order: 'Objects', goesFirst: true }, (input) => {
+export const tryRestore = subReconciler({ order: 'Objects', goesFirst: true }, (input) => {
   const { cluster, observed, state } = input;
   if (cluster.spec.hibernate && !cluster.status?.restoring) return proceed;
   const { trial } = observed;
@@ -65,9 +65,9 @@ export const awaitTrial = requester({ order: 'Trial', notDuring: 'Restoring' }, 
   if (restore === undefined) return [];
   // The refusal of the image has the remedy.
   if (isReseedRefused(input)) return [];
-  const obstacle = restoreObstacle(input);
+  const blocker = restoreBlocker(input);
   const trial = trialOf(input);
-  const hasFailed = obstacle !== undefined && trial?.state === 'failed';
+  const hasFailed = blocker !== undefined && trial?.state === 'failed';
   const message = `${describeSource(restore)} is being restored as a trial; the members stop once that succeeds`;
   const { field, withdrawn } = restoreRequest(restore);
   const withdrawal = withdrawalRemedy(input, `remove ${field}`, withdrawn);
@@ -79,7 +79,7 @@ export const awaitTrial = requester({ order: 'Trial', notDuring: 'Restoring' }, 
   };
   const outcome = (hasFailed || trial?.claimRefusal ? fail : blockedBy)(
     'Restoring',
-    obstacle ?? message,
+    blocker ?? message,
   );
   const remedies = trial?.claimRefusal
     ? [makeRoom, withdrawal]

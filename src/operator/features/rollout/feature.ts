@@ -46,7 +46,7 @@ function lowestVersion(state: ClusterState): string | undefined {
 }
 
 export const rollout: Feature = {
-  chores: [holdRestarts, deleteLingeringPods],
+  subReconcilers: [holdRestarts, deleteLingeringPods],
   requests: [rollOut, restartForLoweredMemory],
   reports: [report, memoryLimits],
   io: ({ clock }) => new OutdatedPods(clock),

@@ -6,7 +6,7 @@
 import { event } from '../../core/action.ts';
 import { pendingRestartPermit } from '../../core/operations/gate.ts';
 import { isBackingOff } from '../../core/refusals.ts';
-import { act, chore, type PlanInput } from '../../core/step.ts';
+import { act, type PlanInput, subReconciler } from '../../core/step.ts';
 
 declare module '../../core/observed.ts' {
   interface Observed {
@@ -15,7 +15,7 @@ declare module '../../core/observed.ts' {
   }
 }
 
-export const deleteLingeringPods = chore({ order: 'Pods' }, (input) => {
+export const deleteLingeringPods = subReconciler({ order: 'Pods' }, (input) => {
   const actions = deletionsDue(input).flatMap((deletion) => {
     const message = `deleted the outdated pod ${deletion.podName}, which its StatefulSet did not replace`;
     return isBackingOff(input, deletion) ? [] : [deletion, event('Normal', 'PodDeleted', message)];

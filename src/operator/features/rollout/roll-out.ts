@@ -29,7 +29,13 @@ import {
   ownMembers,
   voters,
 } from '../../core/state.ts';
-import { act, blockedBy, chore, meetsPreconditions, type PlanInput } from '../../core/step.ts';
+import {
+  act,
+  blockedBy,
+  meetsPreconditions,
+  type PlanInput,
+  subReconciler,
+} from '../../core/step.ts';
 import {
   dataImageOf,
   isRestartDue,
@@ -191,7 +197,7 @@ function awaitRestart(
  * Stops a workload from restarting its pod by itself, once that runs its template. Otherwise
  * `kubectl rollout restart` would stop all members at once; so it only marks them as outdated.
  */
-export const holdRestarts = chore({ needs: ['quorum'], goesFirst: true }, (input) => {
+export const holdRestarts = subReconciler({ needs: ['quorum'], goesFirst: true }, (input) => {
   const actions = ownMembers(input.state).flatMap(({ workload, pod }) => {
     if (workload?.isRolling !== true || workload.isBeingDeleted) return [];
     if (pod?.isBeingDeleted !== false || pod.revision !== workload.revision) return [];

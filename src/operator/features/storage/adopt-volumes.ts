@@ -3,7 +3,7 @@ import { type Action, event, volumeNamed, workloadNamed } from '../../core/actio
 import type { KeptVolume } from '../../core/observed/storage.ts';
 import { phaseRequester } from '../../core/operations/request.ts';
 import { isLost, quorumOf, voters } from '../../core/state.ts';
-import { act, chore, fail, proceed, type StepOutcome, waitFor } from '../../core/step.ts';
+import { act, fail, proceed, type StepOutcome, subReconciler, waitFor } from '../../core/step.ts';
 import { awaitChoice } from './outdated-volumes.ts';
 
 /**
@@ -52,7 +52,7 @@ export const adoptVolumes = phaseRequester(
  * A claim that was restored has a new UID, so its member counts as lost and is replaced.
  * That needs a quorum of others. If the quorum runs on such claims, they are the cluster's data.
  */
-export const acceptRestoredClaims = chore(
+export const acceptRestoredClaims = subReconciler(
   { order: 'Volumes', needs: ['disks', 'quorum'] },
   ({ state }) => {
     const all = voters(state);

@@ -2,7 +2,7 @@ import { withRemedies } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { keptMembers } from '../../core/state.ts';
-import { act, chore, fail, proceed } from '../../core/step.ts';
+import { act, fail, proceed, subReconciler } from '../../core/step.ts';
 import { loweredRequest, volumeGrowth } from '../../core/template/volume-growth.ts';
 
 /**
@@ -10,7 +10,7 @@ import { loweredRequest, volumeGrowth } from '../../core/template/volume-growth.
  * quorum, which a full disk may have cost. Every pass retries a refused
  * request, because the class or a quota may have changed.
  */
-export const expandVolumes = chore({ order: 'Volumes', needs: ['disks'] }, (input) => {
+export const expandVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] }, (input) => {
   const { volumeSizeRequest } = input.cluster.spec.storageSpec;
   const { size: wanted } = volumeGrowth(input.cluster, input.state);
   const refused: { readonly text: string; readonly size: string; readonly action: Action }[] = [];
@@ -47,7 +47,7 @@ export const expandVolumes = chore({ order: 'Volumes', needs: ['disks'] }, (inpu
  * Lowers the operator's requests that the driver rejects, once neither the manifest nor the data
  * needs them. Only a quorum's reports show what the data needs.
  */
-export const withdrawExpansions = chore(
+export const withdrawExpansions = subReconciler(
   { order: 'Volumes', needs: ['disks', 'quorum'] },
   ({ cluster, state }) => {
     const { size: wanted } = volumeGrowth(cluster, state);

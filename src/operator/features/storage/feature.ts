@@ -119,7 +119,7 @@ export function warningReason(name: string): Reason {
 
 export const storage: Feature = {
   hold: applyRetentionWhileHalted,
-  chores: [
+  subReconcilers: [
     applyRetention,
     trackVolumes,
     acceptRestoredClaims,

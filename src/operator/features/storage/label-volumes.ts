@@ -1,13 +1,13 @@
 import { volumeNamed } from '../../core/action.ts';
 import { isBackingOff } from '../../core/refusals.ts';
-import { act, chore } from '../../core/step.ts';
+import { act, subReconciler } from '../../core/step.ts';
 import { addedRecord } from '../../resources/added-metadata.ts';
 
 /**
  * Passes a change of the manifest's labels and annotations on to the claims. Each claim records
  * what it got, so that removed keys go and what others rewrite stays.
  */
-export const labelVolumes = chore({ order: 'Volumes', needs: ['disks'] }, (input) => {
+export const labelVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] }, (input) => {
   const { cluster, observed } = input;
   const wanted = addedRecord(cluster.spec.storageSpec);
 

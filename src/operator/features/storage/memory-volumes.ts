@@ -1,6 +1,6 @@
 import { type Action, workloadNamed } from '../../core/action.ts';
 import { isOfRestoredCluster } from '../../core/active-restore.ts';
-import { act, chore } from '../../core/step.ts';
+import { act, subReconciler } from '../../core/step.ts';
 
 /**
  * Memory volumes live and die with their pod, and a StatefulSet makes a new pod by itself. Such
@@ -8,7 +8,7 @@ import { act, chore } from '../../core/step.ts';
  * run; any later one has an empty disk, stays gated, and its member is replaced. An operator that
  * crashes between the two actions finds the record and opens the gate in its next pass.
  */
-export const trackVolumes = chore({ order: 'Pods', goesFirst: true }, (input) => {
+export const trackVolumes = subReconciler({ order: 'Pods', goesFirst: true }, (input) => {
   const { cluster, observed, state } = input;
   const isRestoring = state.lifecycle === 'Restoring';
   const actions = observed.workloads.flatMap((workload): Action[] => {

@@ -1,13 +1,13 @@
 import { event, volumeNamed } from '../../core/action.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { keptMembers, ownMembers } from '../../core/state.ts';
-import { act, chore, type PlanInput, proceed } from '../../core/step.ts';
+import { act, type PlanInput, proceed, subReconciler } from '../../core/step.ts';
 
 /**
  * Passes the manifest's VolumeAttributesClass on to the bound claims; Kubernetes refuses it on
  * others. It also refuses to take a class off a volume, so without the field they stay as they are.
  */
-export const modifyVolumes = chore({ order: 'Volumes', needs: ['disks'] }, (input) => {
+export const modifyVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] }, (input) => {
   const { spec, status } = input.cluster;
   const { storageClassName, volumeAttributesClassName: wanted } = spec.storageSpec;
   // Volumes that are left for another storage class may have another driver. The status lists them.

@@ -1,33 +1,36 @@
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import { haltReasonOf } from '../../core/state.ts';
-import { act, chore, type PlanInput, proceed, type StepOutcome } from '../../core/step.ts';
+import { act, type PlanInput, proceed, type StepOutcome, subReconciler } from '../../core/step.ts';
 
 /**
  * Applies `whenDeleted` to the volumes' owner references. The operator does not take part in a
  * deletion, so they must be right beforehand. This therefore runs even at a standstill,
  * and uses a separate write that no other change can make fail.
  */
-export const applyRetention = chore({ order: 'Data', goesFirst: true }, ({ cluster, observed }) => {
-  const isOwned = cluster.spec.storageSpec.retentionPolicy.whenDeleted === 'Delete';
-  // During a deletion volumes may still be saved, but none is added to it.
-  if (isOwned && cluster.metadata.isBeingDeleted) return proceed;
-  const changed = observed.volumes.filter(
-    (volume) =>
-      volume.isOwned === !isOwned &&
-      (!volume.isRetained || volume.keptUntilMs !== undefined) &&
-      volume.state !== 'deleting',
-  );
-  if (changed.length === 0) return proceed;
-  const names = changed.map(({ name }) => name).join(', ');
-  const message = isOwned
-    ? `${names}: deleted with the cluster from now on`
-    : `${names}: kept when the cluster is deleted`;
-  return act('TrackingVolumes', [
-    ...changed.map((one): Action => ({ kind: 'own-volume', ...volumeNamed(one), isOwned })),
-    event('Normal', 'VolumeRetention', message),
-  ]);
-});
+export const applyRetention = subReconciler(
+  { order: 'Data', goesFirst: true },
+  ({ cluster, observed }) => {
+    const isOwned = cluster.spec.storageSpec.retentionPolicy.whenDeleted === 'Delete';
+    // During a deletion volumes may still be saved, but none is added to it.
+    if (isOwned && cluster.metadata.isBeingDeleted) return proceed;
+    const changed = observed.volumes.filter(
+      (volume) =>
+        volume.isOwned === !isOwned &&
+        (!volume.isRetained || volume.keptUntilMs !== undefined) &&
+        volume.state !== 'deleting',
+    );
+    if (changed.length === 0) return proceed;
+    const names = changed.map(({ name }) => name).join(', ');
+    const message = isOwned
+      ? `${names}: deleted with the cluster from now on`
+      : `${names}: kept when the cluster is deleted`;
+    return act('TrackingVolumes', [
+      ...changed.map((one): Action => ({ kind: 'own-volume', ...volumeNamed(one), isOwned })),
+      event('Normal', 'VolumeRetention', message),
+    ]);
+  },
+);
 
 export function applyRetentionWhileHalted(input: PlanInput): StepOutcome {
   const isGivenBack = input.state.takeover === 'GivenBack';

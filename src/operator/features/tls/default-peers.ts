@@ -12,11 +12,11 @@ import { isBackingOff } from '../../core/refusals.ts';
 import { haltReasonOf, hasQuorum, isHealthy, voters } from '../../core/state.ts';
 import {
   act,
-  chore,
   type PlanInput,
   proceed,
   type Reporter,
   type StepInput,
+  subReconciler,
 } from '../../core/step.ts';
 import { hasSameSettings, lastGoodOf } from '../../core/template/last-good.ts';
 import { hasSecuredData, wantedStage } from '../../core/template/tls-stages.ts';
@@ -132,7 +132,7 @@ export function openPortWarning(input: PlanInput): Omit<Warning, 'reason'> | und
 }
 
 /** Claims outlive the EtcdCluster, and tell its successor how to start. New ones have the mark. */
-export const markVolumes = chore({ order: 'Volumes', needs: ['disks'] }, (input) => {
+export const markVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] }, (input) => {
   const { cluster, observed, state } = input;
   const isWanted = (state.tls.stages?.peer ?? 'plain') !== 'plain';
   // A manifest with `tls.peer` says so itself.

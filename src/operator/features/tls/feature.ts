@@ -272,7 +272,7 @@ function reconnection({ cluster, state, settings }: PlanInput): readonly Remedy[
 
 export const tls: Feature = {
   applyDefaults: withDefaultPeers,
-  chores: [ensureCertificates, deliverCertificates, markVolumes],
+  subReconcilers: [ensureCertificates, deliverCertificates, markVolumes],
   requests: [awaitCertificates, changePeerUrls],
   reports: [report, openPeerPort],
   // Clients come and go without waking a pass, and a rotation waits for them.

@@ -7,11 +7,11 @@ import { membersToCall, ownMembers } from '../../core/state.ts';
 import {
   act,
   blockedBy,
-  chore,
   fail,
   type PlanInput,
   pauseUntil,
   proceed,
+  subReconciler,
   waitFor,
 } from '../../core/step.ts';
 import { hasCertificates } from '../../core/template/tls-stages.ts';
@@ -60,26 +60,29 @@ export const changePeerUrls = phaseRequester(
  * Issues and renews certificates. Members read them for each connection, so nothing restarts. After
  * a failure the current certificates stay in use and TLSReady gives the reason.
  */
-export const ensureCertificates = chore({ order: 'Certificates', goesFirst: true }, (input) => {
-  const certificates = certificatesOf(input);
-  if (certificates === undefined) return proceed;
-  const { writes, requests } = certificates;
-  if (writes.length > 0) {
-    const names = writes.map(({ name }) => name).join(', ');
-    const found = input.observed.tls?.secrets ?? [];
-    return act('IssuingCertificates', [
-      ...writes.map((secret): Action => {
-        const { uid, version } = found.find(({ name }) => name === secret.name) ?? {};
-        return { kind: 'write-secret', secret, uid, version };
-      }),
-      event('Normal', 'CertificatesWritten', `wrote certificates to ${names}`),
-    ]);
-  }
-  return planObjects(input, requests, 'CertificatesWritten');
-});
+export const ensureCertificates = subReconciler(
+  { order: 'Certificates', goesFirst: true },
+  (input) => {
+    const certificates = certificatesOf(input);
+    if (certificates === undefined) return proceed;
+    const { writes, requests } = certificates;
+    if (writes.length > 0) {
+      const names = writes.map(({ name }) => name).join(', ');
+      const found = input.observed.tls?.secrets ?? [];
+      return act('IssuingCertificates', [
+        ...writes.map((secret): Action => {
+          const { uid, version } = found.find(({ name }) => name === secret.name) ?? {};
+          return { kind: 'write-secret', secret, uid, version };
+        }),
+        event('Normal', 'CertificatesWritten', `wrote certificates to ${names}`),
+      ]);
+    }
+    return planObjects(input, requests, 'CertificatesWritten');
+  },
+);
 
 /** Has the kubelets refresh the members' files at each step of an urgent change of CA. */
-export const deliverCertificates = chore({ order: 'Certificates' }, (input) => {
+export const deliverCertificates = subReconciler({ order: 'Certificates' }, (input) => {
   const { replacement = '', deliveries = [] } = certificatesOf(input) ?? {};
   const reason = 'IssuingCertificates';
   const atMs = input.nowMs;

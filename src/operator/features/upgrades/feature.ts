@@ -72,7 +72,7 @@ function notices(before: UpdateStatus | undefined, update: UpdateStatus): readon
 
 export const upgrades: Feature = {
   prepare: withHeldSpec,
-  chores: [backUpFirst],
+  subReconcilers: [backUpFirst],
   requests: [awaitCanary, awaitUpdate],
   blocker: { order: 'First', notDuring: 'Hibernated', plan: newerData },
   reports: [report],

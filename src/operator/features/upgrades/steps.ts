@@ -5,7 +5,7 @@ import { withdrawalRemedy } from '../../core/operations/remedy.ts';
 import { memberSubject, requester } from '../../core/operations/request.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { ownMembers } from '../../core/state.ts';
-import { act, blockedBy, chore, fail, proceed, waitFor } from '../../core/step.ts';
+import { act, blockedBy, fail, proceed, subReconciler, waitFor } from '../../core/step.ts';
 import { isRollingOut } from '../../core/template/last-good.ts';
 import { progressOf, stallOf } from './explain.ts';
 import { backupOf, backupTargetOf, startWaitReason, updateOf } from './update.ts';
@@ -32,7 +32,7 @@ export const awaitCanary = requester({ order: 'Template', needs: ['quorum'] }, (
 });
 
 /** The backup's name is in the status before it is created, so a crash here makes no second one. */
-export const backUpFirst = chore({ needs: ['quorum'] }, (input) => {
+export const backUpFirst = subReconciler({ needs: ['quorum'] }, (input) => {
   const update = updateOf(input);
   const place = backupTargetOf(input);
   if (update?.phase !== 'BackingUp' || update.failure !== undefined) return proceed;

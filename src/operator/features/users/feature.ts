@@ -5,12 +5,12 @@ import { event } from '../../core/action.ts';
 import { isUnmet } from '../../core/conditions.ts';
 import {
   act,
-  type ChoreOutcome,
-  chore,
   type PlanInput,
   pauseUntil,
   proceed,
   type Reporter,
+  type SubReconcilerOutcome,
+  subReconciler,
 } from '../../core/step.ts';
 import type { Feature } from '../../feature.ts';
 import { authCondition } from './auth-ready.ts';
@@ -56,7 +56,7 @@ function lostRootPassword({ cluster, observed, settings }: PlanInput): readonly 
 }
 
 /** Reconciles users, roles and the authentication setting. Its problems block no other step. */
-export const changeUsers = chore({ needs: ['quorum'] }, (input) => {
+export const changeUsers = subReconciler({ needs: ['quorum'] }, (input) => {
   const { cluster, observed } = input;
   // Without a login, a new Secret would only be in the way of an old one that is put back.
   if (input.state.isLoginRefused && !observed.access?.found) return awaitLogin(input) ?? proceed;
@@ -70,7 +70,7 @@ export const changeUsers = chore({ needs: ['quorum'] }, (input) => {
 const LOGINS_MS = 30_000;
 
 /** Brings the next pass forward while a password is left to try. */
-function awaitLogin(input: PlanInput): ChoreOutcome | undefined {
+function awaitLogin(input: PlanInput): SubReconcilerOutcome | undefined {
   const { cluster, observed, nowMs } = input;
   const verdict = authCondition(cluster, observed.access, true);
   if (verdict?.reason !== 'LoggingIn') return undefined;
@@ -81,7 +81,7 @@ function awaitLogin(input: PlanInput): ChoreOutcome | undefined {
 
 export const users: Feature = {
   prepare: withPublicReports,
-  chores: [changeUsers],
+  subReconcilers: [changeUsers],
   reports: [report],
   polls: ({ cluster, observed }, status) =>
     isUnmet(status, 'AuthReady') ||

@@ -4,7 +4,7 @@ import { act, fail, type PlanInput, type StepOutcome, waitFor } from '../../core
 import { accessAction } from './describe-change.ts';
 import { lockoutOf, planAccess } from './plan-access.ts';
 
-/** Founders enable authentication with the password in root's Secret, so that comes before them. */
+/** Creates root's Secret before the initial members, which enable authentication with it. */
 export function rootPasswordFirst({
   cluster,
   observed: { access },

@@ -17,7 +17,7 @@ import { podRefusalOf } from '../../admission/io/read-refusals.ts';
 import { hasOldPassword } from '../../takeover/inherited-spec.ts';
 import { type BackupSource, backupJob } from '../backup-job.ts';
 import { exitCodeBehindSidecar } from '../backup-pod.ts';
-import { backupStatus, jobResultOf, loginObstacleOf, statusWithoutJob } from '../backup-status.ts';
+import { backupStatus, jobResultOf, loginBlockerOf, statusWithoutJob } from '../backup-status.ts';
 import { type BackupObjects, refusalOf } from './backup-objects.ts';
 
 export type BackupDependencies = {
@@ -120,7 +120,7 @@ async function follow(deps: BackupDependencies, backup: EtcdBackup, job: V1Job) 
   const refusal = await podRefusalOf(objects.client, job, pods.at(-1));
   const source = sourceOf(deps, backup);
   const noLogin =
-    'password' in source && source.password ? loginObstacleOf(source.cluster) : undefined;
+    'password' in source && source.password ? loginBlockerOf(source.cluster) : undefined;
   return backupStatus(backup, job, pods, isoSeconds(clock.wallMs()), refusal, noLogin);
 }
 

@@ -87,14 +87,14 @@ export class FailoverIo implements FeatureIo {
 
   #check(): void {
     const context = this.#context;
-    const { platform, settings, clock, log, named, isStandby } = context;
+    const { platform, settings, clock, log, named, isPassive } = context;
     const cluster = context.cluster();
     if (this.#isClosed || this.#failovers.isUnderWay) return;
-    if (!isStandby && !platform.mayAct(cluster)) return;
+    if (!isPassive && !platform.mayAct(cluster)) return;
     context.guarded(() => {
       const observed = { ...context.known(), ...this.recall() };
       const input = { cluster, observed, nowMs: clock.wallMs(), settings };
-      const outcome = isStandby ? undefined : planFailover(input);
+      const outcome = isPassive ? undefined : planFailover(input);
       const failed = (error: unknown): void => log.warn('failover failed', { ...named, error });
       if (outcome?.then === 'act')
         return void inPass(() => context.executeAll(outcome.actions).catch(failed));

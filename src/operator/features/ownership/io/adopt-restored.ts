@@ -2,7 +2,7 @@ import { messageOf } from '../../../../base/text/error-text.ts';
 import { conditionIn } from '../../../api/conditions.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { EtcdUser } from '../../../api/users/etcd-user.ts';
-import type { Obstacle } from '../../../core/status.ts';
+import type { Blocker } from '../../../core/status.ts';
 import { takeFieldOwnership } from '../../../kubernetes-client/field-ownership.ts';
 import {
   type ApiVerbs,
@@ -25,7 +25,7 @@ export async function adoptRestored(
   cluster: EtcdCluster,
   found: Parameters<typeof planAdoption>[1],
   users: readonly EtcdUser[],
-): Promise<Obstacle | undefined> {
+): Promise<Blocker | undefined> {
   const cached = planAdoption(cluster, found);
   if (cached === undefined) return undefined;
   // Secrets are not cached, so they are read only where one may be waiting.

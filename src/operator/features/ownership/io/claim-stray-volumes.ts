@@ -5,7 +5,7 @@ import type {
 } from '@kubernetes/client-node';
 import { messageOf } from '../../../../base/text/error-text.ts';
 import { requestedRestore } from '../../../core/active-restore.ts';
-import type { Obstacle } from '../../../core/status.ts';
+import type { Blocker } from '../../../core/status.ts';
 import { hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { belongsTo, labelKeys } from '../../../resources/labels.ts';
@@ -15,7 +15,7 @@ import { ask, deleteReaderJob, type Reader, volumeQuestion } from './read-volume
 /** Several times the claims of the largest cluster; more of these names are not read. */
 const CLAIMS_MAX = 64;
 
-const claiming: Obstacle = {
+const claiming: Blocker = {
   reason: 'AdoptingVolumes',
   message: 'claiming the volumes of an earlier cluster',
   isPassing: true,
@@ -28,7 +28,7 @@ const claiming: Obstacle = {
 export async function claimStrayVolumes(
   reader: Reader,
   cached: readonly KubernetesObject[],
-): Promise<Obstacle | undefined> {
+): Promise<Blocker | undefined> {
   const { client, cluster } = reader;
   // A takeover and a restore in place both name the data that they are about.
   if (cluster.spec.bootstrap?.adopt || requestedRestore(cluster)) return undefined;
@@ -58,7 +58,7 @@ export async function claimStrayVolumes(
       );
     return found.claims.some(isUncached) ? claiming : undefined;
   }
-  if (plan.kind === 'ask') return plan.obstacle;
+  if (plan.kind === 'ask') return plan.blocker;
   const at = nameOf(plan.claim);
   try {
     if (plan.kind === 'create') await client.create(resources.volumeClaim, plan.claim);

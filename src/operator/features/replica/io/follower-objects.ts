@@ -37,7 +37,7 @@ export async function readFollower(
   return {
     uid: found.metadata.uid ?? '',
     hash: (isKept && found.metadata.annotations?.[annotationKeys.hash]) || '',
-    obstacle: report || reason === 'Starting' ? '' : message,
+    blocker: report || reason === 'Starting' ? '' : message,
     report,
   };
 }

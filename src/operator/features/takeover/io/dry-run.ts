@@ -6,7 +6,7 @@ import { hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { childMetadata, clusterSelector } from '../../../resources/labels.ts';
 import { clientServiceName, ports } from '../../../resources/names.ts';
 import { isRefusal } from '../../admission/io/refused-writes.ts';
-import { laterWrites } from '../later-writes.ts';
+import { dryRunWrites } from '../dry-run-writes.ts';
 import type { ObservedTakeover, TakeoverAction, TakeoverChange } from '../observed.ts';
 
 /** Resolves to the object as it would be stored. */
@@ -27,7 +27,7 @@ export async function withRefusedWrites(
   const { survey } = seen;
   if (survey?.source === undefined || survey.obstacles.length > 0) return seen;
   const services = [...seen.services, await standInService(input.cluster, dryRun)];
-  const { forward, back } = laterWrites(input, { ...seen, services }, survey.source);
+  const { forward, back } = dryRunWrites(input, { ...seen, services }, survey.source);
   const obstacles = await problemsOf(forward, dryRun);
   const lost = (await problemsOf(back, dryRun)).map(
     (why) => `the way back (giveBack), as long as ${why}`,

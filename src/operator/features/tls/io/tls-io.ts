@@ -11,7 +11,7 @@ import { OperatorCertificate, readServerSecret, readTlsObjects } from './read-se
 const SECRET_RETRY_MS = 30_000;
 
 export function tlsIo(context: Context): FeatureIo {
-  const { platform, clock, isStandby } = context;
+  const { platform, clock, isPassive } = context;
   const [server, peer] = [new OperatorCertificate(), new OperatorCertificate(peerSecretName)];
   const failures = new Map<string, { readonly why: string; readonly untilMs: number }>();
   let secrets: ObservedTls | undefined;
@@ -20,7 +20,7 @@ export function tlsIo(context: Context): FeatureIo {
       const cluster = context.cluster();
       const isSecured =
         cluster.status?.tlsStages !== undefined || [...workloads, ...pods].some(({ tls }) => tls);
-      secrets = await (isStandby
+      secrets = await (isPassive
         ? readServerSecret(platform.objects, cluster, isSecured)
         : readTlsObjects(platform.objects, cluster, isSecured, userCertificatesOf(cluster, users)));
       for (const certificate of [server, peer]) certificate.take(cluster, secrets);

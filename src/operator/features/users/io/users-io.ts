@@ -19,7 +19,7 @@ export function usersIo(context: Context): FeatureIo {
     async begin(given) {
       declared = given;
       const cluster = context.cluster();
-      if (!context.isStandby) await users.identify(managed(), declared);
+      if (!context.isPassive) await users.identify(managed(), declared);
       else if (cluster.spec.auth ?? cluster.status?.auth)
         await access.readSecrets(cluster, declared);
     },

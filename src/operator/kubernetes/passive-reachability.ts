@@ -1,10 +1,10 @@
-/** Decides whether a standby requests the lease, because the leader cannot reach the members. */
+/** Decides whether a passive pod requests the lease, because the leader cannot reach the members. */
 
 import { conditionIn } from '../api/conditions.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { ObservedStream } from '../core/observed/failover.ts';
 
-/** The status is the acting replica's view of a cluster, and the streams are the standby's. */
+/** The status is the acting pod's view of a cluster, and the streams are the passive pod's. */
 export type Views = { readonly cluster: EtcdCluster; readonly streams: readonly ObservedStream[] };
 
 /** Longer than an election, or than a new connection takes. */
@@ -12,10 +12,10 @@ const unseenMsMin = 20_000;
 const silenceMsMax = 5_000;
 
 /**
- * Whether the standby reaches what the acting replica cannot, in most namespaces. Each namespace
+ * Whether the passive pod reaches what the acting pod cannot, in most namespaces. Each namespace
  * has one vote, however many clusters it has, so one tenant's NetworkPolicy outvotes no other.
  */
-export function standbyReachesMore(all: readonly Views[], nowMs: number): boolean {
+export function passiveReachesMore(all: readonly Views[], nowMs: number): boolean {
   const available = ({ cluster }: Views) => conditionIn(cluster.status, 'Available');
   const isReachableOnlyHere = (one: Views) =>
     hasUnreachableMembers(one.cluster) &&

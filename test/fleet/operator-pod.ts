@@ -1,4 +1,4 @@
-/** One replica of the operator, run as the chart runs it, under a memory limit. */
+/** One operator pod of the operator, run as the chart runs it, under a memory limit. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
@@ -9,7 +9,7 @@ import { freePort } from '../support/network/ports.ts';
 import { etcdTs } from '../support/processes/launcher.ts';
 import { MemoryGroup } from '../support/processes/memory-group.ts';
 
-export type ReplicaOptions = {
+export type OperatorPodOptions = {
   readonly container: V1Container;
   readonly kubeconfig: string;
   /** Its working directory, which gets its log. */
@@ -19,14 +19,14 @@ export type ReplicaOptions = {
   readonly flags: readonly string[];
 };
 
-export class Replica {
+export class OperatorPod {
   /** The largest working set that `check` has seen. */
   peakMib = 0;
   readonly #folder: string;
   readonly #group = new MemoryGroup();
   readonly #child: ChildProcess;
 
-  private constructor(options: ReplicaOptions, address: string) {
+  private constructor(options: OperatorPodOptions, address: string) {
     const { container, kubeconfig, folder, limitMib, flags } = options;
     this.#folder = folder;
     mkdirSync(folder, { recursive: true });
@@ -45,8 +45,8 @@ export class Replica {
     this.#child = spawn(program, args, { cwd: folder, env, stdio: ['ignore', log, log] });
   }
 
-  static async start(options: ReplicaOptions): Promise<Replica> {
-    return new Replica(options, `127.0.0.1:${await freePort()}`);
+  static async start(options: OperatorPodOptions): Promise<OperatorPod> {
+    return new OperatorPod(options, `127.0.0.1:${await freePort()}`);
   }
 
   /** Throws if it no longer runs, with the end of its log. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { standbyReachesMore, type Views } from './standby-reachability.ts';
+import { passiveReachesMore, type Views } from './passive-reachability.ts';
 
 const nowMs = 100_000;
 
@@ -29,7 +29,7 @@ for (const [when, all, expected] of [
     false,
   ],
 ] as const) {
-  test(`a standby ${expected ? 'asks' : 'does not ask'} for the lease if ${when}`, () => {
-    assert.equal(standbyReachesMore(all, nowMs), expected);
+  test(`a passive pod ${expected ? 'asks' : 'does not ask'} for the lease if ${when}`, () => {
+    assert.equal(passiveReachesMore(all, nowMs), expected);
   });
 }

@@ -1,6 +1,6 @@
 import { withRemedies } from '../api/conditions.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
-import type { Obstacle } from '../core/status.ts';
+import type { Blocker } from '../core/status.ts';
 import type { Resource } from '../kubernetes-client/resources.ts';
 import { belongsTo, labelKeys } from '../resources/labels.ts';
 import { type ClusterObjects, type Leftovers, leftoversOf } from './observe-kubernetes.ts';
@@ -9,7 +9,7 @@ import { type ClusterObjects, type Leftovers, leftoversOf } from './observe-kube
 const NAMED_MAX = 8;
 
 /** The obstacle when some kinds are forbidden in the namespace, so members cannot be observed. */
-export function listForbidden(namespace: string, kinds: readonly string[]): Obstacle {
+export function listForbidden(namespace: string, kinds: readonly string[]): Blocker {
   const message =
     `the operator may not list ${kinds.join(', ')} in namespace ${namespace}: ` +
     "bind the chart's role to its service account there (watchNamespaces)";
@@ -24,7 +24,7 @@ export function listForbidden(namespace: string, kinds: readonly string[]): Obst
 }
 
 /** The obstacle when some kinds of the namespace exceed its share of the caches. */
-export function namespaceTooLarge(namespace: string, kinds: readonly Resource[]): Obstacle {
+export function namespaceTooLarge(namespace: string, kinds: readonly Resource[]): Blocker {
   const plurals = kinds.map(({ plural }) => plural);
   const message =
     `nothing is changed while the ${plurals.join(', ')} of namespace ${namespace} exceed its ` +
@@ -40,7 +40,7 @@ export function namespaceTooLarge(namespace: string, kinds: readonly Resource[])
 }
 
 /** Returns undefined if no object with the cluster's label is too large to read. */
-export function objectsTooLarge(causes: readonly string[]): Obstacle | undefined {
+export function objectsTooLarge(causes: readonly string[]): Blocker | undefined {
   if (causes.length === 0) return undefined;
   const message =
     `nothing is changed while ${listed(causes)}: make the object smaller, or remove its label ` +
@@ -49,7 +49,7 @@ export function objectsTooLarge(causes: readonly string[]): Obstacle | undefined
 }
 
 /** The obstacle for an invalid manifest that predates the CRD's rules. Members keep running. */
-export function invalidManifest(problems: readonly string[]): Obstacle {
+export function invalidManifest(problems: readonly string[]): Blocker {
   const message = `nothing is changed until the manifest is valid: ${problems.join('; ')}`;
   return { reason: 'InvalidManifest', message, isPassing: false };
 }
@@ -58,7 +58,7 @@ export function invalidManifest(problems: readonly string[]): Obstacle {
 export function blockedByLeftovers(
   cluster: EtcdCluster,
   found: ClusterObjects,
-): Obstacle | undefined {
+): Blocker | undefined {
   const hasFormed = (cluster.status?.clusterID ?? '') !== '';
   const hasWorkload = found.statefulSets.some((one) => belongsTo(cluster, one));
   return hasFormed || hasWorkload ? undefined : inTheWay(cluster, leftoversOf(cluster, found));
@@ -68,7 +68,7 @@ export function blockedByLeftovers(
 function inTheWay(
   { metadata: { namespace, name } }: EtcdCluster,
   { leaving, orphaned, orphansOf }: Leftovers,
-): Obstacle | undefined {
+): Blocker | undefined {
   if (orphaned.length > 0) {
     const [uid = ''] = orphansOf;
     const selector = `${labelKeys.cluster}=${name},${labelKeys.clusterUid}=${uid}`;

@@ -17,7 +17,11 @@ type LaterWrites = {
 };
 
 /** They come from the code that plans the real ones, with the objects as they are now. */
-export function laterWrites(input: StepInput, seen: ObservedTakeover, source: Source): LaterWrites {
+export function dryRunWrites(
+  input: StepInput,
+  seen: ObservedTakeover,
+  source: Source,
+): LaterWrites {
   const state = stateOf(input);
   const { replicas = 1 } = seen.statefulSet?.spec ?? {};
   const members = Array.from({ length: replicas }, () => ({ id: '', peerUrl: '' }));
