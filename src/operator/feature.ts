@@ -16,32 +16,38 @@ import type { Platform, Snapshot } from './platform.ts';
 
 export type Feature = Steps & { readonly io?: (context: Context) => FeatureIo };
 
-/** The runner calls these in the order in which they stand, each for all features in turn. */
-export type FeatureIo = {
-  /** Begins a pass, before anything else is read. */
+/** The runner calls each hook for all features in turn. A cluster's passes never overlap. */
+export type FeatureIo = PassHooks & {
+  credentials?(memberName: string): MemberCredentials;
+  /** Each resolves to false if nothing was done. Only a PlatformAction may use `byPlatform`. */
+  readonly execute?: { readonly [Kind in Action['kind']]?: Executor<ActionOf<Kind>> };
+  /** A member's stream or the platform has reported a change. */
+  changed?(): void;
+  /** A heartbeat of the streams is due. */
+  tick?(): void;
+  close?(): void;
+};
+
+/**
+ * These come in this order. An error before `planned` ends the pass without a status, so what
+ * cannot be read is left out instead. A passive pod calls only the first two, and must not write.
+ */
+type PassHooks = {
   begin?(declared: DeclaredAccess): Promise<void>;
   /** Reads what `credentials` needs, before the members are asked. */
-  connect?(declared: DeclaredAccess, snapshot: Snapshot): Promise<void>;
-  credentials?(memberName: string): MemberCredentials;
+  connect?(declared: DeclaredAccess, snapshot: Snapshot): Promise<Partial<Observed>>;
   /** Adds to what the platform, the members and the features before it have shown. */
-  observe?(soFar: Observed): Partial<Observed> | Promise<Partial<Observed>>;
+  observe?(soFar: Observed, declared: DeclaredAccess): Promise<Partial<Observed>>;
   /** Adds what the feature remembers. No `await` comes between this and `planned`. */
   recall?(observed: Observed): Partial<Observed>;
   /** Sees the plan before its status is written. A number ends the pass, with that delay. */
   planned?(result: ReconcileResult): void | Promise<number | undefined>;
-  /** Whether the feature executes this batch itself: before the status, or beyond the pass. */
-  takes?(batch: readonly Action[]): boolean;
-  /** Each resolves to false if nothing was done. `byPlatform` is what happens without it. */
-  readonly execute?: { readonly [Kind in Action['kind']]?: Executor<ActionOf<Kind>> };
+  /** May start the batch, to outlast the pass. The runner skips a batch that is claimed. */
+  claim?(batch: readonly Action[]): boolean;
   /** Whether it needs another pass soon, although this one had nothing to do. */
   isBehind?(): boolean;
   /** Ends a pass, also one that has failed. */
   end?(): void;
-  /** Between passes, a member's stream or the platform has reported a change. */
-  changed?(): void;
-  /** Between passes, a heartbeat of the streams is due. */
-  tick?(): void;
-  close?(): void;
 };
 
 export type Executor<A> = (action: A, byPlatform: () => Promise<boolean>) => Promise<boolean>;

@@ -24,7 +24,10 @@ import { tls } from './features/tls/feature.ts';
 import { upgrades } from './features/upgrades/feature.ts';
 import { users } from './features/users/feature.ts';
 
-/** A feature's report sees those above it, and may override them. core/precedence.ts orders steps. */
+/**
+ * Preparations, holds, io and reports run in this order, so a report sees those above it and may
+ * override them. core/precedence.ts orders the other steps.
+ */
 export const operatorFeatures: readonly Feature[] = [
   membership,
   rollout,

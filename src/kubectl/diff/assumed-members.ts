@@ -111,13 +111,7 @@ export class AssumedMembers {
         this.#leader = action.toName;
         return;
       // The stores are assumed to need no maintenance, and AssumedReplica has the role.
-      case 'compact':
-      case 'defragment':
-      case 'disarm-alarm':
-      case 'disarm-corrupt':
-      case 'request-promotion':
-      case 'refuse-promotion':
-      case 'force-promotion':
+      default:
         return;
     }
   }

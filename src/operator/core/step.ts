@@ -164,7 +164,7 @@ export function meetsPreconditions(input: PlanInput, ...wanted: readonly Precond
 /** A part of a feature that plans, with its place in the order and where it runs. */
 export type Step<Result> = StepOptions & { readonly plan: (input: PlanInput) => Result };
 
-/** Without these a step runs everywhere, and the arbiter keeps it from disturbing a restore. */
+/** Without these a step runs everywhere. The arbiter holds requests back, but no sub-reconciler. */
 export type StepOptions = Ordered & {
   readonly during?: Lifecycle;
   readonly notDuring?: Lifecycle;
@@ -177,7 +177,7 @@ export function mayRun(input: PlanInput, { during, notDuring, needs = [] }: Step
   return meetsPreconditions(input, ...needs);
 }
 
-/** Work that disturbs no member. Every sub-reconciler runs in every pass, whatever operation waits. */
+/** Work that disturbs no member, and so runs beside any operation. */
 export type SubReconciler = Step<SubReconcilerOutcome> & {
   /** Whether operations rely on it, so that none acts in a pass in which it does. */
   readonly goesFirst?: true;

@@ -25,7 +25,7 @@ class Bench {
         return {};
       },
     },
-    'replica-1',
+    'operator-1',
     this.clock,
     silentLog,
   );
@@ -49,6 +49,8 @@ test('an event is about the cluster and has a name of its own', async () => {
     ['a uid-main', 'b uid-main'],
   );
   assert.equal(new Set(bench.created.map(({ metadata }) => metadata?.name)).size, 2);
+  // The API server refuses an event without it.
+  assert.partialDeepStrictEqual(bench.created[0], { reportingInstance: 'operator-1' });
 });
 
 test('a repeated event becomes a count that is written periodically', async () => {

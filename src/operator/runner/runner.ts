@@ -8,11 +8,11 @@ import {
   type Action,
   describeAction,
   type EmitEvent,
-  type MembershipAction,
   type PlatformAction,
 } from '../core/action.ts';
 import { identityOf } from '../core/identity.ts';
 import { reconcileLimits } from '../core/limits.ts';
+import type { DeclaredAccess } from '../core/observed/users.ts';
 import type { Observed } from '../core/observed.ts';
 import { remediesOf } from '../core/operations/remedy.ts';
 import type { ReconcileResult } from '../core/pass.ts';
@@ -120,16 +120,18 @@ export class Runner {
     try {
       const cluster = await this.#prepare(stored);
       await this.#lateWrites.revoke(cluster);
-      await this.#connect();
+      const declared = platform.declared();
+      const early = await this.#connect(declared);
       await connections.refreshViews();
       const found = await platform.observe(cluster, connections.views, connections.clientOf);
       if (!platform.mayAct(cluster) || 'reason' in found) {
         outcome = 'wait';
         return 'reason' in found ? await this.block(cluster, found) : reconcileLimits.notYetMs;
       }
-      let seen = found;
+      let seen = { ...found, ...early };
       for (const io of this.#io)
-        if (io.observe) seen = { ...seen, ...(await io.observe(this.#withMembers(seen))) };
+        if (io.observe)
+          seen = { ...seen, ...(await io.observe(this.#withMembers(seen), declared)) };
       const observed = this.#withMembers(seen);
       for (const io of this.#io) Object.assign(observed, io.recall?.(observed));
       const input = { cluster, observed, nowMs: clock.wallMs(), settings };
@@ -159,7 +161,7 @@ export class Runner {
     await this.#prepare(stored);
     // Credentials matter only for a new stream, and the end of the old one causes a call.
     if (this.#snapshot && this.#follow() && this.connections.isStable) return undefined;
-    await this.#connect();
+    await this.#connect(this.#options.platform.declared());
     return BLOCKED_RETRY_MS.lasting;
   }
 
@@ -203,14 +205,16 @@ export class Runner {
   }
 
   /** The first connections wait for the credentials. */
-  async #connect(): Promise<void> {
+  async #connect(declared: DeclaredAccess): Promise<Partial<Observed>> {
     const { platform } = this.#options;
-    const declared = platform.declared();
     for (const io of this.#io) if (io.begin) await io.begin(declared);
     const isFirst = this.#snapshot === undefined;
     const snapshot = isFirst ? platform.snapshot(this.cluster, []) : this.#follow();
-    for (const io of this.#io) if (io.connect) await io.connect(declared, snapshot);
+    const read = {};
+    for (const io of this.#io)
+      if (io.connect) Object.assign(read, await io.connect(declared, snapshot));
     if (isFirst) this.#follow();
+    return read;
   }
 
   #follow(): Snapshot {
@@ -243,7 +247,7 @@ export class Runner {
     this.#options.onResult?.(result);
     const ends: (boolean | Error)[] = [];
     for (const batch of batches) {
-      if (this.#io.some((io) => io.takes?.(batch))) continue;
+      if (this.#io.some((io) => io.claim?.(batch))) continue;
       ends.push(await this.#executeAll(batch).catch((error: Error) => error));
     }
     for (const end of ends) if (typeof end !== 'boolean') throw end;
@@ -305,9 +309,10 @@ export class Runner {
     const [own] = this.#io.flatMap(({ execute }) => execute?.[action.kind] ?? []);
     if (own !== undefined) return await (own as Executor<Action>)(action, byPlatform);
     if (!('via' in action)) return await byPlatform();
+    if ('what' in action) throw new Error(`no feature executes ${action.kind}`);
     if (action.kind === 'remove-member' && !(await this.#drain(action.memberName))) return false;
     if (action.kind === 'add-learner') await platform.admit?.(action.memberName);
-    return await changeMembership(action as MembershipAction, clientOf);
+    return await changeMembership(action, clientOf);
   }
 
   /** Only a ready member has clients. Resolves to whether its removal may go ahead. */

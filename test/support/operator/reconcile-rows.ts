@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
-import type { Action } from '../../../src/operator/core/action.ts';
+import { type Action, describeAction } from '../../../src/operator/core/action.ts';
 import { formedClusterId } from '../../../src/operator/core/active-restore.ts';
 import type { Observed } from '../../../src/operator/core/observed.ts';
 import type { ReconcileResult } from '../../../src/operator/core/pass.ts';
@@ -138,7 +138,7 @@ function subject(action: Action): string {
     case 'compact':
       return `${action.revision}`;
     default:
-      return action.memberName;
+      return 'memberName' in action ? action.memberName : describeAction(action);
   }
 }
 

@@ -44,14 +44,14 @@ export class FailoverIo implements FeatureIo {
 
   /** A failover does not wait for the API server. */
   planned({ batches }: ReconcileResult): Promise<number | undefined> | undefined {
-    const batch = batches.find((one) => this.takes(one));
+    const batch = batches.find((one) => this.claim(one));
     if (batch === undefined) return undefined;
     if (this.#failovers.isUnderWay) return Promise.resolve(failoverBounds.afterwardsMs);
     const { notYetMs } = reconcileLimits;
     return this.#context.executeAll(batch).then((isDone) => (isDone ? undefined : notYetMs));
   }
 
-  takes(batch: readonly Action[]): boolean {
+  claim(batch: readonly Action[]): boolean {
     return batch.some(({ kind }) => kind === 'forget-leader');
   }
 

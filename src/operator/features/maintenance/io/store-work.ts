@@ -39,7 +39,7 @@ export function maintenanceIo(context: Context): FeatureIo {
   return {
     recall: () => ({ storeWork: work.observe() }),
     planned: (result) => work.reserve(result),
-    takes: (batch) => work.start(batch, () => context.executeAll(batch).catch(failed)),
+    claim: (batch) => work.start(batch, () => context.executeAll(batch).catch(failed)),
     execute: {
       compact: (action) => {
         const request = { revision: action.revision, physical: true };

@@ -1,4 +1,3 @@
-import type { DeclaredAccess } from '../../../core/observed/users.ts';
 import { haltReasonOf } from '../../../core/state.ts';
 import type { Context, FeatureIo } from '../../../feature.ts';
 import { AccessObserver } from './access-observer.ts';
@@ -14,10 +13,8 @@ export function usersIo(context: Context): FeatureIo {
       if (!platform.mayAct(context.cluster())) throw new Error('the operator may no longer act');
     },
   });
-  let declared: DeclaredAccess;
   return {
-    async begin(given) {
-      declared = given;
+    async begin(declared) {
       const cluster = context.cluster();
       if (!context.isPassive) await users.identify(managed(), declared);
       else if (cluster.spec.auth ?? cluster.status?.auth)
@@ -28,7 +25,7 @@ export function usersIo(context: Context): FeatureIo {
       return user ? { user } : {};
     },
     // A finalizer must exist before its user does. If that fails, the pass goes on without users.
-    async observe(soFar) {
+    async observe(soFar, declared) {
       const found = await users.observe(managed(), declared);
       try {
         // Outside Kubernetes no pod mounts a connection Secret.
