@@ -149,7 +149,7 @@ export function quorumOf(voterCount: number): number {
 /** Members that can carry a membership change out, the leader first. */
 export function membersToCall(state: ClusterState): readonly string[] {
   const able = voters(state).filter(({ report }) => report?.memberList?.isConfirmed === true);
-  return [...able].sort((a, b) => Number(b.isLeader) - Number(a.isLeader)).map(({ name }) => name);
+  return able.toSorted((a, b) => Number(b.isLeader) - Number(a.isLeader)).map(({ name }) => name);
 }
 
 /** Whether a quorum has just confirmed the member list, and has a leader. */

@@ -1,8 +1,9 @@
 import { reconcileAnnotation } from '../api/etcd-cluster.ts';
 import { reconcileLimits } from './limits.ts';
 import { describeMemberProblems, withReason } from './member-reason.ts';
+import { reportsIn } from './observed.ts';
 import { memberSubject, phaseRequester, requester } from './operations/request.ts';
-import { haltReasonOf, hasQuorum } from './state.ts';
+import { haltReasonOf, hasQuorum, isHealthy } from './state.ts';
 import { blockedBy, fail, type PlanInput, proceed, type StepOutcome, waitFor } from './step.ts';
 
 /** The steps that take no action, and only report what the cluster waits for. */
@@ -42,7 +43,7 @@ export const awaitQuorum = phaseRequester({ ...waiting, cause: 'Quorum' }, {}, (
 /** Gives every unhealthy member a deadline, also if no feature has anything to do for it. */
 export const awaitHealth = requester({ order: 'Health' }, (input) =>
   input.state.members
-    .filter(({ listed, verdict }) => listed !== undefined && verdict.state !== 'Healthy')
+    .filter((one) => one.listed !== undefined && !isHealthy(one))
     .map((member) => ({
       ...{ ...waiting, cause: 'Health', ...memberSubject(member) },
       outcome: blockedBy('WaitingForHealth', withReason(member)),
@@ -51,10 +52,8 @@ export const awaitHealth = requester({ order: 'Health' }, (input) =>
 
 /** Members that a survivor lists but that have neither a process nor a volume. */
 function absentOf({ observed, state }: PlanInput): readonly string[] {
-  const lists = observed.views.flatMap((view) =>
-    view.kind === 'reported' ? [view.report.memberList?.members ?? []] : [],
-  );
-  const names = new Set(lists.flat().map(({ name }) => name));
+  const listed = reportsIn(observed).flatMap(({ memberList }) => memberList?.members ?? []);
+  const names = new Set(listed.map(({ name }) => name));
   for (const { name } of state.members) names.delete(name);
   names.delete('');
   return names.size === 0 ? [] : [`${[...names].sort().join(', ')}: neither process nor volume`];

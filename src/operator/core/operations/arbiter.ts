@@ -7,7 +7,7 @@ import { isoSeconds, joinSentences } from '../../api/conditions.ts';
 import { type Action, event } from '../action.ts';
 import { reconcileLimits } from '../limits.ts';
 import { withKnownRefusals } from '../refusals.ts';
-import { hasQuorum, isServing, recordedVoters, voters } from '../state.ts';
+import { hasQuorum, isHealthy, isServing, recordedVoters, voters } from '../state.ts';
 import { describeOutcome, type PlanInput, proceed, type StepOutcome } from '../step.ts';
 import { overdueRemedies } from './remedy.ts';
 import {
@@ -93,7 +93,7 @@ function dueNow(input: PlanInput, wanted: readonly Entry[]): readonly Entry[] {
   const urgent = [...pressing, ...scaling];
   const isAtRest =
     urgent.every(({ rank }) => rank === 'Last') &&
-    input.state.members.every(({ verdict, isRemoved }) => verdict.state === 'Healthy' || isRemoved);
+    input.state.members.every((one) => isHealthy(one) || one.isRemoved);
   if (!isAtRest) return urgent;
   return [...urgent, ...wanted.filter((entry) => canWait(entry) && !entry.window)];
 }

@@ -17,6 +17,7 @@ import {
   type ClusterState,
   isHealthy,
   isInMemory,
+  isLost,
   type MemberState,
   membersToCall,
   ownMembers,
@@ -135,7 +136,7 @@ export function removal(
   why: string,
   permit: Permit,
 ): readonly Action[] {
-  const { name, verdict } = member;
+  const { name } = member;
   const memberId = member.listed?.id ?? 0n;
   const message = `removed member ${name} (${memberId.toString(16)}): ${why}`;
   return [
@@ -146,8 +147,8 @@ export function removal(
       permit,
       via: membersToCall(state).filter((one) => one !== name),
     },
-    ...(verdict.state === 'Lost' ? [event('Warning', 'VolumeLost', `${name}: ${why}`)] : []),
-    event(verdict.state === 'Lost' ? 'Warning' : 'Normal', 'MemberRemoved', message),
+    ...(isLost(member) ? [event('Warning', 'VolumeLost', `${name}: ${why}`)] : []),
+    event(isLost(member) ? 'Warning' : 'Normal', 'MemberRemoved', message),
   ];
 }
 
@@ -180,8 +181,8 @@ export function join(input: PlanInput, predecessor?: string): Turn {
 
 function catchUp(input: PlanInput, learner: MemberState, predecessor?: string): StepOutcome {
   const { name, workload, report, verdict, isUpdated } = learner;
-  if (workload === undefined && verdict.state !== 'Lost') return start(input, learner, predecessor);
-  if (verdict.state !== 'Healthy') {
+  if (workload === undefined && !isLost(learner)) return start(input, learner, predecessor);
+  if (!isHealthy(learner)) {
     const wait = isUpdated && verdict.cause === undefined ? waitFor : blockedBy;
     return wait('PromotingMember', `learner ${withReason(learner)}`);
   }

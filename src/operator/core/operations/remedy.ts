@@ -24,7 +24,7 @@ import {
   mayHaveServed,
 } from '../pod-state.ts';
 import { cordonKey, matches } from '../scheduling.ts';
-import { hasQuorum, type MemberState, type Verdict } from '../state.ts';
+import { hasQuorum, isHealthy, isLost, type MemberState, type Verdict } from '../state.ts';
 import { describeOutcome, type PlanInput, type StepInput } from '../step.ts';
 import { isGrowing } from '../template/volume-growth.ts';
 import { isDown } from '../verdict.ts';
@@ -172,8 +172,8 @@ export function persistentFailure(input: PlanInput): Cause | undefined {
 }
 
 function lastingCauseOf({ cluster, nowMs }: PlanInput, member: MemberState): Verdict['cause'] {
-  const { pod, workload, volume, report, isUpdated, verdict } = member;
-  if (!pod || !workload || report || verdict.state === 'Lost' || !isUpdated) return undefined;
+  const { pod, workload, volume, report, isUpdated } = member;
+  if (!pod || !workload || report || isLost(member) || !isUpdated) return undefined;
   if (pod.isBeingDeleted || awaitsRestart(pod, workload)) return undefined;
   const { container } = pod;
   if (container.state === 'waiting' && container.reason === 'InvalidImageName') return 'Image';
@@ -223,10 +223,10 @@ export function retainVolumeRemedy(
 }
 
 function memberRemedies(input: PlanInput, member: MemberState): readonly Remedy[] {
-  const { name, verdict, isRemoved } = member;
-  if (verdict.state === 'Healthy' || isRemoved) return [];
+  const { name, isRemoved } = member;
+  if (isHealthy(member) || isRemoved) return [];
   if (input.cluster.status?.fencedMembers?.includes(name)) return [unfenceRemedy(input, name)];
-  return verdict.state === 'Lost' ? [] : forMember(member, ...suggestionsFor(input, member));
+  return isLost(member) ? [] : forMember(member, ...suggestionsFor(input, member));
 }
 
 function suggestionsFor(input: PlanInput, member: MemberState): readonly Suggestion[] {
@@ -279,9 +279,7 @@ function ownSuggestions(input: PlanInput, member: MemberState): readonly Suggest
     return [edit('allow it more time with spec.updateStrategy.progressDeadline', spec)];
   }
   // A new member cures a crash only if the template runs elsewhere.
-  const isProven = state.members.some(
-    ({ isUpdated, verdict }) => isUpdated && verdict.state === 'Healthy',
-  );
+  const isProven = state.members.some((one) => one.isUpdated && isHealthy(one));
   const replacement =
     isProven || cause === undefined || cause === 'Node' ? replacing(input, member) : [];
   if (replacement.length > 0) return replacement;

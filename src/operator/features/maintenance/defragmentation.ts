@@ -7,7 +7,7 @@ import { isOutOfSpace } from '../../core/alarms.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { healthyCount } from '../../core/operations/gate.ts';
 import { memberSubject, type OperationRequest, requester } from '../../core/operations/request.ts';
-import { type ClusterState, type MemberState, ownMembers, voters } from '../../core/state.ts';
+import { type MemberState, ownMembers, voters } from '../../core/state.ts';
 import { act, blockedBy, type PlanInput, type StepInput, waitFor } from '../../core/step.ts';
 import { reclaimSpace } from './reclaim-space.ts';
 import { windowWait } from './windows.ts';
@@ -17,9 +17,9 @@ import { windowWait } from './windows.ts';
  * a time in the status, which is written before the work starts. An operator that dies in between
  * skips one member and never repeats one.
  */
-function dueMembers(input: StepInput, state: ClusterState): readonly MemberState[] {
-  const due = ownMembers(state).filter((member) => isDue(input, member));
-  return [...due].sort((a, b) => Number(a.isLeader) - Number(b.isLeader));
+function dueMembers(input: PlanInput): readonly MemberState[] {
+  const due = ownMembers(input.state).filter((member) => isDue(input, member));
+  return due.toSorted((a, b) => Number(a.isLeader) - Number(b.isLeader));
 }
 
 function isDue({ cluster, nowMs }: StepInput, member: MemberState): boolean {
@@ -56,14 +56,14 @@ function defragmentedMs({ status }: EtcdCluster, name: string): number {
  * The next scheduled time, for the status. A time that has arrived stays until every member is
  * done, so missing members or an ongoing change only postpone the work.
  */
-export function nextDefragMs(input: StepInput, state: ClusterState): number | undefined {
-  const { cluster, nowMs } = input;
+export function nextDefragMs(input: PlanInput): number | undefined {
+  const { cluster, state, nowMs } = input;
   const schedule = cluster.spec.maintenance?.defrag?.schedule;
   if (schedule === undefined) return undefined;
   const presentMs = scheduledMs(cluster);
   if (presentMs !== undefined && presentMs > nowMs) return presentMs;
   const isOver = state.members.every(({ report }) => report !== undefined);
-  if (presentMs !== undefined && (!isOver || dueMembers(input, state).length > 0)) {
+  if (presentMs !== undefined && (!isOver || dueMembers(input).length > 0)) {
     return presentMs;
   }
   return nextCronMs(schedule, nowMs);
@@ -85,7 +85,7 @@ export const defragment = requester({ order: 'Optional', needs: ['quorum', 'logi
   if (defragmenting !== undefined) return awaitEnd(input, defragmenting);
   if (isCompacting) return [];
   const others = isHeldBack?.defragment ? 'the defragmentations of other clusters' : undefined;
-  return dueMembers(input, input.state).map((member) => {
+  return dueMembers(input).map((member) => {
     const { dbSize = 0, dbSizeInUse = 0 } = member.report ?? {};
     const free = `${Math.round((dbSize - dbSizeInUse) / 1_024 ** 2)} MiB of ${member.name}'s file`;
     return {

@@ -38,7 +38,7 @@ function maintenanceStatus(
   actions: readonly Action[],
   now: string,
 ): MaintenanceStatus | undefined {
-  const { cluster, state } = input;
+  const { cluster } = input;
   const { defragSchedule: _, nextDefragTime: __, ...before } = cluster.status?.maintenance ?? {};
 
   const compaction = actions.find((action) => action.kind === 'compact');
@@ -46,7 +46,7 @@ function maintenanceStatus(
   if (cluster.spec.maintenance === undefined && !isDisarmed && !before.disarmedTime)
     return undefined;
   const schedule = cluster.spec.maintenance?.defrag?.schedule;
-  const nextMs = nextDefragMs(input, state);
+  const nextMs = nextDefragMs(input);
   return {
     ...before,
     ...(compaction && { compactedRevision: compaction.revision, compactedTime: now }),

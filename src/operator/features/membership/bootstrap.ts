@@ -163,8 +163,8 @@ function isUsable(volume: { readonly isRetained: boolean; readonly state: string
  * Whether a Memory founder is running or about to. It may be forming the cluster, and a restart
  * would lose its data. A founder on a claim can always be restarted.
  */
-function mayBeForming(input: PlanInput, member: MemberState | undefined): boolean {
-  if (!isInMemory(input.cluster) || member?.pod === undefined) return false;
+function mayBeForming(input: PlanInput, member: MemberState): boolean {
+  if (!isInMemory(input.cluster) || member.pod === undefined) return false;
   const { isGated, container } = member.pod;
   // An update may have given up an earlier pod of this name, so a hang counts only if it lasts.
   const ranMs = container.state === 'running' ? input.nowMs - container.startedMs : 0;

@@ -1,5 +1,6 @@
 import type { V1PodDisruptionBudget } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { isInMemory, quorumOf } from '../../core/state.ts';
 import { childMetadata } from '../../resources/labels.ts';
 import { disruptionBudgetName } from '../../resources/names.ts';
 import { memberPodSelector } from './pod-selector.ts';
@@ -32,8 +33,8 @@ export function disruptionBudget(
  * forever. One eviction at a time is allowed, because the member returns with its volume. Two
  * in-memory members are the exception: the survivor could never regain a quorum.
  */
-function readyMin({ spec }: EtcdCluster, voters: number): number {
-  const comesBack = spec.storageSpec.medium !== 'Memory';
+function readyMin(cluster: EtcdCluster, voters: number): number {
+  const comesBack = !isInMemory(cluster);
   if (voters <= 1 || (voters === 2 && comesBack)) return voters - 1;
-  return Math.floor(voters / 2) + 1;
+  return quorumOf(voters);
 }

@@ -7,7 +7,13 @@ import { securedUrl } from '../../core/member-plan.ts';
 import { unhealthyReason } from '../../core/member-reason.ts';
 import { promotedTimeOf } from '../../core/operations/endpoint-sync.ts';
 import { isStuck } from '../../core/pod-state.ts';
-import { type ClusterState, isHealthy, isMoving, type MemberState } from '../../core/state.ts';
+import {
+  type ClusterState,
+  isHealthy,
+  isLost,
+  isMoving,
+  type MemberState,
+} from '../../core/state.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import type { Feature } from '../../feature.ts';
 import { clientSecretName } from '../../resources/tls-names.ts';
@@ -27,9 +33,7 @@ const report: Reporter = (input) => {
   const now = isoSeconds(input.nowMs);
   const members = state.members.filter(({ identity, listed, old }) => identity ?? listed ?? old);
   const present = state.members.filter(({ workload }) => workload !== undefined);
-  const ready = present.filter(
-    ({ verdict, isLearner }) => verdict.state === 'Healthy' && !isLearner,
-  );
+  const ready = present.filter((one) => isHealthy(one) && !one.isLearner);
   const even =
     spec.size % 2 === 0 && !isMoving(state.takeover)
       ? [`size ${spec.size} is even: it survives no more failures than ${spec.size - 1}`]
@@ -81,15 +85,12 @@ function recordedClusterId({ cluster, state }: PlanInput): string {
 /** An event for each member that cannot start, when that begins or its cause changes. */
 function memberNotices({ state, cluster }: PlanInput): readonly Action[] {
   return state.members.flatMap((member): readonly Action[] => {
-    const { name, pod, verdict, isRemoved } = member;
+    const { name, pod, isRemoved } = member;
     // A member that is given up has events of its own, and its volume may only be retained.
-    if (pod?.isBeingDeleted !== false || !isStuck(pod) || verdict.state === 'Lost' || isRemoved)
-      return [];
+    if (pod?.isBeingDeleted !== false || !isStuck(pod) || isLost(member) || isRemoved) return [];
     const reason = unhealthyReason(member);
     const before = cluster.status?.members.find((one) => one.name === name)?.reason;
-    if (before === reason) return [];
-    const message = `${name}: ${reason}`;
-    return [event('Warning', 'MemberCannotStart', message)];
+    return before === reason ? [] : [event('Warning', 'MemberCannotStart', `${name}: ${reason}`)];
   });
 }
 
@@ -98,7 +99,7 @@ function memberStatus(input: PlanInput, member: MemberState, now: string): Membe
   const { listed, report, volume, pod, workload, verdict, isLeader, isLearner } = member;
   const before = input.cluster.status?.members.find(({ name }) => name === member.name);
   const isRemoved = state.list === undefined && before?.phase === 'Removing';
-  const phase = isRemoved ? 'Removing' : memberPhase(state, member);
+  const phase = isRemoved ? 'Removing' : memberPhase(member);
   // Without a quorum, the previous status may be the only record of a silent member's identity.
   const known = state.list === undefined && report === undefined ? before : undefined;
   const node = input.observed.nodes?.get(pod?.nodeName ?? '');
@@ -160,12 +161,12 @@ function roleOf({ isLeader, isLearner, listed, report }: MemberState): MemberSta
   return listed !== undefined && report !== undefined ? 'follower' : 'unknown';
 }
 
-function memberPhase(state: ClusterState, member: MemberState): MemberPhase {
-  const { listed, pod, verdict, isLearner, report } = member;
-  if (state.list !== undefined && listed === undefined) return 'Removing';
-  if (verdict.state === 'Lost') return 'Replacing';
+function memberPhase(member: MemberState): MemberPhase {
+  const { listed, pod, isLearner, report } = member;
+  if (member.isRemoved) return 'Removing';
+  if (isLost(member)) return 'Replacing';
   if (pod === undefined || pod.container.state === 'waiting') return 'Pending';
-  if (verdict.state === 'Healthy') return isLearner ? 'Learner' : 'Ready';
+  if (isHealthy(member)) return isLearner ? 'Learner' : 'Ready';
   return report === undefined && (listed?.name ?? '') === '' ? 'Joining' : 'Unhealthy';
 }
 

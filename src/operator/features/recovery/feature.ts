@@ -109,13 +109,13 @@ function recoveredJustNow({ cluster, state }: PlanInput, now: string): DataLossS
 
 /** Names the lost members and the command that recovers the cluster. */
 function lossAdvice(input: PlanInput, loss: QuorumLossStatus): Cause {
-  const { cluster, state, settings } = input;
+  const { cluster, settings } = input;
   const { survivor, lostMembers, revision, phase, confirmation } = loss;
   const what = `the quorum is permanently lost: the data of ${lostMembers.join(', ')} is gone`;
   const rest = `the data of ${survivor} (revision ${revision})`;
   const lost = (more: string): Cause => ({ reason: 'QuorumLost', message: `${what}${more}` });
   if (phase === 'Recovering') return lost(`; recovering from ${rest}`);
-  if (!mayRestart(cluster, state, survivor)) {
+  if (!mayRestart(input, survivor)) {
     return withRemedies(lost(`, and ${survivor} loses its own when its pod ends`), {
       action: `Save ${rest}, and then restore it into a new cluster`,
       command: settings.advice.etcdctl(cluster, 'snapshot save FILE', survivor),

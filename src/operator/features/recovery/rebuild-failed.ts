@@ -43,10 +43,7 @@ export const deleteExpiredVolume = subReconciler(
  * Says so if a voter keeps crashing while all others are healthy on the same template. The cause is
  * then its data, volume or node, and the others hold all its data.
  */
-function lastingCrashOf(
-  { cluster, state, nowMs }: PlanInput,
-  member: MemberState,
-): string | undefined {
+function lastingCrashOf({ state, nowMs }: PlanInput, member: MemberState): string | undefined {
   const { pod, workload, isLearner, isUpdated, verdict, report, old } = member;
   const isRepairable = verdict.cause === 'Crash' || verdict.cause === 'Volume';
   if (!isRepairable || !pod || report || isLearner || !(old ?? isUpdated)) return undefined;

@@ -4,8 +4,7 @@ import {
   recoverAnnotation,
 } from '../../api/cluster/recovery.ts';
 import { isoSeconds } from '../../api/conditions.ts';
-import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { type ClusterState, hasQuorum } from '../../core/state.ts';
+import { type ClusterState, hasQuorum, isInMemory, isLost } from '../../core/state.ts';
 import type { PlanInput, StepInput } from '../../core/step.ts';
 import { withheldRecovery } from '../../core/unsupported-members.ts';
 import { contentHash } from '../../resources/content-hash.ts';
@@ -67,22 +66,22 @@ function confirmationOf({ cluster }: StepInput, { best, logEnd }: LostQuorum): s
 }
 
 /** Whether the survivor keeps its data across the restart that a recovery needs. */
-export function mayRestart({ spec }: EtcdCluster, state: ClusterState, survivor: string): boolean {
+export function mayRestart({ cluster, state }: PlanInput, survivor: string): boolean {
   const volume = state.members.find(({ name }) => name === survivor)?.volume;
-  return spec.storageSpec.medium !== 'Memory' && volume?.state !== 'deleting';
+  return !isInMemory(cluster) && volume?.state !== 'deleting';
 }
 
 function isWanted(input: PlanInput, loss: QuorumLossStatus): boolean {
-  const { cluster, state, nowMs } = input;
+  const { cluster, nowMs } = input;
   if (withheldRecovery(input) !== undefined) return false;
   const { policy, graceWindowMs } = (cluster.spec.recovery ?? defaultRecovery).quorumLoss;
-  if (policy === 'Disabled' || !mayRestart(cluster, state, loss.survivor)) return false;
+  if (policy === 'Disabled' || !mayRestart(input, loss.survivor)) return false;
   if (cluster.metadata.annotations[recoverAnnotation] === loss.confirmation) return true;
   return policy === 'Automatic' && nowMs - Date.parse(loss.since) >= graceWindowMs;
 }
 
 function hasSurvivor({ members }: ClusterState, { survivor }: QuorumLossStatus): boolean {
-  return members.some(({ name, verdict }) => name === survivor && verdict.state !== 'Lost');
+  return members.some((one) => one.name === survivor && !isLost(one));
 }
 
 /**

@@ -6,7 +6,6 @@ import {
   type RestoredStatus,
 } from '../../api/etcd-cluster.ts';
 import { type Action, event } from '../../core/action.ts';
-import { activeRestore } from '../../core/active-restore.ts';
 import type { PlanInput, Reporter, StepInput, StepOutcome } from '../../core/step.ts';
 import type { Feature } from '../../feature.ts';
 import { laterHistory } from './later-history.ts';
@@ -19,7 +18,8 @@ import { skippedRestore } from './skipped-restore.ts';
 import { awaitTrial, tryRestore } from './try-restore.ts';
 
 const report: Reporter = (input, outcome, { phase }) => {
-  const isShown = activeRestore(input.cluster) && phase !== 'Paused' && phase !== 'Deleting';
+  const isShown =
+    input.state.lifecycle === 'Restoring' && phase !== 'Paused' && phase !== 'Deleting';
   const restored = restoredOf(input);
   const blocker = restoreBlocker(input);
   const restoring = restoringOf(input);

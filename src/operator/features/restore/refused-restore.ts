@@ -4,7 +4,7 @@ import type { RestoreChoice } from '../../../base/reports/restore-refusal.ts';
 import { seedOf, startEmptyAnnotation } from '../../api/cluster/restore.ts';
 import { type Cause, withRemedies } from '../../api/conditions.ts';
 import { bytesOf } from '../../api/quantity.ts';
-import { activeRestore, bootstrapSource } from '../../core/active-restore.ts';
+import { bootstrapSource } from '../../core/active-restore.ts';
 import { isInMemory } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { volumeSizeFor } from '../storage/copy-limit.ts';
@@ -16,16 +16,16 @@ export function refusedRestore(input: PlanInput): Cause | undefined {
   const { code, refusal, choices, storeBytes = 0 } = refused;
   if (code === 'no-space') return tooSmall(input, memberName, storeBytes);
   // A restore in place happens once, so it may name its history, and must never start empty.
-  if (code === undefined || activeRestore(input.cluster)) return ambiguous(input, choices);
+  if (code === undefined || input.state.lifecycle === 'Restoring') return ambiguous(input, choices);
   return code === 'empty' ? empty(input, refusal) : undecided(input, choices, code === 'fork');
 }
 
 function ambiguous(
-  { cluster, settings }: PlanInput,
+  { cluster, settings, state }: PlanInput,
   choices: readonly RestoreChoice[],
 ): Cause | undefined {
   if (choices.length === 0) return undefined;
-  const isInPlace = activeRestore(cluster) !== undefined;
+  const isInPlace = state.lifecycle === 'Restoring';
   const field = isInPlace ? 'spec.restore' : 'spec.bootstrap.restore';
   const message = `several histories fit, so nothing is restored: choose ${field}.history`;
   const suggestions = choices.map(({ history, toRevision }) => {
@@ -95,7 +95,7 @@ function tooSmall(input: PlanInput, member: string, storeBytes: number): Cause {
     ? ''
     : '. If the storage class cannot expand volumes, delete this EtcdCluster and its PVC, and apply it with that size';
   return withRemedies(
-    { reason, message: activeRestore(cluster) ? message : message + note },
+    { reason, message: state.lifecycle === 'Restoring' ? message : message + note },
     {
       action: 'Raise the size, also in the manifest that you keep',
       command: settings.advice.patch(cluster, { storageSpec: { volumeSizeRequest } }),

@@ -1,4 +1,4 @@
-import { type ClusterState, ownMembers } from '../../core/state.ts';
+import { type ClusterState, isHealthy, ownMembers } from '../../core/state.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import { requestsForStatus } from '../../core/template/default-requests.ts';
 import type { Feature } from '../../feature.ts';
@@ -11,9 +11,7 @@ import { holdRestarts, rollOut } from './roll-out.ts';
 const report: Reporter = (input) => {
   const { cluster, state } = input;
   const { spec, status } = cluster;
-  const good = ownMembers(state).filter(
-    ({ isUpdated, verdict }) => isUpdated && verdict.state === 'Healthy',
-  );
+  const good = ownMembers(state).filter((one) => one.isUpdated && isHealthy(one));
   const { template, templateHash: hash } = state;
   const isRolledOut = good.length === ownMembers(state).length && good.length >= spec.size;
   const lastGoodTemplate = isRolledOut
@@ -39,10 +37,7 @@ function formatOf({ cluster, observed, state }: PlanInput) {
 }
 
 function lowestVersion(state: ClusterState): string | undefined {
-  const versions = state.members.flatMap(({ report }) =>
-    report === undefined || report.version === '' ? [] : [report.version],
-  );
-  return versions.sort(numerically)[0];
+  return state.members.flatMap(({ report }) => report?.version || []).sort(numerically)[0];
 }
 
 export const rollout: Feature = {

@@ -10,7 +10,7 @@ import { gated } from '../../core/operations/phases.ts';
 import { replaceMember } from '../../core/operations/replace-member.ts';
 import { memberSubject, requester } from '../../core/operations/request.ts';
 import { awaitsRestart } from '../../core/pod-state.ts';
-import { firstBy, isInMemory, type MemberState, ownMembers } from '../../core/state.ts';
+import { firstBy, isHealthy, isInMemory, type MemberState, ownMembers } from '../../core/state.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 
 /**
@@ -48,9 +48,7 @@ export const restartForLoweredMemory = requester(
   { order: 'Template', needs: ['quorum'] },
   (input) => {
     const due = ownMembers(input.state).filter((one) => isDue(input, one));
-    const member = firstBy(due, ({ isLeader, verdict }) =>
-      verdict.state === 'Healthy' ? Number(!isLeader) : 2,
-    );
+    const member = firstBy(due, (one) => (isHealthy(one) ? Number(!one.isLeader) : 2));
     if (!member?.workload) return [];
     const { name, workload, pod } = member;
     const subject = { kind: 'Update', cause: 'MemoryLimit' } as const;

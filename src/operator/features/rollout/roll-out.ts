@@ -133,11 +133,11 @@ function nextRestart(
   const isRestart = operation?.phase === 'Starting' && operation.kind !== 'Defragment';
   const begun = isRestart ? operation.member : undefined;
   const member = firstBy(due, (candidate) => {
-    const { name, isLeader, isLearner, verdict } = candidate;
+    const { name, isLeader, isLearner } = candidate;
     // A member that waits for its node holds no other one up.
     if (reschedulingBlocker(input, candidate) !== undefined) return -2;
     if (isLeader) return -1;
-    return name === begun ? 2 : Number(isLearner || verdict.state !== 'Healthy');
+    return name === begun ? 2 : Number(isLearner || !isHealthy(candidate));
   });
   if (member === undefined) return [];
   const outcome = gated(input, { kind: 'restart', member }, 'RollingOut', (permit) =>

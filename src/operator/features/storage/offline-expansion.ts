@@ -20,9 +20,7 @@ export function offlineExpansion({ cluster, state, settings }: PlanInput): reado
   const isCertain = failing('in-use').length > 0;
   const due = failing(isCertain ? 'in-use' : 'unclear');
   // A member that is down goes first, and the leader last.
-  const next = firstBy(due, ({ verdict, isLeader }) =>
-    verdict.state === 'Healthy' ? Number(!isLeader) : 2,
-  );
+  const next = firstBy(due, (one) => (isHealthy(one) ? Number(!one.isLeader) : 2));
   if (next === undefined) return [];
   const command = (field: string, value: unknown, stopped: typeof due): string => {
     const claims = stopped.map(({ volume }) => `pvc/${volume?.name}`).join(' ');
@@ -42,7 +40,7 @@ export function offlineExpansion({ cluster, state, settings }: PlanInput): reado
   }
   // The member before this one may still be starting.
   const others = voters(state).filter(({ name }) => name !== next.name);
-  if (!hasQuorum(state) || others.some((one) => !isHealthy(one))) return [];
+  if (!hasQuorum(state) || !others.every(isHealthy)) return [];
   const action = `${why}. To stop ${next.name} until its volume has grown`;
   return [{ action, member: next.name, command: command('fencedMembers', [next.name], [next]) }];
 }

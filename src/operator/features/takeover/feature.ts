@@ -263,8 +263,7 @@ function reportPlan(input: PlanInput, outcome: StepOutcome): Report {
 function oldReadiness({ state }: PlanInput) {
   const old = state.members.filter((one) => one.old);
   const isOurs =
-    state.takeover !== 'Leaving' &&
-    voters(state).some(({ identity, verdict }) => identity && verdict.state === 'Healthy');
+    state.takeover !== 'Leaving' && voters(state).some((one) => one.identity && isHealthy(one));
   return old.length > 0 && !isOurs && { ready: `${healthyCount(old)}/${old.length}` };
 }
 

@@ -153,9 +153,7 @@ function hindered(progress: Progress, hindrance: string | undefined): Move | und
 
 /** While one of our members is unhealthy, the update or replacement that cures it may pass. */
 function blocked(progress: Progress, hindrance: string): Move {
-  const isOurs = voters(progress.state).some(
-    ({ identity, verdict }) => identity && verdict.state !== 'Healthy',
-  );
+  const isOurs = voters(progress.state).some((one) => one.identity && !isHealthy(one));
   const { member } = progress.old.find((one) => one.member && !isHealthy(one.member)) ?? {};
   const outcome = blockedBy(progress.reason, `waiting: ${hindrance}`);
   return { ...move('Verifying', outcome, member), ...(isOurs && { rank: 'Scale' }) };
@@ -391,9 +389,7 @@ function hasSetting({ args = [], env = [] }: V1Container, list: string): boolean
 
 function leave(progress: Progress): Move {
   const { state } = progress;
-  const next = firstBy(ownMembers(state), ({ isLearner, verdict }) =>
-    Number(isLearner || verdict.state !== 'Healthy'),
-  );
+  const next = firstBy(ownMembers(state), (one) => Number(one.isLearner || !isHealthy(one)));
   if (next === undefined) return awaiting(progress, 'Stopping', 'the new members are stopping');
   // A voter that is down keeps an old one from joining again. One missed answer does not show that.
   const isBlockingJoin = next.isLearner || isDown(progress, next);

@@ -1,7 +1,7 @@
 import type { Source, TakeoverStatus } from '../../api/cluster/takeover.ts';
 import { alarmsOf } from '../../core/alarms.ts';
 import { withReason } from '../../core/member-reason.ts';
-import { hasQuorum } from '../../core/state.ts';
+import { hasQuorum, isHealthy } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { inheritedSpecOf } from './inherited-spec.ts';
 import { oldName, ownNames } from './names.ts';
@@ -107,7 +107,7 @@ function memberObstacles({ observed, state }: PlanInput, source: Source): readon
   const ofMembers = state.members
     .filter(({ listed }) => listed)
     .flatMap((member) => {
-      const { name, listed, report, isLearner, verdict } = member;
+      const { name, listed, report, isLearner } = member;
       const [url = '', other] = listed?.peerUrls ?? [];
       const start = `${source.tls.peer ? 'https' : 'http'}://${name}.${source.headless}`;
       if (!names.includes(name) || listed?.name !== name)
@@ -115,7 +115,7 @@ function memberObstacles({ observed, state }: PlanInput, source: Source): readon
       if (other || !url.startsWith(start))
         return `${name} needs one peer URL, which begins with ${start}: etcdctl member update`;
       if (isLearner) return `${name} is a learner: promote it`;
-      if (verdict.state !== 'Healthy') return `${withReason(member)}: repair it first`;
+      if (!isHealthy(member)) return `${withReason(member)}: repair it first`;
       return /^3\.[567]\./.test(report?.version ?? '')
         ? []
         : `${name} runs etcd ${report?.version}: 3.5, 3.6 or 3.7 is needed`;

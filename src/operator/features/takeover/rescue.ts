@@ -65,9 +65,7 @@ function rescueSteps(
     return [{ object: `statefulset/${source.name}`, action, command }];
   }
   const when = isPermanent ? '' : 'Only if the quorum cannot return. ';
-  const survivors = state.members.filter(
-    ({ report, verdict }) => report && verdict.state !== 'Lost',
-  );
+  const survivors = state.members.filter((one) => one.report && !isLost(one));
   const best = firstBy(survivors, ({ report }) => report?.raftIndex ?? 0);
   const saved = (observed.backups?.backups ?? [])
     .filter(({ status }) => status?.phase === 'Completed')

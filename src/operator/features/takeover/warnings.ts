@@ -15,20 +15,20 @@ const joinMax = { ms: 300_000, restarts: 5 };
 export function failedJoin(input: PlanInput): Cause | undefined {
   const { cluster, state, nowMs } = input;
   const progress = progressOf(input);
-  const { phase, old = [] } = progress ?? {};
+  if (progress === undefined || !isMoving(progress.phase)) return undefined;
   const learner = state.members.find(
     ({ isLearner, report, verdict }) => isLearner && !report && !verdict.nodeProblem,
   );
-  if (learner === undefined || !isMoving(phase)) return undefined;
+  if (learner === undefined) return undefined;
   const silentMs = nowMs - learner.verdict.sinceMs;
   if (silentMs < joinMax.ms && (learner.pod?.restartCount ?? 0) < joinMax.restarts)
     return undefined;
-  const { returnPod, claimName } = old.find(({ member }) => member === learner) ?? {};
+  const { returnPod, claimName } = progress.old.find(({ member }) => member === learner) ?? {};
   const [pod, at] = [returnPod?.metadata?.name, `-n ${cluster.metadata.namespace}`];
   const reason = 'JoinFailed';
   const member = learner.name;
   if (pod === undefined) {
-    const withdrawal = progress && withdrawalOf(progress);
+    const withdrawal = withdrawalOf(progress);
     return withRemedies(
       { reason, message: `learner ${withReason(learner)}; the cluster serves without it` },
       {

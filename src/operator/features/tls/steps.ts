@@ -3,7 +3,7 @@ import { planObjects } from '../../core/apply-objects.ts';
 import { plainUrl, securedUrl } from '../../core/member-plan.ts';
 import { describeProblem } from '../../core/member-reason.ts';
 import { phaseRequester } from '../../core/operations/request.ts';
-import { membersToCall, ownMembers } from '../../core/state.ts';
+import { isHealthy, membersToCall, ownMembers } from '../../core/state.ts';
 import {
   act,
   blockedBy,
@@ -39,9 +39,7 @@ export const changePeerUrls = phaseRequester(
     );
     if (next?.listed === undefined) return proceed;
     const hindrance = state.members.find(
-      ({ listed, verdict, isUpdated, isLearner, identity }) =>
-        listed !== undefined &&
-        (verdict.state !== 'Healthy' || isLearner || (identity !== undefined && !isUpdated)),
+      (one) => one.listed && (!isHealthy(one) || one.isLearner || (one.identity && !one.isUpdated)),
     );
     if (hindrance !== undefined && !isClosed) {
       const why = describeProblem(hindrance) || 'changes';

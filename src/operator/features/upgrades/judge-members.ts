@@ -10,7 +10,14 @@ import {
   isStuckTerminating,
   isUnschedulable,
 } from '../../core/pod-state.ts';
-import { hasQuorum, isServing, type MemberState, quorumOf } from '../../core/state.ts';
+import {
+  hasQuorum,
+  isHealthy,
+  isLost,
+  isServing,
+  type MemberState,
+  quorumOf,
+} from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { requiredImage } from '../../core/template/data-format.ts';
 import { hasSameSettings, isUnproven } from '../../core/template/last-good.ts';
@@ -68,22 +75,20 @@ export function startsAlone({ cluster, state }: PlanInput): boolean {
 /** A member that must keep its image can fail the rest of the template, but is no canary. */
 function isChanged(input: PlanInput, member: MemberState): boolean {
   const { template } = input.state;
-  const { workload, isUpdated, verdict } = member;
-  if (workload?.isAltered && verdict.state !== 'Healthy') return false;
+  const { workload, isUpdated } = member;
+  if (workload?.isAltered && !isHealthy(member)) return false;
   if (isUpdated || workload?.template === undefined) return isUpdated;
-  const image =
-    (verdict.state === 'Healthy' ? undefined : requiredImage(input, member)) ?? template.image;
+  const image = (isHealthy(member) ? undefined : requiredImage(input, member)) ?? template.image;
   return isUnproven(input, member) && hasSameSettings(workload.template, { ...template, image });
 }
 
 /** A dead node, a lost, full or refused volume, a stop, loading data, or an operator that is cut off. */
 function hasOtherCause(input: PlanInput, member: MemberState): boolean {
   const { workload, pod, report, isRemoved, verdict } = member;
-  if (verdict.state === 'Healthy') return false;
+  if (isHealthy(member)) return false;
   if (isRemoved || input.state.isUnseen || report?.isLoading === true) return true;
   if (workload?.isBeingDeleted !== false) return true;
-  if (verdict.state === 'Lost' || verdict.cause === 'Node' || verdict.cause === 'Volume')
-    return true;
+  if (isLost(member) || verdict.cause === 'Node' || verdict.cause === 'Volume') return true;
   if (pod === undefined) return false;
   const isRestoring = pod.restoringSinceMs !== undefined && !cannotPullImage(pod);
 
