@@ -2,7 +2,7 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import type { RestoreSource } from '../api/cluster/restore.ts';
 import type { SecretPlan } from '../resources/secret-plan.ts';
 import type { MemberPlan, VolumePlan } from './member-plan.ts';
-import type { ObservedWorkload } from './observed.ts';
+import type { ObservedPod, ObservedWorkload } from './observed.ts';
 
 /**
  * Everything reconcile can ask for. The runner executes the actions of one batch in order and stops
@@ -163,9 +163,13 @@ export type EventSubject = {
 export type MemberNamed = { readonly memberName: string; readonly memberId: bigint };
 
 /** The name locates the object; the id guards against a recreated one. */
-type PodNamed = Readonly<Record<'memberName' | 'podName' | 'podUid', string>>;
+type PodNamed = ReturnType<typeof podNamed>;
 type VolumeNamed = ReturnType<typeof volumeNamed>;
 type WorkloadNamed = ReturnType<typeof workloadNamed>;
+
+export function podNamed({ memberName, name: podName, uid: podUid }: ObservedPod) {
+  return { memberName, podName, podUid };
+}
 
 export function volumeNamed(volume: Readonly<Record<'memberName' | 'name' | 'id', string>>) {
   return { memberName: volume.memberName, volumeId: volume.id, volumeName: volume.name };

@@ -1,9 +1,15 @@
 import { isReplica, primarySuffix, replicaStatusOf } from '../api/cluster/replica.ts';
-import type { RestoreSource, RestoreSpec } from '../api/cluster/restore.ts';
-import { restoreTimeoutSeconds, seedOf, startEmptyAnnotation } from '../api/cluster/restore.ts';
+import {
+  type RestoreSource,
+  type RestoreSpec,
+  restoreTimeoutSeconds,
+  seedOf,
+  startEmptyAnnotation,
+} from '../api/cluster/restore.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { reconcileLimits } from './limits.ts';
 import type { MemberBootstrap } from './member-plan.ts';
+import type { Observed } from './observed.ts';
 
 /**
  * Returns the in-place restore that is in progress. A restore is requested while the status has the
@@ -88,6 +94,10 @@ export function isOfRestoredCluster(
 ): boolean {
   const recorded = status?.clusterID ?? '';
   return recorded !== '' && bootstrap.initialClusterToken === restoredToken(metadata.uid, recorded);
+}
+
+export function restoredWorkloads(cluster: EtcdCluster, { workloads }: Observed) {
+  return workloads.filter(({ bootstrap }) => isOfRestoredCluster(cluster, bootstrap));
 }
 
 function restoredToken(uid: string, replaced: string): string {

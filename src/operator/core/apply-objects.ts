@@ -3,10 +3,9 @@ import { driftOf } from '../resources/content-drift.ts';
 import { contentHash } from '../resources/content-hash.ts';
 import { annotationKeys } from '../resources/labels.ts';
 import { type Action, type EmitEvent, event } from './action.ts';
-import type { ObservedObject } from './observed.ts';
+import { findObject, type ObservedObject } from './observed.ts';
 import { isBackingOff } from './refusals.ts';
-import type { Decision } from './step.ts';
-import { act, type PlanInput } from './step.ts';
+import { act, type Decision, type PlanInput } from './step.ts';
 
 /**
  * Applies those objects that are missing, were rendered differently, or were changed by others.
@@ -21,9 +20,7 @@ export function planObjects(
   const { observed, state } = input;
   const actions = objects.flatMap((object): Action[] => {
     const hash = contentHash(object);
-    const kind = object.kind ?? '';
-    const name = object.metadata?.name ?? '';
-    const present = observed.objects.find((one) => one.kind === kind && one.name === name);
+    const present = findObject(observed, object.kind ?? '', object.metadata?.name ?? '');
     if (present?.isBeingDeleted === true) return [];
     const why = causeOf(present, object, hash, reason);
     if (why === undefined) return [];

@@ -12,6 +12,7 @@ import type { ObservedVolume } from './observed/storage.ts';
 import {
   isLoginRefused,
   type ListedMember,
+  lastReportOf,
   leaderOf,
   type MemberReport,
   type Observed,
@@ -67,7 +68,8 @@ export function stateOf(seen: StepInput): ClusterState {
       isRemoved: list !== undefined && listed === undefined,
       logEnd: streamed ? { term: streamed.lastTerm, index: streamed.lastIndex } : report?.logEnd,
       outage: streamed?.outage,
-      fullVolumeBytes: fullVolumeBytesOf(observed, pod),
+      // A broken stream counts too, because the full volume may have ended the process.
+      fullVolumeBytes: lastReportOf(observed, pod)?.fullVolumeBytes,
       isLeader: listed !== undefined && leaderId !== 0n && listed.id === leaderId,
       isLearner: listed?.isLearner ?? report?.isLearner ?? false,
       isUpdated: workload !== undefined && isUpdated(cluster, wanted, workload, volume),
@@ -116,11 +118,6 @@ function withGrace(pod: ObservedPod | undefined, nowMs: number) {
   if (pod === undefined || !isUnschedulable(pod)) return pod;
   if (nowMs - (pod.waitingSinceMs ?? 0) >= reconcileLimits.bindingMsMax) return pod;
   return { ...pod, container: { state: 'waiting', reason: 'Pending' }, message: '' } as const;
-}
-
-/** A broken stream counts too, because the full volume may have ended the process. */
-function fullVolumeBytesOf({ streams }: Observed, pod: ObservedPod | undefined) {
-  return streams.find(({ podUid }) => podUid === pod?.uid)?.last?.fullVolumeBytes;
 }
 
 function openStreamReportOf({ streams }: Observed, pod: ObservedPod | undefined) {

@@ -324,3 +324,12 @@ export function newestList(reports: readonly MemberReport[]) {
 export function isLoginRefused(observed: Observed): boolean {
   return [observed.access, ...reportsIn(observed)].some((one) => one?.isLoginRefused);
 }
+
+export function findObject({ objects }: Observed, kind: string, name: string) {
+  return objects.find((one) => one.kind === kind && one.name === name);
+}
+
+/** The last report of the pod's stream, also if that has broken since. */
+export function lastReportOf({ streams }: Observed, pod: ObservedPod | undefined) {
+  return streams.find(({ podUid }) => podUid === pod?.uid)?.last;
+}

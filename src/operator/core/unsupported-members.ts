@@ -6,6 +6,7 @@
 import type { Suggestion } from '../api/cluster/remedies.ts';
 import { withRemedies } from '../api/conditions.ts';
 import { oncePer } from '../resources/memoize.ts';
+import { lastReportOf } from './observed.ts';
 import { otherImagePatch } from './operations/remedy.ts';
 import { requester, type Turn } from './operations/request.ts';
 import type { MemberState } from './state.ts';
@@ -24,8 +25,7 @@ export function isUnsupportedImage(input: PlanInput, image: string): boolean {
   if (hasUnsupportedTag(image, settings.defaultImage)) return true;
   const reported = state.members.flatMap(({ workload, pod }) => {
     if (workload?.image !== image || pod?.templateHash !== workload.templateHash) return [];
-    const stream = observed.streams.find(({ podUid }) => podUid === pod.uid);
-    return stream?.last?.dataFormat ?? [];
+    return lastReportOf(observed, pod)?.dataFormat ?? [];
   });
   // The status has an earlier report, for the times when no stream is open.
   const good = cluster.status?.lastGoodTemplate;

@@ -4,22 +4,25 @@ import type { Warning, WarningReason } from '../api/cluster/warnings.ts';
 import { joinSentences } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { event } from './action.ts';
-import type { Report, StepInput } from './step.ts';
+import type { StepInput } from './step.ts';
 
 /**
- * A warning for as long as `problem` is defined, and an event when it appears or changes. The
- * operator recognizes its own warnings by their text.
+ * The warnings, and an event for each one that appears or changes. The operator recognizes its own
+ * warnings by their text.
  */
+export function persistentWarnings({ cluster }: StepInput, warnings: readonly Warning[]) {
+  const news = warnings.filter((one) => !cluster.status?.warnings.includes(textOf(one)));
+  return { warnings, events: news.map((one) => event('Warning', one.reason, textOf(one))) };
+}
+
+/** One such warning, for as long as `problem` is defined. */
 export function persistentWarning(
-  { cluster }: StepInput,
+  input: StepInput,
   reason: WarningReason,
   problem: string | Omit<Warning, 'reason'> | undefined,
-): Required<Pick<Report, 'warnings' | 'events'>> {
-  if (problem === undefined) return { warnings: [], events: [] };
-  const warning = { reason, ...(typeof problem === 'string' ? { message: problem } : problem) };
-  const text = textOf(warning);
-  const isKnown = cluster.status?.warnings.includes(text) === true;
-  return { warnings: [warning], events: isKnown ? [] : [event('Warning', reason, text)] };
+) {
+  const details = typeof problem === 'string' ? { message: problem } : problem;
+  return persistentWarnings(input, details ? [{ reason, ...details }] : []);
 }
 
 export function warningStatus(

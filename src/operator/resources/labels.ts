@@ -168,6 +168,10 @@ export function isOwnedBy(object: KubernetesObject | undefined, uid: string | un
   return object?.metadata?.ownerReferences?.some((owner) => owner.uid === uid) === true;
 }
 
+export function createdMs({ metadata }: KubernetesObject): number {
+  return new Date(metadata?.creationTimestamp ?? 0).getTime();
+}
+
 /** The chart gives the operator's pods this label, whatever the release is named. */
 export const operatorLabels = { 'etcd-ts.dev/operator': 'true' };
 

@@ -28,7 +28,7 @@ import {
   dataVolumeName,
   ports,
 } from './names.ts';
-import { podSecurityContext, withAdditions } from './pod-additions.ts';
+import { containerSecurityContext, podSecurityContext, withAdditions } from './pod-additions.ts';
 import { copiedSettings } from './pod-field-table.ts';
 import { serverFlags } from './server-flags.ts';
 import { quotaFlags } from './store-quota.ts';
@@ -133,11 +133,7 @@ function container(cluster: EtcdCluster, plan: MemberPlan): V1Container {
     startupProbe,
     readinessProbe,
     livenessProbe,
-    securityContext: {
-      allowPrivilegeEscalation: false,
-      readOnlyRootFilesystem: true,
-      capabilities: { drop: ['ALL'] },
-    },
+    securityContext: containerSecurityContext(),
     terminationMessagePolicy: 'FallbackToLogsOnError',
     volumeMounts: [
       { name: dataVolumeName, mountPath: dataMountPath },

@@ -1,4 +1,9 @@
-import type { V1Container, V1PodSecurityContext, V1PodSpec } from '@kubernetes/client-node';
+import type {
+  V1Container,
+  V1PodSecurityContext,
+  V1PodSpec,
+  V1SecurityContext,
+} from '@kubernetes/client-node';
 import { containerSecurity } from '../api/kubernetes-types.ts';
 import type { PodAdditions } from '../api/pod-fields.ts';
 
@@ -55,4 +60,9 @@ export function podSecurityContext(
     seccompProfile: { type: 'RuntimeDefault' },
     ...Object.fromEntries(ofPod),
   };
+}
+
+export function containerSecurityContext(): V1SecurityContext {
+  const capabilities = { drop: ['ALL'] };
+  return { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities };
 }

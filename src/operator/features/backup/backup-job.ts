@@ -22,6 +22,7 @@ import {
   backupPod,
   backupRetryPolicy,
   terminationMessagePath,
+  withLiveness,
 } from './backup-pod.ts';
 import { type WriterRun, withImpliedEncryption } from './implied-encryption.ts';
 
@@ -76,12 +77,7 @@ export function streamName({ metadata }: EtcdBackupSchedule): string {
 }
 
 /** Restarts a stream after two minutes of errors, so that it reads renewed credentials. */
-const streamLiveness = {
-  httpGet: { path: '/livez', port: streamStatusPort },
-  periodSeconds: 10,
-  timeoutSeconds: 5,
-  failureThreshold: 12,
-};
+const failedProbesMax = 12;
 
 /** Annotates a stream's pod with a hash of the public keys in its Secret, which it reads only once. */
 export const recipientsAnnotation = 'etcd-ts.dev/recipients-hash';
@@ -104,14 +100,13 @@ export function streamDeployment(
     args: [`--max-lag=${maxLagSeconds}s`, `--listen-status=:${streamStatusPort}`],
     marks: { labels: matchLabels, annotations },
   });
-  const containers = pod.spec.containers.map((one) => ({ ...one, livenessProbe: streamLiveness }));
   const spec: V1Deployment['spec'] = {
     replicas: 1,
     revisionHistoryLimit: 0,
     // Only one stream may write to a destination.
     strategy: { type: 'Recreate' },
     selector: { matchLabels },
-    template: { ...pod, spec: { ...pod.spec, restartPolicy: 'Always', containers } },
+    template: withLiveness(pod, failedProbesMax),
   };
   const metadata = { ...metadataFor(schedule, source), name: streamName(schedule) };
   return hashed({ apiVersion: 'apps/v1', kind: 'Deployment', metadata, spec });

@@ -12,7 +12,12 @@ import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { DestinationAccess } from '../../resources/destination-access.ts';
 import { backupLabel } from '../../resources/labels.ts';
 import { literalVariable } from '../../resources/literal-text.ts';
-import { podSecurityContext, withAdditions } from '../../resources/pod-additions.ts';
+import { streamStatusPort } from '../../resources/names.ts';
+import {
+  containerSecurityContext,
+  podSecurityContext,
+  withAdditions,
+} from '../../resources/pod-additions.ts';
 import { copiedSettings } from '../../resources/pod-field-table.ts';
 
 /** The pod shared by backup Jobs, trial restores, streams and the Jobs that read volumes. */
@@ -59,6 +64,12 @@ export function backupLabels({ metadata }: EtcdCluster): Record<string, string> 
 /** Whether the operator made the object and nothing owns it, as after a namespace's restore. */
 export function isOrphan({ metadata }: KubernetesObject): boolean {
   return metadata?.labels?.[backupLabel] !== undefined && !metadata.ownerReferences?.length;
+}
+
+/** An evicted pod stays listed beside its replacement. */
+export function isLive({ metadata, status }: V1Pod): boolean {
+  const hasEnded = status?.phase === 'Failed' || status?.phase === 'Succeeded';
+  return !hasEnded && metadata?.deletionTimestamp === undefined;
 }
 
 export function containerOf(pod: V1Pod | undefined): V1ContainerStatus | undefined {
@@ -117,11 +128,7 @@ export function backupPod(cluster: EtcdCluster, place: DestinationAccess, work: 
     env: [...env, ...place.env.map(literalVariable), { name: 'TMPDIR', value: scratchPath }],
     ...(place.envFrom.length > 0 && { envFrom: place.envFrom }),
     ...(resources && { resources: resources as NonNullable<V1Container['resources']> }),
-    securityContext: {
-      allowPrivilegeEscalation: false,
-      readOnlyRootFilesystem: true,
-      capabilities: { drop: ['ALL'] },
-    },
+    securityContext: containerSecurityContext(),
     terminationMessagePath,
     terminationMessagePolicy: 'FallbackToLogsOnError',
     volumeMounts: [
@@ -143,4 +150,12 @@ export function backupPod(cluster: EtcdCluster, place: DestinationAccess, work: 
     volumes: [{ name: scratchVolume, emptyDir: {} }, ...volumes, ...place.volumes],
   } as V1PodSpec;
   return { metadata, spec: withAdditions(pod, backupContainer, work.settings) };
+}
+
+/** The pod for a Deployment. Its container restarts once this many probes of `/livez` have failed. */
+export function withLiveness(pod: ReturnType<typeof backupPod>, failureThreshold: number) {
+  const httpGet = { path: '/livez', port: streamStatusPort };
+  const livenessProbe = { httpGet, periodSeconds: 10, timeoutSeconds: 5, failureThreshold };
+  const containers = pod.spec.containers.map((one) => ({ ...one, livenessProbe }));
+  return { ...pod, spec: { ...pod.spec, restartPolicy: 'Always', containers } };
 }

@@ -5,7 +5,7 @@ import type { Warning } from '../../api/cluster/warnings.ts';
 import type { ObservedBackups } from '../../core/observed/backup.ts';
 import type { Reporter, StepInput } from '../../core/step.ts';
 import { historiesAt } from '../../core/stored-histories.ts';
-import { persistentWarning } from '../../core/warnings.ts';
+import { persistentWarnings } from '../../core/warnings.ts';
 import { destinationKey } from '../../resources/destination-access.ts';
 
 const reasons = ['SharedDestination', 'HistoryFork', 'HistoryGivenUp'] as const;
@@ -13,12 +13,7 @@ type Found = Warning & { readonly reason: (typeof reasons)[number] };
 
 export const sharedDestination: Reporter = (input) => {
   const { backups } = input.observed;
-  const found = backups ? warningsOf(input, backups) : remembered(input);
-  const reports = found.map(({ reason, ...rest }) => persistentWarning(input, reason, rest));
-  return {
-    warnings: reports.flatMap(({ warnings }) => warnings),
-    events: reports.flatMap(({ events }) => events),
-  };
+  return persistentWarnings(input, backups ? warningsOf(input, backups) : remembered(input));
 };
 
 /** An operator that has just started has not listed the backups, and must not end the alert. */

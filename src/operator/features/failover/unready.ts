@@ -1,4 +1,4 @@
-import type { Action } from '../../core/action.ts';
+import { type Action, podNamed } from '../../core/action.ts';
 import { quorumOf } from '../../core/state.ts';
 import type { StepInput } from '../../core/step.ts';
 import { heartbeatOf } from './forget-dead-leader.ts';
@@ -21,12 +21,7 @@ export function planUnready({ cluster, observed, nowMs }: StepInput): readonly U
   if (open.length - silent.length < quorumOf(observed.streams.length)) return [];
   return observed.pods
     .filter(({ uid, isReady }) => isReady && silent.some(({ podUid }) => podUid === uid))
-    .map(({ memberName, name, uid }) => ({
-      kind: 'mark-unready',
-      memberName,
-      podName: name,
-      podUid: uid,
-    }));
+    .map((pod) => ({ kind: 'mark-unready', ...podNamed(pod) }));
 }
 
 export type UnreadyAction = Extract<Action, { readonly podUid: string }>;

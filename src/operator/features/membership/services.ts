@@ -56,7 +56,6 @@ function hasBudget({ observed }: PlanInput): boolean {
 export function clientService(cluster: EtcdCluster, hasFormed = true): V1Service {
   const isClosed = isInMemory(cluster) && !hasFormed;
   const { labels: _, annotations, nodePort, ...exposure } = cluster.spec.service ?? {};
-  const port = { name: 'client', port: ports.client, targetPort: 'client', protocol: 'TCP' };
   return {
     apiVersion: 'v1',
     kind: 'Service',
@@ -70,7 +69,7 @@ export function clientService(cluster: EtcdCluster, hasFormed = true): V1Service
       // On a dual-stack cluster, members are reachable over IPv4 and IPv6.
       ipFamilyPolicy: 'PreferDualStack',
       selector: isClosed ? memberSelector(cluster, 'none') : memberPodSelector(cluster),
-      ports: [{ ...port, ...(nodePort && { nodePort }) }],
+      ports: [{ ...servicePort('client'), ...(nodePort && { nodePort }) }],
     },
   };
 }
@@ -93,13 +92,13 @@ export function peerService(cluster: EtcdCluster, startedEmpty = false): V1Servi
       ipFamilyPolicy: 'PreferDualStack',
       publishNotReadyAddresses: true,
       selector: memberPodSelector(cluster),
-      ports: [
-        { name: 'client', port: ports.client, targetPort: 'client', protocol: 'TCP' },
-        { name: 'peer', port: ports.peer, targetPort: 'peer', protocol: 'TCP' },
-        { name: 'metrics', port: ports.metrics, targetPort: 'metrics', protocol: 'TCP' },
-      ],
+      ports: [servicePort('client'), servicePort('peer'), servicePort('metrics')],
     },
   };
+}
+
+function servicePort(name: keyof typeof ports) {
+  return { name, port: ports[name], targetPort: name, protocol: 'TCP' };
 }
 
 function serviceMetadata(cluster: EtcdCluster, name: string) {

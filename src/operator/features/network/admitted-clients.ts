@@ -2,6 +2,7 @@
 import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { describeAction, event } from '../../core/action.ts';
 import type { RefusedWrite } from '../../core/observed/admission.ts';
+import { findObject } from '../../core/observed.ts';
 import type { PlanInput, Reporter, StepInput } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 import { ports } from '../../resources/names.ts';
@@ -69,9 +70,7 @@ function admitted(input: PlanInput, wanted: DefaultPolicy): Admitted {
   const { cluster, observed } = input;
   const { name, namespace } = cluster.metadata;
   const foreign = observed.foreignPolicies?.map((one) => one.name) ?? [];
-  const explicit = observed.objects.find(
-    (one) => one.kind === 'NetworkPolicy' && one.name === name,
-  );
+  const explicit = findObject(observed, 'NetworkPolicy', name);
   const own = explicit ?? presentDefault(input);
   if (own === undefined && observed.foreignPolicies === undefined)
     return { admits: 'Unknown', message: unread };

@@ -4,15 +4,16 @@
  * NetworkPolicies add up, so beside a foreign one this policy would widen it, and is not created.
  * If the foreign one comes later, this one stays: it may be all that connects the members.
  */
-import type { V1NetworkPolicy, V1Service } from '@kubernetes/client-node';
+import type { V1NetworkPolicy } from '@kubernetes/client-node';
 import { willRequireAuth } from '../../api/cluster/users.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { requiresAuth } from '../../core/observed/users.ts';
-import type { ObservedObject } from '../../core/observed.ts';
+import { findObject, type ObservedObject } from '../../core/observed.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { childMetadata, clusterSelector } from '../../resources/labels.ts';
-import { clientServiceName, ports } from '../../resources/names.ts';
+import { ports } from '../../resources/names.ts';
 import { networkPolicy, operatorPods } from './network-policy.ts';
+import { presentService } from './service.ts';
 import { hasStartedEmpty } from './started-empty.ts';
 
 /**
@@ -49,9 +50,7 @@ function mayOpen({ cluster, observed }: PlanInput, isAuthEnabled: boolean): bool
   const members = [...observed.workloads, ...observed.pods];
   const checksCertificates =
     members.length > 0 && members.every(({ tls }) => tls?.client === 'tls' && tls.clientCertAuth);
-  const service: V1Service | undefined = observed.objects.find(
-    ({ kind, name }) => kind === 'Service' && name === clientServiceName(cluster),
-  )?.content;
+  const service = presentService(cluster, observed);
   return (
     (isAuthEnabled && spec.auth?.enabled !== false) ||
     (checksCertificates && asksForCertificates(spec)) ||
@@ -73,8 +72,7 @@ export function defaultPolicyName({ metadata }: EtcdCluster): string {
 }
 
 export function presentDefault({ cluster, observed }: PlanInput): ObservedObject | undefined {
-  const wanted = defaultPolicyName(cluster);
-  return observed.objects.find(({ kind, name }) => kind === 'NetworkPolicy' && name === wanted);
+  return findObject(observed, 'NetworkPolicy', defaultPolicyName(cluster));
 }
 
 /**

@@ -2,7 +2,7 @@ import type { V1Service } from '@kubernetes/client-node';
 import { willRequireAuth } from '../../api/cluster/users.ts';
 import { warn } from '../../api/cluster/warnings.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import type { Observed } from '../../core/observed.ts';
+import { findObject, type Observed } from '../../core/observed.ts';
 import type { Reporter } from '../../core/step.ts';
 import { clientServiceName } from '../../resources/names.ts';
 
@@ -20,6 +20,10 @@ export const unprotectedService: Reporter = ({ cluster }, _, status) => {
   };
 };
 
+export function presentService(cluster: EtcdCluster, observed: Observed): V1Service | undefined {
+  return findObject(observed, 'Service', clientServiceName(cluster))?.content;
+}
+
 const externalDns = 'external-dns.alpha.kubernetes.io/hostname';
 
 /** The names that ExternalDNS gives the client Service. */
@@ -28,11 +32,8 @@ export function publishedHosts({ spec }: EtcdCluster): readonly string[] {
 }
 
 /** The names and addresses by which the client Service is reached from outside Kubernetes. */
-export function externalHosts(cluster: EtcdCluster, { objects }: Observed): readonly string[] {
-  const service = objects.find(
-    ({ kind, name }) => kind === 'Service' && name === clientServiceName(cluster),
-  )?.content as V1Service | undefined;
-  const assigned = service?.status?.loadBalancer?.ingress ?? [];
+export function externalHosts(cluster: EtcdCluster, observed: Observed): readonly string[] {
+  const assigned = presentService(cluster, observed)?.status?.loadBalancer?.ingress ?? [];
   const published = publishedHosts(cluster);
   return [...assigned.flatMap(({ hostname = '', ip = '' }) => [hostname, ip]), ...published]
     .map((host) => host.trim().replace(/\.$/, ''))

@@ -1,6 +1,6 @@
 import { type Action, event } from '../../core/action.ts';
 import { planObjects } from '../../core/apply-objects.ts';
-import type { ObservedObject } from '../../core/observed.ts';
+import { findObject, type ObservedObject } from '../../core/observed.ts';
 import { isBackingOff } from '../../core/refusals.ts';
 import { act, type Decision, type PlanInput, proceed, subReconciler } from '../../core/step.ts';
 import { defaultPolicy, presentDefault, wantedDefault } from './default-policy.ts';
@@ -37,9 +37,7 @@ export const followDefaultPolicy = subReconciler({ isUnreported: true }, (input)
   const own = presentDefault(input);
   const lacksSuccessor =
     cluster.spec.networkPolicy?.enabled === true &&
-    !observed.objects.some(
-      ({ kind, name }) => kind === 'NetworkPolicy' && name === cluster.metadata.name,
-    );
+    !findObject(observed, 'NetworkPolicy', cluster.metadata.name);
   return own === undefined || lacksSuccessor ? proceed : remove(input, [own]);
 });
 

@@ -2,7 +2,7 @@
 
 import type { V1PersistentVolume, V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import { isoSeconds } from '../../api/conditions.ts';
-import { labelKeys } from '../../resources/labels.ts';
+import { createdMs, labelKeys } from '../../resources/labels.ts';
 import { contentsOf } from './volume-contents.ts';
 
 /**
@@ -75,10 +75,6 @@ export function freeingCommand(
 
 function newestFirst(volumes: readonly V1PersistentVolume[]): readonly V1PersistentVolume[] {
   return volumes.toSorted((a, b) => createdMs(b) - createdMs(a));
-}
-
-function createdMs({ metadata }: V1PersistentVolume): number {
-  return new Date(metadata?.creationTimestamp ?? 0).getTime();
 }
 
 function releasedMs({ status }: V1PersistentVolume): number {

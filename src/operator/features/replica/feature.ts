@@ -1,12 +1,12 @@
 /** `status.replica`, with the conditions and warnings of a cluster that is or was a replica. */
 import { type ReplicaStatus, replicaStatusOf } from '../../api/cluster/replica.ts';
-import type { Warning, WarningReason } from '../../api/cluster/warnings.ts';
+import type { Warning } from '../../api/cluster/warnings.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import { type Action, event } from '../../core/action.ts';
 import { requestedRestore } from '../../core/active-restore.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
-import { persistentWarning } from '../../core/warnings.ts';
+import { persistentWarnings } from '../../core/warnings.ts';
 import type { Feature } from '../../feature.ts';
 import { replicaConditions, roleUnread } from './conditions.ts';
 import { ensureFollower } from './follower.ts';
@@ -24,14 +24,12 @@ const report: Reporter = (input) => {
   }
   // While a new seed is made, these conditions would be about a cluster that has stopped.
   const hasConditions = roleOf(input) === 'Replica' && currentClusterId(input) !== '';
-  const warnings = Object.entries(warningsOf(input, status)).map(([reason, problem]) =>
-    persistentWarning(input, reason as WarningReason, problem),
-  );
+  const { warnings, events } = persistentWarnings(input, warningsOf(input, status));
   return {
     status: { replica: status },
     conditions: hasConditions ? replicaConditions(input, observedRole(input)?.record) : [],
-    warnings: warnings.flatMap((one) => one.warnings),
-    events: [...notices(input, status), ...warnings.flatMap((one) => one.events)],
+    warnings,
+    events: [...notices(input, status), ...events],
   };
 };
 
@@ -84,80 +82,73 @@ function promotionOf({ revision, atMs, isForced }: NonNullable<ReplicaRecord['pr
   return { time: isoSeconds(atMs), revision, isForced, message };
 }
 
-type Problem = string | Omit<Warning, 'reason'> | undefined;
-
-function warningsOf(input: PlanInput, status: ReplicaStatus) {
-  const { cluster, observed, settings } = input;
-  const { replica: spec } = cluster.spec;
-  const { clusterID, role, latePutRevision, sourceClusterID } = status;
-  if (spec === undefined || requestedRestore(cluster)) return {};
-  const { formerSource = 'gone' } = observed.follower?.report ?? {};
-  const done = {
-    action: 'Once it is stopped, remove spec.replica, also from the manifest that you keep',
-    command: settings.advice.patch(cluster, { replica: null }),
-  };
+function warningsOf(input: PlanInput, status: ReplicaStatus): readonly Warning[] {
+  const { replica: spec } = input.cluster.spec;
+  const { clusterID, role } = status;
+  if (spec === undefined || requestedRestore(input.cluster)) return [];
   const named = spec.promote?.clusterID;
-  const unseen = {
-    compacted: ', and may have taken writes unseen',
-    refuses: ", and refuses the follower's credentials, so its writes go unseen",
-  }[formerSource as string];
-  const warnings: Partial<Record<WarningReason, Problem>> = {
-    FlagsUnlikeSource: role === 'Promoted' ? undefined : flagsProblem(input),
-    SourceTakesPuts: latePutRevision
-      ? {
-          message:
-            `the former source, cluster ${sourceClusterID}, has taken writes from revision ${latePutRevision} on, ` +
-            'which this cluster lacks: copy what you need, find the clients that use it, and stop it',
-          remedies: [done],
-        }
-      : undefined,
-    SourceStillRuns:
-      role === 'Promoted' && formerSource !== 'gone' && !latePutRevision
-        ? {
-            message: `the former source, cluster ${sourceClusterID}, still runs${unseen ?? ''}: stop it`,
-            remedies: [done],
-          }
-        : undefined,
-    SourceNotWatched:
-      role === 'Promoted' && observed.follower?.blocker
-        ? `nothing checks the former source for writes, because the follower does not run: ${observed.follower.blocker}`
-        : undefined,
-    PromotionNotInSpec:
-      role === 'Promoted' && named === undefined
-        ? {
-            message:
-              'this cluster was promoted and stays so, but a rebuild from this manifest would copy its former source',
-            remedies: [
-              {
-                action: 'Record the promotion, also in the manifest that you keep',
-                command: settings.advice.patch(cluster, {
-                  replica: { promote: { clusterID }, reseeds: null },
-                }),
-              },
-              reseedRemedy(input, 'all of its data, as a standby again,'),
-            ],
-          }
-        : undefined,
-    PromotionForOtherCluster:
-      role === 'Replica' && named !== undefined && named !== clusterID
-        ? `spec.replica.promote is for cluster ${named}, and this is ${clusterID}: nothing is promoted`
-        : undefined,
-  };
+  if (role === 'Promoted')
+    return [
+      ...sourceWarnings(input, status),
+      ...(named === undefined ? [notInSpec(input, clusterID)] : []),
+    ];
+  if (role !== 'Replica' || named === undefined || named === clusterID) return flagWarnings(input);
+  const message = `spec.replica.promote is for cluster ${named}, and this is ${clusterID}: nothing is promoted`;
+  return [...flagWarnings(input), { reason: 'PromotionForOtherCluster', message }];
+}
+
+/** About the former source of a promoted cluster. */
+function sourceWarnings(
+  { cluster, observed: { follower }, settings }: PlanInput,
+  { latePutRevision, sourceClusterID }: ReplicaStatus,
+): readonly Warning[] {
+  const { formerSource = 'gone' } = follower?.report ?? {};
+  const action = 'Once it is stopped, remove spec.replica, also from the manifest that you keep';
+  const remedies = [{ action, command: settings.advice.patch(cluster, { replica: null }) }];
+  const source = `the former source, cluster ${sourceClusterID},`;
+  const warnings: Warning[] = [];
+  if (latePutRevision) {
+    const message =
+      `${source} has taken writes from revision ${latePutRevision} on, ` +
+      'which this cluster lacks: copy what you need, find the clients that use it, and stop it';
+    warnings.push({ reason: 'SourceTakesPuts', message, remedies });
+  } else if (formerSource !== 'gone') {
+    const unseen = {
+      compacted: ', and may have taken writes unseen',
+      refuses: ", and refuses the follower's credentials, so its writes go unseen",
+    }[formerSource as string];
+    const message = `${source} still runs${unseen ?? ''}: stop it`;
+    warnings.push({ reason: 'SourceStillRuns', message, remedies });
+  }
+  if (follower?.blocker) {
+    const message = `nothing checks the former source for writes, because the follower does not run: ${follower.blocker}`;
+    warnings.push({ reason: 'SourceNotWatched', message });
+  }
   return warnings;
 }
 
+function notInSpec(input: PlanInput, clusterID: string): Warning {
+  const message =
+    'this cluster was promoted and stays so, but a rebuild from this manifest would copy its former source';
+  const replica = { promote: { clusterID }, reseeds: null };
+  const record = {
+    action: 'Record the promotion, also in the manifest that you keep',
+    command: input.settings.advice.patch(input.cluster, { replica }),
+  };
+  const reseed = reseedRemedy(input, 'all of its data, as a standby again,');
+  return { reason: 'PromotionNotInSpec', message, remedies: [record, reseed] };
+}
+
 /** It stays as it is while no member answers. */
-function flagsProblem(input: PlanInput): Problem {
+function flagWarnings(input: PlanInput): readonly Warning[] {
   const { cluster, settings } = input;
-  const before = cluster.status?.warningDetails?.find(
-    ({ reason }) => reason === 'FlagsUnlikeSource',
-  );
+  const reason = 'FlagsUnlikeSource';
+  const before = cluster.status?.warningDetails?.find((one) => one.reason === reason);
   const record = observedRole(input)?.record;
   const message = record ? record.flagAdvice?.join('; ') : before?.message;
   const action = 'Set them in spec.etcdOptions, and a compaction in spec.maintenance.compaction';
-  return message
-    ? { message, remedies: [{ action, command: settings.advice.edit(cluster) }] }
-    : undefined;
+  const remedies = [{ action, command: settings.advice.edit(cluster) }];
+  return message ? [{ reason, message, remedies }] : [];
 }
 
 function notices({ cluster }: PlanInput, { role, promotion }: ReplicaStatus): readonly Action[] {

@@ -5,7 +5,7 @@ import { literal } from '../../resources/literal-text.ts';
 import { streamStatusPort } from '../../resources/names.ts';
 import { sourceAccess, sourceFlags } from '../../resources/replica-source.ts';
 import { serverSecretName, tlsFiles, tlsMountPath } from '../../resources/tls-names.ts';
-import { backupLabels, backupPod } from '../backup/backup-pod.ts';
+import { backupLabels, backupPod, withLiveness } from '../backup/backup-pod.ts';
 import type { FollowerPlan } from './observed.ts';
 
 /** Selects a follower's pod; the value is the name of its cluster. */
@@ -34,12 +34,7 @@ export function followerFlags(plan: FollowerPlan, { tls, password }: Folders): r
 const folders: Folders = { tls: tlsMountPath('client'), password: '/etc/etcd-ts/root' };
 
 /** Restarts a process whose event loop hangs. No trouble with either cluster fails it. */
-const livenessProbe = {
-  httpGet: { path: '/livez', port: streamStatusPort },
-  periodSeconds: 10,
-  timeoutSeconds: 5,
-  failureThreshold: 6,
-};
+const failedProbesMax = 6;
 
 /** Its pod has the labels of a backup's, so the same network policies apply to it. */
 export function followerDeployment(
@@ -63,7 +58,6 @@ export function followerDeployment(
     settings: plan.pod,
     marks: { labels: matchLabels, annotations: { 'etcd-ts.dev/cluster-id': plan.clusterId } },
   });
-  const containers = pod.spec.containers.map((one) => ({ ...one, livenessProbe }));
   return {
     apiVersion: 'apps/v1',
     kind: 'Deployment',
@@ -80,7 +74,7 @@ export function followerDeployment(
       // Two followers do no harm, and a pod on a dead node must not hold up its successor.
       strategy: { type: 'RollingUpdate', rollingUpdate: { maxSurge: 1, maxUnavailable: 1 } },
       selector: { matchLabels },
-      template: { ...pod, spec: { ...pod.spec, restartPolicy: 'Always', containers } },
+      template: withLiveness(pod, failedProbesMax),
     },
   };
 }

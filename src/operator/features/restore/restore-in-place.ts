@@ -2,7 +2,11 @@ import { describeSource, restoreRequest, seedOf } from '../../api/cluster/restor
 import { withRemedies } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
-import { activeRestore, isOfRestoredCluster } from '../../core/active-restore.ts';
+import {
+  activeRestore,
+  isOfRestoredCluster,
+  restoredWorkloads,
+} from '../../core/active-restore.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';
 import type { Observed, ObservedWorkload } from '../../core/observed.ts';
@@ -97,9 +101,7 @@ function stop(
 function takeBack(input: PlanInput): StepOutcome {
   const { cluster, observed, state, nowMs } = input;
   const recorded = cluster.status?.clusterID ?? '';
-  const successors = observed.workloads.filter(({ bootstrap }) =>
-    isOfRestoredCluster(cluster, bootstrap),
-  );
+  const successors = restoredWorkloads(cluster, observed);
   const own = (observed.replacedVolumes ?? []).filter(({ clusterId }) => clusterId === recorded);
   if (recorded === '' || (successors.length === 0 && own.length === 0)) return proceed;
   const running = state.members.filter((one) => isRunning(one, nowMs));

@@ -1,6 +1,11 @@
 import { revisionBump } from '../../../base/revision-bump.ts';
 import { describeSource, type RestoringStatus, restoreRequest } from '../../api/cluster/restore.ts';
-import { activeRestore, isOfRestoredCluster, requestedRestore } from '../../core/active-restore.ts';
+import {
+  activeRestore,
+  isOfRestoredCluster,
+  requestedRestore,
+  restoredWorkloads,
+} from '../../core/active-restore.ts';
 import type { ObservedTrial } from '../../core/observed/restore.ts';
 import { mayHaveServed } from '../../core/pod-state.ts';
 import { recordedVoters } from '../../core/state.ts';
@@ -40,9 +45,7 @@ export function restoringOf(input: PlanInput): RestoringStatus | undefined {
 
 /** Whether a member of the restored cluster may have acknowledged a write. */
 function successorMayHaveServed({ cluster, observed }: StepInput): boolean {
-  const founders = observed.workloads
-    .filter(({ bootstrap }) => isOfRestoredCluster(cluster, bootstrap))
-    .map(({ memberName }) => memberName);
+  const founders = restoredWorkloads(cluster, observed).map(({ memberName }) => memberName);
   return observed.pods.some((one) => founders.includes(one.memberName) && mayHaveServed(one));
 }
 

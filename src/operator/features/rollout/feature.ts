@@ -1,3 +1,4 @@
+import { lastReportOf } from '../../core/observed.ts';
 import { type ClusterState, isHealthy, ownMembers } from '../../core/state.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import { requestsForStatus } from '../../core/template/default-requests.ts';
@@ -29,7 +30,7 @@ const report: Reporter = (input) => {
 function formatOf({ cluster, observed, state }: PlanInput) {
   const before = cluster.status?.lastGoodTemplate;
   const said = ownMembers(state).flatMap(
-    ({ pod }) => observed.streams.find(({ podUid }) => podUid === pod?.uid)?.last?.dataFormat ?? [],
+    ({ pod }) => lastReportOf(observed, pod)?.dataFormat ?? [],
   );
   const kept = before?.image === state.template.image ? before.dataFormat : undefined;
   const dataFormat = said.length > 0 ? Math.min(...said) : kept;

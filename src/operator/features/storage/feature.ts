@@ -11,7 +11,7 @@ import type { Reason } from '../../api/reasons.ts';
 import type { StorageWarning } from '../../core/observed/failover.ts';
 import { type ClusterState, isInMemory, ownMembers } from '../../core/state.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
-import { volumeGrowth } from '../../core/template/volume-growth.ts';
+import { isGrowing, volumeGrowth } from '../../core/template/volume-growth.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 import type { Feature } from '../../feature.ts';
 import { acceptRestoredClaims, adoptVolumes } from './adopt-volumes.ts';
@@ -100,11 +100,9 @@ function fullVolumes({ members }: ClusterState): Cause | undefined {
 /** Lists pending expansions, because some storage classes accept one and never carry it out. */
 export function growingVolumes(state: ClusterState): readonly string[] {
   return ownMembers(state).flatMap(({ volume }) => {
-    const { name = '', sizeRequest = '', bytes } = volume ?? {};
-    if (bytes === undefined || !(bytes < bytesOf(sizeRequest))) return [];
-    return [
-      `${name} is being expanded to ${sizeRequest} and has ${Math.floor(bytes / 1_024 ** 2)}Mi so far`,
-    ];
+    if (volume === undefined || !isGrowing(volume)) return [];
+    const { name, sizeRequest, bytes = 0 } = volume;
+    return `${name} is being expanded to ${sizeRequest} and has ${Math.floor(bytes / 1_024 ** 2)}Mi so far`;
   });
 }
 

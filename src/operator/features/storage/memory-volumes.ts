@@ -1,4 +1,4 @@
-import { type Action, workloadNamed } from '../../core/action.ts';
+import { type Action, podNamed, workloadNamed } from '../../core/action.ts';
 import { isOfRestoredCluster } from '../../core/active-restore.ts';
 import { act, subReconciler } from '../../core/step.ts';
 
@@ -26,7 +26,7 @@ export const trackVolumes = subReconciler({ order: 'Pods', goesFirst: true }, (i
       (one) => one.memberName === memberName && one.isGated && !one.isBeingDeleted,
     );
     if (gated === undefined || gated.uid !== volumeId) return [];
-    return [{ kind: 'start-instance', memberName, podName: gated.name, podUid: gated.uid }];
+    return [{ kind: 'start-instance', ...podNamed(gated) }];
   });
   return act('TrackingVolumes', actions);
 });

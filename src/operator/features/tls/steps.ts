@@ -1,4 +1,4 @@
-import { type Action, event } from '../../core/action.ts';
+import { type Action, event, podNamed } from '../../core/action.ts';
 import { planObjects } from '../../core/apply-objects.ts';
 import { plainUrl, securedUrl } from '../../core/member-plan.ts';
 import { describeProblem } from '../../core/member-reason.ts';
@@ -86,13 +86,7 @@ export const deliverCertificates = subReconciler({ order: 'Certificates' }, (inp
   const atMs = input.nowMs;
   const pods = new Set(deliveries.flatMap(({ stale }) => stale));
   const refreshes = [...pods].map(
-    ({ memberName, name, uid }): Action => ({
-      kind: 'refresh-instance',
-      memberName,
-      podName: name,
-      podUid: uid,
-      atMs,
-    }),
+    (pod): Action => ({ kind: 'refresh-instance', ...podNamed(pod), atMs }),
   );
   if (refreshes.length > 0) return act(reason, refreshes);
   const deliveredMs = Math.max(0, ...deliveries.map(({ doneMs }) => doneMs));

@@ -1,4 +1,4 @@
-import { activeRestore, formedClusterId, isOfRestoredCluster } from '../../core/active-restore.ts';
+import { activeRestore, formedClusterId, restoredWorkloads } from '../../core/active-restore.ts';
 import { identityOf } from '../../core/identity.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import {
@@ -113,9 +113,7 @@ function guess(input: StepInput, known: readonly ListedMember[], hasQuorum: bool
 /** The members that the operator knows of. The ID is 0 for one that has never answered. */
 function knownMembers(input: StepInput): readonly ListedMember[] {
   const { cluster, observed } = input;
-  const successors = observed.workloads.filter(({ bootstrap }) =>
-    isOfRestoredCluster(cluster, bootstrap),
-  );
+  const successors = restoredWorkloads(cluster, observed);
   // During a restore, the recorded members belong to the old cluster but have the same names.
   const isRestoring = activeRestore(cluster) !== undefined && successors.length > 0;
   const recorded = isRestoring ? [] : (cluster.status?.members ?? []);

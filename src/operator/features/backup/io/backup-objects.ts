@@ -11,6 +11,7 @@ import {
   resources,
 } from '../../../kubernetes-client/resources.ts';
 import { contentHash } from '../../../resources/content-hash.ts';
+import { createdMs } from '../../../resources/labels.ts';
 import { exitCodeBehindSidecar } from '../backup-pod.ts';
 import type { BackupCaches } from './backup-caches.ts';
 
@@ -50,7 +51,6 @@ export class BackupObjects {
   async podsOf({ metadata }: V1Job): Promise<readonly V1Pod[]> {
     const selector = matching({ 'batch.kubernetes.io/job-name': metadata?.name ?? '' });
     const { items } = await this.client.list<V1Pod>(resources.pod, this.client.namespace, selector);
-    const createdMs = (pod: V1Pod) => new Date(pod.metadata?.creationTimestamp ?? 0).getTime();
     return items.toSorted((a, b) => createdMs(a) - createdMs(b));
   }
 

@@ -1,4 +1,5 @@
 import { httpGet } from '../../../../base/net/http-get.ts';
+import { hostPortText } from '../../../../base/net/proxy.ts';
 import { parseStreamReport, type StreamReport } from '../../../../base/reports/stream-report.ts';
 
 const TIMEOUT_MS = 3_000;
@@ -7,8 +8,7 @@ const REPORT_BYTES_MAX = 64 * 1024;
 
 /** Fetches the report of a running `etcd-ts backup stream`. */
 export async function readStreamReport(address: string, port: number): Promise<StreamReport> {
-  const host = address.includes(':') ? `[${address}]` : address;
-  const signal = AbortSignal.timeout(TIMEOUT_MS);
-  const { text } = await httpGet(`http://${host}:${port}/status`, signal, REPORT_BYTES_MAX);
+  const url = `http://${hostPortText({ host: address, port })}/status`;
+  const { text } = await httpGet(url, AbortSignal.timeout(TIMEOUT_MS), REPORT_BYTES_MAX);
   return parseStreamReport(text);
 }

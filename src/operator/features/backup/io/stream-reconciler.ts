@@ -11,7 +11,7 @@ import {
   streamLabel,
   streamName,
 } from '../backup-job.ts';
-import { containerOf, isOrphan } from '../backup-pod.ts';
+import { containerOf, isLive, isOrphan } from '../backup-pod.ts';
 import {
   reportedStream,
   type StreamState,
@@ -100,10 +100,4 @@ async function observeStream(
   return report
     ? reportedStream(report, clusterId, pod)
     : unresponsiveStream(deployment, pod, clock.wallMs());
-}
-
-/** An evicted pod stays listed beside its replacement. */
-function isLive({ metadata, status }: V1Pod): boolean {
-  const hasEnded = status?.phase === 'Failed' || status?.phase === 'Succeeded';
-  return !hasEnded && metadata?.deletionTimestamp === undefined;
 }

@@ -6,7 +6,7 @@ import { haltReasonOf } from '../../../core/state.ts';
 import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resourceOf } from '../../../kubernetes-client/resources.ts';
 import { driftOf } from '../../../resources/content-drift.ts';
-import { annotationKeys, belongsTo } from '../../../resources/labels.ts';
+import { annotationKeys, belongsTo, isOwnedBy } from '../../../resources/labels.ts';
 import { childAdoption } from '../../ownership/restored-objects.ts';
 import { type MonitoringObject, monitoringObjects } from '../objects.ts';
 import type { MonitoringProblem, ObservedMonitoring } from '../observed.ts';
@@ -100,7 +100,7 @@ export class MonitoringWriter {
 function isOurs(cluster: EtcdCluster, object: KubernetesObject): boolean {
   return (
     belongsTo(cluster, object) ||
-    object.metadata?.ownerReferences?.some(({ uid }) => uid === cluster.metadata.uid) === true ||
+    isOwnedBy(object, cluster.metadata.uid) ||
     childAdoption(cluster, '', object).length > 0
   );
 }

@@ -23,7 +23,7 @@ import {
   containerOf,
   terminationMessagePath,
 } from '../../backup/backup-pod.ts';
-import { lastLines, podPendingReason } from '../../backup/backup-status.ts';
+import { jobResultOf, lastLines, podPendingReason } from '../../backup/backup-status.ts';
 import { parseContents } from '../volume-contents.ts';
 
 export type Reader = {
@@ -124,10 +124,7 @@ export async function deleteReaderJob(reader: Reader, claim: Claim, round?: stri
 function resultOf(job: V1Job, pod: V1Pod | undefined, { isAnswer }: Question): string | undefined {
   const { exitCode, message = '', reason = 'Error' } = containerOf(pod)?.state?.terminated ?? {};
   if (exitCode === 0 && isAnswer(message)) return message.trim();
-  const hasEnded = job.status?.conditions?.some(
-    ({ type, status }) => (type === 'Failed' || type === 'Complete') && status === 'True',
-  );
-  if (exitCode === undefined && !hasEnded) return undefined;
+  if (exitCode === undefined && jobResultOf(job, []) === undefined) return undefined;
   const why =
     lastLines(message) || pod?.status?.message || `its pod ended without a result (${reason})`;
   return JSON.stringify({ why: shortened(why, 300) });

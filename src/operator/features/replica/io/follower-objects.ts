@@ -1,13 +1,14 @@
 /** Reads and writes the follower's Deployment. The operator may not watch that kind. */
 import type { V1Deployment, V1Pod } from '@kubernetes/client-node';
 import { httpGet } from '../../../../base/net/http-get.ts';
+import { hostPortText } from '../../../../base/net/proxy.ts';
 import { parseFollowerReport } from '../../../../base/reports/follower-report.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import { type ApiVerbs, KubernetesError } from '../../../kubernetes-client/kubernetes-client.ts';
 import { matching, resources } from '../../../kubernetes-client/resources.ts';
-import { annotationKeys, isOwnedBy } from '../../../resources/labels.ts';
+import { annotationKeys, createdMs, isOwnedBy } from '../../../resources/labels.ts';
 import { streamStatusPort } from '../../../resources/names.ts';
-import { containerOf } from '../../backup/backup-pod.ts';
+import { containerOf, isLive } from '../../backup/backup-pod.ts';
 import { unresponsiveStream } from '../../backup/schedule-status.ts';
 import { followerDeployment, followerLabel, followerName } from '../follower-deployment.ts';
 import type { FollowerAction, ObservedFollower } from '../observed.ts';
@@ -28,7 +29,7 @@ export async function readFollower(
   if (found?.metadata?.labels?.[followerLabel] !== name) return undefined;
   const selector = matching({ [followerLabel]: name });
   const { items } = await client.list<V1Pod>(resources.pod, namespace, selector);
-  const pod = items.filter(isLive).toSorted(newestFirst)[0];
+  const pod = items.filter(isLive).toSorted((a, b) => createdMs(b) - createdMs(a))[0];
   const address = containerOf(pod)?.state?.running && pod?.status?.podIP;
   const report = address ? await readReport(address).catch(() => undefined) : undefined;
   const { reason, message } = unresponsiveStream(found, pod, nowMs).verdict;
@@ -67,19 +68,8 @@ function findDeployment(client: ApiVerbs<'get'>, cluster: EtcdCluster) {
   return client.get<V1Deployment>(resources.deployment, at);
 }
 
-function isLive({ metadata, status }: V1Pod): boolean {
-  const hasEnded = status?.phase === 'Failed' || status?.phase === 'Succeeded';
-  return !hasEnded && metadata?.deletionTimestamp === undefined;
-}
-
-function newestFirst(a: V1Pod, b: V1Pod): number {
-  const createdMs = ({ metadata }: V1Pod) => new Date(metadata?.creationTimestamp ?? 0).getTime();
-  return createdMs(b) - createdMs(a);
-}
-
 async function readReport(address: string) {
-  const host = address.includes(':') ? `[${address}]` : address;
-  const url = `http://${host}:${streamStatusPort}/status`;
+  const url = `http://${hostPortText({ host: address, port: streamStatusPort })}/status`;
   const { text } = await httpGet(url, AbortSignal.timeout(TIMEOUT_MS), REPORT_BYTES_MAX);
   return parseFollowerReport(text);
 }

@@ -2,7 +2,7 @@ import type { V1Secret } from '@kubernetes/client-node';
 import { systemRandom } from '../../../../base/random.ts';
 import { issueCertificate } from '../../../../base/x509/issue-certificate.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import { clusterLabels, ownersOf } from '../../../resources/labels.ts';
+import { childMetadata } from '../../../resources/labels.ts';
 import type { Pair, PairPlan, SecretPlan } from '../../../resources/secret-plan.ts';
 import { secretAnnotations, tlsFiles } from '../../../resources/tls-names.ts';
 
@@ -24,16 +24,13 @@ export function secretOf(cluster: EtcdCluster, plan: SecretPlan): V1Secret {
     kind: 'Secret',
     type: 'Opaque',
     metadata: {
-      name: plan.name,
-      namespace: cluster.metadata.namespace,
-      labels: clusterLabels(cluster),
+      ...childMetadata(cluster, plan.name),
       annotations: {
         [secretAnnotations.changed]: String(plan.changedMs),
         [secretAnnotations.recipe]: plan.recipe,
         [secretAnnotations.trust]: JSON.stringify(plan.record),
         [secretAnnotations.urgent]: String(plan.isUrgent === true),
       },
-      ownerReferences: ownersOf(cluster),
     },
     data: Object.fromEntries(data) as Record<string, string>,
   };

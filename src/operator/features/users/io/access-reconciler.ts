@@ -6,8 +6,6 @@ import { operatorUser, rootRole } from '../../../api/cluster/users.ts';
 import { type Cause, isoSeconds } from '../../../api/conditions.ts';
 import { type EtcdCluster, reconcileAnnotation } from '../../../api/etcd-cluster.ts';
 import { accessFinalizer, type DeclaredStatus } from '../../../api/users/declared-access.ts';
-import type { EtcdRole } from '../../../api/users/etcd-role.ts';
-import type { EtcdUser } from '../../../api/users/etcd-user.ts';
 import type { AccessChange, DeclaredAccess, ObservedAccess } from '../../../core/observed/users.ts';
 import type { MemberView } from '../../../core/observed.ts';
 import type { Advice } from '../../../core/step.ts';
@@ -21,6 +19,7 @@ import { contentHash } from '../../../resources/content-hash.ts';
 import { ownerReference } from '../../../resources/labels.ts';
 import { type ClientPorts, connectionsOf } from '../connection.ts';
 import { canRemoveFinalizer, declaredStatus, statusWithoutCluster } from '../declared-status.ts';
+import type { Declared } from '../parse-declared.ts';
 import { passwordSecret } from '../password-secret.ts';
 import { type AccessPlan, planAccess } from '../plan-access.ts';
 import { checkedClusterId } from '../restored-password.ts';
@@ -40,8 +39,6 @@ export type AccessReconcilerOptions = {
   readonly advice?: Advice;
   readonly random?: Random;
 };
-
-type Declared = EtcdRole | EtcdUser;
 
 export type ManagedCluster = {
   readonly cluster: EtcdCluster;
