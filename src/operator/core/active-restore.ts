@@ -25,7 +25,7 @@ export function activeRestore(cluster: EtcdCluster): RestoreSpec | undefined {
   const { bumpFrom } = restoring.source;
   // The EtcdBackup may have been deleted since; the status remembers its location.
   return 'backupRef' in restore.place
-    ? { ...restoring.source, ...{ replaces: restore.replaces } }
+    ? { ...restoring.source, replaces: restore.replaces }
     : { ...restore, ...(bumpFrom !== undefined && { bumpFrom }) };
 }
 

@@ -10,7 +10,7 @@ import { lastReportOf } from './observed.ts';
 import { otherImagePatch } from './operations/remedy.ts';
 import { requester, type Turn } from './operations/request.ts';
 import type { MemberState } from './state.ts';
-import type { PlanInput, Reporter } from './step.ts';
+import { fail, type PlanInput, type Reporter } from './step.ts';
 import { askedImage, hasUnsupportedTag, memberImage } from './template/image.ts';
 import { persistentWarning } from './warnings.ts';
 
@@ -72,8 +72,8 @@ export function withheldRemoval(
   const problem = problemOf(input);
   if (problem === undefined || old || isUpgradeAsked(input)) return undefined;
   const message = `${name} is not removed or rebuilt: ${problem}`;
-  const cause = withRemedies({ reason, message }, upgradeRemedy(input));
-  return { rank: 'Last', phase: 'Waiting', outcome: { ...cause, then: 'fail' } };
+  const outcome = withRemedies(fail(reason, message), upgradeRemedy(input));
+  return { rank: 'Last', phase: 'Waiting', outcome };
 }
 
 /** The problem, if the survivor of a lost quorum would restart with an unsupported image. */
@@ -89,9 +89,11 @@ export const refuseImage = requester({ order: 'Last' }, ({ cluster, settings, st
     return [];
   const message = `image ${asked} is refused: the operator supports only 0.8 or later`;
   const command = settings.advice.patch(cluster, { ...otherImagePatch, image: kept });
-  const cause = withRemedies({ reason, message }, { action: 'To take the change back', command });
-  const subject = { kind: 'Repair', cause: reason, rank: 'Last', phase: 'Waiting' } as const;
-  return [{ ...subject, outcome: { ...cause, then: 'fail' } }];
+  const outcome = withRemedies(fail(reason, message), {
+    action: 'To take the change back',
+    command,
+  });
+  return [{ kind: 'Repair', cause: reason, rank: 'Last', phase: 'Waiting', outcome }];
 });
 
 export const reportUnsupported: Reporter = (input) => {

@@ -22,12 +22,12 @@ export function replaceMember(
   { why = 'another member has taken its place', ...wanted }: Exchange,
 ): OperationRequest {
   const { cluster, state } = input;
+  const subject = { ...wanted, ...memberSubject(member) };
   const withheld = withheldRemoval(input, member);
-  if (withheld) return { ...wanted, ...memberSubject(member), ...withheld };
+  if (withheld) return { ...subject, ...withheld };
   // A learner has no vote to hand on, and holds the place that a successor would need.
-  if (member.isLearner)
-    return { ...wanted, ...memberSubject(member), ...retire(input, member, why) };
-  const request = { ...wanted, ...memberSubject(member), needsSuccessor: true } as const;
+  if (member.isLearner) return { ...subject, ...retire(input, member, why) };
+  const request = { ...subject, needsSuccessor: true } as const;
   const { length } = ownMembers(state).filter(({ isLearner }) => !isLearner);
   if (length > cluster.spec.size) {
     const { phase, outcome } = retire(input, member, why);

@@ -1,6 +1,6 @@
 /** Scales the cluster to its target size, which depends on what the features have requested. */
 
-import { isServing, ownMembers } from '../state.ts';
+import { isServing, type MemberState, ownMembers } from '../state.ts';
 import { meetsPreconditions, type PlanInput } from '../step.ts';
 import { isDown } from '../verdict.ts';
 import { mayNeedNewTemplate } from '../voting-status.ts';
@@ -33,16 +33,11 @@ export function sizeRequests(
     const withdrawal = withdrawalRemedy(input, `set spec.size to ${count}`, { size: count });
     return [{ ...(subject ?? { ...scale, withdrawal }), rank: 'Scale', ...join(input) }];
   }
+  const shrink = (member: MemberState, why: string) => [
+    { ...scale, ...memberSubject(member), ...retire(input, member, why) },
+  ];
   const isExchanging = others.some(({ needsSuccessor }) => needsSuccessor);
-  if (learner && !isExchanging) {
-    return [
-      {
-        ...scale,
-        ...memberSubject(learner),
-        ...retire(input, learner, `the cluster needs only ${size}`),
-      },
-    ];
-  }
+  if (learner && !isExchanging) return shrink(learner, `the cluster needs only ${size}`);
   if (count === size) return [];
   const free = own.filter(({ name }) => !isFenced(others, name)).toReversed();
   // A replacement chooses the member to remove. It waits for all the others, so one that is down
@@ -52,14 +47,7 @@ export function sizeRequests(
     (isExchanging
       ? undefined
       : (free.find((one) => !isServing(one)) ?? free.find((one) => !one.isUpdated) ?? free[0]));
-  if (surplus === undefined) return [];
-  return [
-    {
-      ...scale,
-      ...memberSubject(surplus),
-      ...retire(input, surplus, `the cluster is scaled to ${size}`),
-    },
-  ];
+  return surplus === undefined ? [] : shrink(surplus, `the cluster is scaled to ${size}`);
 }
 
 export function isFenced(requests: readonly OperationRequest[], name: string | undefined): boolean {

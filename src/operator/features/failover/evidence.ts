@@ -41,14 +41,13 @@ export function examineLeader(
   const { stream, memberId, term } = accused;
   const isConnected = stream?.state.kind === 'connected';
   const last = stream?.last;
-  const isFresh =
-    last !== undefined && nowMs - last.receivedMs <= failoverBounds.silentHeartbeats * heartbeatMs;
+  const silentMs = failoverBounds.silentHeartbeats * heartbeatMs;
+  const isFresh = last !== undefined && nowMs - last.receivedMs <= silentMs;
   if (isConnected && isFresh && last.leader === memberId && last.term >= term) {
     return { isDead: false, why: 'it reports that it is the leader' };
   }
   const gone = stream && processGone(accused, stream);
   if (gone !== undefined) return { isDead: true, evidence: gone };
-  const silentMs = failoverBounds.silentHeartbeats * heartbeatMs;
   const silent = survivors.filter((report) => leaderSilenceMs(report, nowMs) > silentMs);
   if (silent.length < quorum) return { isDead: false, why: 'a quorum has heard from it recently' };
   const hasDenied = isConnected && isFresh && last.leader !== memberId;

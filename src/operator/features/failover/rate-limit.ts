@@ -20,15 +20,13 @@ export function failoverDelayMs(
   );
   const first = same.at(-failoverBounds.attemptsPerTerm);
   if (first !== undefined) return first.atMs + failoverBounds.windowMs - nowMs;
-  const lastMs = same.at(-1)?.atMs;
-  const sinceLast = lastMs === undefined ? Infinity : nowMs - lastMs;
-  const interval = Math.max(0, failoverBounds.attemptIntervalMs - sinceLast);
-  if (same.length > 0) return interval;
+  const last = same.at(-1);
+  if (last !== undefined)
+    return Math.max(0, failoverBounds.attemptIntervalMs - (nowMs - last.atMs));
   // Attempts against one leader are one failover; only a new one counts against the window.
   const recent = distinctFailovers(records).filter(
     ({ atMs }) => nowMs - atMs < failoverBounds.windowMs,
   );
-  if (recent.length < failoverBounds.failoversPerWindow) return interval;
   const oldest = recent.at(-failoverBounds.failoversPerWindow);
   return oldest === undefined ? 0 : oldest.atMs + failoverBounds.windowMs - nowMs;
 }

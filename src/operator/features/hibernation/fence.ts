@@ -83,12 +83,10 @@ export const fence = requester({}, (input) => {
   return input.state.members
     .filter(({ name, isRemoved }) => granted.includes(name) && !isRemoved)
     .map((member) => ({
-      ...({
-        kind: 'Fence',
-        cause: 'Requested',
-        phase: 'Stopping',
-        ...memberSubject(member),
-      } as const),
+      kind: 'Fence',
+      cause: 'Requested',
+      phase: 'Stopping',
+      ...memberSubject(member),
       outcome: meetsPreconditions(input, 'quorum') ? planFence(input, member) : proceed,
     }));
 });

@@ -48,8 +48,12 @@ export function needsDefragAfterAlarm(
   return defragmentedMs(cluster, name) < compactedMs && free > report.dbSize / 10;
 }
 
-function defragmentedMs({ status }: EtcdCluster, name: string): number {
-  return timeOf(status?.members.find((one) => one.name === name)?.defragmentedTime) ?? -Infinity;
+export function lastDefragTime({ status }: EtcdCluster, name: string): string | undefined {
+  return status?.members.find((one) => one.name === name)?.defragmentedTime;
+}
+
+function defragmentedMs(cluster: EtcdCluster, name: string): number {
+  return timeOf(lastDefragTime(cluster, name)) ?? -Infinity;
 }
 
 /**

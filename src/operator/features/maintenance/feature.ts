@@ -1,24 +1,25 @@
 import type { MaintenanceStatus } from '../../api/cluster/maintenance.ts';
 import { isoSeconds, withMessage } from '../../api/conditions.ts';
-import type { EtcdCluster, MemberStatus } from '../../api/etcd-cluster.ts';
 import type { Action } from '../../core/action.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 import type { Feature } from '../../feature.ts';
 import { uncompactedWarning } from './compaction.ts';
-import { defragment, nextDefragMs } from './defragmentation.ts';
+import { defragment, lastDefragTime, nextDefragMs } from './defragmentation.ts';
 import { explainAlarm } from './explain-alarm.ts';
 import { maintenanceIo } from './io/store-work.ts';
 import { reclaimSpace } from './reclaim-space.ts';
 import { refuseWindows } from './windows.ts';
 
 const report: Reporter = (input, _, soFar, actions) => {
-  const { cluster } = input;
   const now = isoSeconds(input.nowMs);
-  const members = soFar.members.map((one) => ({
-    ...one,
-    ...defragmentedTime(cluster, actions, one.name, now),
-  }));
+  const begun = actions.flatMap((one) => (one.kind === 'defragment' ? one.memberName : []));
+  const members = soFar.members.map((one) => {
+    const defragmentedTime = begun.includes(one.name)
+      ? now
+      : lastDefragTime(input.cluster, one.name);
+    return defragmentedTime === undefined ? one : { ...one, defragmentedTime };
+  });
   const refusal = explainAlarm(input);
   return {
     ...persistentWarning(input, 'NotCompacted', uncompactedWarning(input)),
@@ -57,19 +58,6 @@ function maintenanceStatus(
         nextDefragTime: isoSeconds(nextMs),
       }),
   };
-}
-
-function defragmentedTime(
-  { status }: EtcdCluster,
-  actions: readonly Action[],
-  name: string,
-  now: string,
-): Pick<MemberStatus, 'defragmentedTime'> {
-  const isDone = (action: Action): boolean =>
-    action.kind === 'defragment' && action.memberName === name;
-  if (actions.some(isDone)) return { defragmentedTime: now };
-  const last = status?.members.find((one) => one.name === name)?.defragmentedTime;
-  return last === undefined ? {} : { defragmentedTime: last };
 }
 
 export const maintenance: Feature = {

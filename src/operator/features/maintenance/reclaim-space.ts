@@ -110,7 +110,7 @@ export function memberOnFullVolume(state: ClusterState): MemberState | undefined
  */
 export function commonRevision({ members }: ClusterState): number {
   const revisions = members.flatMap(({ report, listed }) =>
-    report === undefined || listed === undefined ? [] : [report.revision],
+    report && listed ? report.revision : [],
   );
   return Math.min(...revisions);
 }

@@ -36,12 +36,10 @@ export const recreateWorkloads = requester({}, (input) =>
       return meetsPreconditions(input, 'formed', 'noQuorum') && volume?.state === 'bound';
     })
     .map((member) => ({
-      ...({
-        kind: 'Repair',
-        cause: 'Stopped',
-        phase: 'Starting',
-        ...memberSubject(member),
-      } as const),
+      kind: 'Repair',
+      cause: 'Stopped',
+      phase: 'Starting',
+      ...memberSubject(member),
       outcome: start(input, member),
     })),
 );

@@ -64,12 +64,7 @@ const report: Reporter = (input, _, soFar) => {
     warnings: [
       ...fates,
       ...cordons.warnings,
-      ...(isRisky
-        ? warn(
-            verdict.reason === 'TooFewNodes' ? 'TooFewNodes' : 'NeedlessMajority',
-            verdict.message,
-          )
-        : []),
+      ...(isRisky ? warn(verdict.reason, verdict.message) : []),
     ],
     events: isNew ? [event('Normal', 'MovingMember', notice)] : [],
   };

@@ -11,6 +11,7 @@ import { requested, requester } from '../../core/operations/request.ts';
 import { hasQuorum } from '../../core/state.ts';
 import {
   blockedBy,
+  fail,
   meetsPreconditions,
   type PlanInput,
   proceed,
@@ -116,10 +117,7 @@ function planPromotion(input: PlanInput, asked: Promote, withdrawal: Suggestion)
   if (reason !== undefined) {
     const why = `the replica is not promoted, because ${message}`;
     const remedies = [...retries(input, asked, reason), withdrawal];
-    return {
-      ...withRemedies({ reason: 'PromotionRefused', message: why }, ...remedies),
-      then: 'fail',
-    };
+    return withRemedies(fail('PromotionRefused', why), ...remedies);
   }
   if (record === undefined)
     return blockedBy('Promoting', 'the promotion needs a quorum of the replica that answers');

@@ -4,10 +4,10 @@ import { seedOf } from '../../api/cluster/restore.ts';
 import { type Cause, withRemedies } from '../../api/conditions.ts';
 import { bootstrapSource, formedClusterId, requestedRestore } from '../../core/active-restore.ts';
 import { otherImagePatch, withdrawalRemedy } from '../../core/operations/remedy.ts';
-import { requested, requester } from '../../core/operations/request.ts';
+import { requester } from '../../core/operations/request.ts';
 import { lastExitReason } from '../../core/pod-state.ts';
 import { reseedRemedy } from '../../core/restore-advice.ts';
-import type { PlanInput, StepInput } from '../../core/step.ts';
+import type { PlanInput } from '../../core/step.ts';
 import { askedImage, hasUnsupportedTag } from '../../core/template/image.ts';
 import { roleOf } from './role.ts';
 
@@ -15,10 +15,8 @@ import { roleOf } from './role.ts';
 export const refuseForReplica = requester({ order: 'Last' }, (input) => {
   const cause = notAReplica(input) ?? refusedRestore(input) ?? oldImage(input);
   if (cause === undefined) return [];
-  return requested(
-    { kind: 'Repair', cause: cause.reason, rank: 'Last', phase: 'Waiting' },
-    { ...cause, then: 'fail' },
-  );
+  const outcome = { ...cause, then: 'fail' } as const;
+  return [{ kind: 'Repair', cause: cause.reason, rank: 'Last', phase: 'Waiting', outcome }];
 });
 
 /** With `promote` it is the manifest of a promoted cluster, which was restored since. */
@@ -50,17 +48,14 @@ function refusedRestore(input: PlanInput): Cause | undefined {
   );
 }
 
-function oldImage({ cluster, settings, state }: PlanInput): Cause | undefined {
+function oldImage(input: PlanInput): Cause | undefined {
+  const { cluster, settings, state } = input;
   const needsRole = isReplica(cluster) || seedOf(requestedRestore(cluster));
   if (!needsRole) return undefined;
-  const image = askedImage(cluster, settings.defaultImage, state.template.image);
-  return imageRefusal({ cluster, settings }, image);
+  return imageRefusal(input, askedImage(cluster, settings.defaultImage, state.template.image));
 }
 
-function imageRefusal(
-  { cluster, settings }: Pick<StepInput, 'cluster' | 'settings'>,
-  image: string,
-): Cause | undefined {
+function imageRefusal({ cluster, settings }: PlanInput, image: string): Cause | undefined {
   if (settings.ignoresImages || !hasUnsupportedTag(image, settings.defaultImage)) return undefined;
   const command = settings.advice.patch(cluster, {
     ...otherImagePatch,

@@ -152,26 +152,17 @@ function unfinished(
   const conflict = ownerConflict(progress);
   if (conflict !== undefined) return conflict;
   const { giveBack, finish } = cluster.spec.bootstrap?.adopt ?? {};
-  const refuse = (why: string, action: string, adopt: object) =>
-    withRemedies(fail('TakeoverRefused', why), {
-      action,
-      command: adoptPatchCommand(cluster, adopt),
-    });
   const old = `StatefulSet ${source.name}`;
   if (giveBack && !set)
-    return refuse(
-      `${old} is deleted, so a rollback is impossible`,
-      'To continue, remove giveBack',
-      {
-        giveBack: null,
-      },
-    );
+    return withRemedies(fail('TakeoverRefused', `${old} is deleted, so a rollback is impossible`), {
+      action: 'To continue, remove giveBack',
+      command: adoptPatchCommand(cluster, { giveBack: null }),
+    });
   if (finish && set)
-    return refuse(
-      `finish waits until ${old} is deleted`,
-      'Follow status.takeover.whatNext, or remove finish',
-      { finish: null },
-    );
+    return withRemedies(fail('TakeoverRefused', `finish waits until ${old} is deleted`), {
+      action: 'Follow status.takeover.whatNext, or remove finish',
+      command: adoptPatchCommand(cluster, { finish: null }),
+    });
   return proceed;
 }
 
@@ -180,11 +171,8 @@ function awaitConfirmation(input: PlanInput): StepOutcome {
   if (source !== undefined) return recording('TakingOver', 'the plan is confirmed');
   const { cluster, observed, settings } = input;
   // The manifest of a finished takeover is applied again, as after a deleted namespace.
-  if (
-    cluster.spec.bootstrap?.adopt?.finish &&
-    observed.takeover?.statefulSet === undefined &&
-    obstacles.length > 0
-  ) {
+  const isRepeated = cluster.spec.bootstrap?.adopt?.finish && !observed.takeover?.statefulSet;
+  if (isRepeated && obstacles.length > 0) {
     const action =
       'If this takeover was finished before, remove spec.bootstrap from the manifest. The operator then ' +
       'looks for the volumes of its own members, and starts empty only if there are none';

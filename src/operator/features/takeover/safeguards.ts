@@ -62,14 +62,9 @@ export function savedRecord({ cluster, seen }: Progress): readonly TakeoverActio
   const patch = { data: { status: Buffer.from(text).toString('base64') } };
   const { safeguard: name } = ownNames(cluster);
   const what = `saving the record in Secret ${name}`;
-  return object
-    ? [change(what, { do: 'patch', object, patch })]
-    : [
-        change(what, {
-          do: 'create',
-          object: { ...unownedObject(cluster, 'Secret', name), ...patch },
-        }),
-      ];
+  if (object) return [change(what, { do: 'patch', object, patch })];
+  const secret = { ...unownedObject(cluster, 'Secret', name), ...patch };
+  return [change(what, { do: 'create', object: secret })];
 }
 
 function versionOf({ clusterID, takeover }: Partial<Saved>): string {

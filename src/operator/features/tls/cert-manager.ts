@@ -1,11 +1,11 @@
 import { isIP } from 'node:net';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { IssuerRef, PortTls } from '../../api/cluster/tls.ts';
+import type { Cause } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { TlsSecret } from '../../resources/certificate-text.ts';
 import { childMetadata } from '../../resources/labels.ts';
 import { issuedSecretName } from '../../resources/tls-names.ts';
-import type { TlsProblem } from './validate-secret.ts';
 
 /**
  * Builds a cert-manager Certificate. It has server and client usage, because members and the
@@ -60,11 +60,7 @@ export function issuanceStatusOf(managed: readonly Certificate[], name: string) 
 type Issuing = ReturnType<typeof issuanceStatusOf>;
 
 /** Adds the Certificate's status to a problem with the Secret that cert-manager issues. */
-export function withIssuanceStatus(
-  problem: TlsProblem,
-  secret: TlsSecret,
-  issuing: Issuing,
-): TlsProblem {
+export function withIssuanceStatus(problem: Cause, secret: TlsSecret, issuing: Issuing): Cause {
   const { name, failure, state = 'cert-manager has not answered yet' } = issuing;
   if (secret.found?.refusal !== undefined) return problem;
   if (secret.pair.certificate === '' || secret.pair.key === '') {
@@ -75,10 +71,7 @@ export function withIssuanceStatus(
 }
 
 /** Reports that cert-manager cannot replace a certificate that is still valid. */
-export function renewalFailure(
-  { own }: TlsSecret,
-  { name, failure }: Issuing,
-): TlsProblem | undefined {
+export function renewalFailure({ own }: TlsSecret, { name, failure }: Issuing): Cause | undefined {
   if (own === undefined || failure === undefined) return undefined;
   const message = `Certificate ${name} expires on ${own.validTo}, and is not renewed: ${failure}`;
   return { reason: 'RenewalFailed', message };

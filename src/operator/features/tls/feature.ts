@@ -98,18 +98,15 @@ function portsVerdict(input: PlanInput): BareCondition {
     const message = `the members still need their ${lost.port} certificates, which are missing or unreadable: enable spec.tls.${lost.port} again until they are reissued`;
     return { type, status: 'False', reason: 'SecretMissing', message };
   }
+  const ports = tlsPorts
+    .map(({ port, now, wanted }) => {
+      const change = now === wanted ? '' : `, changing to ${stageNames[wanted]}`;
+      return `${port}: ${stageNames[now]}${change}`;
+    })
+    .join('; ');
   if (tlsPorts.some(({ now, wanted }) => now !== wanted)) {
-    const message = tlsPorts
-      .map(({ port, now, wanted }) =>
-        now === wanted
-          ? `${port}: ${stageNames[now]}`
-          : `${port}: ${stageNames[now]}, changing to ${stageNames[wanted]}`,
-      )
-      .join('; ');
-    if (state.isLoginRefused) {
-      const why = 'blocked: etcd requires authentication and rejects the operator';
-      return { type, status: 'False', reason: 'Changing', message: `${message}; ${why}` };
-    }
+    const why = 'blocked: etcd requires authentication and rejects the operator';
+    const message = state.isLoginRefused ? `${ports}; ${why}` : ports;
     return { type, status: 'False', reason: 'Changing', message };
   }
   const behind = membersBehind(input).join(', ');
@@ -117,8 +114,7 @@ function portsVerdict(input: PlanInput): BareCondition {
     const message = `the TLS settings take effect with the restart of ${behind}`;
     return { type, status: 'False', reason: 'Changing', message };
   }
-  const message = tlsPorts.map(({ port, now }) => `${port}: ${stageNames[now]}`).join('; ');
-  return rotationVerdict(input) ?? settledVerdict(input, message);
+  return rotationVerdict(input) ?? settledVerdict(input, ports);
 }
 
 function settledVerdict(input: PlanInput, ports: string): BareCondition {

@@ -1,6 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 import type { KubernetesObject } from '@kubernetes/client-node';
 import type { IssuerRef, PortTls, TlsPort, TrustRecord } from '../../api/cluster/tls.ts';
+import type { Cause } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { defaultWaits } from '../../core/limits.ts';
 import type { ObservedSecret, ObservedTls } from '../../core/observed/tls.ts';
@@ -25,13 +26,7 @@ import { type DesiredSecret, isSignedBy, type PortPlan, planPort } from './port-
 import type { AwaitedClients, Rotation } from './rotation.ts';
 import { mountedSecrets, securedPorts, sourceSecrets } from './secret-names.ts';
 import { caId, caIds, recordIn, Trust } from './trust-record.ts';
-import {
-  caProblem,
-  expiryWarning,
-  type LeafRequirements,
-  leafProblem,
-  type TlsProblem,
-} from './validate-secret.ts';
+import { caProblem, expiryWarning, type LeafRequirements, leafProblem } from './validate-secret.ts';
 
 export type CertificateInput = ObservedTls & {
   readonly cluster: EtcdCluster;
@@ -51,7 +46,7 @@ export type CertificatePlan = {
   /** Certificate objects for cert-manager. */
   readonly requests: readonly KubernetesObject[];
   /** The first problem found. Existing certificates stay in use. */
-  readonly problem: TlsProblem | undefined;
+  readonly problem: Cause | undefined;
   readonly changes: readonly Rotation[];
   readonly clientRotation: Rotation | undefined;
   /** Absent for a port whose source has a problem. */
@@ -101,16 +96,16 @@ export function planCertificates(input: CertificateInput): CertificatePlan {
   };
 }
 
-function unwritableProblem(name: string, why: string | undefined): TlsProblem | undefined {
+function unwritableProblem(name: string, why: string | undefined): Cause | undefined {
   if (why === undefined) return undefined;
   return { reason: 'SecretUnwritable', message: `Secret ${name} cannot be written: ${why}` };
 }
 
 type OnePlan = Partial<PortPlan> & {
   readonly requests?: readonly KubernetesObject[];
-  readonly problem?: TlsProblem;
+  readonly problem?: Cause;
   /** Trouble with a certificate that is still usable. */
-  readonly warning?: TlsProblem | undefined;
+  readonly warning?: Cause | undefined;
 };
 
 function planOf(input: CertificateInput, port: TlsPort, spec: PortTls): OnePlan {
@@ -185,18 +180,18 @@ function userSecrets(input: CertificateInput, leaf: PairPlan | undefined): Desir
     }));
 }
 
-function userProblem(input: CertificateInput, name: string): TlsProblem | undefined {
+function userProblem(input: CertificateInput, name: string): Cause | undefined {
   const secret = find(input, name);
   if (secret?.isOurs === false) return unreadableProblem(secret) ?? foreignObjects(name).problem;
   return unwritableProblem(name, input.unwritten?.get(name));
 }
 
-function unreadableProblem({ name, refusal }: ObservedSecret): TlsProblem | undefined {
+function unreadableProblem({ name, refusal }: ObservedSecret): Cause | undefined {
   return refusal && { reason: refusal.reason, message: `Secret ${name}: ${refusal.message}` };
 }
 
 type Sources = {
-  readonly warning: TlsProblem | undefined;
+  readonly warning: Cause | undefined;
   readonly requests?: readonly KubernetesObject[];
   /** The certificates, in the order of the mounted Secrets. */
   readonly leaves: readonly PairPlan[];

@@ -1,5 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 import type { usageIds } from '../../../base/x509/verify.ts';
+import type { Cause } from '../../api/conditions.ts';
+import type { Reason } from '../../api/reasons.ts';
 import {
   isKeyFor,
   isSelfSigned,
@@ -20,7 +22,7 @@ export function leafProblem(
   secret: TlsSecret,
   needs: LeafRequirements,
   nowMs: number,
-): TlsProblem | undefined {
+): Cause | undefined {
   const problem = pairProblem(secret, nowMs);
   if (problem !== undefined) return problem;
   const tell = teller(secret);
@@ -41,7 +43,7 @@ export function leafProblem(
 }
 
 /** Checks that a CA can sign: it must be a CA certificate and its key must be present. */
-export function caProblem(secret: TlsSecret, nowMs: number): TlsProblem | undefined {
+export function caProblem(secret: TlsSecret, nowMs: number): Cause | undefined {
   const { found, pair, own, chain, bundle } = secret;
   const tell = teller(secret);
   if (found?.refusal === undefined && pair.certificate !== '' && pair.key === '') {
@@ -54,7 +56,7 @@ export function caProblem(secret: TlsSecret, nowMs: number): TlsProblem | undefi
   return tell('NoAuthority', `${tlsFiles.caBundle} lacks the issuer of this CA`);
 }
 
-function pairProblem(secret: TlsSecret, nowMs: number): TlsProblem | undefined {
+function pairProblem(secret: TlsSecret, nowMs: number): Cause | undefined {
   const { found, pair, own } = secret;
   const { certificate, key } = tlsFiles;
   const tell = teller(secret);
@@ -79,7 +81,7 @@ export function expiryWarning(
   secret: TlsSecret,
   nowMs: number,
   withinMs = warningMsMax,
-): TlsProblem | undefined {
+): Cause | undefined {
   const { own } = secret;
   if (own === undefined || nowMs < overdueMs(own, withinMs)) return undefined;
   return teller(secret)('Expiring', `it expires on ${own.validTo}, and has not been renewed`);
@@ -94,29 +96,6 @@ export function overdueMs(
   return endMs - Math.min((endMs - validFromDate.getTime()) / 6, withinMs);
 }
 
-function teller({ name }: TlsSecret): (reason: TlsProblemReason, what: string) => TlsProblem {
+function teller({ name }: TlsSecret): (reason: Reason, what: string) => Cause {
   return (reason, what) => ({ reason, message: `Secret ${name}: ${what}` });
 }
-
-/** Why certificates cannot be used, as reported in the TLSReady condition. */
-export type TlsProblem = { readonly reason: TlsProblemReason; readonly message: string };
-
-export type TlsProblemReason =
-  | 'SecretMissing'
-  | 'SecretIncomplete'
-  | 'NotPermitted'
-  | 'SecretUnreadable'
-  | 'SecretUnwritable'
-  | 'KeyMismatch'
-  | 'Expired'
-  | 'Expiring'
-  | 'RenewalFailed'
-  | 'NotYetValid'
-  | 'WrongUsage'
-  | 'NamesMissing'
-  | 'UnknownAuthority'
-  | 'NoAuthority'
-  | 'AuthorityWithdrawn'
-  | 'NameTaken'
-  | 'CertManagerMissing'
-  | 'WaitingForCertManager';

@@ -37,10 +37,8 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
   const command = settings.advice.annotate(cluster, retryAnnotation, specHash.slice(0, 8));
   const retry = { action: 'Correct the spec, or try it again', command };
   if (phase === 'BackingUp') {
-    return withRemedies(
-      { reason: 'BackupFailed', message: `the update has not begun: ${failure}` },
-      retry,
-    );
+    const message = `the update has not begun: ${failure}`;
+    return withRemedies({ reason: 'BackupFailed', message }, retry);
   }
   if (phase !== 'RolledBack') {
     const message = `the update has stopped, and autoRollback is off: ${failure}. Correct the spec`;
@@ -51,17 +49,11 @@ export function stallOf(input: PlanInput, update: UpdateStatus): Cause | undefin
     return withRemedies({ reason: 'RollbackBlocked', message }, retry);
   }
   const blocked = blockedByData(input, `the update has failed: ${failure}`, backup, command);
+  if (blocked !== undefined) return blocked;
   const undone = input.requestedUpdate?.undone.join(' and ') || 'their template';
   const good = `The members go back to ${undone} (status.lastGoodTemplate)`;
-  return blocked === undefined
-    ? withRemedies(
-        {
-          reason: 'RolledBack',
-          message: joinSentences(`the update is rolled back: ${failure}`, good),
-        },
-        retry,
-      )
-    : blocked;
+  const message = joinSentences(`the update is rolled back: ${failure}`, good);
+  return withRemedies({ reason: 'RolledBack', message }, retry);
 }
 
 /**

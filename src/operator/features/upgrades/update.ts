@@ -110,12 +110,9 @@ export function backupOf(
   if (found === undefined) return undefined;
   const { phase, verified } = found.status ?? {};
   const message = conditionIn(found.status, 'Complete')?.message ?? '';
-  if (phase !== 'Completed' && phase !== 'Failed') return { name, state: 'running', message };
-  return {
-    name,
-    state: phase === 'Completed' && verified === true ? 'verified' : 'failed',
-    message,
-  };
+  if (phase === 'Completed' && verified === true) return { name, state: 'verified', message };
+  const isOver = phase === 'Completed' || phase === 'Failed';
+  return { name, state: isOver ? 'failed' : 'running', message };
 }
 
 function follow(input: PlanInput, before: UpdateStatus): UpdateStatus {

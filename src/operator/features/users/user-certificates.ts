@@ -22,9 +22,8 @@ export function userCertificatesOf(
   if (client?.source.kind !== 'auto' || !client.clientCertAuth) return { wanted: [], warnings: [] };
   const all = desiredAccess(cluster, [], declared).users.flatMap(({ name, secret, by }) => {
     if (by === undefined || by.metadata.isBeingDeleted || secret !== undefined) return [];
-    return [
-      { secretName: `${cluster.metadata.name}-${by.metadata.name}-certificate`, userName: name },
-    ];
+    const secretName = `${cluster.metadata.name}-${by.metadata.name}-certificate`;
+    return { secretName, userName: name };
   });
   const { commonNameLengthMax } = certificateBounds;
   const wanted = all

@@ -9,6 +9,7 @@ import type {
   V1StatefulSet,
 } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
+import { hostPortText } from '../../../../base/net/proxy.ts';
 import { messageOf } from '../../../../base/text/error-text.ts';
 import { methods } from '../../../../proto/generated/descriptors.ts';
 import type { Labels, Source } from '../../../api/cluster/takeover.ts';
@@ -433,8 +434,8 @@ function targetsOf(
     const { metadata, status } = returnPod ?? (ordinal < kept ? pod : undefined) ?? {};
     const address = status?.podIP;
     if (!address) return [];
-    const host = address.includes(':') ? `[${address}]` : address;
-    const endpoint = `${source.tls.client ? 'https' : 'http'}://${host}:${ports.client}`;
+    const authority = hostPortText({ host: address, port: ports.client });
+    const endpoint = `${source.tls.client ? 'https' : 'http'}://${authority}`;
     const peerUrl = source.members[ordinal]?.peerUrl;
     const expected = peerUrl
       ? { peerUrl, clusterId: BigInt(`0x${cluster.status?.clusterID}`) }

@@ -96,8 +96,7 @@ async function addUser(
     await client.change(methods.Auth.UserAdd, request);
   } catch (error) {
     // An earlier attempt may have created the user, perhaps with an older password.
-    const isThere = mentions(error, 'UserAlreadyExist');
-    if (!isThere) throw error;
+    if (!mentions(error, 'UserAlreadyExist')) throw error;
     if (password !== undefined) await setPassword(name, password, client);
   }
 }

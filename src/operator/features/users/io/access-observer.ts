@@ -173,13 +173,9 @@ export class AccessObserver {
   async #read(namespace: string, source: SecretSource): Promise<readonly [string, Reading]> {
     const id = secretId(source);
     try {
-      const { name: secretName } = source;
+      const at = { namespace, name: source.name };
       const limit = AbortSignal.timeout(SECRET_READ_MS);
-      const found = await this.#reader.get<V1Secret>(
-        resources.secret,
-        { namespace, name: secretName },
-        limit,
-      );
+      const found = await this.#reader.get<V1Secret>(resources.secret, at, limit);
       if (found === undefined) return [id, { kind: 'missing' }];
       const { metadata = {} } = found;
       const { name = '', uid = '', labels, ownerReferences = [] } = metadata;

@@ -17,32 +17,25 @@ export async function readAuthStatus(
 }
 
 /** The user's roles; undefined when there is no such user. */
-export function readUser(
+export async function readUser(
   client: MemberCalls,
   name: string,
 ): Promise<readonly string[] | undefined> {
-  const answer = client.read(methods.Auth.UserGet, { name });
-  return unlessMissing(
-    'UserNotFound',
-    answer.then(({ roles }) => bounded(roles)),
-  );
+  const user = await unlessMissing('UserNotFound', client.read(methods.Auth.UserGet, { name }));
+  return user && bounded(user.roles);
 }
 
-export function readRole(
+export async function readRole(
   client: MemberCalls,
   role: string,
 ): Promise<readonly Permission[] | undefined> {
-  const answer = client.read(methods.Auth.RoleGet, { role });
-  return unlessMissing(
-    'RoleNotFound',
-    answer.then(({ perm }) =>
-      bounded(perm).map(({ key, rangeEnd, permType }) => ({
-        key: Buffer.from(key).toString('latin1'),
-        rangeEnd: Buffer.from(rangeEnd).toString('latin1'),
-        access: accessOf(permType),
-      })),
-    ),
-  );
+  const found = await unlessMissing('RoleNotFound', client.read(methods.Auth.RoleGet, { role }));
+  if (found === undefined) return undefined;
+  return bounded(found.perm).map(({ key, rangeEnd, permType }) => ({
+    key: Buffer.from(key).toString('latin1'),
+    rangeEnd: Buffer.from(rangeEnd).toString('latin1'),
+    access: accessOf(permType),
+  }));
 }
 
 function bounded<T>(grants: readonly T[]): readonly T[] {
