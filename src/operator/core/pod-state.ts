@@ -2,6 +2,7 @@
 
 import { type ExitReason, exitReasonField, exitReasons } from '../../base/reports/exit-reason.ts';
 import { shortened } from '../../base/text/shortened.ts';
+import { maybeJson } from '../resources/json-text.ts';
 import { reconcileLimits } from './limits.ts';
 import type { ObservedPod, ObservedWorkload } from './observed.ts';
 import type { MemberFacts } from './state.ts';
@@ -189,13 +190,10 @@ function lastSentence(text: string): string {
 
 function maybeLogMessage(line: string): string | undefined {
   if (!line.startsWith('{')) return undefined;
-  try {
-    const { msg, error } = JSON.parse(line) as { msg?: unknown; error?: unknown };
-    const parts = [msg, error].filter((part) => typeof part === 'string');
-    return parts.length === 0 ? undefined : parts.join(': ');
-  } catch {
-    return undefined; // The line was cut.
-  }
+  // The line may have been cut.
+  const { msg, error } = (maybeJson(line) ?? {}) as { msg?: unknown; error?: unknown };
+  const parts = [msg, error].filter((part) => typeof part === 'string');
+  return parts.length === 0 ? undefined : parts.join(': ');
 }
 
 /** Removes control characters, because statuses are printed on terminals. */

@@ -74,10 +74,14 @@ export function tlsMounts(tls: MemberTls | undefined): V1VolumeMount[] {
 export function clientEnvironment(tls: MemberTls | undefined): V1EnvVar[] {
   const userAgent = { name: userAgentVariable, value: ownUserAgent };
   if (tls?.client !== 'tls') return [userAgent];
+  const endpoints = { name: 'ETCDCTL_ENDPOINTS', value: `https://localhost:${ports.client}` };
+  return [userAgent, endpoints, ...certificateEnvironment()];
+}
+
+/** Points `etcd-ts ctl` and the backups at the mounted certificate of the client port. */
+export function certificateEnvironment(): readonly V1EnvVar[] {
   const folder = tlsMountPath('client');
   return [
-    userAgent,
-    { name: 'ETCDCTL_ENDPOINTS', value: `https://localhost:${ports.client}` },
     { name: 'ETCDCTL_CACERT', value: `${folder}/${tlsFiles.caBundle}` },
     { name: 'ETCDCTL_CERT', value: `${folder}/${tlsFiles.certificate}` },
     { name: 'ETCDCTL_KEY', value: `${folder}/${tlsFiles.key}` },

@@ -2,6 +2,7 @@ import * as z from 'zod';
 import type { HistorySummary } from '../../../base/reports/history-summary.ts';
 import type { RestoredStatus } from '../../api/etcd-cluster.ts';
 import { omitUndefined } from '../../api/schema.ts';
+import { maybeJson } from '../../resources/json-text.ts';
 /** A Job or process that restores a backup elsewhere to check that it is usable. */
 export type ObservedTrial = {
   /** '' if the trial could not be created; `message` then says why. */
@@ -74,10 +75,7 @@ const restoreResult = z
  * Undefined if the member has begun without data.
  */
 export function readRestored(text: string | undefined): RestoredStatus | undefined {
-  try {
-    const { clusterId = '', beganEmpty, ...rest } = restoreResult.parse(JSON.parse(text ?? ''));
-    return beganEmpty ? undefined : { ...omitUndefined(rest), clusterID: clusterId };
-  } catch {
-    return { clusterID: '' };
-  }
+  const result = restoreResult.safeParse(maybeJson(text)).data ?? {};
+  const { clusterId = '', beganEmpty, ...rest } = result;
+  return beganEmpty ? undefined : { ...omitUndefined(rest), clusterID: clusterId };
 }

@@ -15,7 +15,8 @@ import { destinationAccess, siteEnv } from '../../resources/destination-access.t
 import { annotationKeys } from '../../resources/labels.ts';
 import { literal } from '../../resources/literal-text.ts';
 import { streamStatusPort } from '../../resources/names.ts';
-import { serverSecretName, tlsFiles, tlsMountPath } from '../../resources/tls-names.ts';
+import { certificateEnvironment } from '../../resources/tls-flags.ts';
+import { serverSecretName, tlsMountPath } from '../../resources/tls-names.ts';
 import {
   type BackupWork,
   backupLabels,
@@ -190,7 +191,6 @@ function writerPod(
  */
 function accessTo({ cluster, password }: BackupSource) {
   const { client = '', members = [], secret } = cluster.status?.endpoints ?? {};
-  const folder = tlsMountPath('client');
   const variable = (name: string, value: string): V1EnvVar => ({ name: `ETCDCTL_${name}`, value });
   const isSecured = secret !== undefined;
   const volume = { name: 'client-tls' };
@@ -198,13 +198,7 @@ function accessTo({ cluster, password }: BackupSource) {
     env: [
       variable('ENDPOINTS', [client, ...members].join(',')),
       variable('DIAL_TIMEOUT', '30s'),
-      ...(isSecured
-        ? [
-            variable('CACERT', `${folder}/${tlsFiles.caBundle}`),
-            variable('CERT', `${folder}/${tlsFiles.certificate}`),
-            variable('KEY', `${folder}/${tlsFiles.key}`),
-          ]
-        : []),
+      ...(isSecured ? certificateEnvironment() : []),
       ...(password === undefined
         ? []
         : [
@@ -215,6 +209,8 @@ function accessTo({ cluster, password }: BackupSource) {
     volumes: isSecured
       ? [{ ...volume, secret: { secretName: serverSecretName(cluster), defaultMode: 0o440 } }]
       : [],
-    volumeMounts: isSecured ? [{ ...volume, mountPath: folder, readOnly: true }] : [],
+    volumeMounts: isSecured
+      ? [{ ...volume, mountPath: tlsMountPath('client'), readOnly: true }]
+      : [],
   };
 }

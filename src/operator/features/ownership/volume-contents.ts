@@ -7,6 +7,7 @@ import type { V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import * as z from 'zod';
 import type { MemberData } from '../../../base/reports/member-data.ts';
 import { quorumOf } from '../../core/state.ts';
+import { maybeJson } from '../../resources/json-text.ts';
 import { annotationKeys } from '../../resources/labels.ts';
 
 export type Contents =
@@ -35,11 +36,7 @@ const reading = z.union([
 
 /** Parses the result file of `etcd-ts db identify`, or `{"why": …}` if that has failed. */
 export function parseContents(text: string | undefined): Contents | undefined {
-  try {
-    return reading.parse(JSON.parse(text ?? ''));
-  } catch {
-    return undefined;
-  }
+  return reading.safeParse(maybeJson(text)).data;
 }
 
 /** Undefined until the claim has been read. */

@@ -3,6 +3,7 @@ import * as z from 'zod';
 import type { TakeoverStatus } from '../../api/cluster/takeover.ts';
 import { clusterStatus, type EtcdCluster, type EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { oversizeReason } from '../../api/oversize.ts';
+import { maybeJson } from '../../resources/json-text.ts';
 import { clusterSelector, ownerReference } from '../../resources/labels.ts';
 import { takeoverBounds } from './bounds.ts';
 import { isTerminalPhase, takeoverOf } from './inherited-spec.ts';
@@ -72,11 +73,7 @@ function versionOf({ clusterID, takeover }: Partial<Saved>): string {
 }
 
 function savedIn({ data }: V1Secret): Partial<Saved> {
-  try {
-    return { ...(JSON.parse(Buffer.from(data?.['status'] ?? '', 'base64').toString()) as Saved) };
-  } catch {
-    return {};
-  }
+  return { ...(maybeJson(Buffer.from(data?.['status'] ?? '', 'base64').toString()) as Saved) };
 }
 
 /**

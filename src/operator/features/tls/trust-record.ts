@@ -14,6 +14,7 @@ import {
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import type { ObservedSecret } from '../../core/observed/tls.ts';
 import { CERTIFICATES_MAX, type TlsSecret, tlsSecret } from '../../resources/certificate-text.ts';
+import { maybeJson } from '../../resources/json-text.ts';
 import { oncePer } from '../../resources/memoize.ts';
 import { caSecretName, secretAnnotations } from '../../resources/tls-names.ts';
 import { mountedSecrets } from './secret-names.ts';
@@ -103,10 +104,6 @@ export class Trust {
 const wholeRecord = trustRecord.required();
 
 export function recordIn({ found }: TlsSecret): TrustRecord | undefined {
-  try {
-    return wholeRecord.safeParse(JSON.parse(found?.annotations[secretAnnotations.trust] ?? 'null'))
-      .data;
-  } catch {
-    return undefined; // The annotation is not validated, so it may hold anything.
-  }
+  // The annotation is not validated, so it may hold anything.
+  return wholeRecord.safeParse(maybeJson(found?.annotations[secretAnnotations.trust])).data;
 }
