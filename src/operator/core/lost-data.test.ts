@@ -99,6 +99,20 @@ for (const [sentence, isLearner, expected] of [
   });
 }
 
+for (const [sentence, replaces, expected] of [
+  ['the unbound claim of a withdrawn restore does not hold it back', 'c1', 'NeedsRestore'],
+  ['the unbound claim of an earlier restore does', 'c0', undefined],
+] as const) {
+  test(sentence, () => {
+    const unbound = {
+      volume: { state: 'pending', replaces },
+      workload: false,
+      pod: false,
+    } as const;
+    assert.equal(stallOf(struck(unbound).result), expected);
+  });
+}
+
 test('the advice names no EtcdBackup that does not exist', () => {
   const { passes } = struck(lost);
   passes.more = { backups: { backups: [], schedules: [] } };

@@ -29,10 +29,12 @@ export function lossOfAllData(input: PlanInput): Cause | undefined {
     ({ peerURL, state }) => peerURL === undefined && state !== undefined && state !== 'Lost',
   );
   if (hasOtherVolumes || hasForeignMember) return undefined;
-  // A learner's claim that was never bound is empty. A voter's may be coming back from a snapshot.
+  // An unbound claim is empty if it was made for a learner or for a restore that was withdrawn.
+  // A voter's may be coming back from a snapshot.
   const learners = status?.members.filter(({ isLearner }) => isLearner).map(({ name }) => name);
   const members = state.members.filter(
-    ({ name, volume }) => volume?.state !== 'pending' || !learners?.includes(name),
+    ({ name, volume }) =>
+      volume?.state !== 'pending' || !(learners?.includes(name) || volume.replaces === id),
   );
   if (!members.every((member) => isWithoutData(member, nowMs))) return undefined;
   const { deletedClaims = [] } = observed;
