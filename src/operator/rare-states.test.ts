@@ -296,3 +296,24 @@ test('a defragmentation does not count as a restart that has begun', () => {
   const cluster = clusterOf({}, { status: { ...formed.status, ...({ operation } as object) } });
   assert.equal(doing(run(cluster, byName(outdated, outdated, outdated))), 'ensure-member main-2');
 });
+
+/** A rebuild has kept main-1's volume, main-2 is lost, and a hibernation has ended their pods. */
+function wokenWithKeptVolume(volume: object, wasRemoved = false): string {
+  const passes = new Passes({ size: 3 }, byName({}, {}, {}));
+  passes.after(0);
+  const gone = { workload: false, pod: false, report: false } as const;
+  if (wasRemoved) passes.after(1, { 'main-1': { listed: false } });
+  const kept = { ...gone, volume: { isRetained: true, ...volume } };
+  const survivor = { report: { leader: 0n }, pod: { isReady: false } };
+  passes.more = { isConfirmed: false };
+  return doing(passes.after(1, byName(survivor, kept, { ...gone, volume: false })));
+}
+
+test('a voter returns on the volume that a rebuild has kept, also without its workload', () => {
+  assert.equal(wokenWithKeptVolume({ keptUntilMs: startMs + 60_000 }), 'ensure-member main-1');
+});
+
+test('no member starts on a volume that a user has retained, or after its removal', () => {
+  assert.match(wokenWithKeptVolume({}), /^wait: no quorum/);
+  assert.match(wokenWithKeptVolume({ keptUntilMs: startMs + 60_000 }, true), /^wait: no quorum/);
+});

@@ -28,6 +28,7 @@ import {
   type MemberFacts,
   type MemberState,
   quorumOf,
+  recordedVoters,
 } from './state.ts';
 import type { StepInput } from './step.ts';
 import { desiredTemplate, isUpdated, templateHash } from './template/template.ts';
@@ -50,12 +51,14 @@ export function stateOf(seen: StepInput): ClusterState {
   const wanted = { template, templateHash: templateHash(cluster, template) };
   const hasLeader = list !== undefined && leaderId !== 0n;
   const electing = !hasLeader && isElecting(input, membership);
-  const facts = [...memberNames(input, list)].map(([name, listed]): MemberFacts => {
+  const kept = keptForVoters(input, membership);
+  const facts = [...memberNames(input, list, kept)].map(([name, listed]): MemberFacts => {
     const isOfMember = ({ memberName }: { readonly memberName: string }) => memberName === name;
     const view = observed.views.find(isOfMember);
     const report = view?.kind === 'reported' ? view.report : undefined;
     const workload = observed.workloads.find(isOfMember);
-    const volume = volumeOf(observed.volumes.filter(isOfMember), listed, workload, membership);
+    const own = volumeOf(observed.volumes.filter(isOfMember), listed, workload, membership);
+    const volume = own ?? (workload ? undefined : kept.find(isOfMember));
     const old = observed.oldMembers?.find((one) => one.name === name);
     const newest = old?.pod ?? newestPod(observed.pods.filter(isOfMember), workload);
     const isNew = !hasFormed || listed?.name === '' || volume?.state === 'pending';
@@ -113,6 +116,20 @@ function volumeOf(
   return isStillListed && used.keptUntilMs !== undefined ? used : undefined;
 }
 
+/**
+ * The same volumes, once a hibernation or a user has deleted their workloads. A survivor's list may
+ * lack a removal, so the status must have the member too.
+ */
+function keptForVoters({ cluster, observed }: StepInput, { kind, members }: Membership) {
+  const isVoter = (name: string): boolean =>
+    members.some((one) => one.name === name) &&
+    recordedVoters(cluster.status).some((one) => one.name === name);
+  return observed.volumes.filter(
+    ({ memberName, keptUntilMs, state }) =>
+      kind === 'local' && keptUntilMs !== undefined && state === 'bound' && isVoter(memberName),
+  );
+}
+
 /** The scheduler refuses every pod until its new claim is bound, which is no trouble at first. */
 function withGrace(pod: ObservedPod | undefined, nowMs: number) {
   if (pod === undefined || !isUnschedulable(pod)) return pod;
@@ -165,10 +182,11 @@ function clusterIds(
 function memberNames(
   input: StepInput,
   list: readonly ListedMember[] | undefined,
+  kept: readonly ObservedVolume[],
 ): Map<string, ListedMember | undefined> {
   const { cluster, observed } = input;
   const names = new Map<string, ListedMember | undefined>();
-  for (const { memberName } of [...observed.workloads, ...observed.pods]) {
+  for (const { memberName } of [...observed.workloads, ...observed.pods, ...kept]) {
     names.set(memberName, undefined);
   }
   for (const volume of observed.volumes)
