@@ -73,7 +73,10 @@ export class ReplicaJudge {
     if (replica.stored === undefined || this.isReseeded) return true;
     const isAsked = this.isPassive && spec.promote?.clusterID === this.#id;
     const value = isAsked ? promotionRequestId(spec.promote) : '';
-    return this.#closed.has(value) || this.#objected === value;
+    // A controller need not see the values between two equal ones, so the record's answer stands.
+    const { id = '', reason } = replica.stored.request ?? {};
+    const isAnswered = reason === 'SourceAhead' && isAsked && forcedValueOf(id) === value;
+    return this.#closed.has(value) || this.#objected === value || isAnswered;
   }
 
   noteManifest(): void {
