@@ -111,7 +111,7 @@ export async function withSecrets(
   }
   const objects = [...found.objects, ...(tls?.managed ?? []).map(readObject)];
   const access = await readAccess(reader, cluster);
-  return { ...found, objects, tls, access, views: [], streams: [], failovers: [] };
+  return { ...found, objects, tls, access, views: [], streams: [] };
 }
 
 /** The users that the stored and the applied EtcdUsers declare. Listing them may be forbidden. */

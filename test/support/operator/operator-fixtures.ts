@@ -145,7 +145,6 @@ export function observedOf(
     keptVolumes: [],
     foreignObjects: [],
     streams: [],
-    failovers: [],
     workloads: entries.flatMap(({ name, options }) => {
       if (options.workload === false) return [];
       return [{ ...workloadOf(cluster, name, names, hash), ...options.workload }];
