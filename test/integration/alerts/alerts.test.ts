@@ -150,7 +150,7 @@ const replicaRows: readonly Row[] = [
     'the former source takes puts',
     2,
     latePuts(always(1)),
-    { EtcdSourceTakesPuts: 'lacks puts that its former source has taken after the promotion' },
+    { EtcdSourceTakesPuts: 'lacks writes that its former source has taken after the promotion' },
   ],
   ['the warning of late puts has ended', 6, latePuts('1x5 stale'), {}],
   [
