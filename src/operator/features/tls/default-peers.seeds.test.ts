@@ -227,6 +227,18 @@ test('a plain peer port is not called Secured while a restore has stopped the me
   assert.deepEqual([scene.reasonOf('TLSReady'), scene.seen], ['PeerPortOpen', 'plain']);
 });
 
+test('volumes are not marked for peer TLS while a scale-in holds the update back', async () => {
+  const scene = await Scene.of('upgraded', { ...auth, size: 2 });
+  const { world } = scene;
+  world.change({ size: 1, etcdOptions: update });
+  await scene.run(60, () => world.workloads.size === 1);
+  assert.deepEqual([world.workloads.size, scene.seen], [1, 'plain']);
+  assert.ok([...world.volumes.values()].every(({ hasPeerTls }) => !hasPeerTls));
+  await scene.rest();
+  assert.equal(scene.peers, 'tls');
+  assert.ok(world.members.every(({ id }) => world.volumeOf(id)?.hasPeerTls));
+});
+
 test('members on unmarked volumes with https peer URLs get certificates by themselves', async () => {
   const scene = await Scene.of('upgraded', { tls: { peer: {} }, ...retained });
   scene.world.makeAgain();

@@ -19,7 +19,7 @@ import {
   subReconciler,
 } from '../../core/step.ts';
 import { hasSameSettings, lastGoodOf } from '../../core/template/last-good.ts';
-import { hasSecuredData, wantedStage } from '../../core/template/tls-stages.ts';
+import { commonStage, hasSecuredData, wantedStage } from '../../core/template/tls-stages.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 import { peerSecretName } from '../../resources/tls-names.ts';
 import { waitingReport, windowWait } from '../maintenance/windows.ts';
@@ -137,9 +137,12 @@ export const markVolumes = subReconciler({ order: 'Volumes', needs: ['disks'] },
   const isWanted = (state.tls.stages?.peer ?? 'plain') !== 'plain';
   // A manifest with `tls.peer` says so itself.
   if (isWanted && !cluster.spec.tls?.peer?.isDefault) return proceed;
+  // An update that waits for its turn has changed no member yet.
+  const { workloads } = observed;
+  const hasPeerTls = isWanted && (!workloads.length || commonStage(workloads, 'peer') !== 'plain');
   const actions = observed.volumes
-    .filter((one) => one.hasPeerTls === !isWanted && !one.isRetained && one.state !== 'deleting')
-    .map((one) => ({ kind: 'mark-volume', ...volumeNamed(one), hasPeerTls: isWanted }) as const)
+    .filter((one) => one.hasPeerTls === !hasPeerTls && !one.isRetained && one.state !== 'deleting')
+    .map((one) => ({ kind: 'mark-volume', ...volumeNamed(one), hasPeerTls }) as const)
     .filter((action) => !isBackingOff(input, action));
   return act('TrackingVolumes', actions);
 });
