@@ -19,7 +19,7 @@ spec:
     # The operator keeps the API server's certificate in the Secret store-client-tls.
     client: { clientCertAuth: true, commonName: kube-apiserver }
   etcdOptions: [--watch-progress-notify-interval=5s] # keeps the caches of quiet resources current
-  # No maintenance.compaction: kube-apiserver compacts by itself.
+  # No maintenance.compaction: in a cluster without users, kube-apiserver compacts by itself.
 ---
 apiVersion: apps/v1
 kind: Deployment

@@ -20,7 +20,7 @@ spec:
     client: { clientCertAuth: true }
   auth: { enabled: true }
   maintenance:
-    compaction: { keepWithin: 1h } # leave it out under kube-apiserver, which compacts by itself
+    compaction: { keepWithin: 1h } # with users, only root may compact: docs/guides/control-plane.md
   monitoring: {} # add the labels that your Prometheus selects by
   # networkPolicy: { egress: {} } # for a default-deny namespace: docs/guides/network-policies.md
 ---

@@ -41,7 +41,7 @@ export function productionGaps(given: EtcdCluster, schedules: readonly Schedule[
       !hasAutoCompaction(cluster),
       // Until then a replica compacts when its source does.
       isReplica(cluster) ? 'compaction after a promotion' : 'compaction',
-      'spec.maintenance.compaction, unless clients compact as kube-apiserver does',
+      'spec.maintenance.compaction, unless a client compacts; with users, only root may',
     ],
     [
       active?.every(({ isContinuous }) => !isContinuous),
