@@ -73,7 +73,7 @@ export async function fetchHistory(
     progress.advance(file.bytes);
   }
   const leaseTtls = new Map<bigint, number>();
-  function* changes(): Iterable<HistoryChange> {
+  function* changes(): Generator<HistoryChange> {
     let last = 0;
     for (const [file, path] of paths) {
       const contents = decodeChanges(scratch.read(path), file, store.location);
@@ -88,7 +88,7 @@ export async function fetchHistory(
     toRevision,
     savedRevision: backup.metadata.revision,
     compactRevision: backup.metadata.compactRevision,
-    changes: changes(),
+    changes: { [Symbol.iterator]: changes },
     fromRevision: files[0]?.first ?? Infinity,
     isFirstPartial: files[0]?.isFirstPartial ?? false,
     leaseTtls,

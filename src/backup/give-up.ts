@@ -5,6 +5,7 @@ import { cloudFlags } from './cloud/clouds.ts';
 import { destinationOf } from './destination/location.ts';
 import { readCatalog } from './history/catalog.ts';
 import { historyText } from './history/coverage.ts';
+import { familyOf } from './history/families.ts';
 import { givenUpIn, givenUpName } from './history/given-up.ts';
 import { currentOf } from './history/lines.ts';
 import { historyIdIn } from './wanted-flags.ts';
@@ -63,7 +64,8 @@ export async function recordDecision(
     }
   }
   const { histories: after } = await readCatalog(store);
-  const current = currentOf(after, site);
+  const decided = after.find(({ id }) => id === ids[0]);
+  const current = currentOf(familyOf(after, decided), site);
   for (const one of current) print(`current: ${historyText(after, one, site)}`);
   if (current.length === 1) return;
   const count = plural(current.length, 'history is', 'histories are');

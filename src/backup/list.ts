@@ -9,6 +9,7 @@ import { destinationOf } from './destination/location.ts';
 import type { BackupMetadata } from './destination/metadata.ts';
 import { readCatalog } from './history/catalog.ts';
 import { historyText, lossesOf, orphanText, rangesOf, rangeText } from './history/coverage.ts';
+import { movedFromOf } from './history/families.ts';
 import type { History } from './history/histories.ts';
 import { currentOf, siteOf } from './history/lines.ts';
 import { missingIn, reachOf, spanText } from './history/reach.ts';
@@ -80,6 +81,7 @@ function historyJson(all: readonly History[], history: History): object {
   const { id, clusterId, began, parent, end, givenUpMs } = history;
   return {
     ...{ id, clusterId, began, parent, lastRevision: end },
+    movedFrom: movedFromOf(all, history),
     isCurrent: currentOf(all).includes(history),
     site: siteOf(history),
     givenUpAt: givenUpMs && new Date(givenUpMs).toISOString(),

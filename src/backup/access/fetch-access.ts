@@ -50,6 +50,8 @@ export async function fetchAccess(
   const chosen = choose(series, wanted, revision);
   const inSnapshot = await work.scratch.withSnapshot(path, accessInSnapshot);
   const saved = { ...inSnapshot, at: backup.metadata.savedAt };
+  // No user moves with a prefix, so a record's name says enough: is authentication on?
+  if (wanted.keyPrefix !== undefined) return switchOnly(saved, chosen);
   const order = chosen === undefined ? 0 : compareVersions(chosen.file, saved);
   if (chosen === undefined || order === 0 || (order < 0 && !chosen.isExact)) {
     if (!isUntouched(saved)) work.say(`users and roles are the snapshot's, of ${saved.at}`);
@@ -70,6 +72,16 @@ export async function fetchAccess(
   const lines = accessLines({ ...state, at: '' }).join('\n');
   const digest = createHash('sha256').update(lines).digest('hex');
   return { state, from: chosen.file.name, digest, warnings };
+}
+
+function switchOnly(saved: AccessState, chosen: ChosenAccess | undefined): RestoredAccess {
+  const { authRevision = 0, isEnabled = false } = chosen?.file ?? {};
+  const state = {
+    ...{ users: [], roles: [], isEnabled: isEnabled || saved.isEnabled },
+    authRevision: Math.max(authRevision, saved.authRevision),
+  };
+  const from = chosen?.file.name ?? fromSnapshot;
+  return { state, from, digest: JSON.stringify(state), warnings: [] };
 }
 
 function choose(

@@ -13,6 +13,7 @@ import {
 import { lostAccessIn } from '../access/access-points.ts';
 import { isIntact } from '../destination/backups.ts';
 import { endOf, hasTimes, joined, type Series, type Span } from '../stream/series.ts';
+import { movedFromOf } from './families.ts';
 import type { History } from './histories.ts';
 import { currentOf, isConcurrent, lastStoredMs, siteOf } from './lines.ts';
 import { missingIn, plansToEnd, reachOf, spanText } from './reach.ts';
@@ -25,8 +26,10 @@ export function historyText(all: readonly History[], history: History, asker?: s
   const lastMs = lastStoredMs(history);
   const latest = backups.findLast((one) => one.metadata.hasNoFigures !== true)?.metadata;
   const givenUp = givenUpMs ? `given up on ${timeOf(givenUpMs)}` : 'given up for a later one';
+  const movedFrom = movedFromOf(all, history);
   const facts = [
     beginning,
+    movedFrom ? `a tenant of cluster ${movedFrom}, restored only if named` : '',
     lastMs === -Infinity ? 'nothing stored' : `to revision ${end}, ${timeOf(lastMs)}`,
     latest
       ? `${latest.keys} ${latest.keys === 1 ? 'key' : 'keys'} at revision ${latest.revision}`
@@ -47,13 +50,14 @@ export function summaryOf(
   from: Viewpoint,
 ): HistorySummary {
   const { id, clusterId: clusterID, began, end: revision, givenUpMs } = history;
-  const site = siteOf(history);
+  const [site, movedFrom] = [siteOf(history), movedFromOf(all, history)];
   return {
     ...{ id, clusterID, began, revision, time: timeOf(lastStoredMs(history)) },
     ...(!currentOf(all, from.site).some((one) => one.id === id) && { isGivenUp: true }),
     ...(givenUpMs !== undefined && { givenUpAt: timeOf(givenUpMs) }),
     ...(isConcurrent(all, history, from.nowMs) && { isConcurrent: true }),
     ...(site !== undefined && { site }),
+    ...(movedFrom !== undefined && { movedFrom }),
   };
 }
 

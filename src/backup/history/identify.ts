@@ -7,6 +7,7 @@ import type { Store } from '../destination/store.ts';
 import type { MemberProbe } from '../source.ts';
 import type { Work } from '../work.ts';
 import type { Catalog } from './catalog.ts';
+import { familyOf } from './families.ts';
 import { emptyHistory, endsOf, type History } from './histories.ts';
 import { formatJson, type HistoryRecord, historyId, type Mark, recordName } from './record.ts';
 
@@ -68,15 +69,20 @@ async function identifyBy(
   const isCopy = sharesOrigin(own.filter((one) => !isDoubtful(one)).flatMap(marksOf), seen);
   const origins = isCopy ? [] : seen.origins;
   const origin = origins.find(({ kind }) => kind !== 'unknown');
-  const { kind: began = 'unknown', bumpedRevision = 0 } = origin ?? {};
+  const { kind: began = 'unknown', bumpedRevision = 0, source = '' } = origin ?? {};
   const record = { format: 1, id, clusterId, began, replaces: {}, mark } as const;
-  const parent = began === 'founded' ? undefined : await parentOf(histories, { ...seen, origins });
   const bump = bumpedRevision > 0 && { bumpedRevision };
+  if (began === 'moved') {
+    const isShared = histories.some((one) => one.clusterId === source);
+    return { ...record, ...bump, ...(isShared && { movedFrom: source }) };
+  }
+  const parent = began === 'founded' ? undefined : await parentOf(histories, { ...seen, origins });
   if (parent === undefined) return { ...record, ...bump };
   // A member without a quorum may only be a straggler, so nothing is given up for it.
   const ids = seen.isCurrent ? [clusterId, parent.history.clusterId] : [];
-  const replaces = endsOf(histories.filter((one) => ids.includes(one.clusterId)));
   const { history, revision } = parent;
+  const family = familyOf(histories, history);
+  const replaces = endsOf(family.filter((one) => ids.includes(one.clusterId)));
   return { ...record, ...bump, parent: { history: history.id, revision }, replaces };
 }
 
@@ -94,9 +100,9 @@ export function judge(
 ): 'same' | 'other' | 'needs-proof' {
   if (contradicts(marks, end, seen)) return 'other';
   if (sharesOrigin(marks, seen)) return 'same';
-  // A member that restored or forced this history would be known. A founder may have been down.
+  // A member that restored, moved or forced this data would be known. A founder may have been down.
   const kinds = seen.origins.map(({ kind }) => kind);
-  if (kinds.includes('restored') || kinds.includes('forced')) return 'other';
+  if (['restored', 'moved', 'forced'].some((kind) => kinds.includes(kind))) return 'other';
   // Go etcd has no origins. Once it has compacted, only the lack of a contradiction is left.
   return seen.isCurrent && isConfirmed(marks) && !kinds.includes('founded')
     ? 'same'

@@ -6,6 +6,7 @@
  */
 import { maybeSite } from '../../base/reports/backup-site.ts';
 import { endOf } from '../stream/series.ts';
+import { familyOf } from './families.ts';
 import type { History } from './histories.ts';
 
 const minuteMs = 60_000;
@@ -58,7 +59,8 @@ export function isConcurrent(all: readonly History[], history: History, nowMs: n
   const overlaps = (other: History): boolean =>
     other.clusterId !== history.clusterId &&
     (other.id < history.id ? hasOutlived(other, history) : hasOutlived(history, other));
-  return isLive(history, nowMs) && all.some((other) => overlaps(other) && isLive(other, nowMs));
+  if (!isLive(history, nowMs)) return false;
+  return familyOf(all, history).some((other) => overlaps(other) && isLive(other, nowMs));
 }
 
 /** It compares the clocks of two pods. If the older one's is ahead, that costs a question. */

@@ -15,6 +15,8 @@ export type HistoryRecord = {
   readonly began: string;
   /** Up to this revision, and perhaps beyond, its data is the parent's. */
   readonly parent?: { readonly history: string; readonly revision: number };
+  /** It began with one prefix of this cluster, which backs up here too (families.ts). */
+  readonly movedFrom?: string;
   /** A bump skipped the revisions between the parent's and this one. */
   readonly bumpedRevision?: number;
   /**

@@ -10,6 +10,7 @@ import { joined } from '../stream/series.ts';
 import type { Work } from '../work.ts';
 import type { Catalog } from './catalog.ts';
 import { historyText, orphanText, summaryOf } from './coverage.ts';
+import { familyOf } from './families.ts';
 import { type History, historyOfRevision, sharedWith } from './histories.ts';
 import { currentAmong, currentOf, lastStoredMs } from './lines.ts';
 import { momentsAt, unknownTimeMessage } from './moments.ts';
@@ -30,6 +31,8 @@ export type Wanted = {
   readonly history?: string | undefined;
   /** `snapshot`, or the name of a record of users. By default the restore point decides. */
   readonly usersFrom?: string | undefined;
+  /** Only the keys with this prefix are taken. It does not narrow the choice. */
+  readonly keyPrefix?: string | undefined;
   /** Refuses to choose among clusters even for a snapshot: the newest may be that of a drill. */
   readonly isUnattended?: boolean;
 };
@@ -103,7 +106,8 @@ export async function select(work: Work, catalog: Catalog, wanted: Wanted): Prom
   const { id, givenUpMs } = choice.history;
   if (givenUpMs !== undefined)
     warnings.unshift(`history ${id} was given up on ${new Date(givenUpMs).toISOString()}`);
-  const later = laterHistory(currentOf(catalog.histories, work.site), choice.history, wanted);
+  const family = familyOf(catalog.histories, choice.history);
+  const later = laterHistory(currentOf(family, work.site), choice.history, wanted);
   if (later === undefined) return { ...choice, warnings: [...choice.warnings, ...warnings] };
   const warning =
     `history ${later.id} of cluster ${later.clusterId} is later, up to its revision ${later.end}: ` +
@@ -138,8 +142,13 @@ async function selectIn(scope: Scope, { point, name }: Wanted): Promise<Choice> 
   }
 }
 
-function scopeOf(work: Work, { histories, orphans }: Catalog, wanted: Wanted): Scope {
+function scopeOf(work: Work, catalog: Catalog, wanted: Wanted): Scope {
   const { name, clusterId, history: id } = wanted;
+  const isOpen = (name ?? clusterId ?? id) === undefined;
+  const histories = isOpen ? familyOf(catalog.histories) : catalog.histories;
+  const moved = currentOf(catalog.histories).filter((one) => !histories.includes(one));
+  for (const { clusterId: tenant } of moved.slice(-shownMax))
+    work.say(`passing over cluster ${tenant}, which began with one prefix: --cluster-id takes it`);
   const { location } = work.store;
   const isNamed = (backup: Backup): boolean => backup.name === name;
   let allowed = histories.filter(({ end }) => end > 0);
@@ -160,7 +169,7 @@ function scopeOf(work: Work, { histories, orphans }: Catalog, wanted: Wanted): S
     }
   }
   if (allowed.length === 0) {
-    const isEmpty = histories.length + orphans.length === 0;
+    const isEmpty = catalog.histories.length + catalog.orphans.length === 0;
     throw new (isEmpty ? EmptyDestination : Error)(`there is no intact backup in ${location}`);
   }
   const such = name === undefined ? 'backup' : `backup ${name}`;
@@ -171,7 +180,6 @@ function scopeOf(work: Work, { histories, orphans }: Catalog, wanted: Wanted): S
   const only = (one: History): History =>
     name === undefined ? one : { ...one, backups: one.backups.filter(isNamed) };
   const [all, fitting] = [histories.map(only), allowed.map(only)];
-  const isOpen = (name ?? clusterId ?? id) === undefined;
   const standing = currentOf(isOpen ? all : fitting, work.site);
   const current = standing.length > 0 || isOpen ? standing : currentAmong(fitting);
   const scope = { work, all, allowed: fitting, current, isOpen };

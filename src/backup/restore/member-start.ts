@@ -65,7 +65,7 @@ export type RestoreResult = {
   readonly revision?: number;
   /** The cluster begins at this revision or a few later; absent without a bump. */
   readonly bumpedRevision?: number;
-  /** Known only when the snapshot alone was restored. */
+  /** Known only when the snapshot alone, or one prefix, was restored. */
   readonly keys?: number;
   readonly warning?: string | undefined;
   /** A history with later data, if the newest data of another was restored. */

@@ -3,9 +3,7 @@ import { statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { humanBytes } from '../../base/text/human-bytes.ts';
 import { exitCodes, Failure } from '../../ctl/failure.ts';
-import { fetchHistory } from '../fetch.ts';
-import type { RestorePlan } from '../history/reach.ts';
-import type { Work } from '../work.ts';
+import type { LaterHistory } from '../../etcd/db/restore/later-history.ts';
 
 /** What the store keeps beside a change's key and value: its revisions, and its place in the tree. */
 const changeOverheadBytes = 100;
@@ -20,17 +18,15 @@ export class NoSpace extends Failure {
   }
 }
 
-/** Returns any other error as it is. The changes are read again, as the restore has used them up. */
-export async function explainNoSpace(
+/** Returns any other error as it is. */
+export function explainNoSpace(
   error: unknown,
-  work: Work,
-  plan: RestorePlan,
   snapshotPath: string,
-): Promise<unknown> {
+  history: LaterHistory | undefined,
+): unknown {
   if (!isNoSpace(error)) return error;
   let bytes = statSync(snapshotPath).size;
-  work.scratch.clear();
-  for (const { key, value } of (await fetchHistory(work, plan))?.changes ?? []) {
+  for (const { key, value } of history?.changes ?? []) {
     bytes += key.length + value.length + changeOverheadBytes;
   }
   return new NoSpace(bytes);

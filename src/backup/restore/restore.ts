@@ -1,6 +1,6 @@
 import { type Log, silentLog } from '../../base/log.ts';
 import { revisionBump, timedBumpVariable } from '../../base/revision-bump.ts';
-import type { Flag } from '../../command-line/flag-values.ts';
+import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
 import type { Call, Command } from '../../ctl/session/command.ts';
 import type { DbCall } from '../../etcd/db/command.ts';
@@ -21,11 +21,13 @@ import { identityFlags } from '../destination/encryption.ts';
 import { locationOf } from '../destination/location.ts';
 import { assertCanOpen, fetchHistory, fetchSnapshot } from '../fetch.ts';
 import { type Catalog, readCatalog } from '../history/catalog.ts';
+import { familyOf, movedFromOf } from '../history/families.ts';
 import type { RestorePlan } from '../history/reach.ts';
 import { type Choice, EmptyDestination, select, type Wanted } from '../history/select.ts';
 import { wantedFlags, wantedOf } from '../wanted-flags.ts';
 import { doWork, type Work } from '../work.ts';
 import { bumpFor } from './bump.ts';
+import { givenKeyPrefix, keyPrefixFlag, planMove } from './key-prefix.ts';
 import {
   memberStartFlags,
   type RestoreResult,
@@ -34,7 +36,7 @@ import {
   writeResult,
 } from './member-start.ts';
 import { explainNoSpace } from './no-space.ts';
-import { pinnedCommand, settledCatalog, tokenFor } from './several-members.ts';
+import { pinnedCommand, settledCatalog, tokenFor, tokenWith } from './several-members.ts';
 
 export const restore: Command = {
   name: 'restore',
@@ -52,10 +54,14 @@ With the changes that "etcd-ts backup stream" has kept it is the state of any re
 It says what it has chosen before it writes. Where several histories fit, it refuses and lists them.
 It raises the revision and compacts, so that clients resync; --bump-revision=0 keeps the revision.
 
+--key-prefix=/tenant-a/ moves one tenant to a cluster of its own: the store gets only the live keys
+with that prefix, and their leases. Its only user is root, if --root-password-file is given.
+
 For several members do it once for each, with the same --initial-cluster. The first prints the
 command for the others. Members that got different data refuse each other.`,
   flags: [
     ...wantedFlags,
+    keyPrefixFlag,
     ...restoreCommand.flags.map(flagOf),
     ...memberStartFlags,
     ...identityFlags,
@@ -87,13 +93,14 @@ async function runRestore(call: Call): Promise<void> {
   const { flags, session } = call;
   const { store, name } = await locationOf(call);
   // No person reads a warning before the member starts.
-  const wanted = { ...wantedOf(flags, name), isUnattended: flags.isGiven('result-file') };
+  const isUnattended = flags.isGiven('result-file');
+  const wanted = { ...wantedOf(flags, name), isUnattended, keyPrefix: givenKeyPrefix(flags) };
   const { form } = session;
   if (form === 'protobuf') throw new Failure(exitCodes.badFeature, `${form} is not supported`);
   assertFlags(call);
   const reason = reasonToSkip(call);
   await doWork(call, store, async (work) => {
-    const identity = await restoredIdentity(flags);
+    const identity = await restoredIdentity(withToken(flags, ownToken(flags, wanted)));
     const isAlone = identity.members.length === 1;
     const clusterId = formatId(identity.clusterId);
     if (reason !== undefined) {
@@ -111,6 +118,16 @@ async function runRestore(call: Call): Promise<void> {
   });
 }
 
+/** A moved cluster never has the ID of its source or of another tenant, even at the same URLs. */
+function ownToken(flags: FlagValues, { keyPrefix }: Wanted): string {
+  const given = flags.text('initial-cluster-token');
+  return keyPrefix === undefined ? given : tokenWith(given, [keyPrefix]);
+}
+
+function withToken(flags: FlagValues, token: string): Pick<FlagValues, 'text'> {
+  return { text: (name) => (name === 'initial-cluster-token' ? token : flags.text(name)) };
+}
+
 async function restoreMember(
   call: Call,
   work: Work,
@@ -122,22 +139,33 @@ async function restoreMember(
   const catalog = await (isAlone ? readCatalog(store) : settledCatalog(work, wanted));
   const isTimed = isAlone && Boolean(session.environment[timedBumpVariable]);
   const request = { amount: flags.number('bump-revision'), from: flags.number('bump-from') };
+  const { keyPrefix } = wanted;
   const makeData = async (path: string, history: LaterHistory | undefined, chosen: Chosen) => {
-    const { revision } = chosen.choice;
+    const { revision, history: source } = chosen.choice;
     const nowMs = isTimed ? clock.wallMs() : undefined;
-    const bump = bumpFor(catalog.histories, revision, { ...request, nowMs });
-    const given = flags.text('initial-cluster-token');
+    // The clients of a moved tenant may have seen the revisions of both clusters.
+    const isMoved = (keyPrefix ?? movedFromOf(catalog.histories, source)) !== undefined;
+    const seen = isMoved ? catalog.histories : familyOf(catalog.histories);
+    const bump = bumpFor(seen, revision, { ...request, nowMs });
+    const given = ownToken(flags, wanted);
     const changes = { bump: bump.amount, setsRootPassword: isRootPasswordGiven(flags) };
     const token = isAlone ? given : tokenFor(given, chosen, changes);
     const db = dbCall(call, work, path, { bump: bump.amount, token });
-    const historyId = chosen.choice.history.id;
-    await restoreSnapshot(db, { historyId, revision, history, access: chosen.access.state });
-    return { bump, identity: await restoredIdentity(db.flags) };
+    const from = { historyId: source.id, revision, history, access: chosen.access.state };
+    const move =
+      keyPrefix === undefined
+        ? undefined
+        : await planMove(work, { keyPrefix, path, history, ...chosen, ...changes });
+    await restoreSnapshot(db, { ...from, ...move }).catch((error: unknown) => {
+      // The size of the whole backup says nothing about that of one prefix.
+      throw move ? error : explainNoSpace(error, path, history);
+    });
+    return { bump, identity: await restoredIdentity(db.flags), movedKeys: move?.moved.keys.count };
   };
   const { choice, plan, access, made } = await restoreWanted(work, catalog, wanted, makeData);
-  const { bump, identity } = made;
+  const { bump, identity, movedKeys } = made;
   for (const warning of bump.warnings) say(`Warning: ${warning}`);
-  const pinned = pinnedCommand(work, plan, access.from);
+  const pinned = pinnedCommand(work, plan, { keyPrefix, usersFrom: access.from });
   if (!isAlone)
     say(`for the same data, restore the others with this and your other flags:\n  ${pinned}`);
   const { savedAt, keys, hasNoFigures } = plan.backup.metadata;
@@ -147,6 +175,7 @@ async function restoreMember(
     ...{ clusterId: formatId(identity.clusterId), history: choice.history.id, revision },
     ...(bump.amount > 0 && { bumpedRevision: revision + bump.amount }),
     ...(plan.toRevision === undefined && !hasNoFigures && { keys }),
+    ...(movedKeys !== undefined && { keys: movedKeys }),
     warning: [...choice.warnings, ...access.warnings, ...bump.warnings].join('; ') || undefined,
     later: later && { history: later.id, clusterID: later.clusterId, revision: later.end },
   };
@@ -183,11 +212,7 @@ export async function restoreWanted<Made>(
       const path = await fetchSnapshot(work, plan.backup);
       const access = await fetchAccess(work, catalog, wanted, { ...plan, path, revision });
       const later = await fetchHistory(work, plan);
-      const made = await makeData(path, later, { choice, plan, access }).catch(
-        async (error: unknown) => {
-          throw await explainNoSpace(error, work, plan, path);
-        },
-      );
+      const made = await makeData(path, later, { choice, plan, access });
       const changes =
         plan.toRevision === undefined ? '' : `, with the changes to revision ${revision}`;
       say(`restored ${named}, saved at ${plan.backup.metadata.savedAt}${changes}`);
@@ -233,7 +258,7 @@ function dbCall(
   return {
     operands: [path],
     flags: {
-      text: (name) => (name === 'initial-cluster-token' ? token : flags.text(name)),
+      ...withToken(flags, token),
       isOn: (name) => (name === 'mark-compacted' ? bump > 0 : flags.isOn(name)),
       number: (name) => (name === 'bump-revision' ? bump : flags.number(name)),
     },

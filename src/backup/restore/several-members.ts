@@ -28,26 +28,25 @@ export function tokenFor(
   { bump, setsRootPassword }: { readonly bump: number; readonly setsRootPassword: boolean },
 ): string {
   const { backup, toRevision } = plan;
-  const data = JSON.stringify([
-    backup.metadata.sha256,
-    toRevision,
-    bump,
-    access.digest,
-    setsRootPassword,
-  ]);
-  return `${token}-${createHash('sha256').update(data).digest('hex')}`;
+  const data = [backup.metadata.sha256, toRevision, bump, access.digest, setsRootPassword];
+  return tokenWith(token, data);
+}
+
+export function tokenWith(token: string, data: readonly unknown[]): string {
+  return `${token}-${createHash('sha256').update(JSON.stringify(data)).digest('hex')}`;
 }
 
 /** The command that restores the same data, whatever the destination gains. */
 export function pinnedCommand(
   { store }: Work,
   { backup, toRevision }: RestorePlan,
-  usersFrom?: string,
+  { keyPrefix, usersFrom }: Pick<Wanted, 'keyPrefix' | 'usersFrom'>,
 ): string {
   const users = usersFrom === undefined ? '' : ` --users-from=${usersFrom}`;
   const point = toRevision === undefined ? '' : ` --to-revision=${toRevision}`;
+  const keys = keyPrefix === undefined ? '' : ` --key-prefix=${inShell(keyPrefix)}`;
   const snapshot = inShell(store.location + backup.name + snapshotSuffix);
-  return `etcd-ts backup restore ${snapshot}${point}${users}`;
+  return `etcd-ts backup restore ${snapshot}${point}${users}${keys}`;
 }
 
 /**
@@ -68,7 +67,7 @@ export async function settledCatalog(work: Work, wanted: Wanted): Promise<Catalo
   const [plan] = choice.plans;
   if (choice.revision === revision || plan === undefined) return after;
   // A snapshot without a restore point would ignore the stream's records of users.
-  const pinned = pinnedCommand(work, { ...plan, toRevision: choice.revision });
+  const pinned = pinnedCommand(work, { ...plan, toRevision: choice.revision }, wanted);
   throw new Failure(
     exitCodes.error,
     'a stream still adds changes, so each member would get another revision. Stop the former ' +

@@ -15,6 +15,7 @@ import {
 } from '../destination/unencrypted.ts';
 import { readCatalog } from '../history/catalog.ts';
 import { summariesOf } from '../history/coverage.ts';
+import { familyOfCluster } from '../history/families.ts';
 import { type Keep, keepFlags, maybeKeep, planRemoval, remove } from '../history/retention.ts';
 import { type Source, sourceOf } from '../source.ts';
 import { verifyBackup } from '../verify.ts';
@@ -91,7 +92,8 @@ export async function runSave(work: Work, source: Source, wanted: SaveRequest): 
     (await savedBefore(work, wanted)) ??
     (await saveBackup(work, source, { ...wanted, keepsPlain }));
   print(savedText(store.location, saved));
-  const summaries = summariesOf(histories, { site: work.site, nowMs: clock.wallMs() });
+  const family = familyOfCluster(histories, saved.metadata.clusterId);
+  const summaries = summariesOf(family, { site: work.site, nowMs: clock.wallMs() });
   report.saved(saved.name, saved.metadata, summaries);
   if (verifies && saved.metadata.verifiedAt === undefined) {
     report.stage = 'verify';

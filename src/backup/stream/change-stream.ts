@@ -82,6 +82,10 @@ export class ChangeStream {
     this.#health = { atMs: options.work.clock.monotonicMs(), error: '' };
   }
 
+  get clusterId(): string {
+    return this.#options.members.clusterId;
+  }
+
   /** Why the stream is not doing its job; undefined while it keeps up. */
   get stall(): Stall | undefined {
     const { work, lagMs } = this.#options;

@@ -6,6 +6,7 @@ import { messageOf } from '../../base/text/error-text.ts';
 import { badArguments } from '../../ctl/failure.ts';
 import { readCatalog } from '../history/catalog.ts';
 import { coverageOf } from '../history/coverage.ts';
+import { familyOfCluster } from '../history/families.ts';
 import { withMetadataCache } from '../history/metadata-cache.ts';
 import type { Work } from '../work.ts';
 import type { ChangeStream } from './change-stream.ts';
@@ -30,8 +31,9 @@ export async function listenForStatus(server: Server, address: string): Promise<
  */
 export class StatusServer {
   /** Set once the stream holds its claim. */
-  stream: Pick<ChangeStream, 'stall' | 'isStarting' | 'showLife'> | undefined;
-  #coverage: Coverage | undefined;
+  stream: Pick<ChangeStream, 'clusterId' | 'stall' | 'isStarting' | 'showLife'> | undefined;
+  /** From the last listing, which may be made before the stream knows its cluster. */
+  #coverageOf: ((clusterId: string) => Coverage) | undefined;
   #listError = '';
   readonly #closed = new AbortController();
   readonly #server = createServer(({ url }, response) => {
@@ -54,7 +56,7 @@ export class StatusServer {
 
   #report(): StreamReport {
     const problem = this.stream?.stall?.message ?? this.#listError;
-    const coverage = this.stream && this.#coverage;
+    const coverage = this.stream && this.#coverageOf?.(this.stream.clusterId);
     const starting = this.stream?.isStarting !== false && { isStarting: true as const };
     return { problem, ...starting, ...(coverage && { coverage }) };
   }
@@ -66,7 +68,8 @@ export class StatusServer {
     for (let ms = listEveryMs.first; !signal.aborted; ms = Math.min(2 * ms, longestMs)) {
       try {
         const { histories } = await readCatalog(cached);
-        this.#coverage = coverageOf(histories, { site, nowMs: systemClock.wallMs() });
+        const from = { site, nowMs: systemClock.wallMs() };
+        this.#coverageOf = (clusterId) => coverageOf(familyOfCluster(histories, clusterId), from);
         const found = histories.map(({ id, end, givenUpMs }) => [id, end > 0, givenUpMs]).join();
         if (found !== known) this.stream?.showLife();
         known = found;

@@ -5,7 +5,7 @@ export type HistorySummary = {
   /** What `backup restore --history` takes. A later history has a greater ID. */
   readonly id: string;
   readonly clusterID: string;
-  /** `founded` (it began empty), `restored`, `forced` or `unknown`. */
+  /** `founded` (it began empty), `restored`, `moved` (with one prefix), `forced` or `unknown`. */
   readonly began: string;
   /** The last stored revision, and the time up to which its changes are known. */
   readonly revision: number;
@@ -18,6 +18,8 @@ export type HistorySummary = {
   readonly isConcurrent?: boolean;
   /** Where its cluster runs (backup-site.ts). */
   readonly site?: string;
+  /** The cluster that it was moved out of, if that backs up to the same destination. */
+  readonly movedFrom?: string;
 };
 
 export function isHistoryId(text: unknown): text is string {
@@ -42,6 +44,7 @@ export function readHistories(value: unknown): readonly HistorySummary[] | undef
       ...(givenUpAt !== undefined && isWord(givenUpAt) && { givenUpAt }),
       ...(isConcurrent === true && { isConcurrent }),
       ...(site !== undefined && { site }),
+      ...(one.movedFrom !== undefined && isWord(one.movedFrom) && { movedFrom: one.movedFrom }),
     };
   });
 }
@@ -67,5 +70,6 @@ export function nameCluster(history: HistorySummary): string {
 export const beginnings: ReadonlyMap<string, string> = new Map([
   ['founded', 'began empty'],
   ['restored', 'restored'],
+  ['moved', 'began with one prefix'],
   ['forced', 'forced as a new cluster'],
 ]);

@@ -1021,9 +1021,9 @@ export interface OriginResponse {
   readonly header: ResponseHeader | undefined;
   /** Drawn anew whenever the data begins anew. Empty if the member could not store it. */
   readonly id: string;
-  /** founded, restored, forced, or unknown for a member that joined or whose data is older. */
+  /** founded, restored, moved (restored with a key prefix), forced, or unknown for a member that joined or whose data is older. */
   readonly kind: string;
-  /** Restored: the backup's history, if known. Forced: the id before. */
+  /** Restored: the backup's history, if known. Moved: the ID of its cluster. Forced: the id before. */
   readonly source: string;
   /** The data is the source's at least up to this revision. */
   readonly revision: number;

@@ -93,7 +93,7 @@ export type Change = { readonly key: string; readonly value?: string; readonly l
 export class Line {
   readonly number: number;
   readonly clusterId: bigint;
-  readonly began: 'founded' | 'restored' | 'forced';
+  readonly began: 'founded' | 'restored' | 'moved' | 'forced';
   data: Data;
   /** The keys at each revision, those of its ancestors too. */
   readonly states: Map<number, string>;

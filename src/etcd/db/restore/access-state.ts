@@ -1,6 +1,7 @@
 /** The users, roles and switch for authentication of one moment, apart from any store. */
-import { emptyBytes, latin1Text, utf8Text } from '../../../base/bytes.ts';
+import { emptyBytes, latin1Text, utf8Bytes, utf8Text } from '../../../base/bytes.ts';
 import { decodeRole, decodeUser, type Role, type User } from '../../../proto/generated/authpb.ts';
+import { rootName } from '../../state/auth/auth-info.ts';
 import {
   deleteRole,
   deleteUser,
@@ -38,6 +39,13 @@ export function compareVersions(a: AccessVersion, b: AccessVersion): number {
 /** Whether the cluster has never had a user or a role. */
 export function isUntouched({ authRevision, isEnabled }: AccessVersion): boolean {
   return authRevision <= 1 && !isEnabled;
+}
+
+/** Authentication is on, and root has no password yet. */
+export function onlyRoot(authRevision: number): AccessState {
+  const name = utf8Bytes(rootName);
+  const users = [{ name, roles: [rootName], login: undefined }];
+  return { authRevision, isEnabled: true, users, roles: [{ name, keyPermission: [] }] };
 }
 
 export function accessUserOf({ name, roles, password, options }: User): AccessUser {

@@ -21,7 +21,8 @@ export type LaterHistory = {
   readonly compactRevision: number;
   /**
    * All changes in order, starting at a revision that the snapshot also has. The overlap proves
-   * that both share one history. Empty when the snapshot is only being truncated.
+   * that both share one history. Empty when the snapshot is only being truncated. It can be
+   * read more than once.
    */
   readonly changes: Iterable<HistoryChange>;
   /** The first revision in `changes`; Infinity if it is empty. */
@@ -36,14 +37,18 @@ export type LaterHistory = {
 export class HistoryMismatchError extends DbRefusal {}
 
 /** An entry of etcd's bucket `key`. */
-type Entry = readonly [Uint8Array, Uint8Array];
+export type Entry = readonly [Uint8Array, Uint8Array];
 type Record = { readonly main: number; readonly sub: number; readonly entry: Entry };
 
-/** The snapshot's bucket `key` as the cluster had it at `toRevision`. */
-export function* withLaterHistory(
+/** The snapshot's bucket `key` as the cluster had it at `toRevision`, if a history is given. */
+export function withLaterHistory(
   snapshot: Iterable<Entry>,
-  history: LaterHistory,
+  history: LaterHistory | undefined,
 ): Iterable<Entry> {
+  return history === undefined ? snapshot : merged(snapshot, history);
+}
+
+function* merged(snapshot: Iterable<Entry>, history: LaterHistory): Iterable<Entry> {
   const { toRevision, savedRevision } = history;
   const changes = new Changes(history);
   let latest = 0;

@@ -20,6 +20,8 @@ import { memberJson } from '../../state/membership/member-json.ts';
 import { scheduledCompactKey } from '../../state/mvcc/compaction.ts';
 import { etcdRevisionKey, parseEtcdRevisionKey } from '../../state/mvcc/revision.ts';
 import { replicaKey } from '../../state/replica/replica-role.ts';
+import type { WriteTxn } from '../../storage/backend/backend.ts';
+import { attachedLeases } from '../../storage/backend/lease-keys.ts';
 import type { LmdbBackend } from '../../storage/backend/lmdb/lmdb-backend.ts';
 import { DbRefusal, ExitCode } from '../../storage/data-dir/refusal.ts';
 import { nodeDisk } from '../../storage/file-system/node-disk.ts';
@@ -38,6 +40,7 @@ import {
 import { withHashCheck } from './hash-check.ts';
 import { grantLeases, type LaterHistory, withLaterHistory } from './later-history.ts';
 import { NewDataDir } from './new-data-dir.ts';
+import type { PrefixKeys } from './prefix-keys.ts';
 
 const flags: readonly Flag[] = [
   textFlag('data-dir', 'where the data directory is made (default: NAME.etcd)', ''),
@@ -86,6 +89,8 @@ export type FromBackup = {
   readonly history: LaterHistory | undefined;
   /** Replaces the snapshot's users and roles. */
   readonly access?: AccessState | undefined;
+  /** Only these keys and their leases are written, so no other data is on the disk at any time. */
+  readonly moved?: { readonly keys: PrefixKeys; readonly fromClusterId: string };
 };
 
 /** Makes the new cluster a replica. */
@@ -125,7 +130,9 @@ export async function restoreSnapshot(call: DbCall, from?: FromBackup, seed?: Se
     const hasFormerIds = await hasMemberOf(path, identity);
     await makeLog(dir, identity, metadata);
     await dir.noteOrigin({
-      ...{ id: '', kind: 'restored', source: from?.historyId ?? '' },
+      id: '',
+      kind: from?.moved ? 'moved' : 'restored',
+      source: from?.moved?.fromClusterId ?? from?.historyId ?? '',
       revision: revision - wanted.bump,
       bumpedRevision: wanted.bump > 0 ? revision : 0,
     });
@@ -246,8 +253,8 @@ async function fill(
         for (const member of members) {
           txn.put('members', utf8Bytes(idHex(member.id)), utf8Bytes(memberJson(member)));
         }
-        const history = changes.from?.history;
-        if (history !== undefined) grantLeases(txn, history.leaseTtls);
+        if (from?.moved !== undefined) copyAttachedLeases(file, txn);
+        if (from?.history !== undefined) grantLeases(txn, from.history.leaseTtls);
         if (changes.bump > 0) {
           txn.put('meta', scheduledCompactKey, etcdRevisionKey(source.latest, 0, false));
         }
@@ -267,6 +274,13 @@ async function fill(
   });
 }
 
+function copyAttachedLeases(file: BboltFile, txn: WriteTxn): void {
+  const attached = new Set(attachedLeases(txn));
+  for (const [id, lease] of file.entries('lease')) {
+    if (attached.has(Buffer.from(id).readBigInt64BE())) txn.put('lease', id, lease);
+  }
+}
+
 /** Only a seed makes a replica. The source's alarms would block it, and nothing would lift them. */
 function setRole(backend: LmdbBackend, seed: Seed | undefined): void {
   if (seed === undefined) return backend.write((txn) => txn.delete('meta', replicaKey));
@@ -281,11 +295,12 @@ function setRole(backend: LmdbBackend, seed: Seed | undefined): void {
 
 const seededShareMax = 0.9;
 
-/** The file's buckets without the old members, and optionally with a bumped revision. */
+/** The file's buckets without the old members, and optionally with a bump or with few keys. */
 export class RestoredBuckets implements BucketImport {
   readonly #file: BboltFile;
   readonly #bump: number;
   readonly #history: LaterHistory | undefined;
+  readonly #only: PrefixKeys | undefined;
   /** The last revision; valid once the keys have been read. */
   latest: number;
 
@@ -293,12 +308,14 @@ export class RestoredBuckets implements BucketImport {
     this.#file = file;
     this.#bump = bump;
     this.#history = from?.history;
+    this.#only = from?.moved?.keys;
     this.latest = from?.revision ?? 0;
     const [last] = this.#isChanged('key') ? [] : (file.last('key') ?? []);
     if (last !== undefined) this.latest = Math.max(this.latest, parseEtcdRevisionKey(last).main);
   }
 
   buckets(): readonly string[] {
+    if (this.#only !== undefined) return ['key'];
     return this.#file.buckets().filter((name) => !name.startsWith('members'));
   }
 
@@ -314,15 +331,15 @@ export class RestoredBuckets implements BucketImport {
   }
 
   #isChanged(bucket: string): boolean {
-    return bucket === 'key' && (this.#bump > 0 || this.#history !== undefined);
+    return bucket === 'key' && (this.#bump > 0 || (this.#history ?? this.#only) !== undefined);
   }
 
   *#changedKeys(
     saved: Iterable<readonly [Uint8Array, Uint8Array]>,
   ): Iterable<readonly [Uint8Array, Uint8Array]> {
-    const history = this.#history;
-    for (const entry of history === undefined ? saved : withLaterHistory(saved, history)) {
+    for (const entry of withLaterHistory(saved, this.#history)) {
       this.latest = Math.max(this.latest, parseEtcdRevisionKey(entry[0]).main);
+      if (this.#only?.has(entry) === false) continue;
       // The new bump's record supersedes an earlier one, which etcd's compaction would remove.
       if (this.#bump === 0 || entry[1].length > 0) yield entry;
     }
