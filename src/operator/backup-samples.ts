@@ -20,14 +20,12 @@ export function backupSamples(
   return clusters.flatMap(({ metadata, status }) => {
     const ready = conditionIn(status, 'BackupReady');
     if (ready === undefined) return [];
-    return [
-      {
-        namespace: metadata.namespace,
-        name: metadata.name,
-        isReady: ready.status === 'True',
-        successfulAgeSeconds: ageOf(status?.backup?.lastSuccessful),
-        verifiedAgeSeconds: ageOf(status?.backup?.lastVerified),
-      },
-    ];
+    return {
+      namespace: metadata.namespace,
+      name: metadata.name,
+      isReady: ready.status === 'True',
+      successfulAgeSeconds: ageOf(status?.backup?.lastSuccessful),
+      verifiedAgeSeconds: ageOf(status?.backup?.lastVerified),
+    };
   });
 }

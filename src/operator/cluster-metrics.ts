@@ -5,11 +5,7 @@ import { clusterMetricNames } from './features/monitoring/series.ts';
 /** What the statuses of these clusters say, in Prometheus' text format. */
 export function clusterMetrics(clusters: readonly EtcdCluster[]): Promise<string> {
   const registry = new Registry();
-  const gauge = (
-    which: keyof typeof clusterMetricNames,
-    help: string,
-    ...more: readonly string[]
-  ) =>
+  const gauge = (which: keyof typeof clusterMetricNames, help: string, ...more: string[]) =>
     new Gauge({
       name: clusterMetricNames[which],
       help,
@@ -36,17 +32,13 @@ export function clusterMetrics(clusters: readonly EtcdCluster[]): Promise<string
   const overdue = gauge('certificateOverdue', 'When the renewal of a certificate becomes overdue.');
   for (const cluster of clusters) {
     const { namespace, name } = cluster.metadata;
-    const {
-      conditions = [],
-      warningDetails = [],
-      clientsAtRisk = [],
-      monitoring,
-    } = cluster.status ?? {};
+    const { conditions = [], warningDetails = [], clientsAtRisk = [] } = cluster.status ?? {};
     for (const { type, status, reason } of conditions)
       condition.set({ namespace, name, type, status, reason }, 1);
     for (const { reason } of warningDetails) warning.set({ namespace, name, reason }, 1);
     for (const { reason, user = '', address } of clientsAtRisk)
       client.set({ namespace, name, reason, user, address }, 1);
+    const { monitoring } = cluster.status ?? {};
     const setTime = (metric: Gauge, time: string | undefined): void => {
       if (time !== undefined) metric.set({ namespace, name }, Date.parse(time) / 1_000);
     };

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
+import { isDeepStrictEqual } from 'node:util';
 import { KubeConfig } from '@kubernetes/client-node';
 import { systemClock } from '../base/clock.ts';
 import { jsonLog, type Log } from '../base/log.ts';
@@ -103,14 +104,12 @@ class Operator {
       namespace: config.leaderElectionNamespace || ownNamespace(kubeConfig),
       name: config.leaderElectionName,
     };
-    const metrics: OperatorMetrics = new OperatorMetrics({
+    this.#metrics = new OperatorMetrics({
       queueDepth: () => this.#controller.queueDepth,
-      phases: () => this.#controller.phases(),
       isLeading: () => this.#isLeading(),
       clusters: () => this.#controller.clusters,
       backups: () => backupSamples(this.#controller.clusters, clock.wallMs()),
     });
-    this.#metrics = metrics;
     const eventLog = log.child('operator/events');
     this.#events = new RecentEventRecorder(client, this.#identity, clock, eventLog);
     this.#crds = new InstalledCrds(client, log);
@@ -134,7 +133,7 @@ class Operator {
       },
       clock,
       log: log.child('operator/controller'),
-      metrics,
+      metrics: this.#metrics,
       events: this.#events,
       crds: this.#crds,
       copiesMax: config.copiesMax,
@@ -223,19 +222,17 @@ class Operator {
     const { sharedLeaseNamespace, watchNamespaces } = this.#config;
     if (sharedLeaseNamespace === '' || watchNamespaces.length > 0) return [];
     const lease = { namespace: sharedLeaseNamespace, name: sharedLeaseName };
-    try {
-      await this.#client.get(resources.lease, lease, signal);
-    } catch (error) {
-      if (hasStatus(error, 403)) {
-        this.#log.warn(
-          'no permission for the shared lease: a second installation would act too',
-          lease,
-        );
-        return [];
-      }
-      // The election retries and logs other errors.
-    }
-    return [lease];
+    // The election retries and logs other errors.
+    const isForbidden = await this.#client.get(resources.lease, lease, signal).then(
+      () => false,
+      (error: unknown) => hasStatus(error, 403),
+    );
+    if (!isForbidden) return [lease];
+    this.#log.warn(
+      'no permission for the shared lease: a second installation would act too',
+      lease,
+    );
+    return [];
   }
 
   async #serve(): Promise<readonly (() => Promise<void>)[]> {
@@ -260,19 +257,12 @@ class Operator {
       // A passive pod is always ready; the leader is ready once its caches are synced.
       '/readyz': () => Promise.resolve(answerOf(this.#isPassive || this.#controller.isSynced)),
     };
-    if (metricsAddress === undefined || healthAddress === undefined) {
-      const stops: (() => Promise<void>)[] = [];
-      if (metricsAddress !== undefined) stops.push(await serveEndpoints(metricsAddress, metrics));
-      if (healthAddress !== undefined) stops.push(await serveEndpoints(healthAddress, health));
-      return stops;
-    }
-    const isSame =
-      metricsAddress.host === healthAddress.host && metricsAddress.port === healthAddress.port;
-    if (isSame) return [await serveEndpoints(metricsAddress, { ...metrics, ...health })];
-    return [
-      await serveEndpoints(metricsAddress, metrics),
-      await serveEndpoints(healthAddress, health),
-    ];
+    if (metricsAddress && isDeepStrictEqual(metricsAddress, healthAddress))
+      return [await serveEndpoints(metricsAddress, { ...metrics, ...health })];
+    const stops: (() => Promise<void>)[] = [];
+    if (metricsAddress) stops.push(await serveEndpoints(metricsAddress, metrics));
+    if (healthAddress) stops.push(await serveEndpoints(healthAddress, health));
+    return stops;
   }
 
   #isLeading(): boolean {
@@ -287,7 +277,7 @@ function answerOf(isOk: boolean): { status: number; contentType: string; body: s
 
 function ownNamespace(kubeConfig: KubeConfig): string {
   const own = process.env['POD_NAMESPACE'];
-  if (own !== undefined && own !== '') return own;
+  if (own) return own;
   if (existsSync(namespaceFile)) return readFileSync(namespaceFile, 'utf8').trim();
   return kubeConfig.getContextObject(kubeConfig.getCurrentContext())?.namespace ?? 'default';
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterOf } from '../../test/support/operator/operator-fixtures.ts';
-import type { Condition } from './api/etcd-cluster.ts';
+import { type Condition, type EtcdClusterStatus } from './api/etcd-cluster.ts';
 import { OperatorMetrics } from './metrics.ts';
 
 async function linesOf(metrics: OperatorMetrics, only?: string): Promise<readonly string[]> {
@@ -12,7 +12,9 @@ async function linesOf(metrics: OperatorMetrics, only?: string): Promise<readonl
 
 test('gauges are read when they are scraped', async () => {
   const phases = ['Healthy', 'Healthy', 'QuorumLost'];
-  const source = { queueDepth: () => 4, phases: () => phases, isLeading: () => true };
+  const clusters = () =>
+    phases.map((phase) => ({ ...clusterOf({}), status: { phase } as EtcdClusterStatus }));
+  const source = { queueDepth: () => 4, clusters, isLeading: () => true };
   const metrics = new OperatorMetrics(source);
   const lines = await linesOf(metrics);
   assert.ok(lines.includes('etcd_ts_operator_queue_depth 4'));
@@ -23,7 +25,7 @@ test('gauges are read when they are scraped', async () => {
 });
 
 test('passes, actions and failovers are counted by outcome', async () => {
-  const source = { queueDepth: () => 0, phases: () => [], isLeading: () => false };
+  const source = { queueDepth: () => 0, isLeading: () => false };
   const metrics = new OperatorMetrics(source);
   metrics.pass('act', 0.2);
   metrics.action('promote-member', 'too-early');
@@ -47,7 +49,6 @@ test('a scrape for one cluster has its status and nothing else', async () => {
   const clusters = () => [one, { ...one, metadata: { ...one.metadata, namespace: 'other' } }];
   const metrics = new OperatorMetrics({
     queueDepth: () => 0,
-    phases: () => [],
     isLeading: () => true,
     clusters,
   });
@@ -60,7 +61,7 @@ test('a scrape for one cluster has its status and nothing else', async () => {
 
 test('a client at risk has a series for as long as the status lists it', async () => {
   const clientsAtRisk = [{ reason: 'CertificateExpired', user: 'a"b', address: '::1' } as const];
-  const source = { queueDepth: () => 0, phases: () => [], isLeading: () => true };
+  const source = { queueDepth: () => 0, isLeading: () => true };
   const clusters = () => [clusterOf({}, { status: { clientsAtRisk } })];
   const metrics = new OperatorMetrics({ ...source, clusters });
   assert.deepEqual(await linesOf(metrics, 'db/main'), [

@@ -6,7 +6,6 @@ import { clusterMetrics } from './cluster-metrics.ts';
 /** The values that gauges read when they are scraped. */
 export type MetricsSource = {
   readonly queueDepth: () => number;
-  readonly phases: () => readonly string[];
   readonly isLeading: () => boolean;
   readonly clusters?: () => readonly EtcdCluster[];
   /** One sample for each cluster that has backups configured. */
@@ -106,7 +105,9 @@ export class OperatorMetrics {
       labelNames: ['phase'],
       registers,
       collect() {
-        const present = source.phases();
+        const present = (source.clusters?.() ?? []).map(
+          ({ status }) => status?.phase ?? 'Creating',
+        );
         for (const phase of clusterPhases) {
           this.set({ phase }, present.filter((one) => one === phase).length);
         }

@@ -7,15 +7,8 @@ import { systemRandom } from '../base/random.ts';
 const current = new AsyncLocalStorage<LogFields>();
 
 export function inPass<T>(work: () => T): T {
-  return current.run(
-    {
-      pass: systemRandom
-        .below(2 ** 32)
-        .toString(16)
-        .padStart(8, '0'),
-    },
-    work,
-  );
+  const id = systemRandom.below(2 ** 32);
+  return current.run({ pass: id.toString(16).padStart(8, '0') }, work);
 }
 
 export function withPassFields(log: Log): Log {

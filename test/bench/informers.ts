@@ -60,11 +60,8 @@ function listWithOurs(config: KubeConfig): Promise<void> {
   const what = { resource: resources.etcdCluster, namespaces: [], labelSelector: '' } as const;
   const options = { ...what, isOptional: false, budget: new CacheBudget() };
   const informer = new Informer(
-    options,
-    new KubernetesClient(config),
-    systemClock,
-    silentLog,
+    { ...options, client: new KubernetesClient(config), clock: systemClock, log: silentLog },
     () => {},
   );
-  return new Promise((resolve) => void informer.start(new AbortController().signal, resolve));
+  return new Promise((resolve) => informer.start(new AbortController().signal, resolve));
 }

@@ -120,25 +120,23 @@ export class ControlPlane implements AsyncDisposable {
     onChange: (object: T, change: ObjectChange<T>) => void,
   ): ObjectCache<T> {
     const options = { resource, namespaces: [], labelSelector: '', isOptional: false } as const;
-    const informer = new Informer<T>(options, this.client, systemClock, log, (change) =>
-      onChange((change.after ?? change.before) as T, change),
+    const informer = new Informer<T>(
+      { ...options, client: this.client, clock: systemClock, log },
+      (change) => onChange((change.after ?? change.before) as T, change),
     );
-    void informer.start(this.#stopped.signal);
+    informer.start(this.#stopped.signal);
     return informer.cache;
   }
 
   /** A controller's queue. It works on one object of a namespace at a time, and retries. */
   queue(work: (name: ObjectName) => Promise<void>): (object: KubernetesObject) => void {
     const queue = new WorkQueue(
-      {
-        ...{ workersMax: 8, perGroupMax: 1, retryMs: { first: 250, longest: 2_000 } },
-        groupOf: (key) => key.split('/')[0] ?? '',
-      },
+      { workersMax: 8, perNamespaceMax: 1, retryMs: { first: 250, longest: 2_000 } },
       systemClock,
       async (key) => {
         const [namespace = '', name = ''] = key.split('/');
         await work({ namespace, name });
-        return { againAfterMs: undefined };
+        return undefined;
       },
       (key, error) => {
         if (!hasStatus(error, 404) && !hasStatus(error, 409)) log.warn('retrying', { key, error });

@@ -87,11 +87,8 @@ function acceptedField(field: string, at: number): string {
   );
   const isAccepted = (item: string): boolean => {
     try {
-      return Boolean(
-        new Cron(fields.map((_, other) => (other === at ? item : '*')).join(' '), {
-          sloppyRanges: true,
-        }),
-      );
+      const alone = fields.map((_, other) => (other === at ? item : '*')).join(' ');
+      return Boolean(new Cron(alone, { sloppyRanges: true }));
     } catch {
       return false;
     }

@@ -13,6 +13,7 @@ import {
   type Parsed,
   type Report,
   unquoted,
+  withRules,
 } from './schema.ts';
 import { fieldsOf, isMap, isTypoOf } from './unknown-fields.ts';
 
@@ -103,16 +104,12 @@ function namedList<T extends { name: string }>(
   message: string,
 ) {
   const items = list(description, kubernetesObject<T>('', tree), additionsMax);
-  return checked(
+  return withRules(
     items.meta({ 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': ['name'] }),
     {
-      rules: [
-        {
-          rule: `!self.exists(item, item.name.matches(${celText(taken.source)}))`,
-          message,
-          holds: (all) => !(all as readonly T[]).some((item) => taken.test(item.name)),
-        },
-      ],
+      rule: `!self.exists(item, item.name.matches(${celText(taken.source)}))`,
+      message,
+      holds: (all) => !(all as readonly T[]).some((item) => taken.test(item.name)),
     },
   ).exactOptional();
 }

@@ -54,6 +54,10 @@ export function checked<S extends z.ZodType>(schema: S, checks: Checks<Parsed<S>
   return copy;
 }
 
+export function withRules<S extends z.ZodType>(schema: S, ...rules: readonly Rule<Parsed<S>>[]): S {
+  return checked(schema, { rules });
+}
+
 /** A pattern as a CEL string: CEL reads backslash escapes, so they are doubled. */
 export function celText(pattern: string): string {
   return `'${pattern.replace(/\\\//g, '/').replace(/\\/g, '\\\\')}'`;

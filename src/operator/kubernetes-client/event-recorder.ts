@@ -53,10 +53,8 @@ export class EventRecorder {
     const key = `${uid}\n${type}\n${reason}\n${note}`;
     const known = this.#series.get(key);
     try {
-      if (known !== undefined && nowMs - known.firstMs < SERIES_MS) {
-        await this.#countUp(known, { namespace, name: known.name }, nowMs);
-        return;
-      }
+      if (known !== undefined && nowMs - known.firstMs < SERIES_MS)
+        return await this.#countUp(known, { namespace, name: known.name }, nowMs);
       this.#sequence += 1;
       const unique = `${nowMs.toString(16)}${this.#sequence.toString(16)}`;
       const series = { name: `${name}.${unique}`, count: 1, firstMs: nowMs, writtenMs: nowMs };

@@ -78,9 +78,9 @@ async function informed(
     labelSelector: '' as const,
     isOptional,
   };
-  const informer = new Informer(options, server, clock, silentLog, () => {});
+  const informer = new Informer({ ...options, client: server, clock, log: silentLog }, () => {});
   const abort = new AbortController();
-  void informer.start(abort.signal);
+  informer.start(abort.signal);
   await turns();
   const names = (): readonly string[] =>
     [...informer.cache.values()].map(({ metadata }) => metadata?.name ?? '');
@@ -222,8 +222,11 @@ test('an object whose handler throws does not keep the others out of the cache',
     labelSelector: '',
     isOptional: false,
   } as const;
-  const informer = new Informer(options, server, new ManualClock(), silentLog, () => assert.fail());
-  void informer.start(t.signal);
+  const informer = new Informer(
+    { ...options, client: server, clock: new ManualClock(), log: silentLog },
+    () => assert.fail(),
+  );
+  informer.start(t.signal);
   await turns();
   assert.ok(informer.isSynced && informer.cache.get('b', 'x'));
 });

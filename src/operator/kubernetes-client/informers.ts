@@ -8,17 +8,23 @@ import { type Resource, type Selector } from './resources.ts';
 
 export type ListWatchClient = ApiVerbs<'list' | 'watch'>;
 
-export type InformerOptions = {
-  readonly resource: Resource;
+/** What the informers of one controller have in common. */
+export type CachesOptions = {
+  readonly client: ListWatchClient;
+  readonly clock: Clock;
+  readonly log: Log;
   /** Empty: all namespaces. */
   readonly namespaces: readonly string[];
-  readonly labelSelector: Selector;
-  /** An optional informer that lacks permission stays empty (`isAllowed`) and blocks nothing. */
-  readonly isOptional: boolean;
-  /** Shared by all informers of a controller. */
   readonly budget?: CacheBudget | undefined;
   /** Called when a namespace is evicted from the cache, and when it is back. */
   readonly onEviction?: ((namespace: string) => void) | undefined;
+};
+
+type InformerOptions = CachesOptions & {
+  readonly resource: Resource;
+  readonly labelSelector: Selector;
+  /** An optional informer that lacks permission stays empty (`isAllowed`) and blocks nothing. */
+  readonly isOptional: boolean;
 };
 
 /** The back-off after an error; it doubles up to `longest`. */
@@ -64,24 +70,15 @@ type Source = {
 export class Informer<T extends KubernetesObject> {
   readonly cache: ObjectCache<T>;
   readonly #options: InformerOptions;
-  readonly #client: ListWatchClient;
   readonly #clock: Clock;
-  readonly #log: Log;
   readonly #budget: CacheBudget;
   readonly #sources: readonly Source[];
   #onSynced: () => void = () => {};
 
-  constructor(
-    options: InformerOptions,
-    client: ListWatchClient,
-    clock: Clock,
-    log: Log,
-    onChange: (change: ObjectChange<T>) => void,
-  ) {
+  constructor(options: InformerOptions, onChange: (change: ObjectChange<T>) => void) {
+    const { clock, log } = options;
     this.#options = options;
-    this.#client = client;
     this.#clock = clock;
-    this.#log = log;
     const namespaces = options.namespaces.length === 0 ? [''] : options.namespaces;
     this.#sources = (options.resource.isNamespaced ? namespaces : ['']).map((namespace) => ({
       namespace,
@@ -94,12 +91,8 @@ export class Informer<T extends KubernetesObject> {
       } catch (error) {
         // One object must not end the list or watch that all namespaces share.
         const { namespace, name } = (change.after ?? change.before)?.metadata ?? {};
-        log.error('could not handle a change', {
-          kind: options.resource.kind,
-          namespace,
-          name,
-          error,
-        });
+        const { kind } = options.resource;
+        log.error('could not handle a change', { kind, namespace, name, error });
       }
     };
     this.#budget = options.budget ?? new CacheBudget();
@@ -128,29 +121,23 @@ export class Informer<T extends KubernetesObject> {
   /** Whether the cache is complete for this namespace. */
   knows(namespace: string): boolean {
     if (this.cache.isEvicted(namespace)) return false;
-    return this.#sources.some(
-      (source) => source.isSynced && (source.namespace === '' || source.namespace === namespace),
-    );
+    return this.#sourcesOf(namespace).some(({ isSynced }) => isSynced);
   }
 
   /** The API server has refused to show this namespace. */
   isRefused(namespace: string): boolean {
-    return this.#sources.some(
-      (source) => source.isRefused && (source.namespace === '' || source.namespace === namespace),
-    );
+    return this.#sourcesOf(namespace).some(({ isRefused }) => isRefused);
   }
 
-  /** Starts all sources and resolves when they are synced. `onSource` is called for each. */
-  start(signal: AbortSignal, onSource: () => void = () => {}): Promise<void> {
-    const synced = new Promise<void>((resolve) => {
-      this.#onSynced = () => {
-        if (this.isSynced) resolve();
-        onSource();
-      };
-    });
+  /** Starts all sources. `onSynced` is called when one is first listed, or refused. */
+  start(signal: AbortSignal, onSynced: () => void = () => {}): void {
+    this.#onSynced = onSynced;
     // Each source ends with the signal and reports its own errors.
     for (const source of this.#sources) void this.#follow(source, signal);
-    return synced;
+  }
+
+  #sourcesOf(namespace: string): readonly Source[] {
+    return this.#sources.filter((one) => one.namespace === '' || one.namespace === namespace);
   }
 
   async #follow(source: Source, signal: AbortSignal): Promise<void> {
@@ -204,7 +191,7 @@ export class Informer<T extends KubernetesObject> {
 
   /** New objects count from their page on, so a namespace is evicted before the list is whole. */
   async #listWithinBudget(source: Source, signal: AbortSignal) {
-    const { resource, labelSelector } = this.#options;
+    const { client, resource, labelSelector } = this.#options;
     const listed = new Map<string, T[] | 'evicted'>();
     const holder = {
       evict: (namespace: string): void => {
@@ -224,7 +211,7 @@ export class Informer<T extends KubernetesObject> {
       this.#budget.enforce();
     };
     try {
-      const list = await this.#client.list(resource, source.namespace, labelSelector, signal, hold);
+      const list = await client.list(resource, source.namespace, labelSelector, signal, hold);
       return { ...list, items: [...listed.values()].filter((items) => items !== 'evicted').flat() };
     } finally {
       for (const namespace of listed.keys()) this.#budget.release(holder, namespace);
@@ -233,16 +220,10 @@ export class Informer<T extends KubernetesObject> {
 
   /** Moves the position along, until the watch ends or a list is due. */
   async #watch(source: Source, position: Position, signal: AbortSignal): Promise<void> {
-    const { resource, labelSelector } = this.#options;
+    const { client, resource, labelSelector } = this.#options;
     const startedMs = this.#clock.monotonicMs();
     const { version } = position;
-    const events = this.#client.watch<T>(
-      resource,
-      source.namespace,
-      labelSelector,
-      version,
-      signal,
-    );
+    const events = client.watch<T>(resource, source.namespace, labelSelector, version, signal);
     for await (const event of events) {
       if (event.type === 'ERROR') throw watchError(event.object);
       this.#take(event.type, event.object);
@@ -262,18 +243,11 @@ export class Informer<T extends KubernetesObject> {
   }
 
   #failed(source: Source, error: unknown): void {
-    const { resource } = this.#options;
-    const status = error instanceof KubernetesError ? error.status : 0;
+    const { resource, log } = this.#options;
     const facts = { resource: resource.plural, namespace: source.namespace, error };
-    if (status === 410) {
-      this.#log.debug('the watch has expired; listing again', facts);
-      return;
-    }
-    if (status !== 403 && status !== 404) {
-      this.#log.warn('list or watch failed; trying again', facts);
-      return;
-    }
-    if (!source.isRefused) this.#log.warn('the API server refuses to list this resource', facts);
+    if (hasStatus(error, 410)) return log.debug('the watch has expired; listing again', facts);
+    if (!hasStatus(error, 403, 404)) return log.warn('list or watch failed; trying again', facts);
+    if (!source.isRefused) log.warn('the API server refuses to list this resource', facts);
     const hasChanged = !source.isRefused || source.isSynced;
     source.isRefused = true;
     source.isSynced = false;

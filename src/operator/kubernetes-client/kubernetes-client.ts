@@ -44,8 +44,15 @@ export const SECRET_READ_MS = 5_000;
 /** A refusal that passes by itself, and so is neither an event nor in the status. */
 export class TooEarlyError extends KubernetesError {}
 
-export function hasStatus(error: unknown, status: number): boolean {
-  return error instanceof KubernetesError && error.status === status;
+export function hasStatus(error: unknown, ...statuses: readonly number[]): boolean {
+  return error instanceof KubernetesError && statuses.includes(error.status);
+}
+
+/** For a promise's `catch`: these statuses give undefined, and other errors are thrown again. */
+export function ignoring(...statuses: readonly number[]) {
+  return (error: unknown): undefined => {
+    if (!hasStatus(error, ...statuses)) throw error;
+  };
 }
 
 export type ObjectList<T> = { readonly items: readonly T[]; readonly resourceVersion: string };
@@ -59,7 +66,6 @@ export type DeleteOptions = {
   readonly uid: string;
   /** Another precondition. With it, a conflict is an error. */
   readonly resourceVersion?: string | undefined;
-  readonly propagation?: 'Background' | 'Foreground';
 };
 
 /** A dry run passes validation, quotas and webhooks, and stores nothing. */
@@ -129,13 +135,8 @@ export class KubernetesClient {
     name: ObjectName,
     signal?: AbortSignal,
   ): Promise<T | undefined> {
-    try {
-      const call = { method: 'GET', path: objectPath(resource, name), signal };
-      return await this.#retrying(() => this.#json<T>(call), signal);
-    } catch (error) {
-      if (hasStatus(error, 404)) return undefined;
-      throw error;
-    }
+    const call = { method: 'GET', path: objectPath(resource, name), signal };
+    return await this.#retrying(() => this.#json<T>(call), signal).catch(ignoring(404));
   }
 
   /**
@@ -316,19 +317,14 @@ export class KubernetesClient {
   async delete<T extends KubernetesObject>(
     resource: Resource,
     name: ObjectName,
-    { uid, resourceVersion, propagation = 'Background' }: DeleteOptions,
+    { uid, resourceVersion }: DeleteOptions,
   ): Promise<T | undefined> {
-    try {
-      const answer = await this.#json<T>({
-        method: 'DELETE',
-        path: objectPath(resource, name),
-        body: { propagationPolicy: propagation, preconditions: { uid, resourceVersion } },
-      });
-      return answer.kind === 'Status' ? undefined : answer;
-    } catch (error) {
-      if (hasStatus(error, 404) || (hasStatus(error, 409) && !resourceVersion)) return undefined;
-      throw error;
-    }
+    const answer = await this.#json<T>({
+      method: 'DELETE',
+      path: objectPath(resource, name),
+      body: { propagationPolicy: 'Background', preconditions: { uid, resourceVersion } },
+    }).catch(resourceVersion ? ignoring(404) : ignoring(404, 409));
+    return answer?.kind === 'Status' ? undefined : answer;
   }
 
   /** A container's log. `query` has the fields of PodLogOptions, and must bound the size. */
@@ -339,11 +335,8 @@ export class KubernetesClient {
 
   /** The schemas in the OpenAPI document of an API group's version. */
   async schemas<T>(apiVersion: string, signal?: AbortSignal): Promise<readonly T[]> {
-    const text = await this.#text({
-      method: 'GET',
-      path: `/openapi/v3/apis/${apiVersion}`,
-      signal,
-    });
+    const path = `/openapi/v3/apis/${apiVersion}`;
+    const text = await this.#text({ method: 'GET', path, signal });
     const { components } = JSON.parse(text) as { components: { schemas: Record<string, T> } };
     return Object.values(components.schemas);
   }

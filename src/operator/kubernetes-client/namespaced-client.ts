@@ -1,7 +1,7 @@
 import type { KubernetesObject, V1PersistentVolume } from '@kubernetes/client-node';
 import { requireUntrimmed } from '../api/oversize.ts';
 import { heapBytes } from './heap-bytes.ts';
-import { type ApiVerbs, nameOf } from './kubernetes-client.ts';
+import { type ApiVerbs, ignoring, nameOf } from './kubernetes-client.ts';
 import { type Resource, resources } from './resources.ts';
 
 export type ObjectClient = ApiVerbs<
@@ -69,4 +69,10 @@ export function inNamespace(client: ObjectClient, namespace: string): Namespaced
     delete: (resource, at, ...rest) =>
       within(resource, at.namespace, () => client.delete(resource, at, ...rest)),
   };
+}
+
+/** Empty under a chart without `rbac.readNodes`, which does not allow this list. */
+export async function readPersistentVolumes(client: ApiVerbs<'list'>) {
+  const list = client.list<V1PersistentVolume>(resources.volume, '', '');
+  return (await list.catch(ignoring(403)))?.items ?? [];
 }

@@ -1,9 +1,10 @@
-import type {
-  KubernetesObject,
-  V1ContainerStatus,
-  V1PersistentVolumeClaim,
-  V1Pod,
-  V1StatefulSet,
+import {
+  type KubernetesObject,
+  type V1ContainerState,
+  type V1ContainerStatus,
+  type V1PersistentVolumeClaim,
+  type V1Pod,
+  type V1StatefulSet,
 } from '@kubernetes/client-node';
 import { maybeParseRefusal } from '../../base/reports/restore-refusal.ts';
 import { shortened } from '../../base/text/shortened.ts';
@@ -31,10 +32,8 @@ export function readWorkload(statefulSet: V1StatefulSet): ObservedWorkload {
   const { metadata } = statefulSet;
   const annotations = metadata?.annotations ?? {};
   const state = annotations[annotationKeys.initialClusterState];
-  const [peerUrl, clientUrl] = [
-    annotations[annotationKeys.peerUrl],
-    annotations[annotationKeys.clientUrl],
-  ];
+  const peerUrl = annotations[annotationKeys.peerUrl];
+  const clientUrl = annotations[annotationKeys.clientUrl];
   return {
     memberName: metadata?.labels?.[labelKeys.member] ?? metadata?.name ?? '',
     name: metadata?.name ?? '',
@@ -75,10 +74,7 @@ function revisionOf({ metadata, spec, status }: V1StatefulSet): string | undefin
 }
 
 /** The first release did not record a member's command, so its current one counts as unaltered. */
-function readCommand({
-  metadata,
-  spec,
-}: V1StatefulSet): Pick<ObservedWorkload, 'image' | 'isAltered'> {
+function readCommand({ metadata, spec }: V1StatefulSet) {
   const containers = spec?.template.spec?.containers ?? [];
   const found = containers.find(({ name }) => name === containerName);
   const image = metadata?.annotations?.[annotationKeys.image] ?? found?.image ?? '';
@@ -90,18 +86,13 @@ export function readVolume(claim: V1PersistentVolumeClaim): ObservedVolume {
   const labels = claim.metadata?.labels ?? {};
   const phase = claim.status?.phase;
   const keptUntilMs = Date.parse(claim.metadata?.annotations?.[annotationKeys.keptUntil] ?? '');
+  const state = phase === 'Lost' ? 'lost' : phase === 'Bound' ? 'bound' : 'pending';
   const isDeleting = claim.metadata?.deletionTimestamp !== undefined;
   return {
     memberName: labels[labelKeys.member] ?? '',
     name: claim.metadata?.name ?? '',
     id: claim.metadata?.uid ?? '',
-    state: isDeleting
-      ? 'deleting'
-      : phase === 'Lost'
-        ? 'lost'
-        : phase === 'Bound'
-          ? 'bound'
-          : 'pending',
+    state: isDeleting ? 'deleting' : state,
     isRetained: labels[labelKeys.retained] === 'true',
     ...(!Number.isNaN(keptUntilMs) && { keptUntilMs }),
     selectedNode: claim.metadata?.annotations?.['volume.kubernetes.io/selected-node'],
@@ -317,11 +308,7 @@ function holdingContainer({ status }: V1Pod, container: string): string | undefi
   return `container ${found.name} is not ready${why}`;
 }
 
-type ContainerState = NonNullable<
-  NonNullable<NonNullable<V1Pod['status']>['containerStatuses']>[number]['state']
->;
-
-function readContainer(pod: V1Pod, state: ContainerState | undefined): ObservedPod['container'] {
+function readContainer(pod: V1Pod, state?: V1ContainerState): ObservedPod['container'] {
   if (state?.running !== undefined) {
     return { state: 'running', startedMs: toMs(state.running.startedAt) };
   }

@@ -19,6 +19,11 @@ export type Resource = {
 
 export type ObjectName = { readonly namespace: string; readonly name: string };
 
+/** The namespace of a key that begins with `namespace/`. */
+export function namespaceOf(key: string): string {
+  return key.split('/', 1)[0] ?? '';
+}
+
 export const resources = Object.freeze({
   etcdCluster: namespaced(apiVersion, clusterKind, clusterPlural),
   etcdRole: namespaced(apiVersion, roleKind, rolePlural),

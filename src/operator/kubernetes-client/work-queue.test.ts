@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
-import { queueOptions, WorkQueue } from './work-queue.ts';
+import { WorkQueue } from './work-queue.ts';
 
 /** A queue whose work is finished by the test, key by key. */
 class Bench {
@@ -11,12 +11,9 @@ class Bench {
   readonly queue: WorkQueue;
   readonly #running = new Map<string, (outcome: number | undefined | Error) => void>();
 
-  constructor(workersMax = 2, perGroupMax = workersMax) {
+  constructor(workersMax = 2, perNamespaceMax = workersMax) {
     this.queue = new WorkQueue(
-      {
-        ...{ workersMax, perGroupMax, retryMs: { first: 100, longest: 1_000 } },
-        groupOf: (key) => key.split('/')[0] ?? '',
-      },
+      { workersMax, perNamespaceMax, retryMs: { first: 100, longest: 1_000 } },
       this.clock,
       (key) => {
         assert.ok(!this.#running.has(key), `${key} runs twice`);
@@ -24,7 +21,7 @@ class Bench {
         return new Promise((resolve, reject) => {
           this.#running.set(key, (outcome) => {
             if (outcome instanceof Error) reject(outcome);
-            else resolve({ againAfterMs: outcome });
+            else resolve(outcome);
           });
         });
       },
@@ -169,9 +166,9 @@ test('a key that keeps adding itself is slowed down, and not dropped', async () 
   const work = async (key: string) => {
     runs += 1;
     if (runs < 1_000) queue.add(key);
-    return { againAfterMs: undefined };
+    return undefined;
   };
-  const queue = new WorkQueue(queueOptions({ all: 1, perNamespace: 1 }), clock, work, () => {});
+  const queue = new WorkQueue({ workersMax: 1, perNamespaceMax: 1 }, clock, work, () => {});
   queue.add('db/main');
   await turns();
   assert.equal(runs, 33);

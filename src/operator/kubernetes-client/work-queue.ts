@@ -1,18 +1,20 @@
 import type { Clock } from '../../base/clock.ts';
 import { inPass } from '../pass-log.ts';
+import { namespaceOf } from './resources.ts';
 
 export type WorkQueueOptions = {
   /** Keys worked on at the same time. */
   readonly workersMax: number;
-  /** The most workers for one group, so that a hanging group does not block the others. */
-  readonly perGroupMax: number;
-  readonly groupOf: (key: string) => string;
-  /** Wait after a first failure; doubles with each further one up to the longest. */
-  readonly retryMs: { readonly first: number; readonly longest: number };
+  /** The most workers for one namespace, so that a hanging one does not block the others. */
+  readonly perNamespaceMax: number;
+  readonly retryMs?: typeof RETRY_MS;
 };
 
-/** `againAfterMs` schedules another run; if undefined, the key runs only when it is added again. */
-export type WorkOutcome = { readonly againAfterMs: number | undefined };
+/** Resolves to the delay before another run; if undefined, the key runs when it is added again. */
+type Work = (key: string) => Promise<number | undefined>;
+
+/** Wait after a first failure; doubles with each further one up to the longest. */
+const RETRY_MS = { first: 250, longest: 30_000 };
 
 /** Objects that contradict each other can make every pass undo the last, and so queue the next. */
 const SPINNING = { reruns: 32, pauseMs: 100 };
@@ -32,14 +34,15 @@ type Entry = {
 };
 
 /**
- * A deduplicating queue of keys. A key never runs twice at once; if it is added while running, it
- * runs again afterwards. A failing key backs off, but `add` (something has changed) skips the
- * back-off. Each key has at most one entry, so the set of keys bounds the queue.
+ * A deduplicating queue of keys, which are grouped by their leading `namespace/`. A key never runs
+ * twice at once; if it is added while running, it runs again afterwards. A failing key backs off,
+ * but `add` (something has changed) skips the back-off. Each key has at most one entry, so the set
+ * of keys bounds the queue.
  */
 export class WorkQueue {
   readonly #options: WorkQueueOptions;
   readonly #clock: Clock;
-  readonly #work: (key: string) => Promise<WorkOutcome>;
+  readonly #work: Work;
   readonly #onError: (key: string, error: unknown) => void;
   readonly #entries = new Map<string, Entry>();
   /** The groups take turns, each with its keys in the order of arrival. */
@@ -48,12 +51,12 @@ export class WorkQueue {
   readonly #busy = new Map<string, number>();
   #running = 0;
   #closed = false;
-  #onIdle: () => void = () => {};
+  readonly #idle = Promise.withResolvers<void>();
 
   constructor(
     options: WorkQueueOptions,
     clock: Clock,
-    work: (key: string) => Promise<WorkOutcome>,
+    work: Work,
     onError: (key: string, error: unknown) => void,
   ) {
     this.#options = options;
@@ -84,16 +87,13 @@ export class WorkQueue {
     const isFirst = new Set(keys);
     const waiting = [...this.#waiting.values()].flat();
     waiting.sort((a, b) => Number(isFirst.has(b)) - Number(isFirst.has(a)));
-    this.#waiting = Map.groupBy(waiting, (key) => this.#options.groupOf(key));
+    this.#waiting = Map.groupBy(waiting, namespaceOf);
   }
 
   /** Adds the key after `ms`; of several such calls the earliest counts. */
   addAfter(key: string, ms: number, yields = 0): void {
     if (this.#closed) return;
-    if (ms <= 0) {
-      this.add(key);
-      return;
-    }
+    if (ms <= 0) return this.add(key);
     const entry = this.#entryOf(key);
     const dueMs = this.#clock.monotonicMs() + ms;
     if (entry.isWanted || (entry.timer !== undefined && entry.dueMs <= dueMs)) return;
@@ -105,8 +105,7 @@ export class WorkQueue {
       () => {
         if (entry.timer !== timer) return;
         const isBusy =
-          this.#running >= this.#options.workersMax ||
-          this.#waiting.has(this.#options.groupOf(key));
+          this.#running >= this.#options.workersMax || this.#waiting.has(namespaceOf(key));
         if (!isBusy || yields >= YIELDING.timesMax) return this.add(key);
         entry.timer = undefined;
         this.addAfter(key, YIELDING.pauseMs, yields + 1);
@@ -120,23 +119,20 @@ export class WorkQueue {
     this.#closed = true;
     this.#waiting.clear();
     for (const entry of this.#entries.values()) this.#disarm(entry);
-    if (this.#running === 0) return;
-    await new Promise<void>((resolve) => {
-      this.#onIdle = resolve;
-    });
+    if (this.#running > 0) await this.#idle.promise;
   }
 
   #enqueue(key: string): void {
-    const group = this.#options.groupOf(key);
+    const group = namespaceOf(key);
     if (!this.#waiting.get(group)?.push(key)) this.#waiting.set(group, [key]);
   }
 
   #dispatch(): void {
-    const { workersMax, perGroupMax } = this.#options;
+    const { workersMax, perNamespaceMax } = this.#options;
     for (const [group, keys] of this.#waiting) {
       if (this.#running >= workersMax) return;
       const busy = this.#busy.get(group) ?? 0;
-      if (busy >= perGroupMax) continue;
+      if (busy >= perNamespaceMax) continue;
       const key = keys.shift() as string;
       this.#waiting.delete(group);
       if (keys.length > 0) this.#waiting.set(group, keys);
@@ -152,21 +148,22 @@ export class WorkQueue {
   async #run(key: string, entry: Entry): Promise<void> {
     let againAfterMs: number | undefined;
     try {
-      ({ againAfterMs } = await this.#work(key));
+      againAfterMs = await this.#work(key);
       entry.failures = 0;
     } catch (error) {
-      againAfterMs = this.#retryMs(entry.failures);
+      const { first, longest } = this.#options.retryMs ?? RETRY_MS;
+      againAfterMs = Math.min(first * 2 ** entry.failures, longest);
       entry.failures += 1;
       this.#onError(key, error);
     }
     entry.isRunning = false;
     this.#running -= 1;
-    const group = this.#options.groupOf(key);
+    const group = namespaceOf(key);
     const busy = (this.#busy.get(group) ?? 0) - 1;
     if (busy > 0) this.#busy.set(group, busy);
     else this.#busy.delete(group);
     if (this.#closed) {
-      if (this.#running === 0) this.#onIdle();
+      if (this.#running === 0) this.#idle.resolve();
       return;
     }
     entry.reruns = entry.isWanted ? entry.reruns + 1 : 0;
@@ -177,11 +174,6 @@ export class WorkQueue {
     else if (againAfterMs !== undefined) this.addAfter(key, againAfterMs);
     else if (entry.timer === undefined) this.#entries.delete(key);
     this.#dispatch();
-  }
-
-  #retryMs(failures: number): number {
-    const { first, longest } = this.#options.retryMs;
-    return Math.min(first * 2 ** Math.min(failures, 30), longest);
   }
 
   #entryOf(key: string): Entry {
@@ -203,14 +195,4 @@ export class WorkQueue {
     entry.timer?.abort();
     entry.timer = undefined;
   }
-}
-
-/** The options of a queue whose keys begin with `NAMESPACE/`. */
-export function queueOptions(workers: {
-  readonly all: number;
-  readonly perNamespace: number;
-}): WorkQueueOptions {
-  const groupOf = (key: string): string => key.split('/', 1)[0] ?? '';
-  const retryMs = { first: 250, longest: 30_000 };
-  return { workersMax: workers.all, perGroupMax: workers.perNamespace, groupOf, retryMs };
 }

@@ -3,7 +3,7 @@ import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import type { Blocker } from '../core/status.ts';
 import type { Resource } from '../kubernetes-client/resources.ts';
 import { belongsTo, labelKeys } from '../resources/labels.ts';
-import { type ClusterObjects, type Leftovers, leftoversOf } from './observe-kubernetes.ts';
+import { type ClusterObjects, leftoversOf } from './observe-kubernetes.ts';
 
 /** The most names in one message, which must fit into an event. */
 const NAMED_MAX = 8;
@@ -61,14 +61,9 @@ export function blockedByLeftovers(
 ): Blocker | undefined {
   const hasFormed = (cluster.status?.clusterID ?? '') !== '';
   const hasWorkload = found.statefulSets.some((one) => belongsTo(cluster, one));
-  return hasFormed || hasWorkload ? undefined : inTheWay(cluster, leftoversOf(cluster, found));
-}
-
-/** Returns undefined if nothing is in the way. */
-function inTheWay(
-  { metadata: { namespace, name } }: EtcdCluster,
-  { leaving, orphaned, orphansOf }: Leftovers,
-): Blocker | undefined {
+  if (hasFormed || hasWorkload) return undefined;
+  const { namespace, name } = cluster.metadata;
+  const { leaving, orphaned, orphansOf } = leftoversOf(cluster, found);
   if (orphaned.length > 0) {
     const [uid = ''] = orphansOf;
     const selector = `${labelKeys.cluster}=${name},${labelKeys.clusterUid}=${uid}`;

@@ -4,8 +4,6 @@ import type {
   V1Pod,
   V1StatefulSet,
 } from '@kubernetes/client-node';
-import type { Clock } from '../../base/clock.ts';
-import type { Log } from '../../base/log.ts';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { requireUntrimmed, whyTrimmed } from '../api/oversize.ts';
 import { parseEtcdCluster } from '../api/parse.ts';
@@ -15,15 +13,13 @@ import { type ObservedNode, readNode } from '../core/observed/placement.ts';
 import type { DeclaredAccess } from '../core/observed/users.ts';
 import { currentImage, memberImage } from '../core/template/image.ts';
 import { foreignPolicySelector } from '../features/network/io/read-foreign-policies.ts';
-import {
-  Informer,
-  type InformerOptions,
-  type ListWatchClient,
-} from '../kubernetes-client/informers.ts';
+import { type CachesOptions, Informer } from '../kubernetes-client/informers.ts';
+import { nameOf } from '../kubernetes-client/kubernetes-client.ts';
 import { hasNonStatusChange, type ObjectChange } from '../kubernetes-client/object-cache.ts';
 import { isPodReady, readWorkload } from '../kubernetes-client/read-objects.ts';
 import {
   havingLabel,
+  namespaceOf,
   type ObjectName,
   type Resource,
   resources,
@@ -37,11 +33,7 @@ import type { ClusterObjects } from './observe-kubernetes.ts';
 
 type Change = ObjectChange<KubernetesObject>;
 
-export type ClusterCachesOptions = Pick<InformerOptions, 'budget' | 'onEviction'> & {
-  readonly namespaces: readonly string[];
-  readonly client: ListWatchClient;
-  readonly clock: Clock;
-  readonly log: Log;
+export type ClusterCachesOptions = CachesOptions & {
   /** Something about the cluster `namespace/name` has changed. */
   readonly onChange: (key: string) => void;
   /** Called when a namespace is listed for the first time, or access to it is refused. */
@@ -63,23 +55,18 @@ export class ClusterCaches implements WriteCache {
   constructor(options: ClusterCachesOptions) {
     this.#onChange = options.onChange;
     this.#onSynced = options.onSynced;
-    const { namespaces, client, clock, log, budget, onEviction } = options;
     const watch = (
       resource: Resource,
       labelSelector: Selector,
       onChange: (change: Change) => void,
     ) => {
       const isOptional = dispensable.has(resource);
-      const what = { resource, namespaces, labelSelector, isOptional, budget, onEviction };
-      this.#informers.set(resource, new Informer(what, client, clock, log, onChange));
+      const informer = new Informer({ ...options, resource, labelSelector, isOptional }, onChange);
+      this.#informers.set(resource, informer);
     };
     const policies = { resource: resources.networkPolicy, labelSelector: foreignPolicySelector };
-    this.#foreignPolicies = new Informer(
-      { ...policies, namespaces, isOptional: true, budget, onEviction },
-      client,
-      clock,
-      log,
-      (change) => this.#policyChanged(change),
+    this.#foreignPolicies = new Informer({ ...options, ...policies, isOptional: true }, (change) =>
+      this.#policyChanged(change),
     );
     watch(resources.etcdCluster, '', (change) => {
       if (hasNonStatusChange(change)) this.#onChange(keyOf(change.after ?? change.before));
@@ -107,7 +94,7 @@ export class ClusterCaches implements WriteCache {
   /** Lists and watches until the signal is aborted. */
   start(signal: AbortSignal): void {
     for (const informer of [...this.#informers.values(), this.#foreignPolicies])
-      void informer.start(signal, this.#onSynced);
+      informer.start(signal, this.#onSynced);
   }
 
   /**
@@ -160,7 +147,7 @@ export class ClusterCaches implements WriteCache {
 
   /** Whether a pod of the cluster is not ready, or is missing. */
   lacksReadyPods(key: string): boolean {
-    if (this.evictedIn(key.split('/')[0] ?? '').length > 0) return false;
+    if (this.evictedIn(namespaceOf(key)).length > 0) return false;
     const pods = this.#of<V1Pod>(resources.pod).cache.ofCluster(key);
     const sets = this.#of<V1StatefulSet>(resources.statefulSet).cache.ofCluster(key);
     return pods.filter(isPodReady).length < sets.filter(({ spec }) => spec?.replicas !== 0).length;
@@ -177,7 +164,7 @@ export class ClusterCaches implements WriteCache {
   declaredFor(key: string): DeclaredAccess {
     return {
       roles: this.#of(resources.etcdRole).cache.ofCluster(key).map(readEtcdRole),
-      hasAllUsers: this.#of(resources.etcdUser).knows(key.split('/')[0] ?? ''),
+      hasAllUsers: this.#of(resources.etcdUser).knows(namespaceOf(key)),
       users: this.#of(resources.etcdUser).cache.ofCluster(key).map(readEtcdUser),
     };
   }
@@ -210,13 +197,8 @@ export class ClusterCaches implements WriteCache {
     this.#informers.get(resource)?.cache.put(object);
   }
 
-  deleted(
-    resource: Resource,
-    { namespace, name }: ObjectName,
-    uid: string,
-    left: KubernetesObject | undefined,
-  ): void {
-    if (left === undefined) this.#informers.get(resource)?.cache.remove(namespace, name, uid);
+  deleted(resource: Resource, at: ObjectName, uid: string, left?: KubernetesObject): void {
+    if (left === undefined) this.#informers.get(resource)?.cache.remove(at.namespace, at.name, uid);
     else this.written(resource, left);
   }
 
@@ -227,7 +209,7 @@ export class ClusterCaches implements WriteCache {
   #knownNodes(): ReadonlyMap<string, ObservedNode> | undefined {
     if (!this.#of(resources.node).isAllowed) return undefined;
     this.#observedNodes ??= new Map(
-      [...this.#of(resources.node).cache.values()].map((one) => [nameOf(one), readNode(one)]),
+      [...this.#of(resources.node).cache.values()].map((one) => [nameOf(one).name, readNode(one)]),
     );
     return this.#observedNodes;
   }
@@ -256,7 +238,7 @@ export class ClusterCaches implements WriteCache {
   #nodeChanged({ before, after }: Change): void {
     if (before && after && contentHash(readNode(before)) === contentHash(readNode(after))) return;
     this.#observedNodes = undefined;
-    const name = nameOf((after ?? before) as KubernetesObject);
+    const { name } = nameOf((after ?? before) as KubernetesObject);
     for (const pod of this.#of<V1Pod>(resources.pod).cache.values()) {
       if (pod.spec?.nodeName === name) this.#childChanged({ before: pod, after: pod });
     }
@@ -274,10 +256,6 @@ const dispensable = new Set<Resource>([
   resources.etcdRole,
   resources.etcdUser,
 ]);
-
-function nameOf({ metadata }: KubernetesObject): string {
-  return metadata?.name ?? '';
-}
 
 function keyOf(object: KubernetesObject | undefined): string {
   return `${object?.metadata?.namespace ?? ''}/${object?.metadata?.name ?? ''}`;

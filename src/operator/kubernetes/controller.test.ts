@@ -45,7 +45,6 @@ class Bench {
     }
     const metrics: OperatorMetrics = new OperatorMetrics({
       queueDepth: () => 0,
-      phases: () => [],
       isLeading: () => true,
     });
     this.#controller = new Controller({

@@ -15,7 +15,7 @@ import type { EventRecorder } from '../kubernetes-client/event-recorder.ts';
 import type { ListWatchClient } from '../kubernetes-client/informers.ts';
 import { inNamespace, type ObjectClient } from '../kubernetes-client/namespaced-client.ts';
 import { type Resource, resources } from '../kubernetes-client/resources.ts';
-import { queueOptions, WorkQueue } from '../kubernetes-client/work-queue.ts';
+import { WorkQueue } from '../kubernetes-client/work-queue.ts';
 import type { OperatorMetrics } from '../metrics.ts';
 import { BLOCKED_RETRY_MS, Runner, type RunnerOptions } from '../runner/runner.ts';
 import { invalidManifest, listForbidden, namespaceTooLarge, objectsTooLarge } from './blockers.ts';
@@ -49,7 +49,8 @@ export type ControllerOptions = Pick<RunnerOptions, 'connect'> & {
  * Limits concurrent passes, which mostly wait for responses. A namespace gets only some of the
  * workers, because all its writes may hang (on an admission webhook that is down, for example).
  */
-const WORKERS_MAX = { all: 32, perNamespace: 8 };
+const WORKERS = { workersMax: 32, perNamespaceMax: 8 };
+
 /** Watches the EtcdClusters, and gives each a runner that does one pass at a time. */
 export class Controller {
   readonly #options: ControllerOptions;
@@ -99,9 +100,9 @@ export class Controller {
       onCluster: (key) => this.#queue.add(key),
     });
     this.#queue = new WorkQueue(
-      queueOptions(WORKERS_MAX),
+      WORKERS,
       clock,
-      async (key) => ({ againAfterMs: await this.#nextTurn().then(() => this.#pass(key)) }),
+      (key) => this.#nextTurn().then(() => this.#pass(key)),
       (key, error) => log.warn('reconciliation failed; retrying', { cluster: key, error }),
     );
   }
@@ -132,10 +133,6 @@ export class Controller {
       return { cluster, streams: connections?.streams() ?? [] };
     });
     return this.isSynced && passiveReachesMore(views, this.#options.clock.wallMs());
-  }
-
-  phases(): readonly string[] {
-    return this.clusters.map(({ status }) => status?.phase ?? 'Creating');
   }
 
   /** Runs until the signal is aborted, then waits for the running passes to finish. */
@@ -210,12 +207,8 @@ export class Controller {
   }
 
   #wakeNamespace(namespace: string): void {
-    for (const key of [
-      ...this.#caches.keys(),
-      ...this.#caches.referredKeys(),
-      ...this.#runners.keys(),
-    ])
-      if (key.startsWith(`${namespace}/`)) this.#queue.add(key);
+    const keys = [...this.#caches.keys(), ...this.#caches.referredKeys(), ...this.#runners.keys()];
+    for (const key of keys) if (key.startsWith(`${namespace}/`)) this.#queue.add(key);
   }
 
   #forget(key: string): undefined {
@@ -238,7 +231,7 @@ export class Controller {
   }
 
   #assertMayAct(): void {
-    if (!this.#options.mayAct()) throw new Error('this replica does not hold the lease');
+    if (!this.#options.mayAct()) throw new Error('this operator pod does not hold the lease');
   }
 
   /** The CRD's rules reject an invalid manifest, but it may predate them. */

@@ -3,6 +3,7 @@ import { conditionIn } from '../api/conditions.ts';
 import type { EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import { reconcileLimits } from '../core/limits.ts';
 import { copyWaitReason } from '../core/operations/phases.ts';
+import { namespaceOf } from '../kubernetes-client/resources.ts';
 
 /** A member that cannot be added or started copies nothing, so it soon lets the next one go. */
 const STUCK_MS = 120_000;
@@ -89,8 +90,4 @@ export class CopyLimit {
     }
     return held;
   }
-}
-
-function namespaceOf(key: string): string {
-  return key.split('/', 1)[0] ?? '';
 }

@@ -18,7 +18,7 @@ import {
   KubernetesError,
   nameOf,
 } from '../kubernetes-client/kubernetes-client.ts';
-import { readPod } from '../kubernetes-client/read-objects.ts';
+import { isPodReady } from '../kubernetes-client/read-objects.ts';
 import {
   type ObjectName,
   type Resource,
@@ -51,12 +51,7 @@ export interface WriteCache {
   known(resource: Resource, name: ObjectName): KubernetesObject | undefined;
   written(resource: Resource, object: KubernetesObject): void;
   /** `left` is the object if it is still terminating. */
-  deleted(
-    resource: Resource,
-    name: ObjectName,
-    uid: string,
-    left: KubernetesObject | undefined,
-  ): void;
+  deleted(resource: Resource, name: ObjectName, uid: string, left?: KubernetesObject): void;
 }
 
 export type ObjectAction = Exclude<PlatformAction, TrialAction | SaveBackup | FollowerAction>;
@@ -175,7 +170,7 @@ export class KubernetesActions {
         const spec = { resources: { requests: { storage: action.sizeRequest } } };
         const annotations = { [key]: null, [annotationKeys.grown]: 'true' };
         return await patch({ annotations }, spec).catch((error: Error) => {
-          if (!hasStatus(error, 403) && !hasStatus(error, 422)) throw error;
+          if (!hasStatus(error, 403, 422)) throw error;
           // The status reports the refusal from here.
           const refusal = `${action.sizeRequest} ${error.message}`;
           return known?.annotations?.[key] === refusal
@@ -301,10 +296,7 @@ export class KubernetesActions {
     const known = this.#cache.known(resources.statefulSet, name) as V1StatefulSet | undefined;
     if (known?.metadata?.uid !== uid) return;
     const patch = steadyStatePatch(known);
-    if (patch.length > 0) {
-      const written = await this.#writer.jsonPatch(resources.statefulSet, name, patch);
-      this.#cache.written(resources.statefulSet, written);
-    }
+    if (patch.length > 0) await this.#jsonPatch(resources.statefulSet, name, patch);
     const podNamed = { ...name, name: podName(name.name) };
     const pod = this.#cache.known(resources.pod, podNamed)?.metadata;
     const key = annotationKeys.initialClusterState;
@@ -324,10 +316,7 @@ export class KubernetesActions {
       { op: 'replace', path: `${path}/status`, value: 'False' },
       { op: 'add', path: `${path}/reason`, value: 'MemberSilent' },
     ];
-    this.#cache.written(
-      resources.pod,
-      await this.#writer.jsonPatch(resources.pod, name, patch, 'status'),
-    );
+    await this.#jsonPatch(resources.pod, name, patch, 'status');
   }
 
   /**
@@ -336,7 +325,7 @@ export class KubernetesActions {
    */
   async #deleteUnready(name: ObjectName, uid: string): Promise<void> {
     const known = this.#cache.known(resources.pod, name) as V1Pod | undefined;
-    if (known?.metadata?.uid !== uid || readPod(known, false).isReady)
+    if (known?.metadata?.uid !== uid || isPodReady(known))
       throw new KubernetesError(409, 'Conflict', `pod ${name.name} has changed`);
     await this.#delete(resources.pod, name, uid, known.metadata.resourceVersion);
   }
@@ -349,15 +338,14 @@ export class KubernetesActions {
     if (known?.metadata?.uid !== uid || at < 0) return;
     const path = `/spec/schedulingGates/${at}`;
     try {
-      const written = await this.#writer.jsonPatch<V1Pod>(resources.pod, name, [
+      await this.#jsonPatch(resources.pod, name, [
         { op: 'test', path: '/metadata/uid', value: uid },
         { op: 'test', path: `${path}/name`, value: freshVolumeGate },
         { op: 'remove', path },
       ]);
-      this.#cache.written(resources.pod, written);
     } catch (error) {
       if (!hasStatus(error, 404)) throw error;
-      this.#cache.deleted(resources.pod, name, uid, undefined);
+      this.#cache.deleted(resources.pod, name, uid);
     }
   }
 
@@ -393,11 +381,13 @@ export class KubernetesActions {
     uid: string,
     resourceVersion?: string,
   ): Promise<void> {
-    const left = await this.#writer.delete(resource, name, {
-      uid,
-      ...omitUndefined({ resourceVersion }),
-    });
+    const preconditions = { uid, ...omitUndefined({ resourceVersion }) };
+    const left = await this.#writer.delete(resource, name, preconditions);
     this.#cache.deleted(resource, name, uid, left);
+  }
+
+  async #jsonPatch(resource: Resource, name: ObjectName, patch: readonly object[], sub?: string) {
+    this.#cache.written(resource, await this.#writer.jsonPatch(resource, name, patch, sub));
   }
 
   /** An object that is gone needs no patch. */
@@ -417,7 +407,7 @@ export class KubernetesActions {
       const present = isInvalid ? await this.#writer.get(resource, name) : undefined;
       const isGone = hasStatus(error, 404) || (isInvalid && present?.metadata?.uid !== uid);
       if (!isGone) throw error;
-      this.#cache.deleted(resource, name, uid, undefined);
+      this.#cache.deleted(resource, name, uid);
       if (present !== undefined) this.#cache.written(resource, present);
     }
   }

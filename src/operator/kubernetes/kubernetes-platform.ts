@@ -26,7 +26,7 @@ import { VolumeAffinities } from '../features/placement/io/volume-affinities.ts'
 import { DeletedClaims } from '../features/recovery/io/deleted-claims.ts';
 import { changeFollower, readFollower } from '../features/replica/io/follower-objects.ts';
 import { readVolumes } from '../features/restore/io/read-volumes.ts';
-import { type NamespacedClient } from '../kubernetes-client/namespaced-client.ts';
+import type { NamespacedClient } from '../kubernetes-client/namespaced-client.ts';
 import { PruneGuard } from '../kubernetes-client/prune-guard.ts';
 import { resources } from '../kubernetes-client/resources.ts';
 import type { MemberTarget } from '../member-client/member-connections.ts';
@@ -131,12 +131,12 @@ export class KubernetesPlatform implements Platform {
     const deletedClaims = await this.#deletedClaims.read(cluster, caches.objectsOf(cluster));
     const explained = await withRefusals(client, cluster.metadata.namespace, snapshot);
     const refusedWrites = this.#refusals.of(cluster);
+    // A new cluster decides only once, so it tries again. A running one must not be held up.
+    const unlessNew = (error: unknown): undefined => {
+      if (snapshot.workloads.length === 0) throw error;
+    };
     const governedResources = dependsOnPolicies({ cluster, observed: explained })
-      ? await readGovernedResources(client, cluster.metadata.namespace).catch((error: unknown) => {
-          // A new cluster decides only once, so it tries again. A running one must not be held up.
-          if (explained.workloads.length === 0) throw error;
-          return undefined;
-        })
+      ? await readGovernedResources(client, cluster.metadata.namespace).catch(unlessNew)
       : undefined;
     const ofBackups = await backups.observe(cluster);
     return {
@@ -149,7 +149,7 @@ export class KubernetesPlatform implements Platform {
       governedResources,
       foreignPolicies: policies
         ? foreignPoliciesOf(cluster, policies)
-        : await this.#listPolicies(cluster, snapshot),
+        : await this.#listPolicies(cluster).catch(unlessNew),
       isCopyHeldBack: this.#parts.copies?.holdsBack(this.#key),
       monitoring: this.#monitoring?.observed,
       ...ofBackups,
@@ -161,12 +161,9 @@ export class KubernetesPlatform implements Platform {
   }
 
   /** A new cluster cannot wait for the cache, because its policy must precede its pods. */
-  async #listPolicies(cluster: EtcdCluster, { workloads }: Snapshot) {
+  async #listPolicies(cluster: EtcdCluster) {
     if (cluster.status?.clusterID || !this.#parts.settings.runsInPod) return undefined;
-    return await readForeignPolicies(this.#parts.client, cluster).catch((error: unknown) => {
-      if (workloads.length === 0) throw error;
-      return undefined;
-    });
+    return await readForeignPolicies(this.#parts.client, cluster);
   }
 
   mayAct(cluster: EtcdCluster): boolean {
@@ -197,28 +194,20 @@ export class KubernetesPlatform implements Platform {
     const { caches, log } = this.#parts;
     const known: StoredStatus | undefined = caches.cluster(this.#key);
     if (!this.#otherWriters.isFoundIn(known?.status, nowMs)) return;
-    log.warn(secondOperator, { cluster: this.#key });
-    await this.record(cluster, {
-      type: 'Warning',
-      reason: 'SecondOperator',
-      message: secondOperator,
-    });
+    const message = secondOperator;
+    log.warn(message, { cluster: this.#key });
+    await this.record(cluster, { type: 'Warning', reason: 'SecondOperator', message });
   }
 
   execute(cluster: EtcdCluster, action: PlatformAction): Promise<unknown> {
-    if (action.kind === 'save-backup') {
-      return this.#refusals.watch(cluster, action, this.#parts.backups.execute(cluster, action));
-    }
+    const { client, backups } = this.#parts;
+    const watched = (write: Promise<unknown>) => this.#refusals.watch(cluster, action, write);
+    if (action.kind === 'try-restore' || action.kind === 'end-trial')
+      return backups.execute(cluster, action);
+    if (action.kind === 'save-backup') return watched(backups.execute(cluster, action));
     if (action.kind === 'run-follower' || action.kind === 'stop-follower')
-      return this.#refusals.watch(
-        cluster,
-        action,
-        changeFollower(this.#parts.client, cluster, action),
-      );
-    const isTrial = action.kind === 'try-restore' || action.kind === 'end-trial';
-    return isTrial
-      ? this.#parts.backups.execute(cluster, action)
-      : this.#refusals.watch(cluster, action, this.#actions.execute(cluster, action));
+      return watched(changeFollower(client, cluster, action));
+    return watched(this.#actions.execute(cluster, action));
   }
 
   revokeWrites(cluster: EtcdCluster, found: Revocable, time: string): Promise<void> {

@@ -126,14 +126,14 @@ export class LeaderElection {
       const renewed = await this.#attempt(signal, leftMs);
       waitMs = renewed ? retryMs : retryMs / 4;
       if (renewed && this.#successor !== '') {
-        this.#log.warn('yielding the lease to a replica that reaches the members', {
+        this.#log.warn('yielding the lease to an operator pod that reaches the members', {
           successor: this.#successor,
         });
         return 'yielded';
       }
       if (renewed) continue;
       if (signal.aborted) break;
-      if (this.#isLeading && this.#sinceRenewalMs() < this.#options.renewDeadlineMs) continue;
+      if (this.isLeading) continue;
       this.#isLeading = false;
       this.#log.error('lost the lease', { lease: this.#leaseName });
       return 'lost';

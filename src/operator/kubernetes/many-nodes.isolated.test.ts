@@ -66,12 +66,15 @@ test(`the cache keeps little more than the names of ${NODES} nodes`, async () =>
     labelSelector: '' as const,
     isOptional: true,
   };
-  const informer = new Informer(options, client, systemClock, silentLog, () => {});
+  const informer = new Informer(
+    { ...options, client, clock: systemClock, log: silentLog },
+    () => {},
+  );
   const abort = new AbortController();
   try {
     collect();
     const before = process.memoryUsage().heapUsed;
-    void informer.start(abort.signal);
+    informer.start(abort.signal);
     await until('all nodes are listed', () => informer.isAllowed);
     collect();
     const perNode = (process.memoryUsage().heapUsed - before) / NODES;

@@ -1,9 +1,4 @@
-import type {
-  KubernetesObject,
-  V1PersistentVolumeClaim,
-  V1Pod,
-  V1StatefulSet,
-} from '@kubernetes/client-node';
+import type { KubernetesObject, V1Pod, V1StatefulSet } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../api/etcd-cluster.ts';
 import { readObject } from '../core/apply-objects.ts';
 import type { Observed } from '../core/observed.ts';
@@ -18,17 +13,17 @@ import {
 } from '../kubernetes-client/read-objects.ts';
 import type { MemberTarget } from '../member-client/member-connections.ts';
 import type { PlatformObserved } from '../platform.ts';
-import { annotationKeys, belongsTo, labelKeys } from '../resources/labels.ts';
+import {
+  annotationKeys,
+  belongsTo,
+  isOwnedBy,
+  type LabelledObjects,
+  labelKeys,
+} from '../resources/labels.ts';
 import { containerName, maybeOrdinal, podName, ports } from '../resources/names.ts';
 import { parseTlsText } from '../resources/tls-flags.ts';
 
-/** The objects of one namespace that carry the cluster's label, this cluster's or not. */
-export type ClusterObjects = {
-  readonly statefulSets: readonly V1StatefulSet[];
-  readonly pods: readonly V1Pod[];
-  readonly volumeClaims: readonly V1PersistentVolumeClaim[];
-  /** Services, disruption budgets and network policies. */
-  readonly others: readonly KubernetesObject[];
+export type ClusterObjects = LabelledObjects & {
   /** undefined if nodes may not be read; no node then counts as gone. */
   readonly nodes: Observed['nodes'];
 };
@@ -74,11 +69,8 @@ function isRestartAsked({ metadata, spec }: V1StatefulSet, pods: readonly V1Pod[
     const wanted = spec.template.metadata?.annotations?.[key];
     return wanted !== undefined && wanted !== pod.metadata?.annotations?.[key];
   };
-  const isOwned = pod.metadata?.ownerReferences?.some(({ uid }) => uid === metadata?.uid) === true;
-  return (
-    differs('kubectl.kubernetes.io/restartedAt') ||
-    (isOwned && differs(annotationKeys.templateHash))
-  );
+  const isOfOtherTemplate = isOwnedBy(pod, metadata?.uid) && differs(annotationKeys.templateHash);
+  return differs('kubectl.kubernetes.io/restartedAt') || isOfOtherTemplate;
 }
 
 /** Leftovers of an earlier cluster of the same name, as `Kind name`. */

@@ -1,7 +1,7 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import { isReplica } from '../api/cluster/replica.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
-import { type ApiVerbs, hasStatus } from '../kubernetes-client/kubernetes-client.ts';
+import { type ApiVerbs, ignoring } from '../kubernetes-client/kubernetes-client.ts';
 import { replacingPatch } from '../kubernetes-client/replacing-patch.ts';
 import { resources } from '../kubernetes-client/resources.ts';
 import { contentHash } from '../resources/content-hash.ts';
@@ -73,10 +73,6 @@ export async function writeStatus(
     metadata: { uid, resourceVersion },
     status: replacingPatch(known.status, status),
   };
-  try {
-    return await client.mergePatch(resources.etcdCluster, { namespace, name }, patch, 'status');
-  } catch (error) {
-    if (hasStatus(error, 404) || hasStatus(error, 409)) return undefined;
-    throw error;
-  }
+  const write = client.mergePatch(resources.etcdCluster, { namespace, name }, patch, 'status');
+  return await write.catch(ignoring(404, 409));
 }

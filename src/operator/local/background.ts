@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { printable, printableLines } from '../../base/text/printable.ts';
-import { lastOutput, sizeOf } from './last-output.ts';
+import { lastOutput } from './last-output.ts';
 import type { StartupResult } from './startup-check.ts';
 import { downCommand, type UpOptions, upArguments } from './up-arguments.ts';
 
@@ -21,7 +21,7 @@ export async function runInBackground(options: UpOptions, text: string): Promise
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   const outputFile = join(dir, OUTPUT_FILE);
   const output = openSync(outputFile, 'a', 0o600);
-  const start = sizeOf(output);
+  const start = statSync(outputFile).size;
   const child = spawnUp({ ...options, file: isFile ? file : '-', isDetached: false }, output);
   closeSync(output);
   child.stdin?.on('error', () => undefined); // The child exited first and reports why.

@@ -1,7 +1,7 @@
 import { accessFinalizer, type DeclaredStatus } from '../api/users/declared-access.ts';
 import type { DeclaredAccess } from '../core/observed/users.ts';
-import type { AccessWriter } from '../features/users/io/access-reconciler.ts';
 import type { Declared } from '../features/users/parse-declared.ts';
+import type { Platform } from '../platform.ts';
 import { readRecord, replaceFile } from './folder-files.ts';
 
 /**
@@ -47,14 +47,15 @@ export class DeclaredObjects {
   }
 
   /** Supports only finalizers and status, which is all that the caller patches. */
-  readonly mergePatch: AccessWriter['mergePatch'] = (_, { name }, patch) => {
+  readonly mergePatch: Platform['objects']['mergePatch'] = (_, { name }, patch) => {
     const { metadata, status } = patch as {
       readonly metadata: { readonly uid: string; readonly finalizers?: readonly string[] };
       readonly status?: DeclaredStatus;
     };
     const before = this.#objects.find((one) => one.metadata.uid === metadata.uid);
     if (before === undefined) return Promise.reject(new Error(`${name} is not declared`));
-    if (status !== undefined) this.#tellReady(before, status);
+    const verdict = status && verdictOf({ ...before, status });
+    if (verdict !== undefined && verdict !== verdictOf(before)) this.#tell(verdict);
     const after = { ...before, ...(status && { status: withoutNulls(status) }) };
     const isReleased = metadata.finalizers?.length === 0 && before.metadata.isBeingDeleted;
     this.#save(
@@ -79,11 +80,6 @@ export class DeclaredObjects {
         isBeingDeleted: false,
       },
     );
-  }
-
-  #tellReady(one: Declared, next: DeclaredStatus): void {
-    const verdict = verdictOf({ ...one, status: next });
-    if (verdict !== undefined && verdict !== verdictOf(one)) this.#tell(verdict);
   }
 
   #save(objects: readonly Declared[]): void {

@@ -1,6 +1,7 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
+import { readIfThere } from '../../base/system/read-if-there.ts';
 import { downCommand } from './up-arguments.ts';
 
 const ownerFile = 'up.pid';
@@ -37,9 +38,5 @@ export function maybeLock(dir: string): { release(): void } | undefined {
 
 /** The process id that the last owner recorded, which may be stale. */
 export function ownerOf(dir: string): string {
-  try {
-    return readFileSync(join(dir, ownerFile), 'utf8').trim();
-  } catch {
-    return 'unknown';
-  }
+  return readIfThere(join(dir, ownerFile))?.trim() ?? 'unknown';
 }

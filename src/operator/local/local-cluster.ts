@@ -362,7 +362,9 @@ export class LocalCluster implements Platform {
     const workload: LocalWorkload = { uid: known?.uid ?? randomUUID(), plan };
     const others = this.#state.workloads.filter((other) => other.plan.name !== plan.name);
     // Persist before starting, so that the next run starts it after a crash in between.
-    this.#save({ workloads: [...others, workload].sort(byOrdinal) });
+    this.#save({
+      workloads: [...others, workload].sort((a, b) => a.plan.ordinal - b.plan.ordinal),
+    });
     const supervisor = this.#supervisors.get(plan.name);
     if (supervisor === undefined) this.#supervise(plan);
     else await supervisor.update(this.#processPlan(plan));
@@ -461,22 +463,15 @@ export class LocalCluster implements Platform {
   }
 }
 
-function byOrdinal(a: LocalWorkload, b: LocalWorkload): number {
-  return a.plan.ordinal - b.plan.ordinal;
-}
-
 /** A member that takes longer to answer its probe is not ready. */
 const ANSWER_MS_MAX = 2_000;
 const ANSWER_BYTES_MAX = 64 * 1024;
 
 /** Queries the member's readiness endpoint. */
 async function isMemberReady(plan: MemberPlan): Promise<boolean> {
-  try {
-    const signal = AbortSignal.timeout(ANSWER_MS_MAX);
-    return (await httpGet(`${probesOf(plan)}/readyz`, signal, ANSWER_BYTES_MAX)).ok;
-  } catch {
-    return false;
-  }
+  const signal = AbortSignal.timeout(ANSWER_MS_MAX);
+  const answer = httpGet(`${probesOf(plan)}/readyz`, signal, ANSWER_BYTES_MAX);
+  return (await answer.catch(() => undefined))?.ok === true;
 }
 
 /** A local workload never drifts: only this program changes it, and it does so at once. */

@@ -8,7 +8,7 @@ import type { ObservedTrial } from '../core/observed/restore.ts';
 import { fullRestoreError } from '../core/pod-state.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
 import { fetchArguments } from './local-backup.ts';
-import { removeProcessRecord, stopRecordedProcess, writeProcessRecord } from './process-record.ts';
+import { stopRecordedProcess, writeProcessRecord } from './process-record.ts';
 import { inheritedEnvironment } from './supervisor.ts';
 
 /** How much of a failed process's output is reported. */
@@ -30,14 +30,10 @@ export type LocalTrialOptions = {
 export class LocalTrial {
   readonly #options: LocalTrialOptions;
   #child: ChildProcess | undefined;
-  #observed: ObservedTrial | undefined;
+  observed: ObservedTrial | undefined;
 
   constructor(options: LocalTrialOptions) {
     this.#options = options;
-  }
-
-  get observed(): ObservedTrial | undefined {
-    return this.#observed;
   }
 
   async execute(action: TrialAction): Promise<void> {
@@ -63,17 +59,17 @@ export class LocalTrial {
       output = (output + text).slice(-OUTPUT_MAX);
     });
     const about = { uid: `${child.pid}`, hash: restoreHash(action.source), isBeingDeleted: false };
-    this.#observed = { ...about, state: 'running', message: '' };
+    this.observed = { ...about, state: 'running', message: '' };
     const ended = (isGood: boolean, why: string): void => {
       if (this.#child !== child) return;
       this.#child = undefined;
-      removeProcessRecord(this.#recordFile);
+      rmSync(this.#recordFile, { force: true });
       this.#removeFolder();
       const field = seedOf(action.source)
         ? 'spec.replica.source'
         : 'spec.restore (--latest is "latest: true" there)';
       const message = `${why}; edit ${field}, or restart etcd-ts up to retry it unchanged`;
-      this.#observed = isGood
+      this.observed = isGood
         ? { ...about, state: 'passed', message: '' }
         : { ...about, state: 'failed', message };
       this.#options.onChange();
@@ -93,7 +89,7 @@ export class LocalTrial {
   /** Stops the trial, or one left by a killed run, and discards its output. */
   async end(): Promise<void> {
     this.#child = undefined;
-    this.#observed = undefined;
+    this.observed = undefined;
     await stopRecordedProcess(this.#recordFile, this.#options.clock);
     this.#removeFolder();
   }

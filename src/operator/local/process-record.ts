@@ -1,7 +1,9 @@
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import { identityOf, isRunning, type ProcessIdentity } from '../../base/system/process-identity.ts';
+import { readIfThere } from '../../base/system/read-if-there.ts';
+import { maybeJson } from '../resources/json-text.ts';
 
 export function recordFileOf(dir: string, name: string): string {
   return join(dir, `${name}.pid`);
@@ -28,18 +30,9 @@ export function maybeRunningProcess(file: string): number | undefined {
 
 /** Reads a file that names a process. Returns undefined if it is missing or torn. */
 export function maybeRecorded(file: string): ProcessIdentity | undefined {
-  try {
-    const record = JSON.parse(readFileSync(file, 'utf8')) as Partial<ProcessIdentity> | null;
-    return typeof record?.pid === 'number'
-      ? { startTime: '', ...record, pid: record.pid }
-      : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-export function removeProcessRecord(file: string): void {
-  rmSync(file, { force: true });
+  const record = maybeJson(readIfThere(file)) as Partial<ProcessIdentity> | null | undefined;
+  if (typeof record?.pid !== 'number') return undefined;
+  return { startTime: '', ...record, pid: record.pid };
 }
 
 /** The time a member gets after SIGTERM to transfer leadership and exit before it is killed. */
@@ -54,7 +47,7 @@ export async function stopRecordedProcess(recordFile: string, clock: Clock): Pro
     const hasEnded = await stopProcess(recorded, 'SIGTERM', TERM_GRACE_MS, clock);
     if (!hasEnded) await stopProcess(recorded, 'SIGKILL', Infinity, clock);
   }
-  removeProcessRecord(recordFile);
+  rmSync(recordFile, { force: true });
 }
 
 /**

@@ -57,14 +57,12 @@ export function mismatchOf(
 }
 
 /** Status fields that change with every write and are observed again anyway. */
-const movingFigures: ReadonlySet<string> = new Set([
-  ...['revision', 'raftIndex', 'raftAppliedIndex', 'dbSize', 'dbSizeInUse'],
-]);
+const movingFigures = ['revision', 'raftIndex', 'raftAppliedIndex', 'dbSize', 'dbSizeInUse'];
 
 /** Serializes the part of a status that is worth persisting. */
 export function persistedStatusText(status: EtcdClusterStatus): string {
   return JSON.stringify(status, (key, value: unknown) =>
-    movingFigures.has(key) ? undefined : value,
+    movingFigures.includes(key) ? undefined : value,
   );
 }
 

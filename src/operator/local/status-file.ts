@@ -95,14 +95,7 @@ function describe(cluster: DescribedCluster, state: RunState, facts: RunFacts): 
 }
 
 function phaseOf({ status }: DescribedCluster, state: RunState): string {
-  switch (state) {
-    case 'starting':
-      return (status?.clusterID ?? '') === '' ? 'Creating' : 'Progressing';
-    case 'running':
-      return status?.phase ?? 'Creating';
-    case 'stopping':
-      return 'Stopping';
-    case 'stopped':
-      return 'Stopped';
-  }
+  if (state === 'starting') return status?.clusterID ? 'Progressing' : 'Creating';
+  if (state === 'running') return status?.phase ?? 'Creating';
+  return state === 'stopping' ? 'Stopping' : 'Stopped';
 }

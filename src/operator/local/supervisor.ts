@@ -1,13 +1,12 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, mkdirSync, openSync } from 'node:fs';
+import { closeSync, fstatSync, mkdirSync, openSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Clock } from '../../base/clock.ts';
 import type { ObservedPod } from '../core/observed.ts';
 import { lastExitReason } from '../core/pod-state.ts';
-import { lastOutput, sizeOf } from './last-output.ts';
+import { lastOutput } from './last-output.ts';
 import {
   maybeRunningProcess,
-  removeProcessRecord,
   stopRecordedProcess,
   TERM_GRACE_MS,
   writeProcessRecord,
@@ -168,7 +167,7 @@ export class Supervisor {
   #start(): void {
     mkdirSync(dirname(this.#plan.logFile), { recursive: true, mode: 0o700 });
     const log = openSync(this.#plan.logFile, 'a', 0o600);
-    this.#logStart = sizeOf(log);
+    this.#logStart = fstatSync(log).size;
     const { first, args } = this.#plan;
     this.#isFirst = first !== undefined && !this.#hasDoneFirst;
     const child = spawn(this.#plan.command, [...(this.#isFirst ? (first ?? []) : args)], {
@@ -220,16 +219,14 @@ export class Supervisor {
     this.#lastOutput = hasExitMessage ? lastOutput(this.#plan.logFile, this.#logStart) : '';
     // Notify first, because a failover may be waiting for this.
     this.#options.onChange();
-    removeProcessRecord(this.#plan.recordFile);
+    rmSync(this.#plan.recordFile, { force: true });
     if (!this.#wanted) return;
     if (this.#options.clock.wallMs() - this.#startedMs >= HEALTHY_MS) this.#failures = 0;
     const waitMs = Math.min(RESTART_MS.first * 2 ** this.#failures, RESTART_MS.longest);
     this.#failures += 1;
     const { memberName, logFile } = this.#plan;
     const pid = this.#runId;
-    const why = [ended.reason, lastExitReason({ ...this.observed(), lastEnd: '' })].filter(
-      (words) => words !== '',
-    );
+    const why = [ended.reason, lastExitReason({ ...this.observed(), lastEnd: '' })].filter(Boolean);
     const message = `${memberName} (pid ${pid}) ended: ${why.join(': ')}; its log is ${logFile}`;
     this.#options.onEvent(message);
     this.#options.clock.after(waitMs, this.#stopping.signal).then(

@@ -58,10 +58,11 @@ const flags: readonly Flag[] = [
 export function parseUpArguments(argv: readonly string[]): Parsed {
   const read = readOnlyFlags(flags, argv);
   if ('kind' in read) return read;
-  if (!read.isGiven('file')) return refused('a manifest is required: name it with -f');
+  if (!read.isGiven('file'))
+    return { kind: 'refused', message: 'a manifest is required: name it with -f' };
   const basePort = Number(read.text('port'));
   if (!Number.isInteger(basePort) || basePort < 1 || basePort > BASE_PORT_MAX) {
-    return refused(`--port must be a number from 1 to ${BASE_PORT_MAX}`);
+    return { kind: 'refused', message: `--port must be a number from 1 to ${BASE_PORT_MAX}` };
   }
   const options = {
     file: read.text('file'),
@@ -72,10 +73,6 @@ export function parseUpArguments(argv: readonly string[]): Parsed {
     isDetached: read.isOn('detach'),
   };
   return { kind: 'options', options };
-}
-
-function refused(message: string): Parsed {
-  return { kind: 'refused', message };
 }
 
 /** The shell command that repeats this run from the folder `from`. */

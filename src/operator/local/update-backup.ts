@@ -5,6 +5,7 @@ import type { UpdateBackup } from '../core/observed/upgrades.ts';
 import { fullRestoreError } from '../core/pod-state.ts';
 import type { ClientAccess } from './client-access.ts';
 import type { LocalTrialOptions } from './local-trial.ts';
+import { inheritedEnvironment } from './supervisor.ts';
 
 /** As an EtcdBackup's default. */
 const TIMEOUT_MS = 3_600_000;
@@ -35,9 +36,7 @@ export class LocalUpdateBackup {
     ];
     const env = {
       // The user's own variables may name another cluster.
-      ...Object.fromEntries(
-        Object.entries(process.env).filter(([key]) => !key.startsWith('ETCDCTL_')),
-      ),
+      ...inheritedEnvironment(),
       ETCDCTL_ENDPOINTS: access.endpoints.join(','),
       ETCDCTL_CACERT: access.cacert,
       ETCDCTL_CERT: access.cert,

@@ -29,10 +29,10 @@ type Stream = {
   readonly target: StreamTarget;
   readonly member: ObservableMember;
   state: ObservedStream['state'];
-  last: ObserveResponse | undefined;
+  last?: ObserveResponse;
   receivedMs: number;
   /** The running time since which a ping's answer is due. */
-  dueSinceMs: number | undefined;
+  dueSinceMs?: number | undefined;
   isPinged: boolean;
   isSilent: boolean;
   failures: number;
@@ -190,13 +190,7 @@ export class FailoverStreams {
   #open(target: StreamTarget): void {
     const stream: Stream = {
       ...{ target, member: this.#connect(target), cancel: () => {}, isWaiting: false, failures: 0 },
-      ...{
-        last: undefined,
-        receivedMs: 0,
-        dueSinceMs: undefined,
-        isPinged: false,
-        isSilent: false,
-      },
+      ...{ receivedMs: 0, isPinged: false, isSilent: false },
       state: { kind: 'connecting', sinceMs: this.#clock.wallMs() },
     };
     this.#streams.set(target.memberName, stream);

@@ -22,10 +22,6 @@ export function isSameTls(
   one: TlsCredentials | undefined,
   other: TlsCredentials | undefined,
 ): boolean {
-  return (
-    one?.caBundle === other?.caBundle &&
-    one?.certificate === other?.certificate &&
-    one?.key === other?.key &&
-    one?.serverName === other?.serverName
-  );
+  const fields = ['caBundle', 'certificate', 'key', 'serverName'] as const;
+  return fields.every((field) => one?.[field] === other?.[field]);
 }

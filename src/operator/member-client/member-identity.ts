@@ -1,5 +1,6 @@
 import type { EtcdCluster, RestoredStatus } from '../api/etcd-cluster.ts';
 import { formedClusterId } from '../core/active-restore.ts';
+import { plainUrl } from '../core/member-plan.ts';
 
 /** The identity that a member must show to be accepted as one that this operator runs. */
 export type ExpectedMember = {
@@ -29,15 +30,10 @@ export function foreignReason(
   if (expected.clusterId !== undefined && expected.clusterId !== clusterId) {
     return `${who} answers at its address; ours is cluster ${expected.clusterId.toString(16)}`;
   }
-  if (peerUrls === undefined || peerUrls.some((url) => isSameAddress(url, expected.peerUrl))) {
+  // The scheme changes when a cluster switches TLS on or off.
+  if (peerUrls === undefined || peerUrls.map(plainUrl).includes(plainUrl(expected.peerUrl)))
     return undefined;
-  }
   return `${who} answers at its address; it has no member ${expected.peerUrl}`;
-}
-
-/** Ignores the scheme, which changes when a cluster switches TLS on or off. */
-function isSameAddress(one: string, other: string): boolean {
-  return one.replace(/^https:/, 'http:') === other.replace(/^https:/, 'http:');
 }
 
 /**

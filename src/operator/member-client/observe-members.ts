@@ -1,8 +1,14 @@
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { messageOf } from '../../base/text/error-text.ts';
 import { loadingMessage } from '../../proto/errors.ts';
+import type { Member } from '../../proto/generated/etcdserverpb.ts';
 import { alarmsIn } from '../core/alarms.ts';
-import type { MemberList, MemberReport, MemberView } from '../core/observed.ts';
+import {
+  type ListedMember,
+  type MemberList,
+  type MemberReport,
+  type MemberView,
+} from '../core/observed.ts';
 import type { MemberClient } from './member-client.ts';
 import { maybeLeaderless, type PeerList, publicReportOf } from './public-endpoints.ts';
 import { isAccessDenied, isAuthRefusal } from './user-tokens.ts';
@@ -30,13 +36,8 @@ export function mayHaveTimedOut(view: MemberView): boolean {
   return !view.report.isLearner && view.report.memberList?.isConfirmed !== true;
 }
 
-async function viewOf({
-  memberName,
-  client,
-  probesUrl,
-  readPeerPort,
-  isSilent,
-}: AskedMember): Promise<MemberView> {
+async function viewOf(member: AskedMember): Promise<MemberView> {
+  const { memberName, client, probesUrl, readPeerPort, isSilent } = member;
   if (isSilent) return { kind: 'unreachable', memberName, reason: lateReason };
   const probes = probesUrl ?? client.endpoint;
   // A list may cost a member its volume, so it counts only if it is this cluster's.
@@ -103,16 +104,9 @@ async function publicViewOf(memberName: string, endpoint: string): Promise<Membe
   }
 }
 
-function unreachable(
-  memberName: string,
-  error: unknown,
-): Extract<MemberView, { kind: 'unreachable' }> {
-  return {
-    kind: 'unreachable',
-    memberName,
-    reason: stableErrorText(error),
-    isRefused: isRefused(error),
-  };
+function unreachable(memberName: string, error: unknown) {
+  const reason = stableErrorText(error);
+  return { kind: 'unreachable', memberName, reason, isRefused: isRefused(error) } as const;
 }
 
 /** gRPC passes the system's error code on only within its text. */
@@ -167,11 +161,6 @@ async function memberListOf(client: MemberClient): Promise<MemberList | undefine
     .catch(() => undefined);
 }
 
-function listed(member: Awaited<ReturnType<MemberClient['memberList']>>[number]) {
-  return {
-    id: member.ID,
-    name: member.name,
-    peerUrls: member.peerURLs,
-    isLearner: member.isLearner,
-  };
+function listed({ ID: id, name, peerURLs: peerUrls, isLearner }: Member): ListedMember {
+  return { id, name, peerUrls, isLearner };
 }

@@ -113,7 +113,7 @@ export class UserTokens {
     try {
       return await member(user);
     } catch (refusal) {
-      if (!isLearnerRefusal(refusal)) throw refusal;
+      if (!mentions(refusal, 'NotSupportedForLearner')) throw refusal;
       for (const other of this.#members) {
         if (other === member) continue;
         try {
@@ -134,10 +134,6 @@ export class UserTokens {
 
 export function isWrongPassword(error: unknown): boolean {
   return mentions(error, 'AuthFailed', 'NoPasswordUser');
-}
-
-function isLearnerRefusal(error: unknown): boolean {
-  return mentions(error, 'NotSupportedForLearner');
 }
 
 /**

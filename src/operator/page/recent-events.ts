@@ -9,16 +9,12 @@ const kept = 20;
 /** An event recorder that also keeps the latest events for the operator's page. */
 export class RecentEventRecorder extends EventRecorder {
   readonly #clock: Clock;
-  readonly #recent: ShownEvent[] = [];
+  /** The latest events, newest first. */
+  recent: readonly ShownEvent[] = [];
 
   constructor(...given: ConstructorParameters<typeof EventRecorder>) {
     super(...given);
     this.#clock = given[2];
-  }
-
-  /** The latest events, newest first. */
-  get recent(): readonly ShownEvent[] {
-    return this.#recent;
   }
 
   override record(cluster: EtcdCluster, note: EventNote): Promise<void> {
@@ -32,10 +28,7 @@ export class RecentEventRecorder extends EventRecorder {
     const isSame = (one: ShownEvent): boolean =>
       one.cluster === event.cluster && one.message === event.message;
     // A recurring error takes only one line.
-    const before = this.#recent.findIndex(isSame);
-    if (before >= 0) this.#recent.splice(before, 1);
-    this.#recent.unshift(event);
-    this.#recent.length = Math.min(this.#recent.length, kept);
+    this.recent = [event, ...this.recent.filter((one) => !isSame(one))].slice(0, kept);
     return super.record(cluster, note);
   }
 }

@@ -1,4 +1,10 @@
-import type { KubernetesObject, V1OwnerReference } from '@kubernetes/client-node';
+import type {
+  KubernetesObject,
+  V1OwnerReference,
+  V1PersistentVolumeClaim,
+  V1Pod,
+  V1StatefulSet,
+} from '@kubernetes/client-node';
 import { apiVersion, clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
 
 export const labelKeys = Object.freeze({
@@ -180,3 +186,12 @@ export const operatorLabels = { 'etcd-ts.dev/operator': 'true' };
  * label, so that the cluster's services do not select these pods.
  */
 export const backupLabel = 'etcd-ts.dev/backup-of';
+
+/** The objects of one namespace that carry the cluster's label, this cluster's or not. */
+export type LabelledObjects = {
+  readonly statefulSets: readonly V1StatefulSet[];
+  readonly pods: readonly V1Pod[];
+  readonly volumeClaims: readonly V1PersistentVolumeClaim[];
+  /** Services, disruption budgets and network policies. */
+  readonly others: readonly KubernetesObject[];
+};

@@ -48,10 +48,6 @@ export function clientServiceName(cluster: EtcdCluster): string {
   return cluster.metadata.name;
 }
 
-export function disruptionBudgetName(cluster: EtcdCluster): string {
-  return cluster.metadata.name;
-}
-
 /** Resolvable while the pod is not ready, because the peer service publishes such addresses. */
 export function podHost(cluster: EtcdCluster, member: string): string {
   return `${podName(member)}.${peerServiceName(cluster)}.${cluster.metadata.namespace}.svc`;

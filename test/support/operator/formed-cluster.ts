@@ -40,7 +40,6 @@ export class FormedCluster implements AsyncDisposable {
     this.server.store(resources.etcdCluster, manifest as KubernetesObject);
     const metrics: OperatorMetrics = new OperatorMetrics({
       queueDepth: () => 0,
-      phases: () => [],
       isLeading: () => true,
     });
     const controller = new Controller({

@@ -41,7 +41,6 @@ export class Tenants implements AsyncDisposable {
       cacheBytesMax,
       metrics: new OperatorMetrics({
         queueDepth: () => 0,
-        phases: () => [],
         isLeading: () => true,
       }),
       events: new EventRecorder(client, 'test', clock, log),

@@ -9,6 +9,7 @@ import {
   type Parsed,
   secretRef,
   text,
+  withRules,
 } from '../schema.ts';
 
 /** Where backups are stored. Backups, schedules and restores share this type. */
@@ -45,7 +46,7 @@ function proxy(cloud: string) {
   }).optional();
 }
 
-const serverSideEncryption = checked(
+const serverSideEncryption = withRules(
   object("Ask the server to encrypt what is written. Default: the bucket's own setting.", {
     algorithm: choice('The value of x-amz-server-side-encryption.', [
       'AES256',
@@ -58,13 +59,9 @@ const serverSideEncryption = checked(
     }).optional(),
   }),
   {
-    rules: [
-      {
-        rule: '!has(self.kmsKeyID) || self.algorithm != "AES256"',
-        message: 'kmsKeyID needs the algorithm aws:kms or aws:kms:dsse',
-        holds: ({ kmsKeyID, algorithm }) => kmsKeyID === undefined || algorithm !== 'AES256',
-      },
-    ],
+    rule: '!has(self.kmsKeyID) || self.algorithm != "AES256"',
+    message: 'kmsKeyID needs the algorithm aws:kms or aws:kms:dsse',
+    holds: ({ kmsKeyID, algorithm }) => kmsKeyID === undefined || algorithm !== 'AES256',
   },
 );
 

@@ -9,6 +9,7 @@ import {
   secretKeyRef,
   text,
   toMs,
+  withRules,
 } from '../schema.ts';
 import { backupDestination } from './backup-destination.ts';
 import { podSettingFields, podSettingsOf } from './backup-pod-settings.ts';
@@ -16,7 +17,7 @@ import { podSettingFields, podSettingsOf } from './backup-pod-settings.ts';
 /** The settings of one backup, from an EtcdBackup or a schedule's template. */
 export type BackupRun = ReturnType<typeof backupRunOf>;
 
-const retention = checked(
+const retention = withRules(
   object(
     'Which backups and changes to keep after this backup succeeds. Default: all. The ' +
       'newest intact and newest verified backup are always kept, as are those of other clusters.',
@@ -29,13 +30,9 @@ const retention = checked(
     },
   ),
   {
-    rules: [
-      {
-        rule: 'has(self.keep) || has(self.keepWithin)',
-        message: 'set keep, keepWithin or both',
-        holds: ({ keep, keepWithin }) => (keep ?? keepWithin) !== undefined,
-      },
-    ],
+    rule: 'has(self.keep) || has(self.keepWithin)',
+    message: 'set keep, keepWithin or both',
+    holds: ({ keep, keepWithin }) => (keep ?? keepWithin) !== undefined,
   },
 );
 
@@ -45,7 +42,7 @@ const recipient = text('', {
   expected: 'an age public key, age1…',
 });
 
-const encryption = checked(
+const encryption = withRules(
   object(
     'Compress and encrypt snapshots and changes to these age public keys. Default: not encrypted.',
     {
@@ -62,13 +59,9 @@ const encryption = checked(
     },
   ),
   {
-    rules: [
-      {
-        rule: 'has(self.recipients) || has(self.recipientsSecretRef)',
-        message: 'give recipients, recipientsSecretRef or both',
-        holds: (self) => (self.recipients ?? self.recipientsSecretRef) !== undefined,
-      },
-    ],
+    rule: 'has(self.recipients) || has(self.recipientsSecretRef)',
+    message: 'give recipients, recipientsSecretRef or both',
+    holds: (self) => (self.recipients ?? self.recipientsSecretRef) !== undefined,
   },
 ).transform(({ recipients = [], recipientsSecretRef }) => ({
   recipients,

@@ -11,7 +11,6 @@ import {
   type Resource,
 } from '../resource.ts';
 import {
-  checked,
   flag,
   integer,
   object,
@@ -20,6 +19,7 @@ import {
   reported,
   text,
   time,
+  withRules,
 } from '../schema.ts';
 import { readSpec } from '../validate.ts';
 import { backupRunFields, backupRunOf, placeholderRun } from './backup-run.ts';
@@ -42,11 +42,9 @@ export type BackupCondition = EtcdBackupStatus['conditions'][number];
 /** Set once the backup is stored, even if verification fails later. */
 export type BackupDetails = Pick<EtcdBackupStatus, keyof typeof figures>;
 
-const backupSpec = checked(
+const backupSpec = withRules(
   object('What to back up, and where to.', { clusterRef, ...backupRunFields }),
-  {
-    rules: [{ rule: 'self == oldSelf', message: 'a backup cannot change: make another one' }],
-  },
+  { rule: 'self == oldSelf', message: 'a backup cannot change: make another one' },
 );
 
 const figures = {

@@ -1,21 +1,19 @@
-import * as z from 'zod';
-import { flag, integer, reported, text } from '../schema.ts';
+import { flag, integer, list, reported, text } from '../schema.ts';
 
 /** The status field with base/reports/history-summary.ts's entries. */
-export const storedHistories = z
-  .array(
-    reported('', {
-      id: text('The history, as a restore names it.'),
-      clusterID: text('ID of its cluster, in hexadecimal.'),
-      began: text('founded (it began empty), restored, forced or unknown.'),
-      revision: integer('Its last stored revision.'),
-      time: text('The time up to which its changes are stored.'),
-      isGivenUp: flag(
-        'Whether a later history has replaced it, or a person has given it up.',
-      ).exactOptional(),
-      givenUpAt: text('When a person has given it up.').exactOptional(),
-      isConcurrent: flag("Whether it and another cluster's history both grow.").exactOptional(),
-      site: text('NAMESPACE/NAME of its EtcdCluster.').exactOptional(),
-    }),
-  )
-  .describe('The histories at the destination, oldest first and at most eight.');
+export const storedHistories = list(
+  'The histories at the destination, oldest first and at most eight.',
+  reported('', {
+    id: text('The history, as a restore names it.'),
+    clusterID: text('ID of its cluster, in hexadecimal.'),
+    began: text('founded (it began empty), restored, forced or unknown.'),
+    revision: integer('Its last stored revision.'),
+    time: text('The time up to which its changes are stored.'),
+    isGivenUp: flag(
+      'Whether a later history has replaced it, or a person has given it up.',
+    ).exactOptional(),
+    givenUpAt: text('When a person has given it up.').exactOptional(),
+    isConcurrent: flag("Whether it and another cluster's history both grow.").exactOptional(),
+    site: text('NAMESPACE/NAME of its EtcdCluster.').exactOptional(),
+  }),
+);

@@ -15,6 +15,7 @@ import {
   time,
   toMs,
   unquoted,
+  withRules,
 } from '../schema.ts';
 import { optionValue } from './etcd-options.ts';
 
@@ -36,15 +37,11 @@ function cron(description: string) {
 }
 
 /** CEL has no list of zones, but fails to tell the hour in one that the API server does not know. */
-const zoneName = checked(
+const zoneName = withRules(
   text('Such as Europe/Berlin. Default: UTC.', { minLength: 1, maxLength: 64 }),
   {
-    rules: [
-      {
-        rule: 'timestamp(0).getHours(self) >= 0',
-        message: 'must be the name of a time zone, such as Europe/Berlin',
-      },
-    ],
+    rule: 'timestamp(0).getHours(self) >= 0',
+    message: 'must be the name of a time zone, such as Europe/Berlin',
   },
 );
 

@@ -2,7 +2,6 @@ import * as z from 'zod';
 import { fields, kubernetesObject, labelSelector } from '../kubernetes-types.ts';
 import { metadataFields } from '../pod-fields.ts';
 import {
-  checked,
   choice,
   flag,
   integer,
@@ -12,9 +11,10 @@ import {
   reported,
   shortText,
   text,
+  withRules,
 } from '../schema.ts';
 
-const service = checked(
+const service = withRules(
   object('The client Service.', {
     type: choice(
       'Default: ClusterIP. The server certificate covers the addresses of a load balancer.',
@@ -39,25 +39,20 @@ const service = checked(
     ...metadataFields(' to it and to the peer Service', ''),
   }),
   {
-    rules: [
-      {
-        rule:
-          "(has(self.type) && self.type == 'LoadBalancer') || " +
-          '!(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges))',
-        message: 'loadBalancerClass and loadBalancerSourceRanges need type: LoadBalancer',
-        holds: (self) =>
-          self.type === 'LoadBalancer' ||
-          !(self.loadBalancerClass ?? self.loadBalancerSourceRanges),
-      },
-      {
-        rule:
-          "(has(self.type) && self.type != 'ClusterIP') || " +
-          '!(has(self.nodePort) || has(self.externalTrafficPolicy))',
-        message: 'nodePort and externalTrafficPolicy need type: NodePort or LoadBalancer',
-        holds: ({ type = 'ClusterIP', nodePort, externalTrafficPolicy }) =>
-          type !== 'ClusterIP' || !(nodePort ?? externalTrafficPolicy),
-      },
-    ],
+    rule:
+      "(has(self.type) && self.type == 'LoadBalancer') || " +
+      '!(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges))',
+    message: 'loadBalancerClass and loadBalancerSourceRanges need type: LoadBalancer',
+    holds: (self) =>
+      self.type === 'LoadBalancer' || !(self.loadBalancerClass ?? self.loadBalancerSourceRanges),
+  },
+  {
+    rule:
+      "(has(self.type) && self.type != 'ClusterIP') || " +
+      '!(has(self.nodePort) || has(self.externalTrafficPolicy))',
+    message: 'nodePort and externalTrafficPolicy need type: NodePort or LoadBalancer',
+    holds: ({ type = 'ClusterIP', nodePort, externalTrafficPolicy }) =>
+      type !== 'ClusterIP' || !(nodePort ?? externalTrafficPolicy),
   },
 );
 

@@ -1,6 +1,5 @@
 /** The status of the operations on a cluster's members. core/operations/ acts on it. */
-import * as z from 'zod';
-import { openEnum, type Parsed, reported, text, time } from '../schema.ts';
+import { list, openEnum, type Parsed, reported, text, time } from '../schema.ts';
 
 const operation = (description: string) =>
   reported(description, {
@@ -36,9 +35,9 @@ export const operationFields = {
   spec: {},
   status: {
     operation: operation('The active operation; absent when idle.').optional(),
-    queuedOperations: z
-      .array(operation(''))
-      .describe('The operations that wait behind it, the most urgent first.')
-      .optional(),
+    queuedOperations: list(
+      'The operations that wait behind it, the most urgent first.',
+      operation(''),
+    ).optional(),
   },
 };

@@ -1,6 +1,5 @@
 /** The commands that the status suggests when the operator cannot fix a cluster itself. */
-import * as z from 'zod';
-import { type Parsed, reported, text } from '../schema.ts';
+import { list, type Parsed, reported, text } from '../schema.ts';
 
 const remedy = reported('', {
   cause: text('What is wrong, in one word.'),
@@ -22,10 +21,10 @@ export type Suggestion = Pick<Remedy, 'action' | 'command'> & Partial<Remedy>;
 export const remedyFields = {
   spec: {},
   status: {
-    remedies: z
-      .array(remedy)
-      .describe('What a person can do now. A Stalled cluster has at least one.')
-      .optional(),
+    remedies: list(
+      'What a person can do now. A Stalled cluster has at least one.',
+      remedy,
+    ).optional(),
   },
 };
 

@@ -2,7 +2,6 @@
 import { podSettingFields, podSettingsOf } from '../backup/backup-pod-settings.ts';
 import {
   blankable,
-  checked,
   flag,
   integer,
   list,
@@ -18,6 +17,7 @@ import {
   shortText,
   text,
   time,
+  withRules,
 } from '../schema.ts';
 
 /** Follows the ID in `reseeds` for a cluster that takes writes. */
@@ -40,14 +40,10 @@ const sourceFields = object('The etcd that is copied: etcd 3.4 or later, or etcd
   rootPasswordFile: localOnly(blankable(text('A file with that password.'))),
 });
 
-const source = checked(sourceFields, {
-  rules: [
-    {
-      rule: '!has(self.user) || has(self.rootPasswordSecretRef)',
-      message: 'user needs rootPasswordSecretRef: a client certificate names its own user',
-      holds: (self) => !self.user || Boolean(self.rootPasswordSecretRef ?? self.rootPasswordFile),
-    },
-  ],
+const source = withRules(sourceFields, {
+  rule: '!has(self.user) || has(self.rootPasswordSecretRef)',
+  message: 'user needs rootPasswordSecretRef: a client certificate names its own user',
+  holds: (self) => !self.user || Boolean(self.rootPasswordSecretRef ?? self.rootPasswordFile),
 }).transform(({ endpoints, ...credentials }) => ({
   endpoints: endpoints.map((url) => url.replace(/\/$/, '')),
   ...omitUndefined(credentials),
@@ -82,17 +78,13 @@ const promoteFields = object(
   },
 );
 
-const promote = checked(promoteFields, {
-  rules: [
-    {
-      rule: '!(has(self.acceptLoss) && self.acceptLoss) || (has(self.force) && self.force)',
-      message: 'acceptLoss needs force',
-      holds: ({ acceptLoss, force }) => !acceptLoss || force,
-    },
-  ],
+const promote = withRules(promoteFields, {
+  rule: '!(has(self.acceptLoss) && self.acceptLoss) || (has(self.force) && self.force)',
+  message: 'acceptLoss needs force',
+  holds: ({ acceptLoss, force }) => !acceptLoss || force,
 });
 
-const replicaSpec = checked(
+const replicaSpec = withRules(
   object(
     'Makes a new cluster a live copy of another etcd. Removing this stops the copying, and promotes nothing.',
     {
@@ -114,16 +106,12 @@ const replicaSpec = checked(
     },
   ),
   {
-    rules: [
-      {
-        rule:
-          '!(has(self.reseeds) && has(self.promote)) || ' +
-          `(self.reseeds != self.promote.clusterID && self.reseeds != self.promote.clusterID + '${primarySuffix}')`,
-        message: 'reseeds and promote name the same cluster: remove one of them',
-        holds: ({ reseeds, promote }) =>
-          !reseeds || reseeds.replace(primarySuffix, '') !== promote?.clusterID,
-      },
-    ],
+    rule:
+      '!(has(self.reseeds) && has(self.promote)) || ' +
+      `(self.reseeds != self.promote.clusterID && self.reseeds != self.promote.clusterID + '${primarySuffix}')`,
+    message: 'reseeds and promote name the same cluster: remove one of them',
+    holds: ({ reseeds, promote }) =>
+      !reseeds || reseeds.replace(primarySuffix, '') !== promote?.clusterID,
   },
 );
 

@@ -23,6 +23,7 @@ import {
   text,
   texts,
   toMs,
+  withRules,
 } from '../schema.ts';
 import type { ReplicaSource } from './replica.ts';
 import { adopt } from './takeover.ts';
@@ -227,14 +228,10 @@ const origins = object('The initial data of a new cluster. Has no effect once it
   adopt: adopt.optional(),
 });
 
-const bootstrap = checked(origins, {
-  rules: [
-    {
-      rule: '!(has(self.restore) && has(self.adopt))',
-      message: 'give either restore or adopt',
-      holds: (self) => !(self.restore && self.adopt),
-    },
-  ],
+const bootstrap = withRules(origins, {
+  rule: '!(has(self.restore) && has(self.adopt))',
+  message: 'give either restore or adopt',
+  holds: (self) => !(self.restore && self.adopt),
 }).transform((written) =>
   (written.restore ?? written.adopt) ? omitUndefined(written) : undefined,
 );
@@ -276,7 +273,7 @@ const restoring = reported('Present during an in-place restore, once its trial h
 export const restoreFields = {
   spec: {
     bootstrap: bootstrap.optional(),
-    restore: checked(inPlace, { rules: [...sourceRules, namedRule] })
+    restore: withRules(inPlace, ...sourceRules, namedRule)
       .transform(restoreOf)
       .exactOptional(),
   },

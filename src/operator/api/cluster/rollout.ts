@@ -22,6 +22,7 @@ import {
   type Parsed,
   reported,
   text,
+  withRules,
 } from '../schema.ts';
 import {
   experimentalPrefix,
@@ -217,16 +218,12 @@ const podFields = z.object({
   dnsConfig: dnsConfig.exactOptional(),
 });
 
-const podSpec = checked(podFields.describe('The fields of a Pod that may be set.'), {
-  rules: [
-    {
-      rule:
-        "!has(self.dnsPolicy) || self.dnsPolicy != 'None' || (has(self.dnsConfig) && " +
-        'has(self.dnsConfig.nameservers) && size(self.dnsConfig.nameservers) > 0)',
-      message: 'dnsPolicy None needs dnsConfig.nameservers',
-      holds: (self) => self.dnsPolicy !== 'None' || Boolean(self.dnsConfig?.nameservers?.length),
-    },
-  ],
+const podSpec = withRules(podFields.describe('The fields of a Pod that may be set.'), {
+  rule:
+    "!has(self.dnsPolicy) || self.dnsPolicy != 'None' || (has(self.dnsConfig) && " +
+    'has(self.dnsConfig.nameservers) && size(self.dnsConfig.nameservers) > 0)',
+  message: 'dnsPolicy None needs dnsConfig.nameservers',
+  holds: (self) => self.dnsPolicy !== 'None' || Boolean(self.dnsConfig?.nameservers?.length),
 });
 
 const metadata = podMetadata('Labels and annotations of the pods.').transform(

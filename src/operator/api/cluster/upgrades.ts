@@ -1,10 +1,9 @@
-import * as z from 'zod';
 import { reasonText } from '../resource.ts';
 import {
-  checked,
   duration,
   flag,
   integer,
+  list,
   localOnly,
   name,
   object,
@@ -15,12 +14,13 @@ import {
   text,
   time,
   toMs,
+  withRules,
 } from '../schema.ts';
 
 /** A new value tries a failed update again. */
 export const retryAnnotation = 'etcd-ts.dev/retry-update';
 
-const backup = checked(
+const backup = withRules(
   object('Save and verify a backup before the first member changes. Default: none.', {
     scheduleRef: name(
       'An EtcdBackupSchedule of this cluster, whose template is used. It may be suspended.',
@@ -28,13 +28,9 @@ const backup = checked(
     path: localOnly(text('A folder.', { minLength: 1 })).optional(),
   }),
   {
-    rules: [
-      {
-        rule: 'has(self.scheduleRef)',
-        message: 'give scheduleRef, or path for etcd-ts up',
-        holds: ({ scheduleRef, path }) => (scheduleRef ?? path) !== undefined,
-      },
-    ],
+    rule: 'has(self.scheduleRef)',
+    message: 'give scheduleRef, or path for etcd-ts up',
+    holds: ({ scheduleRef, path }) => (scheduleRef ?? path) !== undefined,
   },
 );
 
@@ -75,7 +71,7 @@ const updateStatus = reported('A change of the template that waits, is under way
   specHash: text('Identifies the fields that ask for it.'),
   phase: openEnum('Its phase.', ['Pending', 'BackingUp', 'Canary', 'Rolling', 'RolledBack']),
   backup: text('Name of the backup that precedes it.').optional(),
-  members: z.array(changedMember).describe('The members that run the new template.'),
+  members: list('The members that run the new template.', changedMember),
   failure: text('What has failed.').optional(),
   failedMember: text('The member that has failed.').optional(),
   reason: reasonText('After a failure, the reason of the Stalled condition.').optional(),
@@ -94,9 +90,6 @@ export const upgradesFields = {
   spec: { updateStrategy: updateStrategy.exactOptional() },
   status: {
     update: updateStatus.optional(),
-    dataImages: z
-      .array(dataImage)
-      .describe('What decides the data format of each volume.')
-      .optional(),
+    dataImages: list('What decides the data format of each volume.', dataImage).optional(),
   },
 };

@@ -1,6 +1,5 @@
 /** What the status warns of. The table also generates docs/reference/warnings.md. */
-import * as z from 'zod';
-import { reported, text, texts } from '../schema.ts';
+import { list, reported, text, texts } from '../schema.ts';
 import type { Suggestion } from './remedies.ts';
 
 /** For each subject, its reasons with their meaning. A released reason is never renamed. */
@@ -101,24 +100,22 @@ const detail = reported('', {
   reason: text('What it is about, in one word. docs/reference/warnings.md lists them.'),
   message: text('What is wrong, for people.'),
   member: text('The member that it concerns, if it is one.').exactOptional(),
-  remedies: z
-    .array(
-      reported('', {
-        action: text('What the command is for.'),
-        command: text('The command to run. Words in capitals are placeholders.'),
-      }),
-    )
-    .describe('What a person can do about it. Some of these replace data, so choose with care.')
-    .exactOptional(),
+  remedies: list(
+    'What a person can do about it. Some of these replace data, so choose with care.',
+    reported('', {
+      action: text('What the command is for.'),
+      command: text('The command to run. Words in capitals are placeholders.'),
+    }),
+  ).exactOptional(),
 });
 
 export const warningFields = {
   spec: {},
   status: {
     warnings: texts('Risks and ignored settings, as sentences for people.').default([]),
-    warningDetails: z
-      .array(detail)
-      .describe('The same warnings in the same order, for programs.')
-      .exactOptional(),
+    warningDetails: list(
+      'The same warnings in the same order, for programs.',
+      detail,
+    ).exactOptional(),
   },
 };

@@ -2,7 +2,7 @@ import type { KubernetesObject } from '@kubernetes/client-node';
 import { operatorUser, rootUser } from '../cluster/users.ts';
 import { metadataFields } from '../pod-fields.ts';
 import { clusterColumn, metadataOf, type Resource } from '../resource.ts';
-import { checked, list, object, operatorDefault, secretKeyRef, text } from '../schema.ts';
+import { list, object, operatorDefault, secretKeyRef, text, withRules } from '../schema.ts';
 import { readSpec } from '../validate.ts';
 import {
   declaredColumns,
@@ -25,7 +25,7 @@ const roles = list(
   64,
 ).meta({ 'x-kubernetes-list-type': 'set' });
 
-const userSpec = checked(
+const userSpec = withRules(
   object('The user as etcd should have it.', {
     ...declaredFields,
     userName: nameInEtcd,
@@ -40,15 +40,11 @@ const userSpec = checked(
       metadataFields(),
     ).exactOptional(),
   }),
+  ...identityRules('userName'),
   {
-    rules: [
-      ...identityRules('userName'),
-      {
-        // `etcd-ts up` reports a reserved name in the status instead.
-        rule: `!has(self.userName) || !(self.userName in ['${rootUser}', '${operatorUser}'])`,
-        message: 'root and the operator belong to the EtcdCluster: see its spec.auth',
-      },
-    ],
+    // `etcd-ts up` reports a reserved name in the status instead.
+    rule: `!has(self.userName) || !(self.userName in ['${rootUser}', '${operatorUser}'])`,
+    message: 'root and the operator belong to the EtcdCluster: see its spec.auth',
   },
 );
 

@@ -105,15 +105,7 @@ export function resourceKillReason(pod: V1Pod): string | undefined {
 
 export function backupPod(cluster: EtcdCluster, place: DestinationAccess, work: BackupWork) {
   const { spec } = cluster.spec.podTemplate;
-  const {
-    image,
-    command,
-    args,
-    env = [],
-    volumes = [],
-    volumeMounts = [],
-    marks = jobMarks,
-  } = work;
+  const { env = [], volumes = [], volumeMounts = [], marks = jobMarks } = work;
   const { resources, securityContext, podMetadata } = work.settings ?? {};
   const metadata: V1ObjectMeta = {
     labels: { ...place.labels, ...podMetadata?.labels, ...backupLabels(cluster), ...marks.labels },
@@ -121,10 +113,10 @@ export function backupPod(cluster: EtcdCluster, place: DestinationAccess, work: 
   };
   const container = {
     name: backupContainer,
-    image,
+    image: work.image,
     ...(spec.imagePullPolicy && { imagePullPolicy: spec.imagePullPolicy }),
-    command: ['etcd-ts', ...command],
-    args: [...args],
+    command: ['etcd-ts', ...work.command],
+    args: [...work.args],
     env: [...env, ...place.env.map(literalVariable), { name: 'TMPDIR', value: scratchPath }],
     ...(place.envFrom.length > 0 && { envFrom: place.envFrom }),
     ...(resources && { resources: resources as NonNullable<V1Container['resources']> }),

@@ -2,7 +2,6 @@ import type { V1PodDisruptionBudget } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { isInMemory, quorumOf } from '../../core/state.ts';
 import { childMetadata } from '../../resources/labels.ts';
-import { disruptionBudgetName } from '../../resources/names.ts';
 import { memberPodSelector } from './pod-selector.ts';
 
 /**
@@ -18,7 +17,7 @@ export function disruptionBudget(
   return {
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
-    metadata: childMetadata(cluster, disruptionBudgetName(cluster)),
+    metadata: childMetadata(cluster, cluster.metadata.name),
     spec: {
       minAvailable,
       // Kubernetes never calls a budget of zero healthy, and would keep an unready pod for ever.

@@ -24,10 +24,8 @@ export function networkPolicy(
   operatorNamespace: string,
   pods: (typeof subjects)[number] = 'members',
 ): V1NetworkPolicy {
-  const {
-    metadata: { name },
-    spec,
-  } = cluster;
+  const { spec } = cluster;
+  const { name } = cluster.metadata;
   const { clients, metrics, egress } = spec.networkPolicy ?? {};
   const own = {
     members: { podSelector: { matchLabels: clusterSelector(cluster) } },

@@ -1,24 +1,18 @@
-import type {
-  KubernetesObject,
-  V1PersistentVolumeClaim,
-  V1Pod,
-  V1StatefulSet,
-} from '@kubernetes/client-node';
+import type { KubernetesObject, V1StatefulSet } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { annotationKeys, belongsTo, labelKeys, ownerReference } from '../../resources/labels.ts';
+import {
+  annotationKeys,
+  belongsTo,
+  type LabelledObjects,
+  labelKeys,
+  ownerReference,
+} from '../../resources/labels.ts';
 import { dataVolumeName } from '../../resources/names.ts';
 
 /**
  * A tool like Velero restores a cluster's objects with new UIDs and without owners, in any order.
  * Their labels then name an EtcdCluster that no longer exists.
  */
-
-type Found = {
-  readonly statefulSets: readonly V1StatefulSet[];
-  readonly pods: readonly V1Pod[];
-  readonly volumeClaims: readonly V1PersistentVolumeClaim[];
-  readonly others: readonly KubernetesObject[];
-};
 
 /** A merge patch that makes an object this cluster's. */
 export type Adoption = {
@@ -31,7 +25,10 @@ export type Adoption = {
  * Plans the adoption of restored members, without a restart, and of the objects around them.
  * Undefined while a StatefulSet is left that is no copy, as after `--cascade=orphan`.
  */
-export function planAdoption(cluster: EtcdCluster, found: Found): readonly Adoption[] | undefined {
+export function planAdoption(
+  cluster: EtcdCluster,
+  found: LabelledObjects,
+): readonly Adoption[] | undefined {
   const members = found.statefulSets
     .filter((one) => isLeft(cluster, one))
     .map((one) => memberAdoption(cluster, found, one));
@@ -60,7 +57,7 @@ export function childAdoption(
  */
 function memberAdoption(
   cluster: EtcdCluster,
-  found: Found,
+  found: LabelledObjects,
   workload: V1StatefulSet,
 ): readonly Adoption[] | undefined {
   const { labels = {}, annotations = {} } = workload.metadata ?? {};

@@ -4,7 +4,7 @@ import type { PlanInput, Reporter } from '../../core/step.ts';
 import { requestsForStatus } from '../../core/template/default-requests.ts';
 import type { Feature } from '../../feature.ts';
 import { numerically } from '../../resources/names.ts';
-import { OutdatedPods } from './io/outdated-pods.ts';
+import { outdatedPodsIo } from './io/outdated-pods.ts';
 import { deleteLingeringPods } from './lingering-pods.ts';
 import { memoryLimits, restartForLoweredMemory } from './lowered-memory.ts';
 import { holdRestarts, rollOut } from './roll-out.ts';
@@ -45,5 +45,5 @@ export const rollout: Feature = {
   subReconcilers: [holdRestarts, deleteLingeringPods],
   requests: [rollOut, restartForLoweredMemory],
   reports: [report, memoryLimits],
-  io: ({ clock }) => new OutdatedPods(clock),
+  io: outdatedPodsIo,
 };

@@ -72,13 +72,8 @@ export function tokenOption(search: CredentialSearch, value: string): string {
   });
 }
 
-export function findLogin({
-  cluster,
-  name,
-  secrets,
-  flags,
-  fileOf,
-}: CredentialSearch): Source['login'] {
+export function findLogin(search: CredentialSearch): Source['login'] {
+  const { cluster, name, secrets, flags, fileOf } = search;
   const given = cluster.spec.bootstrap?.adopt?.clientSecretRef?.name;
   const from = given ?? kamajiLogin(name);
   if (given !== undefined || secrets.has(from)) {

@@ -17,7 +17,6 @@ import { Kubernetes, type Stored } from './kubernetes.ts';
 
 const metrics = new OperatorMetrics({
   queueDepth: () => 0,
-  phases: () => [],
   isLeading: () => true,
 });
 const call = <T>(_: string, work: () => T) => Promise.resolve().then(work);

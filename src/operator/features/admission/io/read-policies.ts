@@ -1,6 +1,6 @@
 import type { V1LimitRange, V1ResourceQuota } from '@kubernetes/client-node';
 import { isMap } from '../../../api/unknown-fields.ts';
-import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import { type ApiVerbs, ignoring } from '../../../kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 
 /** A pass that repairs a cluster does not wait long for them. */
@@ -15,20 +15,17 @@ export async function readGovernedResources(
   namespace: string,
 ): Promise<readonly string[] | undefined> {
   const limit = AbortSignal.timeout(POLICIES_READ_MS);
-  try {
-    const [ranges, quotas] = await Promise.all([
-      client.list<V1LimitRange>(resources.limitRange, namespace, '', limit),
-      client.list<V1ResourceQuota>(resources.resourceQuota, namespace, '', limit),
-    ]);
-    if (quotas.items.some(dependsOnQosClass)) return ['cpu', 'memory'];
-    // Each field of a limit but its type is a map of resources.
-    return ranges.items
-      .flatMap(({ spec }) => spec?.limits ?? [])
-      .flatMap((item) => Object.values(item).filter(isMap).flatMap(Object.keys));
-  } catch (error) {
-    if (hasStatus(error, 403)) return undefined;
-    throw error;
-  }
+  const lists = await Promise.all([
+    client.list<V1LimitRange>(resources.limitRange, namespace, '', limit),
+    client.list<V1ResourceQuota>(resources.resourceQuota, namespace, '', limit),
+  ]).catch(ignoring(403));
+  if (lists === undefined) return undefined;
+  const [ranges, quotas] = lists;
+  if (quotas.items.some(dependsOnQosClass)) return ['cpu', 'memory'];
+  // Each field of a limit but its type is a map of resources.
+  return ranges.items
+    .flatMap(({ spec }) => spec?.limits ?? [])
+    .flatMap((item) => Object.values(item).filter(isMap).flatMap(Object.keys));
 }
 
 /**

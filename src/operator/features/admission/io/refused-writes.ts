@@ -10,10 +10,8 @@ import {
 } from '../../../kubernetes-client/kubernetes-client.ts';
 
 /** 500 is the answer for a webhook that is down, and for an unknown field in an applied object. */
-const refusals = [400, 403, 422, 500];
-
 export function isRefusal(error: unknown): boolean {
-  return refusals.some((code) => hasStatus(error, code));
+  return hasStatus(error, 400, 403, 422, 500);
 }
 
 /** The oldest refusal is forgotten beyond this number. */

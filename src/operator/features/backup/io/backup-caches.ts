@@ -1,12 +1,6 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
-import type { Clock } from '../../../../base/clock.ts';
-import type { Log } from '../../../../base/log.ts';
 import { scheduleLabel } from '../../../api/backup/etcd-backup.ts';
-import {
-  Informer,
-  type InformerOptions,
-  type ListWatchClient,
-} from '../../../kubernetes-client/informers.ts';
+import { type CachesOptions, Informer } from '../../../kubernetes-client/informers.ts';
 import {
   hasNonStatusChange,
   type ObjectCache,
@@ -18,13 +12,6 @@ import { backupLabel } from '../../../resources/labels.ts';
 /** The names of those whose pass a change calls for. They need not exist. */
 type Concerned = Partial<Record<'backup' | 'schedule' | 'cluster', string | undefined>>;
 
-export type BackupCachesOptions = Pick<InformerOptions, 'budget' | 'onEviction'> & {
-  readonly namespaces: readonly string[];
-  readonly client: ListWatchClient;
-  readonly clock: Clock;
-  readonly log: Log;
-};
-
 /**
  * Caches the API objects related to backups. An older installation may lack their CRDs or
  * permissions; the caches then stay empty and block nothing.
@@ -32,18 +19,15 @@ export type BackupCachesOptions = Pick<InformerOptions, 'budget' | 'onEviction'>
 export class BackupCaches {
   readonly #informers = new Map<Resource, Informer<KubernetesObject>>();
 
-  constructor(
-    { namespaces, client, clock, log, budget, onEviction }: BackupCachesOptions,
-    onChange: (namespace: string, concerned: Concerned) => void,
-  ) {
+  constructor(options: CachesOptions, onChange: (namespace: string, concerned: Concerned) => void) {
     for (const [resource, labelSelector] of [
       [resources.etcdBackup, ''],
       [resources.etcdBackupSchedule, ''],
       [resources.job, havingLabel(backupLabel)],
       [resources.cronJob, havingLabel(backupLabel)],
     ] as const) {
-      const what = { resource, namespaces, labelSelector, isOptional: true, budget, onEviction };
-      const informer = new Informer(what, client, clock, log, (change) => {
+      const what = { ...options, resource, labelSelector, isOptional: true };
+      const informer = new Informer(what, (change) => {
         const { namespace = '' } = (change.after ?? change.before)?.metadata ?? {};
         onChange(namespace, concernedBy(resource, change));
       });
@@ -52,7 +36,7 @@ export class BackupCaches {
   }
 
   start(signal: AbortSignal): void {
-    for (const informer of this.#informers.values()) void informer.start(signal);
+    for (const informer of this.#informers.values()) informer.start(signal);
   }
 
   /** Whether the caches, or those of some kinds, are complete for this namespace. */

@@ -4,17 +4,18 @@ import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { SaveBackup, TrialAction } from '../../../core/action.ts';
 import type { Observed } from '../../../core/observed.ts';
 import { withRunningSettings } from '../../../core/template/last-good.ts';
+import type { CachesOptions } from '../../../kubernetes-client/informers.ts';
 import { inNamespace, type ObjectClient } from '../../../kubernetes-client/namespaced-client.ts';
 import { type Resource, resources } from '../../../kubernetes-client/resources.ts';
-import { queueOptions, WorkQueue } from '../../../kubernetes-client/work-queue.ts';
-import { BackupCaches, type BackupCachesOptions } from './backup-caches.ts';
+import { WorkQueue } from '../../../kubernetes-client/work-queue.ts';
+import { BackupCaches } from './backup-caches.ts';
 import { BackupObjects } from './backup-objects.ts';
 import { type BackupDependencies, reconcileBackup } from './backup-reconciler.ts';
 import { RestoreTrials } from './restore-trials.ts';
 import { reconcileSchedule, saveVerified } from './schedule-reconciler.ts';
 
 export type BackupControllerOptions = Omit<BackupDependencies, 'objects'> &
-  BackupCachesOptions & {
+  CachesOptions & {
     readonly client: ObjectClient;
     readonly assertMayAct: () => void;
     /** Whether the EtcdCluster cache is complete for this namespace. */
@@ -24,7 +25,7 @@ export type BackupControllerOptions = Omit<BackupDependencies, 'objects'> &
   };
 
 /** A pass is a few calls to the API server; the work itself is done by Jobs. */
-const WORKERS_MAX = { all: 8, perNamespace: 2 };
+const WORKERS = { workersMax: 8, perNamespaceMax: 2 };
 /** The retry delay while the caches are incomplete. */
 const UNKNOWN_MS = 1_000;
 
@@ -46,18 +47,18 @@ export class BackupController {
       new BackupObjects(inNamespace(client, namespace), this.#caches, assertMayAct);
     this.#trials = new RestoreTrials(clock);
     this.#queue = new WorkQueue(
-      queueOptions(WORKERS_MAX),
+      WORKERS,
       clock,
       async (key) => {
         const [namespace = '', kind, ...name] = key.split('/');
         const own = kind === 'backup' ? resources.etcdBackup : resources.etcdBackupSchedule;
         // The list that brings these objects back queues them again.
-        if (this.evictedIn(namespace).includes(own)) return { againAfterMs: undefined };
+        if (this.evictedIn(namespace).includes(own)) return undefined;
         const isKnown = this.#caches.knows(namespace) && knowsClusters(namespace);
-        if (!isKnown) return { againAfterMs: UNKNOWN_MS };
+        if (!isKnown) return UNKNOWN_MS;
         const deps = { ...options, objects: this.#objectsIn(namespace) };
         const reconcile = kind === 'backup' ? reconcileBackup : reconcileSchedule;
-        return { againAfterMs: await reconcile(deps, name.join('/')) };
+        return await reconcile(deps, name.join('/'));
       },
       (key, error) => log.warn('reconciling a backup failed; retrying', { key, error }),
     );

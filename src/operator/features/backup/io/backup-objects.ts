@@ -1,7 +1,11 @@
 import type { KubernetesObject, V1Job, V1Pod } from '@kubernetes/client-node';
 import type { EtcdBackup } from '../../../api/backup/etcd-backup.ts';
 import type { EtcdBackupSchedule } from '../../../api/backup/etcd-backup-schedule.ts';
-import { hasStatus, KubernetesError } from '../../../kubernetes-client/kubernetes-client.ts';
+import {
+  hasStatus,
+  ignoring,
+  KubernetesError,
+} from '../../../kubernetes-client/kubernetes-client.ts';
 import type { NamespacedClient } from '../../../kubernetes-client/namespaced-client.ts';
 import { replacingPatch } from '../../../kubernetes-client/replacing-patch.ts';
 import {
@@ -69,14 +73,9 @@ export class BackupObjects {
     }
   }
 
-  /** Undefined if it exists. Another replica may have just created it; the next pass checks. */
-  async create<T extends KubernetesObject>(resource: Resource, object: T): Promise<T | undefined> {
-    try {
-      return await this.#write(resource, () => this.client.create(resource, object));
-    } catch (error) {
-      if (hasStatus(error, 409)) return undefined;
-      throw error;
-    }
+  /** Undefined if it exists. Another operator pod may have just created it; the next pass checks. */
+  create<T extends KubernetesObject>(resource: Resource, object: T): Promise<T | undefined> {
+    return this.#write(resource, () => this.client.create(resource, object)).catch(ignoring(409));
   }
 
   /** The UID of `present` keeps the API server from changing another object of this name. */
@@ -85,9 +84,9 @@ export class BackupObjects {
     return this.#write(resource, () => this.client.apply(resource, { ...wanted, metadata }));
   }
 
-  async patch(resource: Resource, name: string, patch: object, subresource = ''): Promise<void> {
+  patch(resource: Resource, name: string, patch: object, subresource = '') {
     const at = this.#named(name);
-    await this.#write(resource, () => this.client.mergePatch(resource, at, patch, subresource));
+    return this.#write(resource, () => this.client.mergePatch(resource, at, patch, subresource));
   }
 
   async delete(resource: Resource, name: string, uid: string): Promise<void> {
@@ -105,13 +104,8 @@ export class BackupObjects {
     if (contentHash(subject.status) === contentHash(status)) return true;
     const { name, resourceVersion } = subject.metadata;
     const patch = { metadata: { resourceVersion }, status: replacingPatch(subject.status, status) };
-    try {
-      await this.patch(resourceOf(subject.kind), name, patch, 'status');
-      return true;
-    } catch (error) {
-      if (hasStatus(error, 404) || hasStatus(error, 409)) return false;
-      throw error;
-    }
+    const write = this.patch(resourceOf(subject.kind), name, patch, 'status');
+    return (await write.catch(ignoring(404, 409))) !== undefined;
   }
 
   async #write<T extends KubernetesObject>(resource: Resource, call: () => Promise<T>): Promise<T> {
@@ -128,7 +122,6 @@ export class BackupObjects {
 
 /** The API server's message if it has rejected a request. Any other error is thrown again. */
 export function refusalOf(error: unknown): string {
-  if (error instanceof KubernetesError && [400, 403, 422].includes(error.status))
-    return error.message;
+  if (hasStatus(error, 400, 403, 422)) return (error as KubernetesError).message;
   throw error;
 }

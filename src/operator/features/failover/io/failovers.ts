@@ -77,13 +77,6 @@ export class Failovers {
   }
 }
 
-export type ForgetLeaderResult = {
-  /** True when the candidate was asked to campaign. */
-  readonly campaigned: boolean;
-  /** What each member did, for the log and the event. */
-  readonly answers: readonly string[];
-};
-
 /**
  * Makes the other survivors forget the leader, then has the candidate campaign. Under PreVote and
  * CheckQuorum, a member that still follows the dead leader would refuse its pre-vote until its own
@@ -93,7 +86,7 @@ export async function executeForgetLeader(
   action: ActionOf<'forget-leader'>,
   clientOf: ClientOf,
   log: Log,
-): Promise<ForgetLeaderResult> {
+) {
   const answers: string[] = [];
   const ask = async (name: string, campaign: boolean): Promise<boolean> => {
     const did = await askOne(action, name, campaign, clientOf);

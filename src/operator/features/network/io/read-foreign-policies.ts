@@ -1,6 +1,6 @@
 import type { V1NetworkPolicy } from '@kubernetes/client-node';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import { type ApiVerbs, ignoring } from '../../../kubernetes-client/kubernetes-client.ts';
 import { lackingLabel, resources } from '../../../kubernetes-client/resources.ts';
 import { labelKeys } from '../../../resources/labels.ts';
 import { foreignPoliciesOf } from '../foreign-policies.ts';
@@ -16,17 +16,13 @@ export async function readForeignPolicies(
   cluster: EtcdCluster,
 ): Promise<readonly ForeignPolicy[] | undefined> {
   const verdicts: ReturnType<typeof foreignPoliciesOf>[] = [];
-  try {
-    await client.list<V1NetworkPolicy>(
-      resources.networkPolicy,
-      cluster.metadata.namespace,
-      foreignPolicySelector,
-      AbortSignal.timeout(LIST_MS),
-      (policy) => void verdicts.push(foreignPoliciesOf(cluster, [policy])),
-    );
-  } catch (error) {
-    if (hasStatus(error, 403)) return undefined;
-    throw error;
-  }
-  return verdicts.includes(undefined) ? undefined : verdicts.flatMap((one) => one ?? []);
+  const list = client.list<V1NetworkPolicy>(
+    resources.networkPolicy,
+    cluster.metadata.namespace,
+    foreignPolicySelector,
+    AbortSignal.timeout(LIST_MS),
+    (policy) => void verdicts.push(foreignPoliciesOf(cluster, [policy])),
+  );
+  if (!(await list.catch(ignoring(403))) || verdicts.includes(undefined)) return undefined;
+  return verdicts.flatMap((one) => one ?? []);
 }

@@ -27,7 +27,7 @@ async function begin(t: TestContext, server: FakeApiServer, cacheBytesMax?: numb
   const clock = new ManualClock();
   const controller = new Controller({
     ...{ client: server, namespaces: [], settings: inPod, clock, log: silentLog, cacheBytesMax },
-    metrics: new OperatorMetrics({ queueDepth: () => 0, phases: () => [], isLeading: () => true }),
+    metrics: new OperatorMetrics({ queueDepth: () => 0, isLeading: () => true }),
     events: new EventRecorder(server, 'test', clock, silentLog),
     mayAct: () => true,
   });

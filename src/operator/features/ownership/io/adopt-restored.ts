@@ -45,7 +45,7 @@ export async function adoptRestored(
         metadata: { ...patch.metadata, ...fields },
       });
     } catch (error) {
-      if (!hasStatus(error, 403) && !hasStatus(error, 422)) throw error;
+      if (!hasStatus(error, 403, 422)) throw error;
       const message = `adopting ${kind} ${name} is refused: ${messageOf(error)}`;
       return { reason: 'WriteRefused', message, isPassing: false };
     }

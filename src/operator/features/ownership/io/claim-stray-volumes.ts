@@ -1,12 +1,9 @@
-import type {
-  KubernetesObject,
-  V1PersistentVolume,
-  V1PersistentVolumeClaim,
-} from '@kubernetes/client-node';
+import type { KubernetesObject, V1PersistentVolumeClaim } from '@kubernetes/client-node';
 import { messageOf } from '../../../../base/text/error-text.ts';
 import { requestedRestore } from '../../../core/active-restore.ts';
 import type { Blocker } from '../../../core/status.ts';
 import { hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
+import { readPersistentVolumes } from '../../../kubernetes-client/namespaced-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import { belongsTo, labelKeys } from '../../../resources/labels.ts';
 import { memberOfClaim, planStrayVolumes, type StrayVolumes } from '../stray-volumes.ts';
@@ -68,7 +65,7 @@ export async function claimStrayVolumes(
     }
     return claiming;
   } catch (error) {
-    if (!hasStatus(error, 403) && !hasStatus(error, 422)) throw error;
+    if (!hasStatus(error, 403, 422)) throw error;
     const message = `writing PersistentVolumeClaim ${at.name} is refused: ${messageOf(error)}`;
     return { reason: 'WriteRefused', message, isPassing: false };
   }
@@ -80,12 +77,5 @@ async function readStrayVolumes({ client, cluster }: Reader): Promise<StrayVolum
     memberOfClaim(cluster, claim.metadata?.name) && (count += 1) <= CLAIMS_MAX ? claim : undefined;
   const { namespace } = cluster.metadata;
   const claims = await client.list(resources.volumeClaim, namespace, '', undefined, keep);
-  try {
-    const volumes = await client.list<V1PersistentVolume>(resources.volume, '', '');
-    return { claims: claims.items, volumes: volumes.items };
-  } catch (error) {
-    // A chart without `rbac.readNodes` does not allow this list.
-    if (!hasStatus(error, 403)) throw error;
-    return { claims: claims.items, volumes: [] };
-  }
+  return { claims: claims.items, volumes: await readPersistentVolumes(client) };
 }

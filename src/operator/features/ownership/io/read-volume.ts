@@ -72,7 +72,7 @@ export async function ask(
   } catch (error) {
     // An earlier Job of this name is still being deleted.
     if (hasStatus(error, 409)) return undefined;
-    if (!hasStatus(error, 403) && !hasStatus(error, 422)) throw error;
+    if (!hasStatus(error, 403, 422)) throw error;
     return `its Job is refused: ${shortened(messageOf(error), 300)}`;
   }
 }

@@ -1,23 +1,17 @@
-import type {
-  V1PersistentVolume,
-  V1PersistentVolumeClaim,
-  V1StatefulSet,
-} from '@kubernetes/client-node';
+import type { V1PersistentVolume, V1StatefulSet } from '@kubernetes/client-node';
 import type { Clock } from '../../../../base/clock.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
 import type { DeletedClaim } from '../../../core/observed/placement.ts';
-import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import type { ApiVerbs } from '../../../kubernetes-client/kubernetes-client.ts';
+import { readPersistentVolumes } from '../../../kubernetes-client/namespaced-client.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
-import { annotationKeys, belongsTo } from '../../../resources/labels.ts';
+import { annotationKeys, belongsTo, type LabelledObjects } from '../../../resources/labels.ts';
 import { dataVolumeName } from '../../../resources/names.ts';
 
 /** The list has all PersistentVolumes, and a cluster without a quorum has a pass every second. */
 const RELIST_MS = 30_000;
 
-type Found = {
-  readonly statefulSets: readonly V1StatefulSet[];
-  readonly volumeClaims: readonly V1PersistentVolumeClaim[];
-};
+type Found = Pick<LabelledObjects, 'statefulSets' | 'volumeClaims'>;
 
 /** Looks for the data of deleted claims, so that no restore is advised while a newer copy exists. */
 export class DeletedClaims {
@@ -62,13 +56,7 @@ export class DeletedClaims {
   async #volumes(): Promise<readonly V1PersistentVolume[]> {
     const atMs = this.#clock.monotonicMs();
     if (this.#listed && atMs - this.#listed.atMs < RELIST_MS) return this.#listed.items;
-    const { items } = await this.#client
-      .list<V1PersistentVolume>(resources.volume, '', '')
-      .catch((error: unknown) => {
-        // A chart without `rbac.readNodes` does not allow this list.
-        if (!hasStatus(error, 403)) throw error;
-        return { items: [] };
-      });
+    const items = await readPersistentVolumes(this.#client);
     this.#listed = { atMs, items };
     return items;
   }

@@ -21,7 +21,12 @@ import { isPlanning } from '../../../core/lifecycle.ts';
 import type { MemberView } from '../../../core/observed.ts';
 import { haltReasonOf, isMoving } from '../../../core/state.ts';
 import type { ReconcileSettings } from '../../../core/step.ts';
-import { type ApiVerbs, hasStatus, nameOf } from '../../../kubernetes-client/kubernetes-client.ts';
+import {
+  type ApiVerbs,
+  hasStatus,
+  ignoring,
+  nameOf,
+} from '../../../kubernetes-client/kubernetes-client.ts';
 import { readPod } from '../../../kubernetes-client/read-objects.ts';
 import {
   matching,
@@ -132,28 +137,20 @@ class OldInstallation {
   /** Gives a confirmed takeover that has lost its status the saved record back. */
   async recall(cluster: EtcdCluster): Promise<EtcdCluster> {
     const { namespace } = cluster.metadata;
-    const adopt = cluster.spec.bootstrap?.adopt;
-    const record =
-      isPlanning(cluster) &&
-      adopt?.confirm &&
-      isName(adopt.statefulSetRef.name) &&
-      (await this.#safeguard(cluster, resources.secret));
+    const { confirm, statefulSetRef } = cluster.spec.bootstrap?.adopt ?? {};
+    const name = statefulSetRef?.name ?? '';
+    if (!isPlanning(cluster) || !confirm || !isName(name)) return cluster;
+    const record = await this.#safeguard(cluster, resources.secret);
     if (!record) return cluster;
     const [set, claims] = await Promise.all([
-      this.#client.get<V1StatefulSet>(resources.statefulSet, {
-        namespace,
-        name: adopt.statefulSetRef.name,
-      }),
+      this.#client.get<V1StatefulSet>(resources.statefulSet, { namespace, name }),
       this.#client.list(resources.volumeClaim, namespace, matching(clusterSelector(cluster))),
     ]);
     return withSavedRecord(cluster, record, set, claims.items.length > 0);
   }
 
   /** A foreign object of this name counts as absent, so the status reports the failed creation. */
-  async #safeguard(
-    cluster: EtcdCluster,
-    resource: Resource,
-  ): Promise<KubernetesObject | undefined> {
+  async #safeguard(cluster: EtcdCluster, resource: Resource) {
     const at = { namespace: cluster.metadata.namespace, name: ownNames(cluster).safeguard };
     const object = await this.#client.get(resource, at);
     return selects(clusterSelector(cluster), object?.metadata?.labels) ? object : undefined;
@@ -193,10 +190,8 @@ class OldInstallation {
     );
     const patch = { metadata: { annotations: { [annotationKeys.writesRevokedAt]: time } } };
     for (const object of [set, ...pods].filter((one) => one !== undefined)) {
-      await this.#write(cluster, { do: 'patch', object, patch }).catch((error: unknown) => {
-        // An object that is gone, or has a new version already, refuses the late write too.
-        if (!hasStatus(error, 404) && !hasStatus(error, 409)) throw error;
-      });
+      // An object that is gone, or has a new version already, refuses the late write too.
+      await this.#write(cluster, { do: 'patch', object, patch }).catch(ignoring(404, 409));
     }
     await this.read(cluster);
   }
@@ -287,10 +282,7 @@ class OldInstallation {
     this.#failures.set(what, { why, firstMs, lastMs });
   }
 
-  #write(
-    cluster: EtcdCluster,
-    action: Exclude<TakeoverChange, { do: 'compare' }>,
-  ): Promise<unknown> {
+  #write(cluster: EtcdCluster, action: Exclude<TakeoverChange, { do: 'compare' }>) {
     if (action.do === 'copy-secret')
       return this.#client.create(resources.secret, this.#copy(cluster, action));
     const { object } = action;

@@ -10,6 +10,7 @@ import type {
 import {
   type ApiVerbs,
   hasStatus,
+  ignoring,
   SECRET_READ_MS,
 } from '../../../kubernetes-client/kubernetes-client.ts';
 import { matching, resources } from '../../../kubernetes-client/resources.ts';
@@ -17,7 +18,7 @@ import type { TlsCredentials } from '../../../member-client/member-credentials.t
 import { belongsTo, clusterSelector } from '../../../resources/labels.ts';
 import { podHost } from '../../../resources/names.ts';
 import { serverSecretName, tlsFiles } from '../../../resources/tls-names.ts';
-import { secretNames } from '../secret-names.ts';
+import { secretNames, securedPorts } from '../secret-names.ts';
 
 const noUsers: UserCertificates = { wanted: [], warnings: [] };
 
@@ -77,10 +78,8 @@ export function observedSecret(
   name: string,
   secret: V1Secret,
 ): ObservedSecret {
-  const data = Object.entries(secret.data ?? {}).map(([key, text]) => [
-    key,
-    Buffer.from(text, 'base64').toString('utf8'),
-  ]);
+  const decoded = (text: string) => Buffer.from(text, 'base64').toString();
+  const data = Object.entries(secret.data ?? {}).map(([key, text]) => [key, decoded(text)]);
   return {
     name,
     uid: secret.metadata?.uid,
@@ -106,17 +105,10 @@ async function managedOf(
   reader: SecretReader,
   cluster: EtcdCluster,
 ): Promise<readonly KubernetesObject[] | undefined> {
-  const { tls } = cluster.spec;
-  const isManaged = [tls?.peer, tls?.client].some((one) => one?.source.kind === 'cert-manager');
-  if (!isManaged) return undefined;
+  if (!securedPorts(cluster).some(([, { source }]) => source.kind === 'cert-manager')) return;
   const { namespace } = cluster.metadata;
-  try {
-    const selector = matching(clusterSelector(cluster));
-    return (await reader.list(resources.certificate, namespace, selector)).items;
-  } catch (error) {
-    if (hasStatus(error, 404) || hasStatus(error, 403)) return undefined;
-    throw error;
-  }
+  const list = reader.list(resources.certificate, namespace, matching(clusterSelector(cluster)));
+  return (await list.catch(ignoring(403, 404)))?.items;
 }
 
 /**

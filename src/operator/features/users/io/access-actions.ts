@@ -4,6 +4,8 @@ import { methods } from '../../../../proto/generated/descriptors.ts';
 import type { AccessChange, Permission } from '../../../core/observed/users.ts';
 import type { MemberCalls } from '../../../member-client/member-client.ts';
 
+const { Auth } = methods;
+
 export type EtcdAccessChange = Exclude<AccessChange, { do: 'make-secret' }>;
 
 /** Errors which mean that the change is already in effect, and so count as success. */
@@ -47,38 +49,35 @@ async function carryOut(
 ): Promise<unknown> {
   switch (change.do) {
     case 'add-role':
-      return await client.change(methods.Auth.RoleAdd, { name: change.role });
+      return await client.change(Auth.RoleAdd, { name: change.role });
     case 'delete-role':
-      return await client.change(methods.Auth.RoleDelete, { role: change.role });
+      return await client.change(Auth.RoleDelete, { role: change.role });
     case 'grant-permission':
-      return await client.change(methods.Auth.RoleGrantPermission, {
+      return await client.change(Auth.RoleGrantPermission, {
         name: change.role,
         perm: { ...rangeOf(change.permission), permType: typeOf(change) },
       });
     case 'revoke-permission':
-      return await client.change(methods.Auth.RoleRevokePermission, {
+      return await client.change(Auth.RoleRevokePermission, {
         role: change.role,
         ...rangeOf(change.permission),
       });
     case 'add-user':
       return await addUser(change.user, password, client);
     case 'delete-user':
-      return await client.change(methods.Auth.UserDelete, { name: change.user });
+      return await client.change(Auth.UserDelete, { name: change.user });
     case 'set-password':
       return await setPassword(change.user, password ?? '', client);
     case 'grant-role': {
       const { user, role } = change;
-      return await client.change(methods.Auth.UserGrantRole, { user, role });
+      return await client.change(Auth.UserGrantRole, { user, role });
     }
     case 'revoke-role':
-      return await client.change(methods.Auth.UserRevokeRole, {
-        name: change.user,
-        role: change.role,
-      });
+      return await client.change(Auth.UserRevokeRole, { name: change.user, role: change.role });
     case 'enable':
-      return await client.change(methods.Auth.AuthEnable, {});
+      return await client.change(Auth.AuthEnable, {});
     case 'disable':
-      return await client.change(methods.Auth.AuthDisable, {});
+      return await client.change(Auth.AuthDisable, {});
   }
 }
 
@@ -87,13 +86,9 @@ async function addUser(
   password: string | undefined,
   client: MemberCalls,
 ): Promise<void> {
-  const request = {
-    name,
-    password: password ?? '',
-    options: { noPassword: password === undefined },
-  };
+  const options = { noPassword: password === undefined };
   try {
-    await client.change(methods.Auth.UserAdd, request);
+    await client.change(Auth.UserAdd, { name, password: password ?? '', options });
   } catch (error) {
     // An earlier attempt may have created the user, perhaps with an older password.
     if (!mentions(error, 'UserAlreadyExist')) throw error;
@@ -102,7 +97,7 @@ async function addUser(
 }
 
 async function setPassword(name: string, password: string, client: MemberCalls): Promise<void> {
-  await client.change(methods.Auth.UserChangePassword, { name, password });
+  await client.change(Auth.UserChangePassword, { name, password });
 }
 
 function rangeOf({ key, rangeEnd }: Permission) {

@@ -1,4 +1,3 @@
-import type { Clock } from '../../../../base/clock.ts';
 import { type Random, systemRandom } from '../../../../base/random.ts';
 import { messageOf } from '../../../../base/text/error-text.ts';
 import { mentions } from '../../../../proto/errors.ts';
@@ -9,12 +8,11 @@ import { accessFinalizer, type DeclaredStatus } from '../../../api/users/declare
 import type { AccessChange, DeclaredAccess, ObservedAccess } from '../../../core/observed/users.ts';
 import type { MemberView } from '../../../core/observed.ts';
 import type { Advice } from '../../../core/step.ts';
-import { type ApiVerbs, hasStatus } from '../../../kubernetes-client/kubernetes-client.ts';
+import { hasStatus, ignoring } from '../../../kubernetes-client/kubernetes-client.ts';
 import { PruneGuard } from '../../../kubernetes-client/prune-guard.ts';
 import { resources } from '../../../kubernetes-client/resources.ts';
 import type { ClientOf, MemberCalls } from '../../../member-client/member-client.ts';
 import { isAuthRefusal } from '../../../member-client/user-tokens.ts';
-import type { Platform } from '../../../platform.ts';
 import { contentHash } from '../../../resources/content-hash.ts';
 import { ownerReference } from '../../../resources/labels.ts';
 import { type ClientPorts, connectionsOf } from '../connection.ts';
@@ -26,16 +24,10 @@ import { checkedClusterId } from '../restored-password.ts';
 import { loginProblemOf, userCertificatesOf } from '../user-certificates.ts';
 import { changeAccess, type EtcdAccessChange } from './access-actions.ts';
 import type { AccessObserver } from './access-observer.ts';
-import { ConnectionSecrets } from './connection-secrets.ts';
+import { ConnectionSecrets, type SecretWriterOptions } from './connection-secrets.ts';
 import { readAuthStatus } from './read-access.ts';
 
-export type AccessWriter = ApiVerbs<'get' | 'create' | 'mergePatch'>;
-
-export type AccessReconcilerOptions = {
-  readonly client: AccessWriter;
-  readonly clock: Clock;
-  readonly events: Pick<Platform, 'record'>;
-  readonly assertMayAct: () => void;
+export type AccessReconcilerOptions = SecretWriterOptions & {
   readonly advice?: Advice;
   readonly random?: Random;
 };
@@ -241,12 +233,8 @@ export class AccessReconciler {
     const { finalizers, resourceVersion, uid } = declared.metadata;
     if (finalizers.includes(accessFinalizer) === isWanted) return;
     const others = finalizers.filter((one) => one !== accessFinalizer);
-    const metadata = {
-      uid,
-      resourceVersion,
-      finalizers: isWanted ? [...others, accessFinalizer] : others,
-    };
-    await this.#patch(declared, { metadata });
+    const wanted = isWanted ? [...others, accessFinalizer] : others;
+    await this.#patch(declared, { metadata: { uid, resourceVersion, finalizers: wanted } });
   }
 
   async #writeStatus(declared: Declared, status: DeclaredStatus): Promise<boolean> {
@@ -262,13 +250,8 @@ export class AccessReconciler {
     const { client, assertMayAct } = this.#options;
     const resource = kind === 'EtcdRole' ? resources.etcdRole : resources.etcdUser;
     assertMayAct();
-    try {
-      await client.mergePatch(resource, metadata, patch, subresource);
-      return true;
-    } catch (error) {
-      if (hasStatus(error, 404) || hasStatus(error, 409) || hasStatus(error, 422)) return false;
-      throw error;
-    }
+    const write = client.mergePatch(resource, metadata, patch, subresource);
+    return (await write.catch(ignoring(404, 409, 422))) !== undefined;
   }
 }
 
@@ -283,9 +266,9 @@ function usesAuth({ cluster, access }: ManagedCluster): boolean {
 
 /** Prefers the leader. Learners and members without a quorum cannot make changes. */
 function ableMember({ connections }: ManagedCluster): MemberCalls | undefined {
-  const able = connections.views.flatMap((view) =>
-    view.kind === 'reported' && view.report.memberList?.isConfirmed === true ? [view] : [],
-  );
+  const able = connections.views
+    .filter((view) => view.kind === 'reported')
+    .filter(({ report }) => report.memberList?.isConfirmed);
   const best = able.find(({ report }) => report.leader === report.memberId) ?? able[0];
   return best === undefined ? undefined : connections.clientOf(best.memberName);
 }

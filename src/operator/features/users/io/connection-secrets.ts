@@ -20,7 +20,7 @@ const RECHECK_MS = 60_000;
 /** The most Secrets that one pass looks at, all at once. Changed ones come first. */
 const SECRETS_MAX = 32;
 
-type Options = {
+export type SecretWriterOptions = {
   readonly client: ApiVerbs<'get' | 'create' | 'mergePatch'>;
   readonly clock: Clock;
   readonly events: Pick<Platform, 'record'>;
@@ -35,13 +35,13 @@ class ForeignSecretError extends Error {}
 
 /** Keeps the connection Secrets of one cluster's users. A failure stops no pass. */
 export class ConnectionSecrets {
-  readonly #options: Options;
+  readonly #options: SecretWriterOptions;
   /** By the UID of the EtcdUser. */
   readonly #checks = new Map<string, Check>();
   /** Whether the last round has left Secrets for the next one. */
   isBehind = false;
 
-  constructor(options: Options) {
+  constructor(options: SecretWriterOptions) {
     this.#options = options;
   }
 

@@ -9,9 +9,7 @@ import type { MemberCalls } from '../../../member-client/member-client.ts';
 /** Every pass compares a user's roles and a role's permissions with the declared ones. */
 const GRANTS_MAX = 10_000;
 
-export async function readAuthStatus(
-  client: MemberCalls,
-): Promise<{ readonly isEnabled: boolean; readonly revision: number }> {
+export async function readAuthStatus(client: MemberCalls) {
   const status = await client.read(methods.Auth.AuthStatus, {});
   return { isEnabled: status.enabled, revision: Number(status.authRevision) };
 }
@@ -21,7 +19,7 @@ export async function readUser(
   client: MemberCalls,
   name: string,
 ): Promise<readonly string[] | undefined> {
-  const user = await unlessMissing('UserNotFound', client.read(methods.Auth.UserGet, { name }));
+  const user = await client.read(methods.Auth.UserGet, { name }).catch(ignoring('UserNotFound'));
   return user && bounded(user.roles);
 }
 
@@ -29,7 +27,7 @@ export async function readRole(
   client: MemberCalls,
   role: string,
 ): Promise<readonly Permission[] | undefined> {
-  const found = await unlessMissing('RoleNotFound', client.read(methods.Auth.RoleGet, { role }));
+  const found = await client.read(methods.Auth.RoleGet, { role }).catch(ignoring('RoleNotFound'));
   if (found === undefined) return undefined;
   return bounded(found.perm).map(({ key, rangeEnd, permType }) => ({
     key: Buffer.from(key).toString('latin1'),
@@ -48,14 +46,8 @@ function accessOf(type: Permission_Type): Permission['access'] {
   return type === Permission_Type.WRITE ? 'Write' : 'ReadWrite';
 }
 
-async function unlessMissing<T>(
-  missing: EtcdErrorName,
-  answer: Promise<T>,
-): Promise<T | undefined> {
-  try {
-    return await answer;
-  } catch (error) {
-    if (mentions(error, missing)) return undefined;
-    throw error;
-  }
+function ignoring(missing: EtcdErrorName) {
+  return (error: unknown): undefined => {
+    if (!mentions(error, missing)) throw error;
+  };
 }
