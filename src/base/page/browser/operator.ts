@@ -39,7 +39,7 @@ poll<OperatorState>('page.json', (polled) => {
 
 function verdictOf({ state, clusters: all, moreClusters }: OperatorState): Verdict {
   if (state === 'waits') {
-    return { tone: 'well', title: 'Ready to take over', detail: 'Another replica is active.' };
+    return { tone: 'well', title: 'Ready to take over', detail: 'Another pod is active.' };
   }
   if (state === 'starts') {
     return { tone: 'look', title: 'Starting', detail: 'It is loading objects from Kubernetes.' };
