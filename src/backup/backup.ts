@@ -11,6 +11,7 @@ import { processOutput } from '../ctl/terminal/output.ts';
 import { giveUp } from './give-up.ts';
 import { exportKeys } from './keys/export.ts';
 import { importKeys } from './keys/import.ts';
+import { rewind } from './keys/rewind.ts';
 import { list } from './list.ts';
 import { prune } from './prune.ts';
 import { restore } from './restore/restore.ts';
@@ -34,6 +35,7 @@ const root: Command = {
     successor,
     exportKeys,
     importKeys,
+    rewind,
     { name: 'options', about: 'Prints the flags that every command takes', ...options },
   ],
 };

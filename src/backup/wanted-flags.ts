@@ -27,9 +27,12 @@ export const wantedFlags: readonly Flag[] = [
   },
 ];
 
-export function wantedOf(flags: FlagValues, name: string | undefined): Wanted {
+export function wantedOf(
+  flags: FlagValues,
+  name: string | undefined,
+  usersFrom = flags.text('users-from') || undefined,
+): Wanted {
   const history = givenHistory(flags, 'history');
-  const usersFrom = flags.text('users-from') || undefined;
   return {
     point: pointOf(flags, name),
     name,

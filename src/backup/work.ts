@@ -28,10 +28,10 @@ export type Work = {
 };
 
 /** Checks the keys, then runs `run` until it ends or a signal stops it. */
-export async function doWork(
+export async function doWork<S extends Store | undefined>(
   call: Call,
-  store: Store,
-  run: (work: Work) => Promise<void>,
+  store: S,
+  run: (work: Omit<Work, 'store'> & { readonly store: S }) => Promise<void>,
 ): Promise<void> {
   const { output } = call.session;
   await removeAbandonedScratch();

@@ -14,6 +14,8 @@ type Chunks = AsyncIterable<Uint8Array>;
 export interface Encryption {
   /** The public keys to write to. Empty: files are written in the default format. */
   readonly recipients: readonly string[];
+  /** The public keys of the given identities. */
+  readonly ownRecipients: readonly string[];
   /** Whether one of the given identities opens a file that was written to these recipients. */
   canOpen(recipients: readonly string[]): boolean;
   /** Throws, naming `what` and the keys that would open it, unless `canOpen`. */
@@ -47,6 +49,7 @@ export function encryptionWith(
     wanted.length === 0 || identities.some(({ recipient }) => wanted.includes(recipient));
   return {
     recipients,
+    ownRecipients: identities.map(({ recipient }) => recipient),
     canOpen,
     assertCanOpen(wanted, what) {
       if (canOpen(wanted)) return;

@@ -48,6 +48,13 @@ export async function locationOf({ args, flags, session }: Call): Promise<Locati
   return { store: new FolderStore(folder), name };
 }
 
+/** The backup that `--backup` names, by its name or by one of its files. */
+export function backupNameIn(text: string): string {
+  const { name } = split(text.trim());
+  if (name !== undefined) return name;
+  throw badArguments(`--backup ${text || '""'} is not a backup's name, as "list" shows them`);
+}
+
 function refuseOtherUrls(text: string): void {
   refuseMistypedUrl(text, 'folder');
   const scheme = /^(\w[\w+.-]+):\//.exec(text)?.[1];

@@ -44,7 +44,7 @@ export class ChosenKeys {
       this.#taken += 1;
       yield { ...one, key };
     }
-    const overlaps = this.#isCovered || startsWith(this.#exported, this.#from);
+    const overlaps = this.isCovered || startsWith(this.#exported, this.#from);
     if (this.#taken === 0 && !overlaps) {
       const has = `the file has the keys of ${quoted(this.#exported)}`;
       throw new Error(`${has}, none of ${quoted(this.#from)}: --to-prefix gives them a new prefix`);
@@ -70,14 +70,15 @@ export class ChosenKeys {
     throw new Error(`${would}, but ${why}: nothing was imported or deleted`);
   }
 
-  get #isCovered(): boolean {
+  /** Whether the export was made of the whole prefix. */
+  get isCovered(): boolean {
     return startsWith(this.#from, this.#exported);
   }
 
   #whyNotCovered(): string | undefined {
     // An empty --to-prefix is the whole cluster, and often a variable that was not set.
     const isWidened = this.to.length === 0 && this.#from.length > 0;
-    if (!this.#isCovered) return `the file covers only ${quoted(this.#exported)}`;
+    if (!this.isCovered) return `the file covers only ${quoted(this.#exported)}`;
     if (isWidened) return `the file's keys come only from ${quoted(this.#from)}`;
     // Without its last slash, a prefix also takes in the neighbours whose names begin alike.
     if (this.#from.at(-1) === slash && this.to.at(-1) !== slash) {

@@ -6,6 +6,7 @@ import { dirname } from 'node:path';
 import type { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout } from 'node:timers/promises';
+import { badArguments } from '../../ctl/failure.ts';
 import type { Output } from '../../ctl/terminal/output.ts';
 import { isEncrypted } from '../../etcd/db/database.ts';
 import { nodeDisk } from '../../etcd/storage/file-system/node-disk.ts';
@@ -74,6 +75,12 @@ export async function refuseEncryptedPlace(path: string | CloudFile): Promise<vo
   if (endsEncrypted(await store.list().catch(() => []))) {
     throw new KeyMissing(`the latest backup in ${store.location} is encrypted`);
   }
+}
+
+/** For an export without a key. */
+export function refusePlainAge(name: string): void {
+  if (!name.endsWith('.age')) return;
+  throw badArguments(`${name} would not be encrypted: give --encrypt-to or --recipients-file`);
 }
 
 function replaced(path: string): ExportOutput {

@@ -67,7 +67,7 @@ test('a file that changes between two passes is refused', async () => {
   fs.writeFileSync(path, 'one');
   const { read, close } = await input(path);
   fs.appendFileSync(path, 'two');
-  await assert.rejects(buffer(read()), /changed during the import/);
+  await assert.rejects(buffer(read()), /changed while it was read/);
   await close();
 });
 

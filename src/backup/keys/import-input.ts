@@ -13,6 +13,8 @@ export type ImportInput = {
   /** The plain content, from its start. */
   readonly read: () => AsyncIterable<Uint8Array>;
   readonly close: () => Promise<void>;
+  /** Public keys whose owners can read the source, if that is encrypted. */
+  readonly recipients?: readonly string[];
 };
 
 const chunkBytes = 64 * 1024;
@@ -36,10 +38,11 @@ export async function importInput(
     const start = await startOf(read());
     for (const [magic, form, program] of packed) {
       if (!start.startsWith(magic)) continue;
-      throw new Error(`${what} is ${form}: pipe it through "${program}" into "import -"`);
+      throw new Error(`${what} is ${form}: pipe it through "${program}", and give - as the file`);
     }
-    const isEncrypted = start.startsWith('age-encryption.org/');
-    return { read: isEncrypted ? () => encryption.decrypt(read(), what) : read, close };
+    if (!start.startsWith('age-encryption.org/')) return { read, close };
+    const recipients = encryption.ownRecipients;
+    return { read: () => encryption.decrypt(read(), what), close, recipients };
   } catch (error) {
     await close();
     throw error;
@@ -47,9 +50,7 @@ export async function importInput(
 }
 
 async function openPath(path: string | CloudFile, stop: AbortSignal): Promise<ImportInput> {
-  if (typeof path !== 'string') {
-    return await copyOf(Readable.from(path.store.read(path.name), { objectMode: false }), stop);
-  }
+  if (typeof path !== 'string') return await privateCopy(path.store.read(path.name), stop);
   if (path === '-' || path === '/dev/stdin') return await copyOf(process.stdin, stop);
   const found = await stat(path);
   if (found.isFIFO()) {
@@ -67,12 +68,20 @@ async function openPath(path: string | CloudFile, stop: AbortSignal): Promise<Im
     for await (const chunk of chunksOf(file)) {
       const { size, mtimeMs } = await file.stat();
       if (size !== before.size || mtimeMs !== before.mtimeMs) {
-        throw new Error(`${path} changed during the import: import it again`);
+        throw new Error(`${path} changed while it was read: repeat the command`);
       }
       yield chunk;
     }
   };
   return { read, close: () => file.close() };
+}
+
+/** Keeps the chunks below TMPDIR, so that they can be read more than once. */
+export function privateCopy(
+  chunks: AsyncIterable<Uint8Array>,
+  stop: AbortSignal,
+): Promise<ImportInput> {
+  return copyOf(Readable.from(chunks, { objectMode: false }), stop);
 }
 
 /** The copy has no name and a key that only this process knows, so a kill leaves no plain text. */

@@ -9,6 +9,7 @@ import { runUntilStopped } from '../run-until-stopped.ts';
 import { ChosenKeys } from './chosen-keys.ts';
 import { type ImportInput, importInput } from './import-input.ts';
 import { ImportedKeys } from './imported-keys.ts';
+import { operationsMaxFlag, operationsMaxOf } from './key-batches.ts';
 import { type KeyToImport, readKeys } from './keys-file.ts';
 import { pathArgument } from './path-argument.ts';
 
@@ -22,7 +23,9 @@ export const importKeys: Command = {
 
 A key that has another value there is not touched without --overwrite: nothing is imported then.
 A key that had a lease gets a new one with the same TTL. If the file lacks that TTL, the key is left
-out, unless --lease-ttl gives one. An encrypted export needs --identity-file.`,
+out, unless --lease-ttl gives one. An encrypted export needs --identity-file.
+
+For keys that clients watch, "restore --key-prefix" moves them and "rewind" takes them back.`,
   flags: [
     { name: 'prefix', type: 'text', about: 'Import only keys with this prefix' },
     { name: 'to-prefix', type: 'text', about: 'Replace the prefix with this one' },
@@ -38,12 +41,7 @@ out, unless --lease-ttl gives one. An encrypted export needs --identity-file.`,
     },
     { name: 'lease-ttl', type: 'duration', about: 'TTL for the leases of which the file has none' },
     { name: 'dry-run', type: 'bool', about: 'Only count what would be done' },
-    {
-      name: 'max-txn-ops',
-      type: 'integer',
-      initial: '128',
-      about: 'Maximum number of changes per transaction',
-    },
+    operationsMaxFlag,
     ...identityFlags,
     ...cloudFlags,
   ],
@@ -52,7 +50,7 @@ out, unless --lease-ttl gives one. An encrypted export needs --identity-file.`,
 
 async function runImport(call: Call): Promise<void> {
   const path = await pathArgument(call, 'input');
-  if (call.flags.number('max-txn-ops') < 1) throw badArguments('--max-txn-ops must be at least 1');
+  const operationsMax = operationsMaxOf(call.flags);
   if (call.flags.isGiven('lease-ttl') && call.flags.number('lease-ttl') < 1_000) {
     throw badArguments('--lease-ttl must be at least one second');
   }
@@ -60,7 +58,7 @@ async function runImport(call: Call): Promise<void> {
   await runUntilStopped(async (stop, progress) => {
     const input = await importInput(path, encryption, stop);
     try {
-      await importFrom(input, call, stop, progress);
+      await importFrom(input, call, { operationsMax, stop }, progress);
     } finally {
       await input.close();
     }
@@ -71,7 +69,7 @@ async function runImport(call: Call): Promise<void> {
 async function importFrom(
   input: ImportInput,
   { flags, session }: Call,
-  stop: AbortSignal,
+  { operationsMax, stop }: { readonly operationsMax: number; readonly stop: AbortSignal },
   progress: Progress,
 ): Promise<void> {
   const { header } = await readKeys(input.read());
@@ -87,7 +85,6 @@ async function importFrom(
       progress.advance(1);
     }
   };
-  const operationsMax = flags.number('max-txn-ops');
   const leaseTtlSeconds = Math.ceil(flags.number('lease-ttl') / 1_000);
   const settings = { operationsMax, leaseTtlSeconds, stop };
   const imported = new ImportedKeys(await session.connect(), settings);
@@ -104,6 +101,9 @@ async function importFrom(
     );
   }
   chosen.assertMayDelete(others);
+  if (created + changed > 0 && imported.revision < header.revision) {
+    session.output.complaint(lowerRevisionWarning(imported.revision, header.revision));
+  }
   const counts = `${created} new, ${changed} with another value, ${same} the same`;
   if (flags.isOn('dry-run')) {
     const deleted = flags.isOn('delete-others') ? `, ${plural(others, 'other')} to delete` : '';
@@ -130,4 +130,11 @@ async function importFrom(
     );
     session.output.complaint(`${which} unless a client takes over`);
   }
+}
+
+function lowerRevisionWarning(own: number, exported: number): string {
+  return `Warning: the cluster's revision ${own} is below the export's ${exported}. Watches that \
+resume from the old cluster's revision will stay silent, so restart every client of these keys.
+To move keys that clients watch, use "etcd-ts backup restore --key-prefix", which raises the \
+revision. To take keys back to an earlier state, use "etcd-ts backup rewind".`;
 }

@@ -4,14 +4,10 @@ import { hasEtcdError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import { KeyTable } from '../../etcd/db/inspect/key-table.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
-import {
-  type CompareInit,
-  Compare_CompareResult as result,
-  Compare_CompareTarget as target,
-} from '../../proto/generated/etcdserverpb.ts';
 import type { KeyValue } from '../../proto/generated/mvccpb.ts';
-import { pagesOf } from './export.ts';
+import { batchesOf, readBatch, writeIfUnchanged } from './key-batches.ts';
 import { type ExportedLease, NewLeases } from './key-leases.ts';
+import { pagesOf } from './key-pages.ts';
 import type { KeyToImport } from './keys-file.ts';
 
 export type Comparison = {
@@ -40,8 +36,6 @@ type ImportSettings = {
   readonly stop: AbortSignal;
 };
 
-/** Stays below etcd's request limit of 1.5 MiB. */
-const batchBytesMax = 1024 * 1024;
 const callMs = 60_000;
 /** Bounds the attempts for a batch whose keys other clients keep changing. */
 const attemptsMax = 10;
@@ -50,6 +44,8 @@ const placeholder = { main: 1, sub: 0 };
 
 /** Compares the keys of a file with those of a cluster, and writes them. */
 export class ImportedKeys {
+  /** The cluster's, at the latest read. */
+  revision = 0;
   readonly #connection: Connection;
   readonly #operationsMax: number;
   readonly #leaseTtlSeconds: number;
@@ -68,7 +64,7 @@ export class ImportedKeys {
   async compare(keys: AsyncIterable<KeyToImport>): Promise<Comparison> {
     const sum = { created: 0, changed: 0, same: 0, leased: 0, leftOut: 0 };
     const comparison: Comparison = { ...sum, firstChanged: emptyBytes, firstLeftOut: emptyBytes };
-    for await (const batch of this.#batches(keys)) {
+    for await (const batch of batchesOf(keys, this.#operationsMax)) {
       for (const found of await this.#find(batch)) {
         const { wanted } = found;
         if (this.#known.isNewest(wanted.key, placeholder)) {
@@ -82,7 +78,8 @@ export class ImportedKeys {
   }
 
   async write(keys: AsyncIterable<KeyToImport>, overwrites: boolean): Promise<void> {
-    for await (const batch of this.#batches(keys)) await this.#writeBatch(batch, overwrites);
+    for await (const batch of batchesOf(keys, this.#operationsMax))
+      await this.#writeBatch(batch, overwrites);
   }
 
   /** Counts the cluster's keys under the prefix that the file does not have. */
@@ -112,31 +109,12 @@ export class ImportedKeys {
     }
   }
 
-  async *#batches(keys: AsyncIterable<KeyToImport>): AsyncGenerator<readonly KeyToImport[]> {
-    let batch: KeyToImport[] = [];
-    let bytes = 0;
-    for await (const one of keys) {
-      const more = one.key.length + one.value.length;
-      if (batch.length === this.#operationsMax || (bytes + more > batchBytesMax && bytes > 0)) {
-        yield batch;
-        [batch, bytes] = [[], 0];
-      }
-      batch.push(one);
-      bytes += more;
-    }
-    if (batch.length > 0) yield batch;
-  }
-
   async #find(batch: readonly KeyToImport[]): Promise<readonly Found[]> {
     this.#stop.throwIfAborted();
-    const success = batch.map(({ key }) => ({ requestRange: { key } }));
-    const { responses } = await this.#connection.call(
-      methods.KV.Txn,
-      { success },
-      Date.now() + callMs,
-    );
+    const { entries, revision } = await readBatch(this.#connection, batch);
+    this.revision = revision;
     return batch.map((wanted, i) => {
-      const current = responses[i]?.responseRange?.kvs[0];
+      const current = entries[i];
       const lease = current?.lease ? undefined : wanted.lease;
       const newLease = lease && { ...lease, ttlSeconds: lease.ttlSeconds || this.#leaseTtlSeconds };
       return { wanted, current, newLease };
@@ -150,20 +128,14 @@ export class ImportedKeys {
       const changed = found.find(({ current }) => current !== undefined);
       if (changed !== undefined && !overwrites) throw changedMeanwhile(changed.wanted.key);
       if (found.length === 0) return;
-      const compare = found.map(({ wanted, current }): CompareInit => {
-        const modRevision = current?.modRevision ?? 0;
-        return { key: wanted.key, target: target.MOD, result: result.EQUAL, modRevision };
-      });
       const leases = found.flatMap(({ newLease }) => newLease ?? []);
       await this.#leases.grant(leases);
-      const success = found.map(({ wanted, current, newLease }) => {
+      const writes = found.map(({ wanted, current, newLease }) => {
         const lease = newLease ? this.#leases.idOf(newLease) : wanted.lease && current?.lease;
-        return { requestPut: { key: wanted.key, value: wanted.value, lease: lease ?? 0n } };
+        return { ...wanted, lease: lease ?? 0n, modRevision: current?.modRevision ?? 0 };
       });
       try {
-        const deadline = Date.now() + callMs;
-        const answer = await this.#connection.call(methods.KV.Txn, { compare, success }, deadline);
-        if (answer.succeeded) return;
+        if ((await writeIfUnchanged(this.#connection, writes)) !== undefined) return;
       } catch (error) {
         // The lease of an earlier batch has expired during a long import.
         if (!hasEtcdError(error, 'LeaseNotFound') || attempt === attemptsMax) throw error;

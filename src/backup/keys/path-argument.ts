@@ -6,10 +6,14 @@ import type { Store } from '../destination/store.ts';
 
 export type CloudFile = { readonly store: Store; readonly name: string };
 
-/** The only argument of `export` and `import`: a local path, `-`, or an object in a cloud. */
+/**
+ * The only argument of `export` and `import`: a local path, `-`, or an object in a cloud. With
+ * `hasDestination`, the flags of a cloud may be meant for that.
+ */
 export async function pathArgument(
   { args, flags, session }: Call,
   side: 'input' | 'output',
+  hasDestination = false,
 ): Promise<string | CloudFile> {
   const [path = '', ...more] = args;
   if (path === '' || more.length > 0) throw badArguments(`give one file, or - for the ${side}`);
@@ -24,7 +28,7 @@ export async function pathArgument(
   if (/^[a-z][a-z\d+.-]+:\//i.test(path)) {
     throw badArguments(`${path} is not a local file: use a pipe, with - for the ${side}`);
   }
-  refuseOtherFlags(flags, `${path} is local`);
+  if (!hasDestination) refuseOtherFlags(flags, `${path} is local`);
   return path;
 }
 

@@ -7,7 +7,7 @@ import type { MemberProcess } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import type { CommandResult } from '../../support/processes/process-cluster.ts';
 import { DbWorld } from '../../support/storage/db-fixture.ts';
-import { txn } from './streamed-writes.ts';
+import { grant, txn } from './streamed-writes.ts';
 
 const skip = missingPeers('etcdctl');
 
@@ -181,4 +181,28 @@ test('a key that had a lease gets one that expires, or is left out', { skip }, a
   assert.deepEqual(await keysBelow(client, '/c/'), { 3: 'x', 5: '' });
   await backup('import', '--to-prefix=/c/', '--lease-ttl=1h', file);
   assert.deepEqual([await ttlOf('/c/1'), await ttlOf('/c/4')], ['3600', '3600']);
+});
+
+test('a key that is left alone keeps its lease, and is not counted', { skip }, async (t) => {
+  const { client, file, backup } = await start(t);
+  const lease = await grant(client, 600);
+  const leased = (key: string) => ({ requestPut: { ...putOf(key, 'x').requestPut, lease } });
+  await txn(client, [leased('/a/1'), leased('/a/2')]);
+  await backup('export', '--prefix=/a/', file);
+  assert.equal((await backup('import', '--overwrite', file)).stderr, '');
+  await txn(client, [{ requestDeleteRange: { key: Buffer.from('/a/2') } }]);
+  assert.match((await backup('import', file)).stderr, /^1 key has a new lease/);
+  assert.equal((await client.range({ key: Buffer.from('/a/1') })).kvs[0]?.lease, lease);
+});
+
+test('an import into a cluster with a lower revision says so before it writes', async (t) => {
+  const [source, target] = [await start(t), await start(t)];
+  for (let i = 0; i < 3; i += 1) await source.client.put('/a/1', `${i}`);
+  await source.backup('export', '--prefix=/a/', source.file);
+  const warning =
+    /revision 1 is below the export's 4.*stay silent.*restore --key-prefix.*backup rewind/s;
+  assert.match((await target.backup('import', '--dry-run', source.file)).stderr, warning);
+  assert.match((await target.backup('import', source.file)).stderr, warning);
+  for (let i = 0; i < 2; i += 1) await target.client.put('/a/1', 'other');
+  assert.equal((await target.backup('import', '--overwrite', source.file)).stderr, '');
 });

@@ -126,6 +126,7 @@ export function keys(world: World, recipients: readonly string[], isReader: bool
   };
   return {
     recipients,
+    ownRecipients: isReader ? recipients : [],
     assertCanOpen,
     canOpen: (wanted) => isReader || wanted.length === 0,
     async *encrypt(chunks) {

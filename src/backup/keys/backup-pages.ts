@@ -1,0 +1,155 @@
+/** The keys under a prefix at a point in the backups, joined from a snapshot and its changes. */
+import { readSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
+import { latin1Text } from '../../base/bytes.ts';
+import type { Flag } from '../../command-line/flag-values.ts';
+import { badArguments } from '../../ctl/failure.ts';
+import type { Call } from '../../ctl/session/command.ts';
+import { withBbolt } from '../../etcd/bootstrap/conversion/with-bbolt.ts';
+import type { LaterHistory } from '../../etcd/db/restore/later-history.ts';
+import { findPrefixKeys } from '../../etcd/db/restore/prefix-keys.ts';
+import { RestoredBuckets } from '../../etcd/db/restore/restore.ts';
+import { decodeLease } from '../../proto/generated/leasepb.ts';
+import { decodeKeyValue, type KeyValue } from '../../proto/generated/mvccpb.ts';
+import { snapshotFile } from '../destination/backups.ts';
+import { backupNameIn, locationOf } from '../destination/location.ts';
+import type { Store } from '../destination/store.ts';
+import { readCatalog } from '../history/catalog.ts';
+import type { Wanted } from '../history/select.ts';
+import { type Chosen, restoreWanted } from '../restore/restore.ts';
+import { wantedFlags, wantedOf } from '../wanted-flags.ts';
+import type { Work } from '../work.ts';
+import { type KeyPage, pageBytes } from './key-pages.ts';
+
+const selectors: readonly Flag[] = [
+  { name: 'backup', type: 'text', about: 'Name of one backup in --from, as "list" shows it' },
+  ...wantedFlags
+    .filter(({ name }) => name !== 'users-from')
+    .map((flag) => ({ ...flag, about: `${flag.about}`.replace(/^Restore( to)?/, 'Take') })),
+];
+
+export const fromFlags: readonly Flag[] = [
+  { name: 'from', type: 'text', about: 'Read the keys from the backups in this destination' },
+  ...selectors,
+];
+
+export type BackupPoint = { readonly store: Store; readonly wanted: Wanted };
+
+/** Undefined without `--from`. Then it refuses every selector but `ownFlag`. */
+export async function backupPointOf(call: Call, ownFlag = ''): Promise<BackupPoint | undefined> {
+  const { flags } = call;
+  if (!flags.isGiven('from')) {
+    const stray = selectors.find(({ name }) => name !== ownFlag && flags.isGiven(name));
+    if (stray !== undefined) throw badArguments(`--${stray.name} needs --from`);
+    return undefined;
+  }
+  const { store, name } = await locationOf({ ...call, args: [flags.text('from')] });
+  const given = flags.isGiven('backup') ? backupNameIn(flags.text('backup')) : undefined;
+  if (given !== undefined && name !== undefined) {
+    throw badArguments('--from names a backup already: leave out --backup');
+  }
+  // No user is exported. The stream's records would name other tenants' users in warnings.
+  return { store, wanted: wantedOf(flags, given ?? name, 'snapshot') };
+}
+
+export type BackupPages = {
+  /** Can be read once. */
+  readonly pages: AsyncIterable<KeyPage>;
+  /** The public keys that the backup and its changes are encrypted to. */
+  readonly recipients: readonly string[];
+};
+
+/** All damage is found before this returns, so the pages never come from two attempts. */
+export async function backupPages(
+  work: Work,
+  wanted: Wanted,
+  prefix: Uint8Array,
+): Promise<BackupPages> {
+  // A restore's remarks are about its data directory and its users.
+  const { choice, plan, made } = await restoreWanted(
+    { ...work, say: () => {} },
+    await readCatalog(work.store),
+    wanted,
+    (path, history, chosen) => spool(work, prefix, { path, history, chosen }),
+  );
+  for (const warning of choice.warnings) work.say(`Warning: ${warning}`);
+  const { backup, files, toRevision } = plan;
+  const named = `${work.store.location}${snapshotFile(backup)}, saved at ${backup.metadata.savedAt}`;
+  work.say(`read ${named}${toRevision ? `, with the changes to revision ${toRevision}` : ''}`);
+  const header = { clusterId: choice.history.clusterId, revision: made.revision, prefix };
+  // The newest file has the keys that are in use.
+  const newest = [backup.metadata, ...files].findLast((one) => one.recipients?.length);
+  return { pages: spooledPages(made, header), recipients: newest?.recipients ?? [] };
+}
+
+/** The live keys' records in the order of their revisions. The open file outlasts its name. */
+type Spool = {
+  readonly file: FileHandle;
+  /** Where each key's record is, by the key in Latin-1. */
+  readonly places: ReadonlyMap<string, readonly [position: number, bytes: number]>;
+  readonly ttls: ReadonlyMap<bigint, number>;
+  readonly revision: number;
+};
+
+type Fetched = {
+  readonly path: string;
+  readonly history: LaterHistory | undefined;
+  readonly chosen: Chosen;
+};
+
+async function spool(work: Work, prefix: Uint8Array, fetched: Fetched): Promise<Spool> {
+  const { path, history, chosen } = fetched;
+  const { revision, history: source } = chosen.choice;
+  return await withBbolt(path, async (snapshot) => {
+    const keys = findPrefixKeys(snapshot, history, prefix);
+    const moved = { keys, fromClusterId: source.clusterId };
+    const from = { historyId: source.id, revision, history, moved };
+    const restored = new RestoredBuckets(snapshot, { bump: 0, from });
+    const places = new Map<string, readonly [number, number]>();
+    work.progress.begin('reading the keys', keys.count, 'entries');
+    const records = async function* (): AsyncGenerator<Uint8Array> {
+      let [slice, sliceStart, position] = [[] as Uint8Array[], 0, 0];
+      for (const [, record] of restored.entries('key')) {
+        places.set(latin1Text(decodeKeyValue(record).key), [position, record.length]);
+        slice.push(Buffer.from(record));
+        position += record.length;
+        work.progress.advance(1);
+        if (position - sliceStart < pageBytes) continue;
+        yield Buffer.concat(slice);
+        [slice, sliceStart] = [[], position];
+        work.stop.throwIfAborted();
+      }
+      yield Buffer.concat(slice);
+    };
+    const kept = await work.scratch.keep(records());
+    const ttls = new Map(history?.leaseTtls);
+    for (const [, record] of snapshot.entries('lease')) {
+      const { ID, TTL } = decodeLease(record);
+      ttls.set(ID, TTL);
+    }
+    return { file: await open(kept), places, ttls, revision: restored.latest };
+  });
+}
+
+/** In the order of the keys, as a cluster lists them. */
+async function* spooledPages(
+  { file, places, ttls }: Spool,
+  header: KeyPage['header'],
+): AsyncGenerator<KeyPage> {
+  try {
+    let [kvs, size] = [[] as KeyValue[], 0];
+    for (const [, [position, bytes]] of [...places].sort(([a], [b]) => (a < b ? -1 : 1))) {
+      if (size >= pageBytes) {
+        yield { header, kvs, ttls };
+        [kvs, size] = [[], 0];
+      }
+      const record = Buffer.alloc(bytes);
+      readSync(file.fd, record, 0, bytes, position);
+      kvs.push(decodeKeyValue(record));
+      size += bytes;
+    }
+    yield { header, kvs, ttls };
+  } finally {
+    await file.close();
+  }
+}

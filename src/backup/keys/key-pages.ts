@@ -1,0 +1,77 @@
+/** The keys under a prefix at one revision, page by page, and the lines that an export has for them. */
+import { afterKey, prefixEnd } from '../../base/bytes.ts';
+import type { Connection } from '../../client/connection.ts';
+import { methods } from '../../proto/generated/descriptors.ts';
+import type { RangeResponse } from '../../proto/generated/etcdserverpb.ts';
+import type { KeyValue } from '../../proto/generated/mvccpb.ts';
+import { formatId } from '../../proto/ids.ts';
+import { grantedTtls } from './key-leases.ts';
+import { endLine, headerLine, type KeysHeader, recordLine } from './keys-file.ts';
+
+/** A source of pages yields at least one, and all with the same header. */
+export type KeyPage = {
+  readonly header: KeysHeader;
+  readonly kvs: readonly KeyValue[];
+  /** In seconds, by lease. */
+  readonly ttls: ReadonlyMap<bigint, number>;
+};
+
+const pageMs = 60_000;
+export const pageBytes = 4 * 1024 * 1024;
+const pageKeysFirst = 100;
+const pageKeysMax = 10_000;
+
+/** Reads the keys at one revision (0: current) in pages of a few megabytes; yields at least one. */
+export async function* pagesOf(
+  connection: Connection,
+  prefix: Uint8Array,
+  wantedRevision: number,
+  { keysOnly = false } = {},
+): AsyncGenerator<RangeResponse> {
+  const rangeEnd = prefixEnd(prefix);
+  let key = prefix.length === 0 ? Buffer.of(0) : prefix;
+  let [revision, limit] = [wantedRevision, pageKeysFirst];
+  for (;;) {
+    const request = { key, rangeEnd, revision, limit, keysOnly };
+    const page = await connection.call(methods.KV.Range, request, Date.now() + pageMs);
+    yield page;
+    revision ||= page.header?.revision ?? 0;
+    const last = page.kvs.at(-1);
+    if (!page.more || last === undefined) return;
+    key = afterKey(last.key);
+    const bytes = page.kvs.reduce((sum, kv) => sum + kv.key.length + kv.value.length, 1);
+    const fitting = Math.floor((pageBytes * page.kvs.length) / bytes);
+    limit = Math.min(pageKeysMax, 4 * limit, Math.max(1, fitting));
+  }
+}
+
+/** The keys of a running cluster, at one revision (0: current). */
+export async function* livePages(
+  connection: Connection,
+  prefix: Uint8Array,
+  revision: number,
+): AsyncGenerator<KeyPage> {
+  let header: KeysHeader | undefined;
+  for await (const page of pagesOf(connection, prefix, revision)) {
+    const clusterId = formatId(page.header?.clusterId ?? 0n);
+    header ??= { clusterId, revision: revision || (page.header?.revision ?? 0), prefix };
+    const leases = page.kvs.map(({ lease }) => lease).filter((lease) => lease !== 0n);
+    yield { header, kvs: page.kvs, ttls: await grantedTtls(connection, leases) };
+  }
+}
+
+/** A whole export. `seen` gets each page before its lines, and may throw to end the export. */
+export async function* exportLines(
+  pages: AsyncIterable<KeyPage>,
+  seen: (page: KeyPage) => void,
+): AsyncGenerator<Uint8Array> {
+  let keys = 0;
+  for await (const page of pages) {
+    seen(page);
+    const head = keys === 0 ? headerLine(page.header) : '';
+    const lines = page.kvs.map((kv) => recordLine(kv, page.ttls.get(kv.lease)));
+    yield Buffer.from(head + lines.join(''));
+    keys += page.kvs.length;
+  }
+  yield Buffer.from(endLine(keys));
+}

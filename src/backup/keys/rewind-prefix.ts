@@ -1,0 +1,217 @@
+/**
+ * Gives the keys under a prefix their old values, as new revisions. `etcd-ts backup rewind` and the
+ * kubectl plugin both call `rewindPrefix`.
+ */
+import { systemClock } from '../../base/clock.ts';
+import { quoted } from '../../base/text/go-text.ts';
+import { inShell } from '../../base/text/in-shell.ts';
+import { plural } from '../../base/text/plural.ts';
+import { CallError } from '../../client/call-error.ts';
+import type { Connection } from '../../client/connection.ts';
+import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
+import { Code } from '../../proto/errors.ts';
+import { ChosenKeys } from './chosen-keys.ts';
+import type { ImportInput } from './import-input.ts';
+import { batchesOf, operationsMaxDefault, writeIfUnchanged } from './key-batches.ts';
+import { livePages } from './key-pages.ts';
+import { type KeysHeader, type KeyToImport, readKeys } from './keys-file.ts';
+import { copyOfPages, type KeysWork, type OldState } from './old-state.ts';
+import { changeByOthers, type Expected } from './other-writers.ts';
+import { isWritten, RewindPlan } from './rewind-plan.ts';
+import { finishRewindOf, type States, UndoFile } from './undo-file.ts';
+
+export type Rewind = {
+  readonly connection: Connection;
+  /** Empty for the whole store. Undefined takes the export's prefix, unless that is empty. */
+  readonly prefix: Uint8Array | undefined;
+  readonly old: OldState;
+  /** A local path. Undefined makes a dry run, which checks everything and writes nothing. */
+  readonly undoPath: string | undefined;
+  /** Leaves the undo file plain, although the old state is encrypted. */
+  readonly isUnencrypted?: boolean;
+  /** Called once the changes are printed and nothing refuses them. False ends with an error. */
+  readonly confirm: () => Promise<boolean>;
+  /** The command that undoes the rewind, without `--file` and `--undo-file`. */
+  readonly undoCommand: string;
+  /** For how long no other client may have written to the prefix. */
+  readonly quietMs?: number;
+  readonly operationsMax?: number;
+};
+
+/** Kubernetes' controllers renew their leadership every two seconds. */
+export const quietMsDefault = 3_000;
+
+type Compared = Expected &
+  States & {
+    readonly oldKeys: (doing: string) => AsyncIterable<KeyToImport>;
+    readonly quietAtMs: number;
+  };
+
+/** The undo file is encrypted to `work.encryption.recipients`, or else as the old state is. */
+export async function rewindPrefix(work: KeysWork, rewind: Rewind): Promise<void> {
+  const { undoPath, old: wanted } = rewind;
+  const prefix = Buffer.from(rewind.prefix ?? []).toString('hex');
+  const request = wanted.name && `${prefix} ${wanted.name}`;
+  const undo = undoPath === undefined ? undefined : await UndoFile.at(undoPath, request, work);
+  const old = (await undo?.savedOldState()) ?? (await wanted.open());
+  let compared: Compared | undefined;
+  try {
+    compared = await compare(work, rewind, old);
+    await decide(work, rewind, compared, undo);
+  } finally {
+    await compared?.present.close();
+    await old.close();
+  }
+}
+
+async function compare(work: KeysWork, rewind: Rewind, old: ImportInput): Promise<Compared> {
+  const { header: oldHeader } = await readKeys(old.read());
+  const chosen = chosenKeys(oldHeader, rewind.prefix);
+  const oldKeys = async function* (doing: string): AsyncGenerator<KeyToImport> {
+    work.progress.begin(doing, undefined, 'entries');
+    for await (const one of chosen.of((await readKeys(old.read())).keys)) {
+      work.stop.throwIfAborted();
+      yield one;
+      work.progress.advance(1);
+    }
+  };
+  const plan = new RewindPlan();
+  for await (const one of oldKeys('comparing')) plan.noteOld(one);
+  let [header, quietAtMs] = [oldHeader, 0];
+  const present = await copyOfPages(work, livePages(rewind.connection, chosen.to, 0), (page) => {
+    quietAtMs ||= systemClock.monotonicMs() + (rewind.quietMs ?? quietMsDefault);
+    header = page.header;
+    for (const kv of page.kvs) plan.notePresent(kv);
+  });
+  const other =
+    oldHeader.clusterId === header.clusterId ? '' : ` of cluster ${oldHeader.clusterId}`;
+  const to = `revision ${oldHeader.revision}${other}`;
+  work.print(`Rewinding ${nameOf(header)} from revision ${header.revision} to ${to}:`);
+  for (const line of plan.lines()) work.print(line);
+  if (chosen.leftOutWords !== undefined) work.say(chosen.leftOutWords);
+  if (!['', '/'].includes(Buffer.from(chosen.to.subarray(-1)).toString())) {
+    work.say('Warning: without a last slash, the prefix takes in all names that begin alike');
+  }
+  const operationsMax = rewind.operationsMax ?? operationsMaxDefault;
+  return {
+    plan,
+    header,
+    operationsMax,
+    old,
+    oldRevision: oldHeader.revision,
+    oldKeys,
+    present,
+    quietAtMs,
+  };
+}
+
+/** A key that the file lacks is deleted, so the file must have been made of the whole prefix. */
+function chosenKeys({ prefix: exported }: KeysHeader, prefix: Uint8Array | undefined): ChosenKeys {
+  if (prefix === undefined && exported.length === 0) {
+    throw badArguments('the file has the whole store: give --prefix, or --all');
+  }
+  const chosen = new ChosenKeys({ exported, from: prefix, to: undefined });
+  if (chosen.isCovered) return chosen;
+  throw new Error(`the file covers only ${quoted(exported)}, not ${nameOf({ prefix: chosen.to })}`);
+}
+
+async function decide(
+  work: KeysWork,
+  rewind: Rewind,
+  compared: Compared,
+  undo: UndoFile | undefined,
+): Promise<void> {
+  const { plan, header, oldRevision, quietAtMs } = compared;
+  const count = plan.count(isWritten);
+  undo?.assertSameTarget(oldRevision);
+  if (count === 0) work.print('nothing to change');
+  else {
+    const save = await undo?.prepare(compared, rewind.isUnencrypted);
+    await systemClock.after(Math.max(0, quietAtMs - systemClock.monotonicMs()), work.stop);
+    await assertQuiet(rewind.connection, compared);
+    if (undo === undefined) return;
+    work.progress.hide();
+    if (!(await rewind.confirm())) throw new Failure(exitCodes.error, 'nothing was written');
+    await save?.();
+    const revisions: number[] = [];
+    await write(work, rewind.connection, compared, revisions).catch(async (error: unknown) => {
+      // A transaction without an answer may have been applied.
+      const isUntouched = revisions.length === 0 && !mayHaveApplied(error);
+      if (isUntouched && (await undo.withdraw())) throw error;
+      work.say('The rewind is not finished. The same command finishes it.');
+      sayHowToUndo(work, rewind, undo);
+      throw error;
+    });
+    work.print(`rewound ${plural(count, 'key')}, up to revision ${revisions.at(-1)}`);
+  }
+  if (undo === undefined) return;
+  if (await finishRewindOf(undo.path, header)) sayHowToUndo(work, rewind, undo);
+  // A rewind that was undone must not be continued later.
+  if (rewind.old.path !== undefined) await finishRewindOf(rewind.old.path, header);
+}
+
+/** The codes of refusals that come before a transaction is applied. */
+const refusals: readonly number[] = [
+  Code.invalidArgument,
+  Code.permissionDenied,
+  Code.failedPrecondition,
+];
+
+function mayHaveApplied(error: unknown): boolean {
+  return error instanceof CallError && !refusals.includes(error.code);
+}
+
+async function assertQuiet(connection: Connection, expected: Expected): Promise<void> {
+  const change = await changeByOthers(connection, expected);
+  if (change === undefined) return;
+  const advice = 'stop the clients that write to it; nothing was written';
+  throw new Error(`${nameOf(expected.header)} is still changing (${change}): ${advice}`);
+}
+
+/**
+ * Notes each batch's revision. All that frees space comes first, so the prefix is never larger than
+ * at the start or at the end, and a quota that allows the result allows every batch.
+ */
+async function write(
+  work: KeysWork,
+  connection: Connection,
+  compared: Compared,
+  revisions: number[],
+): Promise<void> {
+  const { plan, oldKeys, operationsMax } = compared;
+  const phases = [
+    plan.keysWith('delete'),
+    plan.puts(oldKeys('rewinding'), ['shrink']),
+    plan.puts(oldKeys('rewinding'), ['grow', 'create']),
+  ];
+  await assertQuiet(connection, compared);
+  for (const writes of phases) {
+    for await (const batch of batchesOf(writes, operationsMax)) {
+      work.stop.throwIfAborted();
+      const revision = await writeIfUnchanged(connection, batch);
+      if (revision === undefined) throw disturbed('a key that was about to be written');
+      revisions.push(revision);
+    }
+  }
+  const change = await changeByOthers(connection, compared, new Set(revisions));
+  if (change !== undefined) throw disturbed(change);
+}
+
+function disturbed(change: string): Error {
+  return new Error(
+    `another client changed the prefix during the rewind (${change}): stop it first`,
+  );
+}
+
+function sayHowToUndo({ say }: KeysWork, { undoCommand }: Rewind, undo: UndoFile): void {
+  const command = (path: string): string => {
+    const next = path.replace(/(\.jsonl)?(\.age)?$/, '.undone$&');
+    return `${undoCommand} --file=${inShell(path)} --undo-file=${inShell(next)}`;
+  };
+  say(`To undo it: ${command(undo.path)}`);
+  if (undo.secondPath !== undefined) say(`To undo only this run: ${command(undo.secondPath)}`);
+}
+
+function nameOf({ prefix }: Pick<KeysHeader, 'prefix'>): string {
+  return prefix.length === 0 ? 'the whole store' : quoted(prefix);
+}
