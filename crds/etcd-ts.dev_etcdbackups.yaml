@@ -914,7 +914,7 @@ spec:
                         description: ID of its cluster, in hexadecimal.
                       began:
                         type: string
-                        description: founded (it began empty), restored, forced or unknown.
+                        description: founded (it began empty), restored, moved (with one prefix), forced or unknown.
                       revision:
                         type: integer
                         description: Its last stored revision.
@@ -934,6 +934,9 @@ spec:
                       site:
                         type: string
                         description: NAMESPACE/NAME of its EtcdCluster.
+                      movedFrom:
+                        type: string
+                        description: The cluster here that it took one prefix from.
                 observedGeneration:
                   type: integer
                   description: The metadata.generation that this was computed from.

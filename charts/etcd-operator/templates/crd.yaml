@@ -916,7 +916,7 @@ spec:
                         description: ID of its cluster, in hexadecimal.
                       began:
                         type: string
-                        description: founded (it began empty), restored, forced or unknown.
+                        description: founded (it began empty), restored, moved (with one prefix), forced or unknown.
                       revision:
                         type: integer
                         description: Its last stored revision.
@@ -936,6 +936,9 @@ spec:
                       site:
                         type: string
                         description: NAMESPACE/NAME of its EtcdCluster.
+                      movedFrom:
+                        type: string
+                        description: The cluster here that it took one prefix from.
                 observedGeneration:
                   type: integer
                   description: The metadata.generation that this was computed from.
@@ -1961,7 +1964,7 @@ spec:
                             description: ID of its cluster, in hexadecimal.
                           began:
                             type: string
-                            description: founded (it began empty), restored, forced or unknown.
+                            description: founded (it began empty), restored, moved (with one prefix), forced or unknown.
                           revision:
                             type: integer
                             description: Its last stored revision.
@@ -1981,6 +1984,9 @@ spec:
                           site:
                             type: string
                             description: NAMESPACE/NAME of its EtcdCluster.
+                          movedFrom:
+                            type: string
+                            description: The cluster here that it took one prefix from.
                 observedGeneration:
                   type: integer
                   description: The metadata.generation that this was computed from.
@@ -3992,6 +3998,12 @@ spec:
                           description: The history to restore (--history), as "etcd-ts backup list" shows it.
                           maxLength: 8
                           pattern: ^[0-9a-f]{8}$
+                        keyPrefix:
+                          type: string
+                          description: Restore only the live keys with this prefix and their leases, and none of the users. If
+                            the backup has authentication on, spec.auth.enabled must be true.
+                          maxLength: 256
+                          pattern: ^[^\x00-\x1f]+$
                         identitySecretRef:
                           type: object
                           description: The age private key of an encrypted backup.
@@ -5063,6 +5075,11 @@ spec:
                       description: The history to restore (--history), as "etcd-ts backup list" shows it.
                       maxLength: 8
                       pattern: ^[0-9a-f]{8}$
+                    keyPrefix:
+                      type: string
+                      description: "Refused here: only spec.bootstrap.restore takes a prefix."
+                      maxLength: 256
+                      pattern: ^[^\x00-\x1f]+$
                     identitySecretRef:
                       type: object
                       description: The age private key of an encrypted backup.
@@ -5611,6 +5628,9 @@ spec:
                         1 : 0) + (has(self.latest) && self.latest ? 1 : 0) > 0"
                       message: "name must name one backup unless toRevision, toTime or latest is set: the newest may be
                         from after the accident"
+                    - rule: "!has(self.keyPrefix)"
+                      message: "keyPrefix is only for a new cluster, in spec.bootstrap.restore: a restore in place
+                        replaces all keys"
                 recovery:
                   type: object
                   description: What happens after data is damaged or lost.

@@ -83,6 +83,8 @@ for (const resource of resources) {
       (path) =>
         path.startsWith('.spec') && !passedOn.some((one) => `${path}.`.startsWith(`${one}.`)),
     );
+    // This field exists only to be refused, so no valid manifest has it.
+    written.add('.spec.restore.keyPrefix');
     assert.deepEqual(
       own.filter((path) => !written.has(path)),
       [],

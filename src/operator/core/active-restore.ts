@@ -65,7 +65,8 @@ export function formedClusterId(cluster: EtcdCluster): string {
 export function bootstrapSource(cluster: EtcdCluster): RestoreSource | undefined {
   const { annotations, uid } = cluster.metadata;
   const source = cluster.spec.bootstrap?.restore;
-  const isFirstStart = source !== undefined && annotations[startEmptyAnnotation] === uid;
+  const mayBeEmpty = source !== undefined && source.keyPrefix === undefined;
+  const isFirstStart = mayBeEmpty && annotations[startEmptyAnnotation] === uid;
   const backup = isFirstStart ? { ...source, allowsEmpty: true as const } : source;
   return activeRestore(cluster) ?? seedSource(cluster) ?? backup;
 }

@@ -16,8 +16,8 @@ const scratchVolume = 'restore-scratch';
 
 /** Identifies a source, to detect that the manifest has changed it. */
 export function restoreHash(source: RestoreSource): string {
-  const { place, name, point, identity, pod, allowsEmpty } = source;
-  return contentHash({ place, name, point, identity, pod, allowsEmpty });
+  const { place, name, point, keyPrefix, identity, pod, allowsEmpty } = source;
+  return contentHash({ place, name, point, keyPrefix, identity, pod, allowsEmpty });
 }
 
 /** The first marks a pod with the account, labels, volumes or sidecars of its restore. */
@@ -131,7 +131,7 @@ export function fetchOf(from: RestoreSource | undefined): Fetch | undefined {
 
 /** The arguments of `etcd-ts backup restore` that select the backup and the restore point. */
 export function sourceArguments(location: string, source: RestoreSource): readonly string[] {
-  const { name, point, identity } = source;
+  const { name, point, keyPrefix, identity } = source;
   const { toRevision, toTime, clusterID, history } = point ?? {};
   return [
     name === undefined ? location : `${location}${name}.snapshot`,
@@ -141,6 +141,8 @@ export function sourceArguments(location: string, source: RestoreSource): readon
     ...(takesLatest(source) ? ['--latest'] : []),
     ...(clusterID === undefined ? [] : [`--cluster-id=${clusterID}`]),
     ...(history === undefined ? [] : [`--history=${history}`]),
+    // An image that lacks this flag fails. It would ignore a variable, and restore every tenant.
+    ...(keyPrefix === undefined ? [] : [`--key-prefix=${keyPrefix}`]),
     ...(identity !== undefined && 'path' in identity ? [`--identity-file=${identity.path}`] : []),
   ];
 }

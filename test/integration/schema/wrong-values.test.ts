@@ -85,6 +85,24 @@ for (const resource of resources) {
   });
 }
 
+test('the API server refuses a key prefix in a restore in place, and does not drop it', async () => {
+  const resource = resources.find(({ kind }) => kind === 'EtcdCluster') ?? assert.fail();
+  await server.send(
+    'POST',
+    '/apis/apiextensions.k8s.io/v1/customresourcedefinitions',
+    crdOf(resource),
+  );
+  const restore = { backupRef: { name: 'b' }, keyPrefix: '/tenant-a/' };
+  const spec = { bootstrap: { restore } };
+  await until('the resource', async () => (await create(resource, spec)).code === 201);
+  const { text } = await create(resource, { restore: { ...restore, replaces: 'c1' } });
+  assert.match(text, /keyPrefix is only for a new cluster/);
+  for (const keyPrefix of ['', '/a/\n']) {
+    const wrong = { bootstrap: { restore: { ...restore, keyPrefix } } };
+    assert.equal((await create(resource, wrong)).code, 422);
+  }
+});
+
 async function disagreement(
   resource: Resource,
   sample: object,

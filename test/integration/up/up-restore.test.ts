@@ -13,6 +13,7 @@ import type { ServerKind } from '../../support/processes/member-process.ts';
 import { missingPeers } from '../../support/processes/peers.ts';
 import { UpCluster } from '../../support/processes/up-cluster.ts';
 import { DbWorld, fill } from '../../support/storage/db-fixture.ts';
+import { foundInFiles } from '../../support/storage/found-in-files.ts';
 import { until } from '../../support/until.ts';
 import { listed, patience } from '../backup/backup-commands.ts';
 import {
@@ -105,6 +106,44 @@ for (const kind of ['etcd-ts', 'etcd'] satisfies ServerKind[]) {
     });
   });
 }
+
+test('a new cluster begins with one prefix, closed, once its typo is mended', limit, async (t) => {
+  const world = new DbWorld(t);
+  const member = await world.member('etcd', 'source');
+  await world.start(member);
+  for (const key of ['/a/1', '/a/2', '/b/HIDDEN']) await world.etcdctl(member, 'put', key, 'x');
+  await world.etcdctl(member, 'user', 'add', 'HIDDEN:word');
+  await world.etcdctl(member, 'user', 'add', 'root:secret');
+  await world.etcdctl(member, 'auth', 'enable');
+  const place = `${world.folder}/backups/`;
+  const from = [`--endpoints=${member.endpoint}`, '--user=root:secret'];
+  await world.run('etcd-ts', 'backup', 'save', ...from, place);
+  await member.kill('SIGKILL');
+  const specOf = (keyPrefix: string) => [
+    'auth: { enabled: true }',
+    `bootstrap: { restore: { path: ${place}, keyPrefix: ${keyPrefix} } }`,
+  ];
+  await withUp({ size: 1 }, async (up) => {
+    await up.stop();
+    const data = join(up.folder, 'data');
+    rmSync(data, { recursive: true });
+    up.writeManifest(2, specOf('/A/'));
+    await up.run([]);
+    await until('the refusal', () => up.outputTail(100).includes('no key has the prefix "/A/"'));
+    up.writeManifest(2, specOf('/a/'));
+    await up.settled(2);
+    const password = readFileSync(join(data, 'secrets', 'up-root', 'password'), 'utf8');
+    const root = `--user=root:${password}`;
+    for (const endpoint of up.status().endpoints) {
+      const { keys, revision } = await figuresOf(world, endpoint, root);
+      assert.deepEqual([keys, revision], [2, startOf(up)]);
+      await assert.rejects(figuresOf(world, endpoint), /user name/);
+    }
+    const { keys, clusterID } = recordedStatus(up)?.restored ?? {};
+    assert.deepEqual([keys, clusterID], [2, idOf(up)]);
+    assert.deepEqual(foundInFiles(data, /HIDDEN|\/a\/2/g), ['/a/2']);
+  });
+});
 
 test('a new cluster begins with a backup on S3', {
   skip: skip || missingS3(),

@@ -126,6 +126,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
       },
     },
     ...sources.map((restore) => ({ bootstrap: { restore } })),
+    { bootstrap: { restore: { destination: onClaim, keyPrefix: '/tenant-a/' } } },
     ...runs.map(({ destination, encryption, serviceAccountName }: Record<string, unknown>) => ({
       bootstrap: {
         adopt: {

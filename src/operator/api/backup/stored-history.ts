@@ -6,7 +6,7 @@ export const storedHistories = list(
   reported('', {
     id: text('The history, as a restore names it.'),
     clusterID: text('ID of its cluster, in hexadecimal.'),
-    began: text('founded (it began empty), restored, forced or unknown.'),
+    began: text('founded (it began empty), restored, moved (with one prefix), forced or unknown.'),
     revision: integer('Its last stored revision.'),
     time: text('The time up to which its changes are stored.'),
     isGivenUp: flag(
@@ -15,5 +15,6 @@ export const storedHistories = list(
     givenUpAt: text('When a person has given it up.').exactOptional(),
     isConcurrent: flag("Whether it and another cluster's history both grow.").exactOptional(),
     site: text('NAMESPACE/NAME of its EtcdCluster.').exactOptional(),
+    movedFrom: text('The cluster here that it took one prefix from.').exactOptional(),
   }),
 );

@@ -27,6 +27,16 @@ test('an in-place restore names the cluster to replace and a backup', () => {
   assert.match(problemsOf({ ...whole, nme: 'x' }), /spec\.restore\.nme is not a field/);
 });
 
+test('only a new cluster takes a key prefix, and never an empty one', () => {
+  const source = { destination, latest: true, keyPrefix: '/a b/$(X)/ü' };
+  assert.equal(accepted(bootstrap, { restore: source })?.restore?.keyPrefix, source.keyPrefix);
+  assert.match(problemsOf({ ...source, replaces: 'c1' }), /keyPrefix is only for a new cluster/);
+  for (const keyPrefix of ['', '/a/\n', '/\0', 7]) {
+    const problems = refusal(bootstrap, { restore: { ...source, keyPrefix } }, 'spec.bootstrap');
+    assert.match(problems, /keyPrefix must be the start of some keys/);
+  }
+});
+
 test('a backup may be named by either of its files', () => {
   for (const name of ['b', 'b.snapshot', 'b.snapshot.zst.age', 'b.json']) {
     assert.equal(accepted(bootstrap, { restore: { destination, name } })?.restore?.name, 'b');

@@ -8,7 +8,6 @@ import {
 import {
   anyObject,
   blankable,
-  checked,
   duration,
   flag,
   integer,
@@ -35,6 +34,8 @@ export type RestoreSource = {
   readonly name: string | undefined;
   /** Which history to take, and how far to replay its changes. */
   readonly point?: RestorePoint;
+  /** Only the keys with this prefix are restored. A restore in place never has one. */
+  readonly keyPrefix?: string;
   /** The private key of an encrypted backup; a file is for `etcd-ts up`. */
   readonly identity?: { readonly name: string; readonly key: string } | { readonly path: string };
   /**
@@ -98,6 +99,8 @@ const timePattern = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;
 const idPattern = /^[0-9a-f]{1,16}$/;
 const historyPattern = /^[0-9a-f]{8}$/;
+/** It is an argument of a command, which cannot have a NUL. */
+const keyPrefixPattern = '^[^\\x00-\\x1f]+$';
 const timeoutHoursDefault = 2;
 
 /** The time that the trial may take, and the restore itself again. */
@@ -138,7 +141,7 @@ export function describeSource(source: RestoreSource): string {
 const clusterId = { pattern: idPattern, expected: 'a hexadecimal cluster ID, in quotes' };
 const timeExpected = 'a time with a zone: 2026-12-23T13:00:00Z';
 
-function sourceFields(nameDefault: string) {
+function sourceFields(nameDefault: string, aboutKeyPrefix: string) {
   return z.object({
     backupRef: object('An EtcdBackup in this namespace, instead of destination and name.', {
       name: name('Name of the EtcdBackup.'),
@@ -174,6 +177,11 @@ function sourceFields(nameDefault: string) {
       maxLength: 8,
       pattern: historyPattern,
       expected: 'eight hexadecimal digits, in quotes',
+    }).optional(),
+    keyPrefix: text(aboutKeyPrefix, {
+      maxLength: 256,
+      pattern: keyPrefixPattern,
+      expected: 'the start of some keys, on one line: /tenant-a/',
     }).optional(),
     identitySecretRef: secretKeyRef(
       'The age private key of an encrypted backup.',
@@ -215,10 +223,14 @@ const sourceRules: readonly Rule<Source>[] = [
   },
 ];
 
+const initialSource = sourceFields(
+  'Without it and without a restore point, latest applies.',
+  'Restore only the live keys with this prefix and their leases, and none of the users. If the ' +
+    'backup has authentication on, spec.auth.enabled must be true.',
+);
+
 const origins = object('The initial data of a new cluster. Has no effect once it has formed.', {
-  restore: checked(sourceFields('Without it and without a restore point, latest applies.'), {
-    rules: sourceRules,
-  })
+  restore: withRules(initialSource, ...sourceRules)
     .describe(
       'Begin with the data of a backup. A member that loses its volume later gets its data ' +
         'from the others, never from here.',
@@ -247,7 +259,10 @@ const inPlace = object(
         expected: 'the id of the cluster to replace, in quotes, as status.clusterID has it',
       },
     ),
-    ...sourceFields('Required with destination, unless toRevision, toTime or latest is set.').shape,
+    ...sourceFields(
+      'Required with destination, unless toRevision, toTime or latest is set.',
+      'Refused here: only spec.bootstrap.restore takes a prefix.',
+    ).shape,
   },
 );
 
@@ -257,6 +272,14 @@ const namedRule: Rule<Source> = {
     'name must name one backup unless toRevision, toTime or latest is set: the newest may be ' +
     'from after the accident',
   holds: (self) => count(self.backupRef, self.name, self.toRevision, self.toTime, self.latest) > 0,
+};
+
+/** Without the field, the API server would drop it, and every tenant would be restored. */
+const wholeRule: Rule<Source> = {
+  rule: '!has(self.keyPrefix)',
+  message:
+    'keyPrefix is only for a new cluster, in spec.bootstrap.restore: a restore in place replaces all keys',
+  holds: (self) => self.keyPrefix === undefined,
 };
 
 const restoring = reported('Present during an in-place restore, once its trial has passed.', {
@@ -273,7 +296,7 @@ const restoring = reported('Present during an in-place restore, once its trial h
 export const restoreFields = {
   spec: {
     bootstrap: bootstrap.optional(),
-    restore: withRules(inPlace, ...sourceRules, namedRule)
+    restore: withRules(inPlace, ...sourceRules, namedRule, wholeRule)
       .transform(restoreOf)
       .exactOptional(),
   },
@@ -304,7 +327,7 @@ export const restoreFields = {
 
 function sourceOf(written: Source): RestoreSource {
   const { backupRef, destination, path = '', toRevision, toTime, clusterID, history } = written;
-  const { identitySecretRef, identityFile, timeout } = written;
+  const { identitySecretRef, identityFile, keyPrefix, timeout } = written;
   const named = backupRef && { backupRef: backupRef.name, why: 'it was not looked up yet' };
   const latest = written.latest === true ? true : undefined;
   const point = omitUndefined({ toRevision, toTime, latest, clusterID, history } as const);
@@ -313,6 +336,7 @@ function sourceOf(written: Source): RestoreSource {
     name: written.name?.replace(/\.(snapshot(\.zst\.age)?|json)$/, ''),
     ...omitUndefined({
       point: Object.keys(point).length === 0 ? undefined : point,
+      keyPrefix,
       identity: identitySecretRef ?? (identityFile ? { path: identityFile } : undefined),
       pod: podSettingsOf(written),
       timeoutSeconds: timeout ? Math.max(1, Math.floor(toMs(timeout) / 1_000)) : undefined,

@@ -58,6 +58,8 @@ export const warningSections = {
     HistoryFork:
       'A rebuild from the manifest would wait, because the destination has [several current histories](../guides/restore.md#forks).',
     HistoryGivenUp: "This cluster's history was given up, so a rebuild would not restore its data.",
+    RebuildFromSource:
+      "The cluster [began with one prefix](../guides/restore.md#one-tenant-in-a-cluster-of-its-own), and a rebuild from its manifest would restore its source's backups instead of its own.",
     RestoreSkipped: '`spec.bootstrap.restore` was skipped, because earlier volumes were adopted.',
     RestoreNotStarted: '`spec.restore` has stopped no member, because its trial has not passed.',
     RestoreForOtherCluster: '`spec.restore.replaces` names another cluster, so nothing happens.',

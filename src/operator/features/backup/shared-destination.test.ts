@@ -54,6 +54,22 @@ test('the warning and its event do not change with writes, or with a new operato
   }
 });
 
+test("a moved cluster is warned while a rebuild would take its source's data", () => {
+  const elsewhere = { destination: { pvc: { claimName: 'source' } } };
+  const guest = { ...own, movedFrom: 'c0' };
+  for (const [history, restore, words] of [
+    [own, { ...elsewhere, keyPrefix: '/a/' }, /would copy the prefix/],
+    [guest, { destination }, /all keys of cluster c0.* another prefix/],
+    [guest, { destination, clusterID: 'c1' }, /^$/],
+    [own, { destination }, /^$/],
+  ] as const) {
+    const { warningDetails = [] } = pass([history], { bootstrap: { restore } }).status;
+    const found = warningDetails.filter(({ reason }) => reason === 'RebuildFromSource');
+    assert.match(found.map(({ message }) => message).join(), words);
+  }
+  assert.deepEqual(warned([], { bootstrap: { restore: { ...elsewhere, keyPrefix: '/a/' } } }), []);
+});
+
 test('a fork is reported only to a cluster whose rebuild would wait at it', () => {
   assert.deepEqual(warned([old, own], rebuilds), [['HistoryFork', '0001abcd', '0002abcd']]);
   for (const restore of [

@@ -8,7 +8,12 @@ import { historiesAt } from '../../core/stored-histories.ts';
 import { persistentWarnings } from '../../core/warnings.ts';
 import { destinationKey } from '../../resources/destination-access.ts';
 
-const reasons = ['SharedDestination', 'HistoryFork', 'HistoryGivenUp'] as const;
+const reasons = [
+  'SharedDestination',
+  'HistoryFork',
+  'HistoryGivenUp',
+  'RebuildFromSource',
+] as const;
 type Found = Warning & { readonly reason: (typeof reasons)[number] };
 
 export const sharedDestination: Reporter = (input) => {
@@ -70,10 +75,31 @@ function warningAt(
       remedies: open.length > 0 ? remedies(open) : [],
     };
   }
+  const ofSource = rebuildFromSource(input, schedule, own);
+  if (ofSource !== undefined) return ofSource;
   const rivals = all.filter((one) => one !== own && !one.isGivenUp);
   if (rivals.length === 0 || !rebuildsFrom(input, schedule)) return undefined;
   const message = `a rebuild from spec.bootstrap.restore would wait, because ${place} also has ${named(rivals)}, which is not known to have ended`;
   return { reason: 'HistoryFork', message, remedies: remedies(rivals) };
+}
+
+/** The manifest that moved a tenant stays in Git, and does not lead to the tenant's own backups. */
+function rebuildFromSource(
+  input: StepInput,
+  schedule: EtcdBackupSchedule,
+  { movedFrom }: HistorySummary,
+): Found | undefined {
+  const { name } = schedule.metadata;
+  const isShared = movedFrom !== undefined;
+  const isCopied = input.cluster.spec.bootstrap?.restore?.keyPrefix !== undefined;
+  if (!isCopied && !(isShared && rebuildsFrom(input, schedule))) return undefined;
+  const what = isCopied
+    ? 'copy the prefix again, without what was written here'
+    : `restore all keys of cluster ${movedFrom}, which this one was moved out of`;
+  const first = isShared ? `Give EtcdBackupSchedule ${name} another prefix. ` : '';
+  const advice = `${first}Set spec.bootstrap.restore to the destination of EtcdBackupSchedule ${name}, without keyPrefix`;
+  const message = `a rebuild from spec.bootstrap.restore would ${what}. ${advice}`;
+  return { reason: 'RebuildFromSource', message };
 }
 
 /** Whether the manifest restores the newest data of that destination, without naming whose. */

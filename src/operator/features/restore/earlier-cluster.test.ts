@@ -136,6 +136,15 @@ test('that warning also ends when the manifest no longer names the history', asy
   assert.equal(warning(), '');
 });
 
+test('no warning of a cluster with one prefix suggests a restore in place', async () => {
+  const keyPrefix = '/tenant-a/';
+  const { recreate, skipped } = await formed({ size: 1 });
+  await recreate({ destination, name: 'good', keyPrefix });
+  assert.match(skipped(), /create a cluster with another name$/);
+  const { warning } = await rebuilt({ ...pinned, keyPrefix });
+  assert.match(warning(), /remove history from spec.bootstrap.restore$/);
+});
+
 test('a manifest that asks for one snapshot gets no such warning', async () => {
   const { warning } = await rebuilt({ destination, name: 'good' });
   assert.equal(warning(), '');

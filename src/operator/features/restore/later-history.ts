@@ -31,6 +31,8 @@ function warningOf({ cluster, settings }: PlanInput, replaces: string) {
   // The command would overwrite a restore that is already asked for.
   if (spec.restore?.replaces === replaces) return what;
   const keep = `To keep this data, remove ${pins.join(' and ')} from spec.bootstrap.restore`;
+  // A restore in place would bring every tenant's keys.
+  if (source.keyPrefix !== undefined) return `${what}. ${keep}`;
   const fields = { replaces, history: later.history, clusterID: later.clusterID, latest: true };
   // A copy of the source would still name the backup of the earlier history.
   const way = namesBackup

@@ -86,6 +86,14 @@ test("an empty destination waits, and only this object's UID allows an empty sta
   assert.equal(readRestored('{"clusterId":"c1","beganEmpty":true}'), undefined);
 });
 
+test('a cluster with a key prefix never starts empty', () => {
+  const spec = { bootstrap: { restore: { ...restore, keyPrefix: '/a/' } } };
+  const annotations = { [startEmptyAnnotation]: clusterOf({}).metadata.uid };
+  const { stall, commands = [], plans } = refused({ code: 'empty' }, spec, annotations);
+  assert.deepEqual([stall, plans], ['NoBackupFound', []]);
+  assert.doesNotMatch(commands.join(), /start-empty/);
+});
+
 test('a backup that does not fit names a size, and never a smaller one than was requested', () => {
   const noSpace = { code: 'no-space', storeBytes: 10 * 1_024 ** 3 } as const;
   const small = refused(noSpace);

@@ -64,6 +64,7 @@ function empty({ cluster, settings }: PlanInput, refusal: string): Cause {
   const message =
     `${refusal}, so the cluster waits. If there should be backups, check the bucket and the prefix ` +
     'in spec.bootstrap.restore, and whether the backups have expired';
+  if (bootstrapSource(cluster)?.keyPrefix) return { reason: 'NoBackupFound', message };
   return withRemedies(
     { reason: 'NoBackupFound', message },
     {

@@ -26,6 +26,8 @@ function warningOf({ cluster, state, settings }: PlanInput, replaces: string) {
   if (!isSkipped) return undefined;
   // The command would overwrite a restore that is already asked for.
   if (spec.restore?.replaces === replaces) return what;
+  if (source.keyPrefix !== undefined)
+    return `${what}. To keep it, remove spec.bootstrap. To restore the prefix instead, create a cluster with another name`;
   // A restore in place has no default point.
   const fields = { replaces, ...(takesLatest(source) && { latest: true }) };
   const command = settings.advice.restoreBootstrapSource(cluster, fields);
