@@ -131,9 +131,9 @@ const server = rules('src/etcd', serverBasics, {
     `${metrics} storage/snap`,
   ],
   'api/top': [
-    `${calls} state/mvcc ${backend}`,
+    `${calls} state/mvcc state/auth/key-ranges.ts`,
     '',
-    'consensus/consensus.ts state/lease state/watch',
+    'api/service consensus/consensus.ts state/lease state/watch',
   ],
   'api/page consensus/leader': [
     `config ${fileSystem} state/membership state/mvcc`,

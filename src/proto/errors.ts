@@ -225,6 +225,14 @@ export class LoadingError extends StatusError {
   }
 }
 
+/** A prefix quota refuses a write. The text begins like that of NoSpace, but there is no alarm. */
+export class PrefixQuotaError extends StatusError {
+  constructor(prefix: string, cause: string) {
+    const [code, message] = table.NoSpace;
+    super(code, `${message}: prefix ${JSON.stringify(prefix)} ${cause}`);
+  }
+}
+
 export const replicaMessage =
   'etcdserver: this cluster is a replica, which serves only serializable reads and watches: use ' +
   'its source, or promote it';

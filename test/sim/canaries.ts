@@ -39,6 +39,8 @@ export const canaries: Readonly<Record<string, readonly Edit[]>> = {
   ],
   // A forwarded proposal names no term, so a later leader takes it beside its repetition.
   'proposal-terms': [['raft/follower.ts', 'core.term : m.term', 'core.term : 0']],
+  // The history of a prefix with a quota stays counted after a compaction.
+  'counted-compaction': [['mvcc/store.ts', 'this.usage?.compacted(job.to);', '']],
   // With --failover. The suspicion timeout does not follow the delays that members see.
   'suspicion-timeout': [['consensus/suspicion-timeout.ts', 'if (value <= 0 || ', 'if (true || ']],
   // Every member that suspects the leader grants every pre-vote.

@@ -5,6 +5,7 @@
  * - every answer is the model's at its revision, and in the order of real time,
  * - watches get every event once, and no lease ends before its time,
  * - `top` counts the model's keys, and at rest its old versions,
+ * - the counters of prefix quotas equal a fresh scan,
  * - no comparison of the members finds a difference, and no alarm is raised,
  * - no member ends by itself, unless its disk has failed,
  * - after the faults, every member catches up in bounded time, with at most one new snapshot,
@@ -27,6 +28,7 @@ import { checkExport, download, recordsOf } from './exports.ts';
 import { simulate as simulateFailover } from './failover.ts';
 import { injectFaults } from './faults.ts';
 import { drawPlan, type Plan } from './plan.ts';
+import { checkAllCounts, keepCounting, quotaFile } from './quotas.ts';
 import { simulate as simulateRide } from './ride.ts';
 import { checkScans, keepScanning } from './scans.ts';
 import { Workload } from './workload.ts';
@@ -38,10 +40,15 @@ export async function simulate(seed: number): Promise<World> {
   const world = new World(seed);
   await world.run(async () => {
     const drawn = drawPlan(world);
+    const hasQuotas = seed % 4 === 0;
     const plan: Plan = {
       ...drawn,
       faults: seed % 4 === 3 ? [...drawn.faults, 'slow-link'] : drawn.faults,
-      flags: [...drawn.flags, `--compare-members-time=${3 * drawn.electionMs}ms`],
+      flags: [
+        ...drawn.flags,
+        `--compare-members-time=${3 * drawn.electionMs}ms`,
+        ...(hasQuotas ? [`--prefix-quota-file=${quotaFile}`] : []),
+      ],
     };
     const { limits, ...shown } = plan;
     world.tell('plan', `seed ${seed}`, { ...shown, snapshotHoldMs: limits.snapshotHoldMs });
@@ -53,6 +60,7 @@ export async function simulate(seed: number): Promise<World> {
     // Calls take another path while `top` counts them, so half of the seeds go without it.
     const isWatched = seed % 2 === 1;
     const scanning = isWatched ? keepScanning(cluster, chores) : undefined;
+    const counting = hasQuotas ? keepCounting(cluster, workload) : undefined;
     await injectFaults(cluster, workload);
     chores.isRunning = false;
     await doing;
@@ -60,10 +68,12 @@ export async function simulate(seed: number): Promise<World> {
     await catchUp(cluster, workload, chores);
     workload.isRunning = false;
     await working;
+    if (counting !== undefined) await counting;
     if (world.chance(0.8)) await sweep(cluster);
     await settle(cluster, workload);
     await compare(cluster);
     if (isWatched) await within(cluster, 30_000, () => checkScans(cluster));
+    if (hasQuotas) await within(cluster, 30_000, () => checkAllCounts(cluster));
   });
   return world;
 }

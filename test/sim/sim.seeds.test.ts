@@ -25,6 +25,9 @@ const rare = [
   'proposal repeated',
   'scan across a compaction',
   'scan across a snapshot',
+  'counters after a compaction',
+  'counters after a snapshot',
+  'write refused by a prefix quota',
 ];
 
 describe('whole members under one seed', { concurrency: 2 }, () => {
@@ -44,6 +47,7 @@ describe('whole members under one seed', { concurrency: 2 }, () => {
     ['early-acknowledgement', 42, /gets snapshot after snapshot|has not caught up/],
     ['whole-entries', 15, /read of .* and the log gives|keys off/],
     ['proposal-terms', 1, /repeats a request/],
+    ['counted-compaction', 4, /counts .* and a scan/],
     ['suspicion-timeout', 125, /a needless election/],
     ['best-candidate', 7, /no write within|split the vote/],
   ] as const) {

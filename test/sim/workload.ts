@@ -1,7 +1,7 @@
 /** Clients that write, read, hold leases and watch. Each answer is checked as it arrives. */
 import { isDeepStrictEqual } from 'node:util';
 import { latin1Text, utf8Bytes } from '../../src/base/bytes.ts';
-import { isEtcdError, OutageError } from '../../src/proto/errors.ts';
+import { isEtcdError, OutageError, PrefixQuotaError } from '../../src/proto/errors.ts';
 import { methods } from '../../src/proto/generated/descriptors.ts';
 import type { ResponseHeader, WatchResponse } from '../../src/proto/generated/etcdserverpb.ts';
 import type { KeyValue } from '../../src/proto/generated/mvccpb.ts';
@@ -120,7 +120,9 @@ export class Workload {
   /** Some errors promise that nothing was written. */
   #refused(what: string, error: Error, value: string): void {
     const names = ['LeaseNotFound', 'UserEmpty', 'PermissionDenied', 'AuthOldRevision'] as const;
-    if (error instanceof OutageError) this.#cluster.oracle.refusedValues.add(value);
+    const isOverQuota = error instanceof PrefixQuotaError;
+    if (isOverQuota) this.#cluster.world.count('write refused by a prefix quota');
+    if (error instanceof OutageError || isOverQuota) this.#cluster.oracle.refusedValues.add(value);
     else if (!isEtcdError(error, ...names)) return;
     this.#expect(`refused ${what}`, [], this.#writesOf(value));
   }

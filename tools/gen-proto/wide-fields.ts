@@ -18,7 +18,7 @@ const quantities = namesIn(`
   not_before_seconds promoted_index raftAppliedIndex raftIndex raftTerm raft_term received_ms
   refused rejectHint remaining_TTL remaining_bytes requests rev revision revisions_behind
   scanned_keys seeded_ms slow_watchers source_bytes source_revision start_revision store_bytes term
-  report_clock_ms request_bytes txn_ops
+  report_clock_ms request_bytes txn_ops refusals size_bytes used_bytes
   type used_ms version waited_ms watchers window_ms writes until_ms ms
 `);
 

@@ -67,16 +67,16 @@ export function topTables(traffic: Traffic, space: Space | undefined, order?: Or
   });
   const isSlow = (row: Holder): boolean => row.slowWatchers + row.lateLeases > 0;
   return [
-    table('Clients', traffic.clients, load),
-    table('Space by prefix', large, { Keys: (row) => countText(row.liveKeys), ...sizes }),
-    table('Requests by prefix', busy, load),
-    table('Watchers and leases', traffic.holders, held, isSlow),
-    table('Most written keys', traffic.keys, withClient('Writes/s', 'In/s')),
-    table('Costliest ranges', traffic.ranges, withClient('Req/s', 'Out/s', 'ms/s')),
-    table('Largest keys', keys, sizes),
-    table('Users', traffic.users, load),
-    table('Connections', traffic.connections, withClient('Req/s', 'In/s', 'Out/s')),
-    table('Waits, last hour', traffic.shares, shared, (row) => row.refused > 0),
+    topTable('Clients', traffic.clients, load),
+    topTable('Space by prefix', large, { Keys: (row) => countText(row.liveKeys), ...sizes }),
+    topTable('Requests by prefix', busy, load),
+    topTable('Watchers and leases', traffic.holders, held, isSlow),
+    topTable('Most written keys', traffic.keys, withClient('Writes/s', 'In/s')),
+    topTable('Costliest ranges', traffic.ranges, withClient('Req/s', 'Out/s', 'ms/s')),
+    topTable('Largest keys', keys, sizes),
+    topTable('Users', traffic.users, load),
+    topTable('Connections', traffic.connections, withClient('Req/s', 'In/s', 'Out/s')),
+    topTable('Waits, last hour', traffic.shares, shared, (row) => row.refused > 0),
   ];
 }
 
@@ -100,7 +100,7 @@ function spaceText({ report, scannedKeys }: Space): string {
   return `${plural(countText(liveKeys), 'key')}, ${sums}, at revision ${report.lastRevision}`;
 }
 
-function table<Row extends { readonly name: string }>(
+export function topTable<Row extends { readonly name: string }>(
   title: string,
   rows: readonly Row[],
   columns: Columns<NoInfer<Row>>,

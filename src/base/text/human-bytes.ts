@@ -9,3 +9,12 @@ export function humanBytes(bytes: number): string {
   const whole = value % 2 === 0.5 ? value - 0.5 : Math.round(value);
   return `${value < 10 ? value.toFixed(1) : whole} ${byteUnits[power] ?? ''}`;
 }
+
+const binaryUnits = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
+
+/** `209715200` → `200 MiB`, for a size that a user has declared as `200Mi`. */
+export function binaryBytes(bytes: number): string {
+  const power = Math.floor(Math.log2(Math.max(bytes, 1)) / 10);
+  const value = bytes / 1024 ** power;
+  return `${Number(value.toFixed(value < 100 ? 1 : 0))} ${binaryUnits[power] ?? ''}`;
+}

@@ -1,3 +1,4 @@
+import { emptyBytes, utf8Text } from '../../base/bytes.ts';
 import type { MemberTraffic, Space } from '../../base/page/top-picture.ts';
 import { CallError, hasEtcdError } from '../../client/call-error.ts';
 import type { Method } from '../../client/channel.ts';
@@ -5,14 +6,21 @@ import type { Connection } from '../../client/connection.ts';
 import { memberEndpoints } from '../../client/endpoint.ts';
 import { Code } from '../../proto/errors.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
-import type { TrafficRequestInit, TrafficResponse } from '../../proto/generated/etcdtspb.ts';
+import type {
+  QuotasResponse,
+  QuotaUsage,
+  TrafficRequestInit,
+  TrafficResponse,
+} from '../../proto/generated/etcdtspb.ts';
 import { Failure } from '../failure.ts';
 import type { Session } from '../session/session.ts';
+import { mergeQuotas } from './quotas.ts';
 
 /** The members' latest responses. */
 export type Sample = {
   readonly traffic: readonly MemberTraffic[];
   readonly space: Space | undefined;
+  readonly quotas: readonly QuotaUsage[];
   readonly problems: readonly string[];
 };
 
@@ -23,6 +31,7 @@ export class Members {
   readonly #endpoints: Set<string>;
   readonly #connections = new Map<string, Connection>();
   readonly #answers = new Map<string, TrafficResponse | Error>();
+  readonly #quotas = new Map<string, QuotasResponse | Error | undefined>();
   readonly #asking = new Map<string, Promise<void>>();
   #listProblem: string | undefined;
   #scanner: string | undefined;
@@ -43,7 +52,22 @@ export class Members {
     const space = this.#space;
     if (space instanceof Error) problems.push(`no member reports its space: ${space.message}`);
     const traffic = this.#answering().map(([, answer]) => answer);
-    return { traffic, space: space instanceof Error ? undefined : space, problems };
+    const quotas = this.#shownQuotas(problems);
+    return { traffic, space: space instanceof Error ? undefined : space, quotas, problems };
+  }
+
+  /** The quotas that overlap `--prefix`. Adds the members' errors to `problems`. */
+  #shownQuotas(problems: string[]): QuotaUsage[] {
+    const all = this.#answering().flatMap(([endpoint]) => {
+      const answer = this.#quotas.get(endpoint);
+      const problem = answer instanceof Error ? answer.message : answer?.fileError;
+      if (problem) problems.push(`${endpoint}: prefix quotas: ${problem}`);
+      return answer instanceof Error ? [] : (answer?.quotas ?? []);
+    });
+    const asked = utf8Text(this.#question.prefix ?? emptyBytes);
+    return mergeQuotas(
+      all.filter(({ prefix }) => prefix.startsWith(asked) || asked.startsWith(prefix)),
+    );
   }
 
   /** An endpoint with a request in flight is not asked again, and does not delay the others. */
@@ -52,6 +76,10 @@ export class Members {
       this.#singleFlight(endpoint, async () => {
         const answer = await this.#call(endpoint, methods.Top.Traffic, this.#question);
         this.#answers.set(endpoint, answer);
+        if (answer instanceof Error) return;
+        const quotas = await this.#call(endpoint, methods.Top.Quotas, {});
+        const hasNone = quotas instanceof Error && isUnimplemented(quotas.cause);
+        this.#quotas.set(endpoint, hasNone ? undefined : quotas);
       });
     await Promise.all(Array.from(this.#endpoints, ask));
   }
@@ -119,14 +147,19 @@ export class Members {
       this.#connections.set(endpoint, connection);
       return await connection.call(method, request, this.#session.deadlineFromNow());
     } catch (error) {
-      return new Error(reasonOf(error instanceof Failure ? (error.cause ?? error) : error));
+      const cause = error instanceof Failure ? (error.cause ?? error) : error;
+      return new Error(reasonOf(cause), { cause });
     }
   }
 }
 
+function isUnimplemented(error: unknown): boolean {
+  return error instanceof CallError && error.code === Code.unimplemented;
+}
+
 function reasonOf(error: unknown): string {
   if (!(error instanceof CallError)) return (error as Error).message;
-  if (error.code === Code.unimplemented) {
+  if (isUnimplemented(error)) {
     return 'this server cannot answer top: it is Go etcd, a proxy or an older etcd-ts';
   }
   if (hasEtcdError(error, 'UserEmpty') || hasEtcdError(error, 'PermissionDenied')) {

@@ -5,7 +5,12 @@ import type { MemberTraffic } from '../../base/page/top-picture.ts';
 import { reportLines, screenLines } from './screen.ts';
 
 const view = { order: undefined, table: 0, rowsMax: 10 };
-const lookAt = (...traffic: MemberTraffic[]) => ({ traffic, space: undefined, problems: [] });
+const lookAt = (...traffic: MemberTraffic[]) => ({
+  traffic,
+  space: undefined,
+  quotas: [],
+  problems: [],
+});
 
 /** Every table has these names, with their numbers of requests. */
 function member(name: string, windowMs: number, counts: Record<string, number>): MemberTraffic {

@@ -3,6 +3,7 @@ import { mergeTraffic, type Order } from '../../base/page/top-picture.ts';
 import { type TopTable, topSummary, topTables } from '../../base/page/top-tables.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { Sample } from './members.ts';
+import { quotaSummary, quotaTables } from './quotas.ts';
 
 export type View = {
   readonly order: Order | undefined;
@@ -18,16 +19,23 @@ const nameColumnsMin = 20;
 const cellColumnsMax = 28;
 const columnsMax = 120;
 /** The key that gives each table the whole screen. */
-export const tableKeys = [...'123456789w'];
+export const tableKeys = [...'123456789wp'];
 /** A short screen shows fewer tables rather than fewer rows than this. */
 const rowsMin = 3;
 
+function contentOf({ traffic: members, space, quotas }: Sample, { order }: View) {
+  const traffic = mergeTraffic(members, order);
+  return {
+    summary: [...topSummary(traffic, space), ...quotaSummary(quotas)],
+    tables: [...topTables(traffic, space, order), ...quotaTables(quotas)],
+  };
+}
+
 /** The full report: no truncated names and no terminal styles. */
 export function reportLines(sample: Sample, view: View): string[] {
-  const traffic = mergeTraffic(sample.traffic, view.order);
-  const tables = topTables(traffic, sample.space, view.order);
+  const { summary, tables } = contentOf(sample, view);
   return [
-    ...topSummary(traffic, sample.space).map(printable),
+    ...summary.map(printable),
     ...tables.flatMap((table) => tableLines(table, view.rowsMax)).map(({ text }) => text),
   ];
 }
@@ -35,14 +43,13 @@ export function reportLines(sample: Sample, view: View): string[] {
 /** As much as fits a terminal, with a last line that names the keys. */
 export function screenLines(sample: Sample, view: View, columns: number, rows: number): string[] {
   const width = Math.min(columns, columnsMax);
-  const traffic = mergeTraffic(sample.traffic, view.order);
-  const summary =
-    sample.traffic.length > 0 ? topSummary(traffic, sample.space) : ['No member answers'];
+  const content = contentOf(sample, view);
+  const summary = sample.traffic.length > 0 ? content.summary : ['No member answers'];
   const head = [
     ...summary.map((text): Line => ({ text })),
     ...sample.problems.map((text): Line => ({ text: `! ${text}`, style: 'marked' })),
   ];
-  const all = topTables(traffic, sample.space, view.order).map((table, at) => ({
+  const all = content.tables.map((table, at) => ({
     ...table,
     columns: table.columns.with(0, `${tableKeys[at]} ${table.columns[0]}`),
   }));
@@ -53,7 +60,9 @@ export function screenLines(sample: Sample, view: View, columns: number, rows: n
   let each = view.table > 0 ? Math.max(room - 2, 1) : view.rowsMax;
   while (tables.length > 1 && heightWith(Math.min(each, rowsMin)) > room) tables.pop();
   while (each > 1 && heightWith(each) > room) each -= 1;
-  const keys = `1-9, w one table   0 overview   s sort (${view.order ?? 'default'})   q quit`;
+  const { order = 'default' } = view;
+  const letters = sample.quotas.length > 0 ? 'w, p' : 'w';
+  const keys = `1-9, ${letters} one table   0 overview   s sort (${order})   q quit`;
   const body = [...head, ...tables.flatMap((table) => tableLines(table, each, width))];
   const lines = Array.from({ length: rows - 1 }, (_, at): Line => body[at] ?? { text: '' });
   return [...lines, { text: keys }].map(({ text, style }: Line) => {

@@ -46,11 +46,12 @@ const command: Command = {
   name: 'etcd-ts top',
   about: 'Shows who uses a cluster, and what fills it',
   details: `Shows requests by client, user and key prefix, the most written keys, the costliest
-ranges, watchers and leases by client, and space by prefix. It never shows values, and needs the
-root role if authentication is enabled. Each member counts its own requests, and only while top
-runs: name all in --endpoints, or give --cluster. A report exits with 1 if it lacks a member.
+ranges, watchers and leases by client, and space and quotas by prefix. It never shows values, and
+needs the root role if authentication is enabled. Each member counts its own requests, and only
+while top runs: name all in --endpoints, or give --cluster. A report exits with 1 if it lacks a
+member, or if one cannot load its quota file.
 
-In the live view, 1 to 9 and w show one table on the whole screen, 0 returns to the overview,
+In the live view, 1 to 9, w and p show one table on the whole screen, 0 returns to the overview,
 s changes the sort order and q quits. -w json prints one report, as --once does.
 
 Tables are sorted by requests, and ranges by time, unless --sort is given. --prefix does not filter
@@ -136,8 +137,13 @@ async function measure(members: Members, durationMs: number, output: Output): Pr
   await members.askTraffic();
 }
 
-function json({ traffic, space, problems }: Sample, { order, rowsMax }: View): string {
-  const all = { traffic: mergeTraffic(traffic, order), space: space?.report ?? null, problems };
+function json({ traffic, space, quotas, problems }: Sample, { order, rowsMax }: View): string {
+  const all = {
+    traffic: mergeTraffic(traffic, order),
+    space: space?.report ?? null,
+    quotas,
+    problems,
+  };
   const text = JSON.stringify(all, (name, value: unknown) => {
     if (typeof value === 'number') return Number(value.toFixed(3));
     const isTable = Array.isArray(value) && name !== 'members' && name !== 'problems';

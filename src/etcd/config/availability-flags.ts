@@ -49,4 +49,10 @@ export const availabilityFlags: readonly Flag[] = [
     'true',
     'Collect garbage early and return unused memory to the system. false: leave that to Node.js.',
   ),
+  features(
+    'prefix-quota-file',
+    'string',
+    '',
+    'YAML or JSON file with quotas by key prefix. The member reloads it when it changes.',
+  ),
 ];

@@ -70,6 +70,8 @@ export type Config = {
   readonly failsOverFast: boolean;
   readonly hasReadThreads: boolean;
   readonly hasMemoryController: boolean;
+  /** '' for none. */
+  readonly prefixQuotaFile: string;
   /** How long a member that is told to stop keeps serving; 0 as in etcd. */
   readonly shutdownDelayMs: number;
   /** How long /readyz waits for a quorum; 0 leaves that to the read's own timeout. */
@@ -421,6 +423,7 @@ function readAvailability(settings: Settings) {
     failsOverFast: settings.flag('fast-failover'),
     hasReadThreads: settings.flag('read-threads'),
     hasMemoryController: settings.flag('memory-controller'),
+    prefixQuotaFile: settings.text('prefix-quota-file'),
     shutdownDelayMs: settings.number('shutdown-delay'),
     readyzTimeoutMs: settings.number('readyz-timeout'),
     drainsWhenUnhealthy: settings.flag('drain-when-unhealthy'),

@@ -33,10 +33,14 @@ const goIntegers: Yaml.ScalarTag = {
 /** Our parser takes only LF and CR LF. After any other, a comment would swallow the next lines. */
 const lineBreaks = /\r\n?|[\u0085\u2028\u2029]/g;
 
+/** Loads the parser's seventy modules only when there is a file to parse. */
+export function loadYaml(): typeof Yaml {
+  return createRequire(import.meta.url)('yaml') as typeof Yaml;
+}
+
 /** Reads the first document, as Go does. Throws if that is invalid. */
 export function parseGoYaml(text: string): { value: unknown; hasMoreDocuments: boolean } {
-  // Load the parser's seventy modules only when there is a configuration file.
-  const { parseAllDocuments, visit } = createRequire(import.meta.url)('yaml') as typeof Yaml;
+  const { parseAllDocuments, visit } = loadYaml();
   const [document, ...more] = parseAllDocuments(text.replace(lineBreaks, '\n'), {
     // The parser's warnings would bypass the log.
     logLevel: 'error',

@@ -86,6 +86,25 @@ export const limits = Object.freeze({
     costlyWriteBytes: 16 * 1024,
     writesBytes: 4 * 1024 * 1024,
   }),
+  /** The small writes that a prefix takes beyond its quota's size. */
+  fullPrefix: Object.freeze({
+    /** The key and value of a new key with a lease, such as a lock's. */
+    leasedKeyBytesMax: 512,
+    /** What an update may add, such as Kubernetes' deletion timestamp. */
+    growthBytesMax: 1024,
+    /** What they may add in all: a share of the usage, so that it holds below a lowered size too. */
+    allowanceShare: 0.1,
+    allowanceBytesMin: 256 * 1024,
+  }),
+  /** What each member takes in a second for a prefix whose history fills the store. */
+  limitedHistory: Object.freeze({
+    keyBytesMax: 4 * 1024,
+    /** Of the backend quota: 32 KiB of 2 GiB, or the leases of several hundred nodes. */
+    backendShare: 2 ** -16,
+    bytesMin: 16 * 1024,
+    /** In a fuller store it takes nothing, because NOSPACE would stop the other prefixes too. */
+    storeShareMax: 0.95,
+  }),
   /** The threads for heavy reads. */
   threads: Object.freeze({
     /** The event loop sends all that they read, and cannot keep up with more. */

@@ -88,6 +88,7 @@ test("the defaults match etcd's", () => {
     holdsClusterVersion: false,
     failsOverFast: false,
     hasReadThreads: true,
+    prefixQuotaFile: '',
     hasMemoryController: true,
     shutdownDelayMs: 0,
     readyzTimeoutMs: 0,

@@ -15,6 +15,7 @@ import { readStorageVersion } from '../state/membership/storage-version.ts';
 import type { WatchHub } from '../state/watch/watch-hub.ts';
 import { bumpedOrigin, type Origin, writeOrigin } from '../storage/data-dir/origin.ts';
 import { type VolumeGuard, withSpaceAdvice } from '../storage/volume/volume-guard.ts';
+import { samplePrefixQuotas } from '../telemetry/metrics/prefix-quota-metrics.ts';
 import type { RequestTiming } from '../telemetry/timing/timing.ts';
 import { BackgroundTasks, runInitialCorruptCheck } from './background-tasks.ts';
 import { type Environment, type OpenPorts, systemEnvironment } from './environment.ts';
@@ -23,6 +24,7 @@ import { advanceElectionTicks, handOverLeadership, type Participant, publish } f
 import { requestTiming, sampleBeforeScrapes } from './metrics.ts';
 import { type OpenedMember, openMember } from './open-member.ts';
 import { createPeerPort } from './peer-port.ts';
+import { PrefixQuotaReloader } from './prefix-quota-reloader.ts';
 import { checkQuotaAtStart } from './quota-at-start.ts';
 import { applyRootPassword, type RootPassword } from './root-password.ts';
 import { createHub, createServices, type MemberServices } from './services.ts';
@@ -62,6 +64,7 @@ export class RunningMember implements Participant {
   #origin: Origin;
   #originWritten: Promise<void> | undefined;
   #ports: OpenPorts | undefined;
+  #quotaReloader: PrefixQuotaReloader | undefined;
   #stopping: Promise<void> | undefined;
   #isServing = false;
   readonly #serving = Promise.withResolvers<void>();
@@ -164,6 +167,16 @@ export class RunningMember implements Participant {
     const { config, log, clock, version, services, replicatedLog } = this;
     const { state, metrics, security, environment } = this.#opened;
     if (this.#volume !== undefined) await this.#volume.start();
+    const quotas = services.prefixQuotas;
+    if (quotas !== undefined) {
+      const { disk } = environment;
+      const path = config.prefixQuotaFile;
+      this.#quotaReloader = new PrefixQuotaReloader({ path, quotas, disk, clock, log });
+      await this.#quotaReloader.start();
+      metrics.beforeScrape(() =>
+        samplePrefixQuotas(metrics.prefixQuotas, quotas.report(), quotas.fileError === ''),
+      );
+    }
     await replicatedLog.start();
     if (!this.gate.isClosed) replicatedLog.loop.start();
     this.#backgroundTasks.start();
@@ -253,6 +266,7 @@ export class RunningMember implements Participant {
     if (how === 'hand-over') await this.#leave();
     else this.replicatedLog.loop.refuseRequests();
     this.#backgroundTasks.stop();
+    this.#quotaReloader?.stop();
     if (this.#volume !== undefined) await this.#volume.stop();
     await storage.stop();
     this.services.outageDrain?.stop();

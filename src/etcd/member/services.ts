@@ -23,6 +23,8 @@ import { KvService, type KvServiceOptions } from '../api/service/kv.ts';
 import { LeaseService } from '../api/service/lease.ts';
 import { MaintenanceService, type SnapshotSource } from '../api/service/maintenance.ts';
 import { OutageDrain } from '../api/service/outage-drain.ts';
+import { PrefixGuard } from '../api/service/prefix-guard.ts';
+import { PrefixQuotas } from '../api/service/prefix-quotas.ts';
 import { ReplicaService } from '../api/service/replica.ts';
 import { ServingStatus } from '../api/service/serving-status.ts';
 import { SpaceGuard } from '../api/service/space-guard.ts';
@@ -129,27 +131,20 @@ export function createRpcServices(
   drains: DrainServices = {},
 ): RpcServices {
   const { config, consensus, state, hub, clock } = parts;
-  const { quotaBytes } = config;
   const currentRevision = (): number => state.current.store.currentRevision;
   const store = (): MvccStore => state.current.store;
   const access = createAccess(parts, () => clients);
   const clients: ConnectedClients = new ConnectedClients(access, clock);
   const serving = new ServingStatus();
-  const space = new SpaceGuard({
-    consensus,
-    sizeBytes: () => usedBytes(state, quotaBytes),
-    quotaBytes,
-    hasAlarm: () => hasOwnAlarm(state, consensus.memberId),
-    volumeRefusal: () => parts.volume?.refusal(),
-  });
+  const prefixQuotas = createPrefixQuotas(parts);
   const kv: KvServiceOptions = {
     consensus,
     access,
     store,
     loaded: () => loaded(parts),
     isReplica: () => state.current.replica.isActive,
-    space,
-    writes: createWrites(parts, access),
+    space: createSpaceGuard(parts),
+    writes: createWrites(parts, access, prefixQuotas),
     txnOpsMax: config.txnOpsMax,
     compactionDone: parts.compactionDone,
   };
@@ -176,10 +171,11 @@ export function createRpcServices(
       openSnapshot: (client, signal) => state.openDatabase('client', client, signal),
     }),
     downgrade: createDowngradeService(parts),
-    failover: createFailoverService(parts, clients, drains),
+    failover: createFailoverService(parts, clients, drains, prefixQuotas),
     origin: () => ({ body: encodeOriginResponse(parts.origin()), revision: currentRevision() }),
     replica: createReplicaService(parts, kv),
-    top: createTopService(parts),
+    top: createTopService(parts, prefixQuotas),
+    prefixQuotas,
     auth: createAuthService(parts, access),
     access,
     clients,
@@ -187,10 +183,35 @@ export function createRpcServices(
   };
 }
 
+function createSpaceGuard({ config, consensus, state, volume }: ServiceParts): SpaceGuard {
+  const { quotaBytes } = config;
+  return new SpaceGuard({
+    consensus,
+    sizeBytes: () => usedBytes(state, quotaBytes),
+    quotaBytes,
+    hasAlarm: () => hasOwnAlarm(state, consensus.memberId),
+    volumeRefusal: () => volume?.refusal(),
+  });
+}
+
+function createPrefixQuotas(parts: ServiceParts): PrefixQuotas | undefined {
+  const { config, state, clock, turns, log } = parts;
+  if (config.prefixQuotaFile === '') return undefined;
+  return new PrefixQuotas({
+    store: () => state.current.store,
+    storeBytes: () => usedBytes(state, config.quotaBytes),
+    backendQuotaBytes: config.quotaBytes,
+    clock,
+    yieldToLoop: turns.yieldToLoop,
+    log,
+  });
+}
+
 function createFailoverService(
   parts: ServiceParts,
   clients: ConnectedClients,
   { outageDrain }: DrainServices,
+  quotas: PrefixQuotas | undefined,
 ): FailoverService {
   const { config, consensus, state, clock } = parts;
   return new FailoverService({
@@ -199,7 +220,7 @@ function createFailoverService(
     isReplica: () => state.current.replica.isActive,
     storageWarnings: parts.storageWarnings,
     volume: parts.volume,
-    stateSummary: () => stateSummary(parts),
+    stateSummary: () => stateSummary(parts) + (quotas?.summary ?? ''),
     clients: () => clients.summary(),
     clock,
     random: parts.secretRandom,
@@ -273,10 +294,11 @@ function createReplicaService(
   });
 }
 
-function createTopService(parts: ServiceParts): TopService {
+function createTopService(parts: ServiceParts, quotas: PrefixQuotas | undefined): TopService {
   const { config, state, hub, clock, turns, log, contention } = parts;
   return new TopService({
     contention,
+    quotas,
     name: config.name,
     store: () => state.current.store,
     lessor: () => state.current.lessor,
@@ -287,11 +309,19 @@ function createTopService(parts: ServiceParts): TopService {
   });
 }
 
-function createWrites({ config, state, clock }: ServiceParts, access: Access): CostlyWrites {
+function createWrites(
+  { config, consensus, state, clock }: ServiceParts,
+  access: Access,
+  quotas: PrefixQuotas | undefined,
+): CostlyWrites {
   const store = (): MvccStore => state.current.store;
   const { sharing } = store();
+  const isReplica = (): boolean => state.current.replica.isActive;
+  const guarded = { consensus, access, store, isReplica, clock };
   return new CostlyWrites({
     access,
+    prefixes:
+      quotas && new PrefixGuard({ ...guarded, quotas, backendQuotaBytes: config.quotaBytes }),
     store,
     sharing,
     clock,

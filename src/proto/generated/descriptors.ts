@@ -1,7 +1,7 @@
 // Made by tools/gen-proto.ts from proto/. Do not edit.
 import type { EnumDescriptor, MessageDescriptor, ServiceDescriptor } from '../descriptor.ts';
 import { decodeAlarmRequest, decodeAlarmResponse, decodeAuthDisableRequest, decodeAuthDisableResponse, decodeAuthEnableRequest, decodeAuthEnableResponse, decodeAuthRoleAddRequest, decodeAuthRoleAddResponse, decodeAuthRoleDeleteRequest, decodeAuthRoleDeleteResponse, decodeAuthRoleGetRequest, decodeAuthRoleGetResponse, decodeAuthRoleGrantPermissionRequest, decodeAuthRoleGrantPermissionResponse, decodeAuthRoleListRequest, decodeAuthRoleListResponse, decodeAuthRoleRevokePermissionRequest, decodeAuthRoleRevokePermissionResponse, decodeAuthStatusRequest, decodeAuthStatusResponse, decodeAuthUserAddRequest, decodeAuthUserAddResponse, decodeAuthUserChangePasswordRequest, decodeAuthUserChangePasswordResponse, decodeAuthUserDeleteRequest, decodeAuthUserDeleteResponse, decodeAuthUserGetRequest, decodeAuthUserGetResponse, decodeAuthUserGrantRoleRequest, decodeAuthUserGrantRoleResponse, decodeAuthUserListRequest, decodeAuthUserListResponse, decodeAuthUserRevokeRoleRequest, decodeAuthUserRevokeRoleResponse, decodeAuthenticateRequest, decodeAuthenticateResponse, decodeCompactionRequest, decodeCompactionResponse, decodeDefragmentRequest, decodeDefragmentResponse, decodeDeleteRangeRequest, decodeDeleteRangeResponse, decodeDowngradeRequest, decodeDowngradeResponse, decodeHashKVRequest, decodeHashKVResponse, decodeHashRequest, decodeHashResponse, decodeLeaseGrantRequest, decodeLeaseGrantResponse, decodeLeaseKeepAliveRequest, decodeLeaseKeepAliveResponse, decodeLeaseLeasesRequest, decodeLeaseLeasesResponse, decodeLeaseRevokeRequest, decodeLeaseRevokeResponse, decodeLeaseTimeToLiveRequest, decodeLeaseTimeToLiveResponse, decodeMemberAddRequest, decodeMemberAddResponse, decodeMemberListRequest, decodeMemberListResponse, decodeMemberPromoteRequest, decodeMemberPromoteResponse, decodeMemberRemoveRequest, decodeMemberRemoveResponse, decodeMemberUpdateRequest, decodeMemberUpdateResponse, decodeMoveLeaderRequest, decodeMoveLeaderResponse, decodePutRequest, decodePutResponse, decodeRangeRequest, decodeRangeResponse, decodeRangeStreamResponse, decodeSnapshotRequest, decodeSnapshotResponse, decodeStatusRequest, decodeStatusResponse, decodeTxnRequest, decodeTxnResponse, decodeWatchRequest, decodeWatchResponse, encodeAlarmRequest, encodeAuthDisableRequest, encodeAuthEnableRequest, encodeAuthRoleAddRequest, encodeAuthRoleDeleteRequest, encodeAuthRoleGetRequest, encodeAuthRoleGrantPermissionRequest, encodeAuthRoleListRequest, encodeAuthRoleRevokePermissionRequest, encodeAuthStatusRequest, encodeAuthUserAddRequest, encodeAuthUserChangePasswordRequest, encodeAuthUserDeleteRequest, encodeAuthUserGetRequest, encodeAuthUserGrantRoleRequest, encodeAuthUserListRequest, encodeAuthUserRevokeRoleRequest, encodeAuthenticateRequest, encodeCompactionRequest, encodeDefragmentRequest, encodeDeleteRangeRequest, encodeDowngradeRequest, encodeHashKVRequest, encodeHashRequest, encodeLeaseGrantRequest, encodeLeaseKeepAliveRequest, encodeLeaseLeasesRequest, encodeLeaseRevokeRequest, encodeLeaseTimeToLiveRequest, encodeMemberAddRequest, encodeMemberListRequest, encodeMemberPromoteRequest, encodeMemberRemoveRequest, encodeMemberUpdateRequest, encodeMoveLeaderRequest, encodePutRequest, encodeRangeRequest, encodeSnapshotRequest, encodeStatusRequest, encodeTxnRequest, encodeWatchRequest } from './etcdserverpb.ts';
-import { decodeAccessRequest, decodeAccessResponse, decodeChangeUsersRequest, decodeChangeUsersResponse, decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, decodePromoteRequest, decodeReplayRequest, decodeReplicaStateRequest, decodeReplicaStateResponse, decodeReportServingRequest, decodeReportServingResponse, decodeSpaceRequest, decodeSpaceResponse, decodeTrafficRequest, decodeTrafficResponse, encodeAccessRequest, encodeChangeUsersRequest, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest, encodePromoteRequest, encodeReplayRequest, encodeReplicaStateRequest, encodeReportServingRequest, encodeSpaceRequest, encodeTrafficRequest } from './etcdtspb.ts';
+import { decodeAccessRequest, decodeAccessResponse, decodeChangeUsersRequest, decodeChangeUsersResponse, decodeDrainRequest, decodeDrainResponse, decodeForgetLeaderRequest, decodeForgetLeaderResponse, decodeObserveRequest, decodeObserveResponse, decodeOriginRequest, decodeOriginResponse, decodePromoteRequest, decodeQuotasRequest, decodeQuotasResponse, decodeReplayRequest, decodeReplicaStateRequest, decodeReplicaStateResponse, decodeReportServingRequest, decodeReportServingResponse, decodeSpaceRequest, decodeSpaceResponse, decodeTrafficRequest, decodeTrafficResponse, encodeAccessRequest, encodeChangeUsersRequest, encodeDrainRequest, encodeForgetLeaderRequest, encodeObserveRequest, encodeOriginRequest, encodePromoteRequest, encodeQuotasRequest, encodeReplayRequest, encodeReplicaStateRequest, encodeReportServingRequest, encodeSpaceRequest, encodeTrafficRequest } from './etcdtspb.ts';
 import { decodeHealthCheckRequest, decodeHealthCheckResponse, decodeHealthListRequest, decodeHealthListResponse, encodeHealthCheckRequest, encodeHealthListRequest } from './healthpb.ts';
 import { decodeCampaignRequest, decodeCampaignResponse, decodeLeaderRequest, decodeLeaderResponse, decodeProclaimRequest, decodeProclaimResponse, decodeResignRequest, decodeResignResponse, encodeCampaignRequest, encodeLeaderRequest, encodeProclaimRequest, encodeResignRequest } from './v3electionpb.ts';
 import { decodeLockRequest, decodeLockResponse, decodeUnlockRequest, decodeUnlockResponse, encodeLockRequest, encodeUnlockRequest } from './v3lockpb.ts';
@@ -690,6 +690,23 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'live_bytes', jsonName: 'liveBytes', number: 3, type: 'int64', repeated: false },
     { name: 'history_versions', jsonName: 'historyVersions', number: 4, type: 'int64', repeated: false },
     { name: 'history_bytes', jsonName: 'historyBytes', number: 5, type: 'int64', repeated: false },
+  ],
+  'etcdts.v1.QuotasRequest': [],
+  'etcdts.v1.QuotasResponse': [
+    { name: 'header', jsonName: 'header', number: 1, type: 'message', repeated: false, typeName: 'etcdserverpb.ResponseHeader' },
+    { name: 'quotas', jsonName: 'quotas', number: 2, type: 'message', repeated: true, typeName: 'etcdts.v1.QuotaUsage' },
+    { name: 'file_error', jsonName: 'fileError', number: 3, type: 'string', repeated: false },
+  ],
+  'etcdts.v1.QuotaUsage': [
+    { name: 'prefix', jsonName: 'prefix', number: 1, type: 'string', repeated: false },
+    { name: 'size_bytes', jsonName: 'sizeBytes', number: 2, type: 'int64', repeated: false },
+    { name: 'is_enforced', jsonName: 'isEnforced', number: 3, type: 'bool', repeated: false },
+    { name: 'is_counted', jsonName: 'isCounted', number: 4, type: 'bool', repeated: false },
+    { name: 'live_keys', jsonName: 'liveKeys', number: 5, type: 'int64', repeated: false },
+    { name: 'used_bytes', jsonName: 'usedBytes', number: 6, type: 'int64', repeated: false },
+    { name: 'history_bytes', jsonName: 'historyBytes', number: 7, type: 'int64', repeated: false },
+    { name: 'refusals', jsonName: 'refusals', number: 8, type: 'int64', repeated: false },
+    { name: 'is_history_limited', jsonName: 'isHistoryLimited', number: 9, type: 'bool', repeated: false },
   ],
   'grpc.health.v1.HealthCheckRequest': [
     { name: 'service', jsonName: 'service', number: 1, type: 'string', repeated: false },
@@ -1608,6 +1625,17 @@ export const methods = {
       encodeRequest: encodeSpaceRequest,
       decodeRequest: decodeSpaceRequest,
       decodeResponse: decodeSpaceResponse,
+    },
+    Quotas: {
+      name: 'Quotas',
+      path: '/etcdts.v1.Top/Quotas',
+      kind: 'unary',
+      request: 'etcdts.v1.QuotasRequest',
+      response: 'etcdts.v1.QuotasResponse',
+      routes: [],
+      encodeRequest: encodeQuotasRequest,
+      decodeRequest: decodeQuotasRequest,
+      decodeResponse: decodeQuotasResponse,
     },
   },
   Health: {

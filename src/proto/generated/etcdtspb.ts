@@ -2827,3 +2827,237 @@ export function writeSpaceUsage(w: Writer, m: SpaceUsageInit): void {
     w.string(m.name); w.byte(10);
   }
 }
+
+export type QuotasRequest = object;
+export type QuotasRequestInit = object;
+
+export function encodeQuotasRequest(m: QuotasRequestInit): Uint8Array {
+  return encodeWith(writeQuotasRequest, m);
+}
+export function decodeQuotasRequest(bytes: Uint8Array): QuotasRequest {
+  return readQuotasRequest(new Reader(bytes), undefined);
+}
+
+function newQuotasRequest(): Draft<QuotasRequest> {
+  return {};
+}
+
+export function readQuotasRequest(r: Reader, into: QuotasRequest | undefined): QuotasRequest {
+  const m = (into as Draft<QuotasRequest> | undefined) ?? newQuotasRequest();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeQuotasRequest(_w: Writer, _m: QuotasRequestInit): void {
+}
+
+export interface QuotasResponse {
+  readonly header: ResponseHeader | undefined;
+  /** In the order of the keys. */
+  readonly quotas: readonly QuotaUsage[];
+  /** Why the member has kept the last good file; empty if it has not. */
+  readonly fileError: string;
+}
+export type QuotasResponseInit = {
+  readonly header?: ResponseHeaderInit | undefined;
+  readonly quotas?: readonly QuotaUsageInit[] | undefined;
+  readonly fileError?: string | undefined;
+};
+
+export function encodeQuotasResponse(m: QuotasResponseInit): Uint8Array {
+  return encodeWith(writeQuotasResponse, m);
+}
+export function decodeQuotasResponse(bytes: Uint8Array): QuotasResponse {
+  return readQuotasResponse(new Reader(bytes), undefined);
+}
+
+function newQuotasResponse(): Draft<QuotasResponse> {
+  return {
+    header: undefined,
+    quotas: [],
+    fileError: '',
+  };
+}
+
+export function readQuotasResponse(r: Reader, into: QuotasResponse | undefined): QuotasResponse {
+  const m = (into as Draft<QuotasResponse> | undefined) ?? newQuotasResponse();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        const outer = r.enter();
+        m.header = readResponseHeader(r, m.header);
+        r.leave(outer);
+        break;
+      }
+      case 18: {
+        const outer = r.enter();
+        m.quotas.push(readQuotaUsage(r, undefined));
+        r.leave(outer);
+        break;
+      }
+      case 26: {
+        m.fileError = r.string();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeQuotasResponse(w: Writer, m: QuotasResponseInit): void {
+  if (m.fileError !== undefined && m.fileError !== '') {
+    w.string(m.fileError); w.byte(26);
+  }
+  if (m.quotas !== undefined) {
+    for (let i = m.quotas.length - 1; i >= 0; i--) {
+      const item = m.quotas[i] as QuotaUsageInit;
+      const end = w.size();
+      writeQuotaUsage(w, item);
+      w.uint(w.size() - end);
+      w.byte(18);
+    }
+  }
+  if (m.header !== undefined) {
+    const end = w.size();
+    writeResponseHeader(w, m.header);
+    w.uint(w.size() - end);
+    w.byte(10);
+  }
+}
+
+export interface QuotaUsage {
+  /** As declared, without escapes. */
+  readonly prefix: string;
+  readonly sizeBytes: number;
+  /** False in the mode Warn. */
+  readonly isEnforced: boolean;
+  /** False during a scan, in which the counts are lower bounds. */
+  readonly isCounted: boolean;
+  readonly liveKeys: number;
+  /** What the size limits: the live bytes, and a fixed amount for each key. */
+  readonly usedBytes: number;
+  readonly historyBytes: number;
+  /** Since the member's start. */
+  readonly refusals: number;
+  /** Whether writes are refused until a compaction removes the prefix's history. */
+  readonly isHistoryLimited: boolean;
+}
+export type QuotaUsageInit = {
+  readonly prefix?: string | undefined;
+  readonly sizeBytes?: number | undefined;
+  readonly isEnforced?: boolean | undefined;
+  readonly isCounted?: boolean | undefined;
+  readonly liveKeys?: number | undefined;
+  readonly usedBytes?: number | undefined;
+  readonly historyBytes?: number | undefined;
+  readonly refusals?: number | undefined;
+  readonly isHistoryLimited?: boolean | undefined;
+};
+
+export function encodeQuotaUsage(m: QuotaUsageInit): Uint8Array {
+  return encodeWith(writeQuotaUsage, m);
+}
+export function decodeQuotaUsage(bytes: Uint8Array): QuotaUsage {
+  return readQuotaUsage(new Reader(bytes), undefined);
+}
+
+function newQuotaUsage(): Draft<QuotaUsage> {
+  return {
+    prefix: '',
+    sizeBytes: 0,
+    isEnforced: false,
+    isCounted: false,
+    liveKeys: 0,
+    usedBytes: 0,
+    historyBytes: 0,
+    refusals: 0,
+    isHistoryLimited: false,
+  };
+}
+
+export function readQuotaUsage(r: Reader, into: QuotaUsage | undefined): QuotaUsage {
+  const m = (into as Draft<QuotaUsage> | undefined) ?? newQuotaUsage();
+  while (r.pos < r.end) {
+    const tag = r.tag();
+    switch (tag) {
+      case 10: {
+        m.prefix = r.string();
+        break;
+      }
+      case 16: {
+        m.sizeBytes = r.int64Clamped();
+        break;
+      }
+      case 24: {
+        m.isEnforced = r.bool();
+        break;
+      }
+      case 32: {
+        m.isCounted = r.bool();
+        break;
+      }
+      case 40: {
+        m.liveKeys = r.int64Clamped();
+        break;
+      }
+      case 48: {
+        m.usedBytes = r.int64Clamped();
+        break;
+      }
+      case 56: {
+        m.historyBytes = r.int64Clamped();
+        break;
+      }
+      case 64: {
+        m.refusals = r.int64Clamped();
+        break;
+      }
+      case 72: {
+        m.isHistoryLimited = r.bool();
+        break;
+      }
+      default:
+        r.skip(tag);
+    }
+  }
+  return m;
+}
+
+export function writeQuotaUsage(w: Writer, m: QuotaUsageInit): void {
+  if (m.isHistoryLimited !== undefined && m.isHistoryLimited !== false) {
+    w.bool(m.isHistoryLimited); w.byte(72);
+  }
+  if (m.refusals !== undefined && m.refusals !== 0) {
+    w.int(m.refusals); w.byte(64);
+  }
+  if (m.historyBytes !== undefined && m.historyBytes !== 0) {
+    w.int(m.historyBytes); w.byte(56);
+  }
+  if (m.usedBytes !== undefined && m.usedBytes !== 0) {
+    w.int(m.usedBytes); w.byte(48);
+  }
+  if (m.liveKeys !== undefined && m.liveKeys !== 0) {
+    w.int(m.liveKeys); w.byte(40);
+  }
+  if (m.isCounted !== undefined && m.isCounted !== false) {
+    w.bool(m.isCounted); w.byte(32);
+  }
+  if (m.isEnforced !== undefined && m.isEnforced !== false) {
+    w.bool(m.isEnforced); w.byte(24);
+  }
+  if (m.sizeBytes !== undefined && m.sizeBytes !== 0) {
+    w.int(m.sizeBytes); w.byte(16);
+  }
+  if (m.prefix !== undefined && m.prefix !== '') {
+    w.string(m.prefix); w.byte(10);
+  }
+}

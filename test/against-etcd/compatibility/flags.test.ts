@@ -84,6 +84,7 @@ const oursAlone = [
   'readyz-timeout',
   'drain-when-unhealthy',
   'compare-members-time',
+  'prefix-quota-file',
   'read-threads',
   'memory-controller',
   'force-new-cluster-once',

@@ -195,6 +195,7 @@ test('a learner serves status, serializable ranges, snapshots, failover and top 
     '/etcdts.v1.Data/Origin',
     '/etcdts.v1.Failover/ForgetLeader',
     '/etcdts.v1.Failover/Observe',
+    '/etcdts.v1.Top/Quotas',
     '/etcdts.v1.Top/Space',
     '/etcdts.v1.Top/Traffic',
   ]);

@@ -33,6 +33,7 @@ import type { LeaseService } from '../service/lease.ts';
 import type { MaintenanceService } from '../service/maintenance.ts';
 import { lock, unlock } from '../service/mutex.ts';
 import type { OutageDrain } from '../service/outage-drain.ts';
+import type { PrefixQuotas } from '../service/prefix-quotas.ts';
 import type { ReplicaService } from '../service/replica.ts';
 import type { ServingStatus } from '../service/serving-status.ts';
 import type { WatchService } from '../service/watch.ts';
@@ -59,6 +60,8 @@ export type RpcServices = {
   readonly origin: () => Answer;
   readonly replica: ReplicaService;
   readonly top: TopService;
+  /** Set with `--prefix-quota-file`. */
+  readonly prefixQuotas: PrefixQuotas | undefined;
   readonly auth: AuthService;
   readonly access: Access;
   readonly clients: ConnectedClients;
@@ -99,14 +102,7 @@ export function rpcTable(services: RpcServices, options: RpcOptions): RpcTable {
     Failover: failoverRows(services, header),
     Data: dataRows(services),
     Replica: replicaRows(services),
-    Top: {
-      Traffic: {
-        rights: 'root',
-        onLearner: () => true,
-        serve: (asked) => top.answerTraffic(asked),
-      },
-      Space: { rights: 'root', onLearner: () => true, serve: (asked) => top.answerSpace(asked) },
-    },
+    Top: topRows(services),
   };
   for (const service of Object.keys(methods) as (keyof Methods)[]) {
     for (const rpc of interceptors.bind(methods[service], rows[service])) table.set(rpc.path, rpc);
@@ -358,6 +354,21 @@ function dataRows({ origin, auth }: RpcServices): Rows['Data'] {
       before: (_, call) => auth.beforeAccess(call),
       rights: 'root',
       serve: (request) => auth.access(request),
+    },
+  };
+}
+
+function topRows({ top, access }: RpcServices): Rows['Top'] {
+  return {
+    Traffic: { rights: 'root', onLearner: () => true, serve: (asked) => top.answerTraffic(asked) },
+    Space: { rights: 'root', onLearner: () => true, serve: (asked) => top.answerSpace(asked) },
+    Quotas: {
+      rights: 'user',
+      onLearner: () => true,
+      serve: async (_, call) => {
+        const user = await access.identify(call);
+        return top.answerQuotas(access.readableBy(user?.username));
+      },
     },
   };
 }

@@ -13,9 +13,12 @@ import type { Write } from '../../state/mvcc/key-visit-estimator.ts';
 import type { MvccStore } from '../../state/mvcc/store.ts';
 import type { Client } from '../../telemetry/calls/client.ts';
 import type { Access, ServiceCall } from './access.ts';
+import type { PrefixGuard } from './prefix-guard.ts';
 
 type CostlyWritesOptions = {
   readonly access: Access;
+  /** Undefined without `--prefix-quota-file`. */
+  readonly prefixes: PrefixGuard | undefined;
   readonly sharing: Sharing;
   readonly store: () => Pick<MvccStore, 'estimateKeyVisits'>;
   readonly clock: Clock;
@@ -56,17 +59,15 @@ export class CostlyWrites {
   ): void {
     const { access } = this.#options;
     const { costlyWriteBytes } = limits.sharing;
-    const decoded = request.put !== undefined || request.txn !== undefined ? request : undefined;
     const isRanged = hasRange(request);
-    if (!isRanged && bytes <= costlyWriteBytes)
-      return access.proposeFor(request, call, caller, decoded);
+    if (!isRanged && bytes <= costlyWriteBytes) return this.#propose(request, bytes, call, caller);
     const [gate, weight] = isRanged ? this.#gateOf(request, bytes) : [this.#writes, bytes];
     const job = new Job(access.clientOf(call), () => 'a write');
     const propose = (release: Release): void => {
       const releasing = new ReleasingCaller(caller, job.client, release, gate === this.#answers);
       try {
         job.throwIfEnded();
-        access.proposeFor(request, call, releasing, decoded);
+        this.#propose(request, bytes, call, releasing);
       } catch (error) {
         releasing.failed(error);
       }
@@ -76,6 +77,22 @@ export class CostlyWrites {
     if (!(entered instanceof Promise)) return propose(entered);
     caller.waitsFor(job);
     this.#waitFor(entered, job, bytes).then(propose, (error: unknown) => caller.failed(error));
+  }
+
+  /** Quotas are checked after the queue, so that waiting writes do not add to an overshoot. */
+  #propose(
+    request: Write & DecodedRequest,
+    bytes: number,
+    call: ServiceCall,
+    caller: Caller<Answer>,
+  ): void {
+    const { access, prefixes } = this.#options;
+    const decoded = request.put !== undefined || request.txn !== undefined ? request : undefined;
+    const admitted = prefixes?.admit(request, bytes, call);
+    if (admitted === undefined) return access.proposeFor(request, call, caller, decoded);
+    admitted
+      .then(() => access.proposeFor(request, call, caller, decoded))
+      .catch((error: unknown) => caller.failed(error));
   }
 
   #gateOf(request: Write, bytes: number): [gate: FairGate | undefined, weight: number] {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { QuotaMember, quota } from '../../../../test/support/member/quota-member.ts';
 import { RpcMember } from '../../../../test/support/member/rpc-member.ts';
 import { utf8Bytes as b, emptyBytes } from '../../../base/bytes.ts';
 import { replicaMessage } from '../../../proto/errors.ts';
@@ -166,4 +167,17 @@ test('only a user with the role root may change users, and is told its name', as
   };
   await assert.rejects(askAs('ann'), /permission denied/);
   assert.equal((await askAs('root')).caller, 'root');
+});
+
+test('a replica replays past a prefix quota, which counts the keys and holds after the promotion', async () => {
+  const member = new QuotaMember();
+  becomeReplica(member);
+  await member.declare(quota('b', 1));
+  const third = { revision: 3, changes: [{ key: b('b2'), version: 1, createRevision: 3 }] };
+  await member.ask(Replica.Replay, replay);
+  await member.ask(Replica.Replay, { sourceId, steps: [{ revision: third }] });
+  assert.equal((await member.usageOf('b')).liveKeys, 2);
+  assert.equal(await member.put('b3', 1), refusal.message);
+  await member.ask(Replica.Promote, { promotion: { isForced: true } });
+  assert.match(await member.put('b3', 1), /prefix "b" uses/);
 });

@@ -9,7 +9,7 @@ import { checkPendingLimits, type PendingLimits } from '../../consensus/too-many
 import { hasSpace } from '../../state/alarm/quota.ts';
 
 /** The same bound as for pending proposals. */
-const bound: PendingLimits = {
+export const waitingBound: PendingLimits = {
   pendingMax: limits.pendingProposalsMax,
   pendingBytesMax: limits.pendingProposalBytesMax,
 };
@@ -63,7 +63,7 @@ export class SpaceGuard {
 
   /** A request's quota cost approximates the memory that it holds. */
   #enter(cost: number): void {
-    checkPendingLimits(bound, this.#waiting, this.#waitingCost, cost);
+    checkPendingLimits(waitingBound, this.#waiting, this.#waitingCost, cost);
     this.#waiting += 1;
     this.#waitingCost += cost;
   }

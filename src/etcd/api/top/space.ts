@@ -8,6 +8,7 @@ import type {
 } from '../../../proto/generated/etcdtspb.ts';
 import { limits } from '../../config/limits.ts';
 import type { MvccStore } from '../../state/mvcc/store.ts';
+import { scanPacing } from '../../state/mvcc/version-scan.ts';
 import { nameBytesMax, truncatedKey } from '../../telemetry/calls/names.ts';
 import { depthByDefault } from './prefixes.ts';
 import { SpaceScan } from './space-scan.ts';
@@ -22,9 +23,6 @@ type SpaceParts = {
 
 /** Different questions whose answers are kept. One more is refused while all are being scanned. */
 const questionsMax = 8;
-const stepMs = 1;
-/** A scan leaves three quarters of the time to clients that write. */
-const pacing = { restPerWork: 3, restMsMax: 50 };
 /** A screen that stays open scans for a twentieth of the time at most. */
 const pausePerScan = 19;
 const pauseMsMin = 10_000;
@@ -104,36 +102,21 @@ export class Space {
   async #scan(question: Question, scan: SpaceScan): Promise<void> {
     const { store, clock, yieldToLoop } = this.#parts;
     const writes = (): number => store().currentRevision;
-    const pace = new Pace({ clock, yieldToLoop, writes, ...pacing });
+    const pace = new Pace({ clock, yieldToLoop, writes, ...scanPacing });
     const startMs = clock.monotonicMs();
     const { currentRevision: firstRevision, compactRevision: compacted } = store();
-    while (!scan.isComplete) {
+    const { versions } = scan;
+    while (!versions.isComplete) {
       await pace.rest();
       if (clock.monotonicMs() - question.askedMs > idleTimeoutMs) return;
-      if (store().ahead.isWorthwhile) await store().ahead.query(scan, limits.slowGetKeysMax);
-      this.#step(scan);
+      if (store().ahead.isWorthwhile) await store().ahead.query(versions, limits.slowGetKeysMax);
+      store().advanceScan(versions, clock);
     }
     const endMs = clock.monotonicMs();
     question.last = {
-      report: { firstRevision, lastRevision: writes(), ...scan.result },
+      report: { firstRevision, lastRevision: writes(), ...scan.finish() },
       compacted,
       dueMs: endMs + Math.max(pauseMsMin, (endMs - startMs) * pausePerScan),
     };
-  }
-
-  #step(scan: SpaceScan): void {
-    const { clock } = this.#parts;
-    const store = this.#parts.store();
-    let records = 0;
-    // The time runs from the first record, so that a slow seek does not use up every step.
-    let endMs: number | undefined;
-    store.advanceSpaceScan({
-      step: (txn, index, recordsMax) =>
-        scan.step(txn, index, store.compactRevision, () => {
-          const nowMs = clock.monotonicMs();
-          endMs ??= nowMs + stepMs;
-          return ++records >= recordsMax || nowMs > endMs;
-        }),
-    });
   }
 }

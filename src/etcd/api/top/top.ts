@@ -1,16 +1,19 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import {
+  encodeQuotasResponse,
   encodeSpaceResponse,
   encodeTrafficResponse,
   type SpaceRequest,
   type TrafficRequest,
 } from '../../../proto/generated/etcdtspb.ts';
 import type { Answer } from '../../consensus/consensus.ts';
+import { everyKey, type KeyRanges } from '../../state/auth/key-ranges.ts';
 import type { Lessor } from '../../state/lease/lessor.ts';
 import type { MvccStore } from '../../state/mvcc/store.ts';
 import type { WatchHub } from '../../state/watch/watch-hub.ts';
 import { escapedName } from '../../telemetry/calls/names.ts';
+import type { PrefixQuotas } from '../service/prefix-quotas.ts';
 import type { Contention } from './contention.ts';
 import { Holders } from './holders.ts';
 import { Space } from './space.ts';
@@ -22,6 +25,7 @@ type TopParts = {
   readonly lessor: () => Lessor;
   readonly hub: WatchHub;
   readonly contention: Contention;
+  readonly quotas: PrefixQuotas | undefined;
   readonly clock: Clock;
   readonly yieldToLoop: () => Promise<void>;
   readonly log: Log;
@@ -51,6 +55,13 @@ export class TopService {
 
   answerSpace(request: SpaceRequest): Answer {
     return this.#answer(encodeSpaceResponse(this.#space.report(request)));
+  }
+
+  /** The file's error may name any prefix, so it needs the right to read them all. */
+  answerQuotas(readable: KeyRanges): Answer {
+    const { quotas } = this.#parts;
+    const fileError = readable === everyKey ? quotas?.fileError : undefined;
+    return this.#answer(encodeQuotasResponse({ quotas: quotas?.report(readable), fileError }));
   }
 
   #answer(body: Uint8Array): Answer {

@@ -2,6 +2,7 @@ import { assert } from '../../../base/assert.ts';
 import { emptyBytes } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { Pace } from '../../../base/pace.ts';
+import type { PrefixQuota } from '../../../base/reports/prefix-quotas.ts';
 import type { Steps } from '../../../base/steps.ts';
 import { atOnce, Budget } from '../../../base/steps.ts';
 import { EtcdError, LoadingError } from '../../../proto/errors.ts';
@@ -10,7 +11,7 @@ import type { Job } from '../../scheduling/job.ts';
 import { unrefusableJob } from '../../scheduling/job.ts';
 import type { Sharing } from '../../scheduling/sharing.ts';
 import { unshared } from '../../scheduling/sharing.ts';
-import type { Backend, ReadTxn, WriteTxn } from '../../storage/backend/backend.ts';
+import type { Backend, WriteTxn } from '../../storage/backend/backend.ts';
 import type { Client } from '../../telemetry/calls/client.ts';
 import { BlockCache, type BlockCacheBounds } from './block-cache.ts';
 import { bumpRevision } from './bump-revision.ts';
@@ -27,8 +28,11 @@ import {
 import { type HashKvAnswer, type HashKvResult, hashKvOf } from './hash-kv.ts';
 import type { Span } from './hashed-spans.ts';
 import { KeyIndex } from './key-index.ts';
+import { parseKeyValue } from './key-value.ts';
 import type { Write } from './key-visit-estimator.ts';
 import { KeyVisitEstimator } from './key-visit-estimator.ts';
+import { liveKeyValue } from './live-version.ts';
+import { PrefixUsage } from './prefix-usage.ts';
 import { ReadAhead } from './read-ahead.ts';
 import type { RangeQuery } from './read-point.ts';
 import { isPointRead, type RangeResult, readKey, readRange } from './read-view.ts';
@@ -36,6 +40,7 @@ import { etcdRevisionKey, historyKey, mainOf, subOf } from './revision.ts';
 import type { ReadState } from './sliced-read.ts';
 import { type ReadBounds, type ReadSteps, readBoundsDefault } from './sliced-read.ts';
 import { StoreReads } from './store-reads.ts';
+import type { VersionScan } from './version-scan.ts';
 import { walk } from './walk.ts';
 import { MvccWriteTxn } from './write-txn.ts';
 
@@ -47,6 +52,7 @@ export type { ReadBounds, ReadSteps } from './sliced-read.ts';
 
 /** etcd remembers this many hashes of compactions, and answers HashKV from them. */
 const compactionHashesMax = 10;
+const scanStepMs = 1;
 
 /** Operations as etcd counts them. */
 export class StoreCounts {
@@ -105,6 +111,8 @@ export class MvccStore {
   readonly isLoading: boolean;
   /** Set by the watch hub. A compaction deletes nothing until this resolves. */
   eventsSent: ((revision: number, signal: AbortSignal) => Promise<void>) | undefined;
+  /** Set by `countPrefixes`; undefined without quotas. */
+  usage: PrefixUsage | undefined;
   readonly #backend: Backend;
   readonly #options: StoreOptions;
   readonly #index: KeyIndex;
@@ -281,11 +289,40 @@ export class MvccStore {
     );
   }
 
-  /** Counts one slice of keys. Throws Stopped if the store is closed. */
-  advanceSpaceScan(scan: { step(txn: ReadTxn, index: KeyIndex, recordsMax: number): void }): void {
+  /** Runs one step of a scan. Throws Stopped if the store is closed. */
+  advanceScan(scan: VersionScan, clock: Clock): void {
     this.#checkOpen();
-    const { keysMax } = (this.#options.limits ?? limits).readSlice;
-    this.#backend.read((txn) => scan.step(txn, this.#index, keysMax));
+    let recordsLeft: number = (this.#options.limits ?? limits).readSlice.keysMax;
+    // The time runs from the first record, so that a slow seek does not use up every step.
+    let endMs: number | undefined;
+    const isLate = (): boolean => {
+      const nowMs = clock.monotonicMs();
+      endMs ??= nowMs + scanStepMs;
+      return --recordsLeft <= 0 || nowMs > endMs;
+    };
+    this.#backend.read((txn) => scan.step(txn, this.#index, this.#compactRevision, isLate));
+  }
+
+  /** Pending while an entry is applied in slices; see `Backend.longWrite`. */
+  get longWrite(): Promise<void> | undefined {
+    return this.#backend.longWrite;
+  }
+
+  /** Counts these prefixes from now on. The caller must advance the scans of new ones. */
+  countPrefixes(quotas: readonly PrefixQuota[]): void {
+    const isDiskBound = (): boolean => this.ahead.isWorthwhile;
+    this.usage = quotas.length > 0 ? new PrefixUsage(quotas, isDiskBound, this.usage) : undefined;
+    // The index has no sizes, so a change is counted from the version that it replaces.
+    if (quotas.length > 0) this.ahead.previousIsWanted();
+  }
+
+  /** The length of a live key's value. */
+  valueBytesOf(key: Uint8Array): number | undefined {
+    return this.#backend.read((txn) => {
+      const record = this.#index.get(txn, key);
+      const keyValue = record && liveKeyValue(txn, key, record, this.#currentRevision, 'full');
+      return keyValue && parseKeyValue(keyValue).value.length;
+    });
   }
 
   /**
@@ -530,6 +567,7 @@ export class MvccStore {
     const { hash, orphans, spans } = end;
     if (this.#options.rereadsHistory !== true) this.#spans = spans;
     this.#finishedRevision = job.to;
+    this.usage?.compacted(job.to);
     if (this.#mayHoldOrphans) observer?.swept(orphans);
     this.#mayHoldOrphans = false;
     if (hash !== undefined) {

@@ -19,13 +19,18 @@ import { keyValueOverheadBytesMax, writeKeyOnly } from './key-value.ts';
 import type { Write } from './key-visit-estimator.ts';
 import { KeyVisitEstimator } from './key-visit-estimator.ts';
 import { readKeyValue } from './live-version.ts';
+import type { PrefixUsage } from './prefix-usage.ts';
 import type { KeyRange, RangeQuery } from './read-point.ts';
 import { type RangeResult, readRange } from './read-view.ts';
 import { historyKeyBytes, type Revision, writeHistoryKey } from './revision.ts';
 import { walk } from './walk.ts';
 
-/** The store's revisions, read at the start of each request. */
-type Revisions = { readonly currentRevision: number; readonly compactRevision: number };
+type Store = {
+  /** These two are read at the start of each request. */
+  readonly currentRevision: number;
+  readonly compactRevision: number;
+  readonly usage?: PrefixUsage | undefined;
+};
 
 const noChanges: readonly Change[] = [];
 const scratchRecord = new ScratchBuffer();
@@ -46,7 +51,7 @@ export class MvccWriteTxn {
   /** Operation counts for metrics. etcd counts a transaction when there is more than one. */
   readonly asked = { ranges: 0, puts: 0, deletes: 0, putBytes: 0 };
   readonly #index: KeyIndex;
-  readonly #revisions: Revisions;
+  readonly #store: Store;
   #changes: Change[] | undefined;
   /** The changes that `spill` has taken, and their effect on the number of keys. */
   #spilled = 0;
@@ -54,17 +59,17 @@ export class MvccWriteTxn {
   #before = 0;
   #compactRevision = 0;
 
-  constructor(txn: WriteTxn, index: KeyIndex, revisions: Revisions) {
+  constructor(txn: WriteTxn, index: KeyIndex, store: Store) {
     this.txn = txn;
     this.#index = index;
-    this.#revisions = revisions;
+    this.#store = store;
     this.next();
   }
 
   /** Starts the next request. */
   next(): void {
-    this.#before = this.#revisions.currentRevision;
-    this.#compactRevision = this.#revisions.compactRevision;
+    this.#before = this.#store.currentRevision;
+    this.#compactRevision = this.#store.compactRevision;
     this.#changes = undefined;
     this.#spilled = 0;
     this.#spilledGrowth = 0;
@@ -176,12 +181,13 @@ export class MvccWriteTxn {
     index.version += 1;
     index.lease = lease;
     const change = new Put(key, value, index, previous);
-    this.#storeVersion(key, change.writeKeyValue(scratchRecord.bytes, start), wasTombstone);
+    const end = change.writeKeyValue(scratchRecord.bytes, start);
+    this.#storeVersion(key, end, wasTombstone);
     if (oldLease !== lease) {
       if (oldLease !== 0n) detachKey(this.txn, oldLease, key);
       if (lease !== 0n) attachKey(this.txn, lease, key);
     }
-    this.#add(change);
+    this.#add(change, end - start, lease);
     return change;
   }
 
@@ -228,9 +234,10 @@ export class MvccWriteTxn {
     index.createRevision = 0;
     index.version = 0;
     index.lease = 0n;
-    this.#storeVersion(key, writeKeyOnly(scratchRecord.bytes, start, key), false);
+    const end = writeKeyOnly(scratchRecord.bytes, start, key);
+    this.#storeVersion(key, end, false);
     if (lease !== 0n) detachKey(this.txn, lease, key);
-    this.#add(deletion);
+    this.#add(deletion, end - start, lease);
   }
 
   /** Adds a version to `scratchUpdate`, and returns where its KeyValue goes in `scratchRecord`. */
@@ -260,7 +267,8 @@ export class MvccWriteTxn {
     this.#index.put(this.txn, key, scratchUpdate.encode(), wasTombstone);
   }
 
-  #add(change: Change): void {
+  #add(change: Change, storedBytes: number, lease: bigint): void {
+    this.#store.usage?.changed(this.txn, change, storedBytes, lease);
     if (this.#changes === undefined) this.#changes = [change];
     else this.#changes.push(change);
   }

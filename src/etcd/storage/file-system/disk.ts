@@ -73,10 +73,16 @@ export class DiskLockedError extends Error {
 }
 
 /** Reads a whole file. */
-export async function readWholeFile(disk: Disk, path: string): Promise<Uint8Array> {
+export async function readWholeFile(
+  disk: Disk,
+  path: string,
+  bytesMax = Infinity,
+): Promise<Uint8Array> {
   const file = await disk.open(path, 'read');
   try {
-    const bytes = new Uint8Array(await file.size());
+    const size = await file.size();
+    if (size > bytesMax) throw new Error(`${path} has more than ${bytesMax} bytes`);
+    const bytes = new Uint8Array(size);
     const count = await file.read(bytes, 0);
     return bytes.subarray(0, count);
   } finally {

@@ -5,6 +5,7 @@ import {
   isEtcdError,
   LoadingError,
   OutageError,
+  PrefixQuotaError,
   StatusError,
 } from '../../../proto/errors.ts';
 import { type EndingReason, endingRows } from './ending-reasons.ts';
@@ -79,6 +80,7 @@ function reasonOf(error: unknown): EndingReason | undefined {
   if (mark !== undefined) return mark.reason;
   if (error instanceof LoadingError) return 'loading-snapshot';
   if (error instanceof OutageError) return 'unhealthy';
+  if (error instanceof PrefixQuotaError) return undefined;
   if (error instanceof StatusError) {
     // The errors of this code that concern requests are all marked.
     if (error.code === Code.resourceExhausted) return 'response-too-large';

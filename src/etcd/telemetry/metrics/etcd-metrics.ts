@@ -1,6 +1,7 @@
 import type { Exposition } from './exposition.ts';
 import { Instruments } from './instruments.ts';
 import { type NetworkMetrics, networkMetrics, PeerMeter } from './network-metrics.ts';
+import { type PrefixQuotaMetrics, prefixQuotaMetrics } from './prefix-quota-metrics.ts';
 import { type ReplicaMetrics, replicaMetrics } from './replica-metrics.ts';
 import { type RpcMeters, rpcMetrics } from './rpc-metrics.ts';
 import { type ServerMetrics, serverMetrics } from './server-metrics.ts';
@@ -21,6 +22,7 @@ export class EtcdMetrics {
   readonly store: StoreMetrics;
   readonly network: NetworkMetrics;
   readonly replica: ReplicaMetrics;
+  readonly prefixQuotas: PrefixQuotaMetrics;
   /** By method path; see api/metered-rpcs.ts. */
   readonly rpcs: RpcMeters;
   readonly contentType = 'text/plain; version=0.0.4; charset=utf-8; escaping=underscores';
@@ -37,6 +39,7 @@ export class EtcdMetrics {
     this.store = storeMetrics(make);
     this.network = networkMetrics(make);
     this.replica = replicaMetrics(make);
+    this.prefixQuotas = prefixQuotaMetrics(make);
     this.#scrapes = scrapeMetrics(make);
     const { meters, sample } = rpcMetrics(make, isExtensive);
     this.rpcs = meters;

@@ -1,0 +1,163 @@
+import { latin1Text } from '../../../base/bytes.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { binaryBytes } from '../../../base/text/human-bytes.ts';
+import { PrefixQuotaError } from '../../../proto/errors.ts';
+import type { PutRequest, TxnRequest } from '../../../proto/generated/etcdserverpb.ts';
+import { limits } from '../../config/limits.ts';
+import type { Consensus, DecodedRequest } from '../../consensus/consensus.ts';
+import { checkPendingLimits } from '../../consensus/too-many-requests.ts';
+import { putCost } from '../../state/alarm/quota.ts';
+import { checkOpAllowed } from '../../state/auth/request-permission.ts';
+import type { PrefixCount } from '../../state/mvcc/prefix-usage.ts';
+import type { MvccStore } from '../../state/mvcc/store.ts';
+import type { Access, ServiceCall } from './access.ts';
+import type { PrefixQuotas } from './prefix-quotas.ts';
+import { waitingBound } from './space-guard.ts';
+
+type PrefixGuardParts = {
+  readonly quotas: PrefixQuotas;
+  readonly consensus: Pick<Consensus, 'readBarrier'>;
+  readonly access: Access;
+  readonly store: () => Pick<MvccStore, 'valueBytesOf'>;
+  readonly isReplica: () => boolean;
+  readonly backendQuotaBytes: number | undefined;
+  readonly clock: Clock;
+};
+
+/** What a prefix with limited history has written in one second. */
+type Window = { readonly second: number; bytes: number; readonly byKey: Map<string, number> };
+
+/**
+ * Refuses puts to a prefix that is full, or whose history fills the store, before they reach the
+ * log. Nothing is reserved, so the writes in flight can overshoot. It raises no alarm.
+ */
+export class PrefixGuard {
+  readonly #parts: PrefixGuardParts;
+  readonly #windows = new WeakMap<PrefixCount, Window>();
+  #waiting = 0;
+  #waitingBytes = 0;
+
+  constructor(parts: PrefixGuardParts) {
+    this.#parts = parts;
+  }
+
+  /** Returns undefined if no quota is in the way. Otherwise it rejects if the write is refused. */
+  admit(request: DecodedRequest, bytes: number, call: ServiceCall): Promise<void> | undefined {
+    const { quotas, isReplica } = this.#parts;
+    if (quotas.usage === undefined || !somePut(request, this.#isRestricted)) return undefined;
+    return isReplica() ? undefined : this.#judge(request, bytes, call);
+  }
+
+  readonly #isRestricted = ({ key }: PutRequest): boolean => {
+    const count = this.#enforcedFor(key);
+    return count !== undefined && (count.isFull || this.#parts.quotas.isHistoryLimited(count));
+  };
+
+  #enforcedFor(key: Uint8Array): PrefixCount | undefined {
+    const count = this.#parts.quotas.usage?.find(key);
+    return count?.quota.mode === 'Enforce' ? count : undefined;
+  }
+
+  /**
+   * Without the barrier, a member that lags would refuse after a clean-up. Permissions come before
+   * the quota, so that a stranger neither learns a prefix's usage nor spends its allowance.
+   */
+  async #judge(request: DecodedRequest, bytes: number, call: ServiceCall): Promise<void> {
+    const { consensus, access } = this.#parts;
+    checkPendingLimits(waitingBound, this.#waiting, this.#waitingBytes, bytes);
+    this.#waiting += 1;
+    this.#waitingBytes += bytes;
+    try {
+      await consensus.readBarrier(call.signal);
+    } finally {
+      this.#waiting -= 1;
+      this.#waitingBytes -= bytes;
+    }
+    if (access.isEnabled) {
+      const asking = await access.asking(call);
+      checkOpAllowed(asking, { requestPut: request.put, requestTxn: request.txn });
+    }
+    somePut(request, (put) => {
+      if (this.#isRestricted(put)) this.#checkPut(put, this.#enforcedFor(put.key) as PrefixCount);
+      return false;
+    });
+  }
+
+  #checkPut(put: PutRequest, count: PrefixCount): void {
+    const { quotas, store } = this.#parts;
+    const { quota, usedBytes, history } = count;
+    const valueBytes = store().valueBytesOf(put.key);
+    let cause: string;
+    if (count.isFull && !fitsAllowance(put, valueBytes, count)) {
+      cause = `uses ${binaryBytes(usedBytes)} of its ${binaryBytes(quota.sizeBytes)}`;
+    } else if (quotas.isHistoryLimited(count) && !this.#takesRenewal(put, valueBytes, count)) {
+      cause = `has ${binaryBytes(history.bytes)} of history in a nearly full store: compact it`;
+    } else {
+      return;
+    }
+    quotas.noteRefusal(count);
+    throw new PrefixQuotaError(quota.prefix, cause);
+  }
+
+  /** Charges a small write to this second's budget. One key gets only a part of that. */
+  #takesRenewal(put: PutRequest, valueBytes: number | undefined, count: PrefixCount): boolean {
+    const { quotas, clock, backendQuotaBytes = 0 } = this.#parts;
+    const { keyBytesMax, bytesMin, backendShare, storeShareMax } = limits.limitedHistory;
+    const second = Math.floor(clock.monotonicMs() / 1_000);
+    let window = this.#windows.get(count);
+    if (window?.second !== second) {
+      window = { second, bytes: 0, byKey: new Map() };
+      this.#windows.set(count, window);
+    }
+    // With `ignore_value`, the store writes the present value again.
+    const bytes = putCost(put) + (put.ignoreValue ? (valueBytes ?? 0) : 0);
+    if (bytes > keyBytesMax || quotas.storeShare > storeShareMax) return false;
+    const name = latin1Text(put.key);
+    const keyBytes = bytes + (window.byKey.get(name) ?? 0);
+    const budget = Math.max(bytesMin, backendShare * backendQuotaBytes);
+    if (keyBytes > keyBytesMax || window.bytes > partFor(bytes / keyBytesMax) * budget)
+      return false;
+    window.bytes += bytes;
+    window.byKey.set(name, keyBytes);
+    return true;
+  }
+}
+
+/**
+ * Whether a full prefix takes the put; `valueBytes` is undefined for a new key. Kubernetes deletes
+ * by an update that enlarges the object, leaders renew by updates, and locks are small leased keys.
+ */
+function fitsAllowance(put: PutRequest, valueBytes: number | undefined, count: PrefixCount) {
+  const { growthBytesMax, leasedKeyBytesMax, allowanceShare, allowanceBytesMin } =
+    limits.fullPrefix;
+  const isNew = valueBytes === undefined;
+  // On a missing key, either flag gets etcd's own error.
+  if (put.ignoreValue || (isNew && put.ignoreLease)) return true;
+  if (isNew && put.lease === 0n) return false;
+  const share = isNew
+    ? (put.key.length + put.value.length) / leasedKeyBytesMax
+    : (put.value.length - valueBytes) / growthBytesMax;
+  if (share <= 0) return true;
+  const { usedBytes, smallWriteBytes } = count;
+  const allowance = Math.max(allowanceBytesMin, allowanceShare * (usedBytes - smallWriteBytes));
+  return share <= 1 && smallWriteBytes <= partFor(share) * allowance;
+}
+
+/**
+ * The part of a budget that is open to a write with this share of the largest size: all of it to
+ * the smallest, and half to the largest. So a flood leaves room for writes smaller than its own.
+ */
+function partFor(share: number): number {
+  return 1 - share / 2;
+}
+
+/** Visits both branches and all nested transactions, whichever will run. */
+function somePut(
+  { put, txn }: { put?: PutRequest | undefined; txn?: TxnRequest | undefined },
+  holds: (put: PutRequest) => boolean,
+): boolean {
+  if (txn === undefined) return put !== undefined && holds(put);
+  return [txn.success, txn.failure].some((ops) =>
+    ops.some((op) => somePut({ put: op.requestPut, txn: op.requestTxn }, holds)),
+  );
+}

@@ -1,0 +1,194 @@
+import { prefixEnd } from '../../../base/bytes.ts';
+import type { Clock } from '../../../base/clock.ts';
+import type { Log } from '../../../base/log.ts';
+import { Pace } from '../../../base/pace.ts';
+import {
+  historyLimit,
+  nearlyFullShare,
+  type PrefixQuota,
+} from '../../../base/reports/prefix-quotas.ts';
+import { isEtcdError } from '../../../proto/errors.ts';
+import type { QuotaUsage } from '../../../proto/generated/etcdtspb.ts';
+import { limits } from '../../config/limits.ts';
+import type { KeyRanges } from '../../state/auth/key-ranges.ts';
+import type { PrefixCount, PrefixUsage } from '../../state/mvcc/prefix-usage.ts';
+import type { MvccStore } from '../../state/mvcc/store.ts';
+import { scanPacing } from '../../state/mvcc/version-scan.ts';
+
+type PrefixQuotasParts = {
+  /** The current store; a snapshot from the leader replaces it. */
+  readonly store: () => MvccStore;
+  /** What counts against the backend quota. */
+  readonly storeBytes: () => number;
+  readonly backendQuotaBytes: number | undefined;
+  readonly clock: Clock;
+  readonly yieldToLoop: () => Promise<void>;
+  readonly log: Log;
+};
+
+/** What a member knows of a prefix besides its counts. It outlasts a snapshot. */
+type Standing = { level: Level; isHistoryLimited: boolean; refusals: number };
+
+/** Each level with the share of the size at which it begins, from the top. */
+const levels = [
+  { share: 1, severity: 'warn', message: 'a prefix has reached its quota' },
+  { share: nearlyFullShare, severity: 'warn', message: 'a prefix is near its quota' },
+  { share: 0, severity: 'info', message: 'a prefix has room in its quota again' },
+] as const;
+type Level = (typeof levels)[number];
+/** A level ends only this far below its share: a full prefix crosses its size all the time. */
+const levelMargin = 0.02;
+
+/** The declared quotas on this member: it has the store count them, and reports how they stand. */
+export class PrefixQuotas {
+  /** Why the file was not loaded; empty if it was. */
+  fileError = '';
+  readonly #parts: PrefixQuotasParts;
+  #quotas: readonly PrefixQuota[] = [];
+  #standings = new Map<string, Standing>();
+  #enforced = 0;
+  /** The store that counts `#quotas`. */
+  #store: MvccStore | undefined;
+  #isScanning = false;
+  #changes = 0;
+
+  constructor(parts: PrefixQuotasParts) {
+    this.#parts = parts;
+  }
+
+  /** Changes when an operator should ask for the report again. */
+  get summary(): string {
+    return `${this.#changes} ${this.fileError}`;
+  }
+
+  /** Undefined without quotas. */
+  get usage(): PrefixUsage | undefined {
+    const store = this.#parts.store();
+    if (store !== this.#store) {
+      this.#store = store;
+      store.countPrefixes(this.#quotas);
+      void this.#scan();
+    }
+    return store.usage;
+  }
+
+  declare(quotas: readonly PrefixQuota[]): void {
+    const standingOf = (prefix: string): Standing =>
+      this.#standings.get(prefix) ?? { level: levels[2], isHistoryLimited: false, refusals: 0 };
+    this.#standings = new Map(quotas.map(({ prefix }) => [prefix, standingOf(prefix)]));
+    this.#quotas = quotas;
+    this.#enforced = quotas.filter(({ mode }) => mode === 'Enforce').length;
+    this.#store = undefined;
+    this.#changes += 1;
+    this.fileError = '';
+    this.check();
+  }
+
+  /** Logs the thresholds that were crossed, and starts the scans that are due. Call it regularly. */
+  check(): void {
+    for (const count of this.usage?.counts ?? []) {
+      this.#checkLevel(count);
+      this.isHistoryLimited(count);
+    }
+    void this.#scan();
+  }
+
+  /** The share of the backend quota that is in use. */
+  get storeShare(): number {
+    return this.#parts.storeBytes() / (this.#parts.backendQuotaBytes ?? Infinity);
+  }
+
+  /** Whether the prefix may not add history now. It notes and logs a change. */
+  isHistoryLimited({ quota, history }: PrefixCount): boolean {
+    const { backendQuotaBytes = Infinity, log } = this.#parts;
+    const { enforcedMin, historyShare, startShare, endShare } = historyLimit;
+    const standing = this.#standingOf(quota);
+    const isLimited =
+      history.bytes >= historyShare * backendQuotaBytes &&
+      quota.mode === 'Enforce' &&
+      this.#enforced >= enforcedMin &&
+      this.storeShare > (standing.isHistoryLimited ? endShare : startShare);
+    if (isLimited === standing.isHistoryLimited) return isLimited;
+    standing.isHistoryLimited = isLimited;
+    this.#changes += 1;
+    const fields = { prefix: quota.prefix, 'history-bytes': history.bytes };
+    if (isLimited) log.warn('refusing writes to a prefix until its history is compacted', fields);
+    else log.info('no longer refusing writes to a prefix for its history', fields);
+    return isLimited;
+  }
+
+  noteRefusal({ quota }: PrefixCount): void {
+    this.#standingOf(quota).refusals += 1;
+  }
+
+  /** With `readable`, only the prefixes that lie wholly in it. */
+  report(readable?: KeyRanges): QuotaUsage[] {
+    const isShown = ({ key }: PrefixCount) => readable?.hasRange(key, prefixEnd(key)) ?? true;
+    return (this.usage?.counts ?? []).filter(isShown).map((count) => ({
+      prefix: count.quota.prefix,
+      sizeBytes: count.quota.sizeBytes,
+      isEnforced: count.quota.mode === 'Enforce',
+      isCounted: count.scan.isComplete,
+      liveKeys: count.liveKeys,
+      usedBytes: count.usedBytes,
+      historyBytes: count.history.bytes,
+      refusals: this.#standingOf(count.quota).refusals,
+      isHistoryLimited: this.isHistoryLimited(count),
+    }));
+  }
+
+  #standingOf({ prefix }: PrefixQuota): Standing {
+    return this.#standings.get(prefix) as Standing;
+  }
+
+  #checkLevel({ quota, usedBytes, scan }: PrefixCount): void {
+    const { prefix, sizeBytes, mode } = quota;
+    const standing = this.#standingOf(quota);
+    const share = usedBytes / sizeBytes;
+    const holds = (level: Level): boolean =>
+      share >= level.share ||
+      (level === standing.level && (!scan.isComplete || share >= level.share - levelMargin));
+    const level = levels.find(holds) as Level;
+    if (level === standing.level) return;
+    standing.level = level;
+    this.#changes += 1;
+    const fields = { prefix, mode, 'used-bytes': usedBytes, 'size-bytes': sizeBytes };
+    this.#parts.log[level.severity](level.message, fields);
+  }
+
+  #uncounted(): readonly PrefixCount[] {
+    const counts = this.#parts.store().isLoading ? undefined : this.usage?.counts;
+    return counts?.filter(({ scan }) => !scan.isComplete) ?? [];
+  }
+
+  /** The prefixes take turns, so that a large one does not delay the others. */
+  async #scan(): Promise<void> {
+    if (this.#isScanning) return;
+    this.#isScanning = true;
+    const { store, clock, yieldToLoop, log } = this.#parts;
+    const writes = (): number => store().currentRevision;
+    const pace = new Pace({ clock, yieldToLoop, writes, ...scanPacing });
+    try {
+      for (let left = this.#uncounted(); left.length > 0; ) {
+        for (const count of left) await this.#step(count, pace);
+        left = this.#uncounted();
+        if (left.length === 0) this.#changes += 1;
+      }
+    } catch (error) {
+      // The next check goes on from the same key.
+      if (!isEtcdError(error, 'Stopped')) log.warn('failed to count a prefix', { error });
+    } finally {
+      this.#isScanning = false;
+    }
+  }
+
+  async #step(count: PrefixCount, pace: Pace): Promise<void> {
+    await pace.rest();
+    const store = this.#parts.store();
+    if (store.ahead.isWorthwhile) await store.ahead.query(count.scan, limits.slowGetKeysMax);
+    // Reads see the state before a long entry, whose changes are counted as it makes them.
+    while (store.longWrite !== undefined) await store.longWrite;
+    const isCurrent = store === this.#parts.store() && this.usage?.find(count.key) === count;
+    if (isCurrent) store.advanceScan(count.scan, this.#parts.clock);
+  }
+}

@@ -1,0 +1,76 @@
+import { equalBytes } from '../../base/bytes.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Log } from '../../base/log.ts';
+import { messageWithCauses } from '../../base/text/error-text.ts';
+import type { PrefixQuotas } from '../api/service/prefix-quotas.ts';
+import { parsePrefixQuotas } from '../config/prefix-quota-file.ts';
+import { type Disk, readWholeFile } from '../storage/file-system/disk.ts';
+
+type ReloaderParts = {
+  readonly path: string;
+  readonly quotas: Pick<PrefixQuotas, 'declare' | 'fileError' | 'check'>;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly log: Log;
+};
+
+const reloadMs = 1_000;
+/** Several times the most quotas with the longest prefixes. */
+const fileBytesMax = 2 * 1024 * 1024;
+
+/**
+ * Follows `--prefix-quota-file`. It opens the path anew each time, so a redirected symlink counts
+ * as a change. A bad file stops no start: a quota must not cost the cluster a member.
+ */
+export class PrefixQuotaReloader {
+  readonly #parts: ReloaderParts;
+  #bytes: Uint8Array | undefined;
+  #isReading = false;
+  /** The operator names a file before there is one, so that the first quota needs no restart. */
+  #mayBeMissing = true;
+  #stopTimer: (() => void) | undefined;
+
+  constructor(parts: ReloaderParts) {
+    this.#parts = parts;
+  }
+
+  async start(): Promise<void> {
+    await this.#reload();
+    const { path, log } = this.#parts;
+    if (this.#mayBeMissing) log.info('no prefix quotas until their file exists', { path });
+    this.#stopTimer = this.#parts.clock.every(reloadMs, () => {
+      this.#parts.quotas.check();
+      if (!this.#isReading) void this.#reload();
+    });
+  }
+
+  stop(): void {
+    this.#stopTimer?.();
+  }
+
+  async #reload(): Promise<void> {
+    const { path, quotas, disk, log } = this.#parts;
+    const before = this.#bytes;
+    this.#bytes = undefined;
+    this.#isReading = true;
+    try {
+      if (this.#mayBeMissing && !(await disk.exists(path))) return;
+      this.#mayBeMissing = false;
+      this.#bytes = await readWholeFile(disk, path, fileBytesMax);
+      if (before !== undefined && equalBytes(before, this.#bytes)) return;
+      const declared = parsePrefixQuotas(this.#bytes);
+      quotas.declare(declared);
+      log.info('loaded the prefix quota file', { path, quotas: declared.length });
+    } catch (cause) {
+      const error = messageWithCauses(cause);
+      if (error === quotas.fileError) return;
+      quotas.fileError = error;
+      log.warn('failed to load the prefix quota file, keeping the previous quotas', {
+        path,
+        error,
+      });
+    } finally {
+      this.#isReading = false;
+    }
+  }
+}
