@@ -98,7 +98,8 @@ const clients = rules('src', 'base version.ts command-line client proto', {
     'node:*',
   ],
   kubectl: [
-    'ctl operator/api operator/core operator/features operator/resources operator/kubernetes-client',
+    'ctl backup operator/api operator/core operator/features operator/resources ' +
+      'operator/kubernetes-client',
     `node:* ${kubernetes} tar-stream ws yaml`,
   ],
   // A forecast runs reconcile on what the operator's own code reads.
@@ -236,7 +237,7 @@ export const rootModules: Readonly<Record<string, readonly string[]>> = {
 
 /** Only these may import a feature's `io` folder. */
 export const ioImporters =
-  /^src\/(kubectl\/diff|operator\/(kubernetes|local|features\/\w+\/io))\/|\/feature\.ts$/;
+  /^src\/(kubectl\/(diff|commands)|operator\/(kubernetes|local|features\/\w+\/io))\/|\/feature\.ts$/;
 
 export type EffectRule = {
   readonly name: string;

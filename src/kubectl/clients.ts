@@ -33,7 +33,7 @@ async function summaryAt(
   members: Members,
   url: string,
 ): Promise<ClientSummary | undefined> {
-  const connection = connectionTo(members, url, LIMIT_MS);
+  const connection = connectionTo(members, [url], LIMIT_MS);
   try {
     await connection.login();
     const [request, deadline] = [{ changesOnly: true }, clock.wallMs() + LIMIT_MS];

@@ -24,8 +24,20 @@ export type Kubernetes = {
     input: string,
     options?: { readonly container: string; readonly timeoutMs: number },
   ) => Promise<string>;
+  /** Runs a command whose output is too large to hold, and throws if it fails; absent without kubectl. */
+  readonly execStream?: (
+    pod: string,
+    command: readonly string[],
+    options: StreamOptions & { readonly container: string },
+  ) => AsyncIterable<Uint8Array>;
   /** Runs `kubectl apply` as a server-side dry run; absent without kubectl. */
   readonly dryRun?: (args: readonly string[], input: Uint8Array | string) => Promise<DryRunResult>;
+};
+
+export type StreamOptions = {
+  readonly stop: AbortSignal;
+  /** Gets each line of standard error. */
+  readonly onLine: (line: string) => void;
 };
 
 /** `json` has the objects that were admitted, also if others were not. */

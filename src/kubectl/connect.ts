@@ -21,6 +21,7 @@ import {
   type ConfigView,
   dryRun,
   exec,
+  execStream,
   findKubectl,
   type Kubectl,
   loginTimeoutMs,
@@ -46,6 +47,10 @@ export async function openKubernetes(flags: FlagValues, terminal: Terminal): Pro
   const namespace = flags.text('namespace') || found.namespace || 'default';
   if (!/^[a-z0-9][-a-z0-9]*$/.test(namespace))
     throw new Error(`"${namespace}" is not a valid namespace name`);
+  const inPod = (pod: string, container: string, command: readonly string[]) => [
+    ...[`--namespace=${namespace}`, `--container=${container}`, `pod/${pod}`],
+    ...['--', ...command],
+  ];
   return {
     context,
     namespace,
@@ -54,12 +59,15 @@ export async function openKubernetes(flags: FlagValues, terminal: Terminal): Pro
       forwarder
         ? forwardByKubectl(forwarder, { namespace: its, name }, port, onError)
         : forwardPort(route, { namespace: its, name }, port, onError),
-    ...(kubectl && { dryRun: (args, input) => dryRun(kubectl, args, input) }),
+    ...(kubectl && {
+      dryRun: (args, input) => dryRun(kubectl, args, input),
+      execStream: (pod, command, options) =>
+        execStream(kubectl, inPod(pod, options.container, command), options),
+    }),
     exec: async (pod, command, input, options) => {
       if (kubectl === undefined) throw new Error('kubectl is needed: set PATH or KUBECTL_PATH');
       const { container = containerName, timeoutMs } = options ?? {};
-      const target = [`--namespace=${namespace}`, `--container=${container}`, `pod/${pod}`];
-      return await exec(kubectl, [...target, '--', ...command], input, timeoutMs);
+      return await exec(kubectl, inPod(pod, container, command), input, timeoutMs);
     },
   };
 }

@@ -1,9 +1,11 @@
 /** Runs the user's kubectl beside the plugin. */
 import { execFile, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, realpathSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { delimiter, dirname, resolve as resolvePath } from 'node:path';
-import type { DryRunResult, Terminal } from './command.ts';
+import { createInterface } from 'node:readline';
+import type { DryRunResult, StreamOptions, Terminal } from './command.ts';
 
 export type Kubectl = Pick<Terminal, 'environment' | 'isInteractive'> & {
   readonly program: string;
@@ -78,6 +80,29 @@ export function exec(
     });
     stdin?.on('error', () => {}).end(input);
   });
+}
+
+/** Runs `kubectl exec`, and yields its output no faster than it is taken. */
+export async function* execStream(
+  { program, flags, environment }: Kubectl,
+  args: readonly string[],
+  { stop, onLine }: StreamOptions,
+): AsyncGenerator<Uint8Array> {
+  const child = spawn(program, ['exec', ...flags, ...args], {
+    env: environment,
+    stdio: ['ignore', 'pipe', 'pipe'],
+    signal: stop,
+  });
+  const closed = once(child, 'close');
+  closed.catch(() => {});
+  createInterface(child.stderr).on('line', onLine);
+  try {
+    yield* child.stdout;
+    const [code, signal] = await closed;
+    if (code !== 0) throw new Error(`${program} exec ended with ${signal ?? `exit code ${code}`}`);
+  } finally {
+    child.kill();
+  }
 }
 
 export function dryRun(

@@ -17,6 +17,8 @@ import type { CommandContext } from './command.ts';
 
 /** A long command reads the certificates again for a new connection, at most this often. */
 const REREAD_MS = 5_000;
+/** gRPC's own limit. The members refuse what is too large for them. */
+const sendBytesMax = 0x7fff_ffff;
 
 export type RunningMember = MemberStatus & { readonly url: string; readonly isReady: boolean };
 
@@ -83,11 +85,15 @@ async function loginOf(call: CommandContext, cluster: Cluster): Promise<Members[
   return password === undefined ? undefined : { user: rootUser, password, reload };
 }
 
-export function connectionTo(members: Members, url: string, limitMs: number): Connection {
+export function connectionTo(
+  members: Members,
+  endpoints: readonly string[],
+  limitMs: number,
+): Connection {
   return new Connection({
-    ...{ ...members, endpoints: [url], token: undefined, dialTimeoutMs: limitMs },
+    ...{ ...members, endpoints, token: undefined, dialTimeoutMs: limitMs },
     ...{ keepAliveMs: keepAliveMsMin, keepAliveTimeoutMs: limitMs },
-    ...{ sendBytesMax: 1 << 20, receiveBytesMax: -1, userAgent: ownUserAgent },
+    ...{ sendBytesMax, receiveBytesMax: -1, userAgent: ownUserAgent },
   });
 }
 
@@ -100,7 +106,7 @@ export async function logIn(
   { name, url }: RunningMember,
   limitMs: number,
 ): Promise<MemberRpc> {
-  const connection = connectionTo(members, url, limitMs);
+  const connection = connectionTo(members, [url], limitMs);
   const explain = (error: unknown): never => {
     throw new Error(members.failures.get(name) ?? `${name}: ${messageOf(error)}`);
   };

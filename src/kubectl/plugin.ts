@@ -25,6 +25,7 @@ const loaders: Readonly<Record<string, () => Promise<Command>>> = {
   report: async () => (await import('./commands/report.ts')).report,
   backup: async () => (await import('./commands/backup.ts')).backup,
   restore: async () => (await import('./commands/restore.ts')).restore,
+  rewind: async () => (await import('./commands/rewind.ts')).rewind,
   'give-up': async () => (await import('./commands/give-up.ts')).giveUp,
   recover: async () => (await import('./commands/recover.ts')).recover,
   'reset-root': async () => (await import('./commands/reset-root.ts')).resetRoot,

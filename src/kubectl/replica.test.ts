@@ -92,6 +92,10 @@ test('restore refuses a cluster that is a replica, may be one, or is about to be
   assert.match(await plugin('restore --backup good --yes --wait=false'), /^0 /);
 });
 
+test('rewind refuses a replica', async () => {
+  assert.match(await standby().plugin('rewind --prefix=/a/ --latest -y'), /^1 .*is a replica/);
+});
+
 test('a replica that does not follow neither prolongs a wait nor ends it', async () => {
   const { plugin } = standby({ stop: { reason: 'Gap', message: 'it missed a compaction' } });
   assert.match(await plugin('wake'), /^0 main is awake.*ReplicaStopped/);

@@ -13,9 +13,16 @@ export const POLL_MS = 1_000;
 /** A stall must last this long, because the status may be older than the request. */
 const STALL_MS = 10_000;
 
+export const timeoutFlag: Flag = {
+  name: 'timeout',
+  type: 'duration',
+  initial: '30m',
+  about: 'How long to wait',
+};
+
 export const waitFlags: readonly Flag[] = [
   { name: 'wait', type: 'bool', initial: 'true', about: 'Wait until it is done' },
-  { name: 'timeout', type: 'duration', initial: '30m', about: 'How long to wait' },
+  timeoutFlag,
 ];
 
 export type Progress = {
@@ -39,22 +46,35 @@ export async function follow(
   look: () => Promise<Progress>,
   { pollMs = POLL_MS, staysInEffect = true } = {},
 ): Promise<void> {
-  const { clock, flags, output } = call;
   const later = `to follow it: ${kubectlCommand(call, 'etcd status', name)}`;
-  if (!flags.isOn('wait')) return printLine(call, `The operator has been asked; ${later}`);
+  if (!call.flags.isOn('wait')) return printLine(call, `The operator has been asked; ${later}`);
+  const fate = staysInEffect ? `. The request remains in effect; ${later}` : '';
+  const { text, moreLines = [] } = await poll(call, look, { pollMs, fate });
+  printLine(call, text, ...moreLines);
+}
+
+/**
+ * Resolves to the look that is done. A step that lasts is printed again after `repeatMs`, and
+ * `fate` follows the error of a timeout.
+ */
+export async function poll(
+  { clock, flags, output }: CommandContext,
+  look: () => Promise<Progress>,
+  { pollMs = POLL_MS, repeatMs = Number.POSITIVE_INFINITY, fate = '' } = {},
+): Promise<Progress> {
   const startedMs = clock.monotonicMs();
-  for (let last = ''; ; await clock.after(pollMs)) {
-    const { kind, text, moreLines = [] } = await look().catch(tolerateTransientError);
-    if (kind === 'done') return printLine(call, text, ...moreLines);
+  for (let [last, shownMs] = ['', 0]; ; await clock.after(pollMs)) {
+    const progress = await look().catch(tolerateTransientError);
+    const { kind, text } = progress;
+    if (kind === 'done') return progress;
     if (kind === 'failed') throw new Error(text);
     const waitedMs = clock.monotonicMs() - startedMs;
-    if (text !== last)
+    if (text !== last || waitedMs - shownMs >= repeatMs) {
       output.complaint(`${(waitedMs / 1_000).toFixed().padStart(4)}s  ${printable(text)}`);
-    last = text;
-    if (waitedMs >= flags.number('timeout')) {
-      const fate = staysInEffect ? `. The request remains in effect; ${later}` : '';
-      throw new Error(`not done within --timeout (${text})${fate}`);
+      [last, shownMs] = [text, waitedMs];
     }
+    if (waitedMs >= flags.number('timeout'))
+      throw new Error(`not done within --timeout (${text})${fate}`);
   }
 }
 

@@ -4,9 +4,9 @@
  */
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import type { Flag } from '../../command-line/flag-values.ts';
+import type { Flag, FlagValues } from '../../command-line/flag-values.ts';
 import { badArguments } from '../../ctl/failure.ts';
-import type { Call } from '../../ctl/session/command.ts';
+import type { Environment } from '../../ctl/session/global-flags.ts';
 
 const recipientsVariable = 'ETCD_TS_AGE_RECIPIENTS';
 export const identityVariable = 'ETCD_TS_AGE_IDENTITY';
@@ -35,6 +35,12 @@ export const identityFlags: readonly Flag[] = [
 /** A private key and the public key that belongs to it. */
 export type Identity = { readonly secret: string; readonly recipient: string };
 
+/** The part of a command's call that may have keys. */
+export type KeySources = {
+  readonly flags: FlagValues;
+  readonly session: { readonly environment: Environment };
+};
+
 type Key = { readonly text: string; readonly where: string };
 
 /** Room for five hundred post-quantum public keys. */
@@ -44,7 +50,7 @@ const privateKey = /AGE-SECRET-KEY-|AGE-PLUGIN-|PRIVATE KEY/i;
 const publicKeyLabel = /^Public key:\s*/;
 
 /** Empty only if neither a flag nor the variable is given. */
-export async function recipientsOf(call: Call): Promise<readonly string[]> {
+export async function recipientsOf(call: KeySources): Promise<readonly string[]> {
   if (!hasFlags(call, recipientFlags)) return [];
   const typed = call.flags.typed('encrypt-to').flatMap((text) => {
     const keys = keysIn(text, '--encrypt-to').flatMap((line) => line.text.split(/[\s,]+/));
@@ -65,7 +71,7 @@ export async function recipientsOf(call: Call): Promise<readonly string[]> {
   return [...recipients];
 }
 
-export async function identitiesOf(call: Call): Promise<readonly Identity[]> {
+export async function identitiesOf(call: KeySources): Promise<readonly Identity[]> {
   if (!hasFlags(call, identityFlags)) return [];
   const keys = await keysOf(call, 'identity-file', identityVariable);
   const unlabelled = keys.filter(({ text }) => !publicKeyLabel.test(text));
@@ -76,11 +82,15 @@ export async function identitiesOf(call: Call): Promise<readonly Identity[]> {
   return identities;
 }
 
-function hasFlags({ flags }: Call, wanted: readonly Flag[]): boolean {
+function hasFlags({ flags }: KeySources, wanted: readonly Flag[]): boolean {
   return Array.from(flags.all).some(({ name }) => name === wanted[0]?.name);
 }
 
-async function keysOf({ flags, session }: Call, flag: string, variable: string): Promise<Key[]> {
+async function keysOf(
+  { flags, session }: KeySources,
+  flag: string,
+  variable: string,
+): Promise<Key[]> {
   const keys: Key[] = [];
   for (const path of flags.typed(flag)) {
     keys.push(...keysIn(await readKeyFile(path, flag), `--${flag} ${path}`));
@@ -137,7 +147,12 @@ async function recipientOf({ text, where }: Key): Promise<string> {
   }
 }
 
-async function identityOf({ text, where }: Key): Promise<Identity> {
+/** A post-quantum key, so that it is never weaker than the keys of the backups. */
+export async function newIdentity(): Promise<string> {
+  return await (await import('age-encryption')).generateHybridIdentity();
+}
+
+export async function identityOf({ text, where }: Key): Promise<Identity> {
   if (text.startsWith('AGE-PLUGIN-')) throw needsPlugin(where);
   if (!text.startsWith('AGE-SECRET-KEY-')) {
     const isPublic = text.replace(publicKeyLabel, '').startsWith('age1');

@@ -2,8 +2,8 @@
 import { unencryptedVariable } from '../../base/reports/backup-site.ts';
 import type { Flag } from '../../command-line/flag-values.ts';
 import { badArguments, exitCodes, Failure } from '../../ctl/failure.ts';
-import type { Call } from '../../ctl/session/command.ts';
 import { changesFilesIn } from '../stream/series.ts';
+import type { KeySources } from './age-keys.ts';
 import type { Encryption } from './encryption.ts';
 import { encryptedSuffix } from './metadata.ts';
 import type { Store, StoredFile } from './store.ts';
@@ -15,7 +15,7 @@ export const unencryptedFlag: Flag = {
 };
 
 /** True if the command has no public key, and nothing says that this is meant. */
-export function mayLackKey({ flags, session }: Call, { recipients }: Encryption): boolean {
+export function mayLackKey({ flags, session }: KeySources, { recipients }: Encryption): boolean {
   const isMeant = flags.isOn(unencryptedFlag.name);
   if (recipients.length === 0)
     return !isMeant && session.environment[unencryptedVariable] !== 'true';

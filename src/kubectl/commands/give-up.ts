@@ -1,16 +1,15 @@
-import type { V1Job, V1Pod } from '@kubernetes/client-node';
 import { isHistoryId } from '../../base/reports/history-summary.ts';
 import { maybeParseRefusal } from '../../base/reports/restore-refusal.ts';
 import { readEtcdBackupSchedule } from '../../operator/api/backup/etcd-backup-schedule.ts';
 import { backupContainer, containerOf } from '../../operator/features/backup/backup-pod.ts';
 import { jobResultOf, podPendingReason } from '../../operator/features/backup/backup-status.ts';
 import { type GiveUpPlace, giveUpJob } from '../../operator/features/backup/give-up-job.ts';
-import { matching, resources } from '../../operator/kubernetes-client/resources.ts';
+import { resources } from '../../operator/kubernetes-client/resources.ts';
 import { destinationKey } from '../../operator/resources/destination-access.ts';
 import { restoreContainerName } from '../../operator/resources/founder-restore.ts';
-import { containerName } from '../../operator/resources/names.ts';
 import { type Cluster, findCluster, kubectlCommand, listForCluster, podsOf } from '../cluster.ts';
 import { type Command, type CommandContext, printLine } from '../command.ts';
+import { imageOf, readJob } from '../jobs.ts';
 import { POLL_MS } from '../wait.ts';
 import { chooseSchedule, scheduleFlag } from './backup.ts';
 
@@ -63,30 +62,17 @@ async function placeOf(call: CommandContext, cluster: Cluster): Promise<GiveUpPl
   return readEtcdBackupSchedule(chooseSchedule(call, cluster, schedules)).run;
 }
 
-async function imageOf(call: CommandContext, cluster: Cluster): Promise<string> {
-  const [pod] = (await podsOf(call, cluster)).values();
-  const running = pod?.spec?.containers.find(({ name }) => name === containerName)?.image;
-  const image = cluster.status.lastGoodTemplate?.image ?? running;
-  if (image !== undefined) return image;
-  throw new Error(`${cluster.name} has no pod yet whose image could be used; try again later`);
-}
-
 /** Waits for the Job, and throws its error if it fails. */
 async function outputOf(call: CommandContext, name: string): Promise<readonly string[]> {
   const { api, namespace, clock, output } = call;
   const endMs = clock.monotonicMs() + DEADLINE_SECONDS * 1_000;
   let blocker = '';
   for (; clock.monotonicMs() < endMs; await clock.after(POLL_MS)) {
-    const job = await api.get<V1Job>(resources.job, { namespace, name });
-    const { items } = await api.list<V1Pod>(
-      resources.pod,
-      namespace,
-      matching({ 'job-name': name }),
-    );
-    const end = job && jobResultOf(job, items);
-    const ended = items.findLast((pod) => containerOf(pod)?.state?.terminated);
+    const { job, pods } = await readJob(call, name);
+    const end = job && jobResultOf(job, pods);
+    const ended = pods.findLast((pod) => containerOf(pod)?.state?.terminated);
     if (end?.isGood) {
-      const pod = items.find((one) => containerOf(one)?.state?.terminated?.exitCode === 0);
+      const pod = pods.find((one) => containerOf(one)?.state?.terminated?.exitCode === 0);
       const at = { namespace, name: pod?.metadata?.name ?? '' };
       const log = await api.log(at, { container: backupContainer }).catch(() => 'Done');
       return log.trimEnd().split('\n');
@@ -95,7 +81,7 @@ async function outputOf(call: CommandContext, name: string): Promise<readonly st
       ?.state?.terminated?.message?.trim()
       .replace(/^Error: /, '');
     if (end !== undefined) throw new Error(cause || blocker || end.message);
-    const pending = items.flatMap((pod) => podPendingReason(pod)?.message ?? []).at(-1) ?? blocker;
+    const pending = pods.flatMap((pod) => podPendingReason(pod)?.message ?? []).at(-1) ?? blocker;
     if (pending !== blocker) output.complaint(`Job ${name} waits: ${pending}`);
     blocker = pending;
   }

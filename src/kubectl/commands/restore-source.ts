@@ -1,12 +1,16 @@
-/** Turns the flags of `kubectl etcd restore` into a source, and says what that source holds. */
+/** Turns the flags of `restore` and `rewind` into a source, and says what that source holds. */
 
 import { describeHistory, type HistorySummary } from '../../base/reports/history-summary.ts';
 import type { HistoryRange } from '../../base/reports/stream-report.ts';
 import { maybeZonedTime } from '../../base/text/zoned-time.ts';
+import type { Flag } from '../../command-line/flag-values.ts';
 import type { BackupDestination } from '../../operator/api/backup/backup-destination.ts';
+import type { BackupRun } from '../../operator/api/backup/backup-run.ts';
 import { readEtcdBackup } from '../../operator/api/backup/etcd-backup.ts';
 import { readEtcdBackupSchedule } from '../../operator/api/backup/etcd-backup-schedule.ts';
+import { type RestoreSource, restoreFields } from '../../operator/api/cluster/restore.ts';
 import { omitUndefined } from '../../operator/api/schema.ts';
+import { textsOf, validate } from '../../operator/api/validate.ts';
 import type { ObservedBackups } from '../../operator/core/observed/backup.ts';
 import {
   currentHistories,
@@ -19,11 +23,34 @@ import { resources } from '../../operator/kubernetes-client/resources.ts';
 import { destinationKey } from '../../operator/resources/destination-access.ts';
 import { type Cluster, chooseOne, listForCluster, type StoredObject } from '../cluster.ts';
 import type { CommandContext } from '../command.ts';
-import { chooseSchedule } from './backup.ts';
+import { chooseSchedule, scheduleFlag } from './backup.ts';
 
-export type ChosenSource = {
-  /** The fields of `spec.restore`. */
+export const sourceFlags: readonly Flag[] = [
+  { name: 'backup', type: 'text', about: 'Name of an EtcdBackup' },
+  { name: 'to-time', type: 'text', about: 'A time with a zone: 2026-12-23T13:00:00Z' },
+  { name: 'to-revision', type: 'unsigned', about: 'A revision' },
+  { name: 'latest', type: 'bool', about: 'Every change that was stored' },
+  {
+    name: 'cluster-id',
+    type: 'text',
+    about: "Another cluster whose backups are at the schedule's destination",
+  },
+  { name: 'history', type: 'text', about: "A history at the schedule's destination" },
+  {
+    name: 'identity-secret',
+    type: 'text',
+    about: 'NAME or NAME/KEY of the Secret with the age private key',
+  },
+  scheduleFlag,
+];
+
+type Found = {
+  /** The fields of `spec.restore` that say where the data is. */
   readonly source: object;
+  /** The settings of the backup or the schedule that has stored it. */
+  readonly run: BackupRun;
+  /** The name of one backup at that destination. */
+  readonly name?: string | undefined;
   /** The cluster, revision and time that will be restored. */
   readonly text: string;
   /** A sentence for each history that goes further. */
@@ -31,9 +58,31 @@ export type ChosenSource = {
   readonly isEncrypted: boolean;
 };
 
+export type ChosenSource = Omit<Found, 'source'> & {
+  /** `spec.restore`, as it is written and as the operator reads it. */
+  readonly written: object;
+  readonly parsed: RestoreSource;
+};
+
 type Point = { readonly toTime?: string; readonly toRevision?: number; readonly latest?: true };
 
 export async function chooseSource(call: CommandContext, cluster: Cluster): Promise<ChosenSource> {
+  const { source, ...found } = await findSource(call, cluster);
+  const [name, key] = call.flags.text('identity-secret').split('/');
+  if (found.isEncrypted && !name)
+    throw new Error('the backup is encrypted: give --identity-secret');
+  const written = {
+    ...source,
+    replaces: cluster.status.clusterID,
+    ...(name && { identitySecretRef: omitUndefined({ name, key }) }),
+  };
+  const { value: parsed, findings } = validate(restoreFields.spec.restore, written, 'restore');
+  const problems = textsOf(findings, 'problem');
+  if (parsed === undefined || problems.length > 0) throw new Error(problems.join('; '));
+  return { ...found, written, parsed };
+}
+
+async function findSource(call: CommandContext, cluster: Cluster): Promise<Found> {
   const { flags, api, namespace } = call;
   const typed = flags.isGiven('to-time') ? flags.text('to-time') : undefined;
   const toTime = typed && (maybeZonedTime(typed) ?? typed);
@@ -69,7 +118,7 @@ function fromBackup(
   { flags }: CommandContext,
   stored: StoredObject,
   found: ObservedBackups,
-): ChosenSource {
+): Found {
   const backup = readEtcdBackup(stored);
   const { metadata, status, clusterRef, run } = backup;
   const { name } = metadata;
@@ -90,6 +139,8 @@ function fromBackup(
     );
   return {
     source: { backupRef: { name } },
+    run,
+    name: status.name,
     text: `backup ${name} of ${clusterRef} (${what})`,
     notes,
     isEncrypted: status.encrypted === true,
@@ -102,7 +153,7 @@ function fromSchedule(
   stored: StoredObject,
   point: Point,
   found: ObservedBackups,
-): ChosenSource {
+): Found {
   const { run, template, status } = readEtcdBackupSchedule(stored);
   const word = (name: string) =>
     flags.isGiven(name) ? flags.text(name).trim().toLowerCase() : undefined;
@@ -145,6 +196,7 @@ function fromSchedule(
       ...point,
       ...asked,
     },
+    run,
     text,
     notes: isElsewhere
       ? [

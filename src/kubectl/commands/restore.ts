@@ -1,7 +1,5 @@
 import { isReplica, replicaStatusOf } from '../../operator/api/cluster/replica.ts';
-import { restoreFields, seedOf } from '../../operator/api/cluster/restore.ts';
-import { omitUndefined } from '../../operator/api/schema.ts';
-import { textsOf, validate } from '../../operator/api/validate.ts';
+import { seedOf } from '../../operator/api/cluster/restore.ts';
 import { requestedRestore } from '../../operator/core/active-restore.ts';
 import { replacingPatch } from '../../operator/kubernetes-client/replacing-patch.ts';
 import { hasRestoreSettings } from '../../operator/resources/founder-restore.ts';
@@ -21,8 +19,7 @@ import {
   stalledCondition,
   waitFlags,
 } from '../wait.ts';
-import { scheduleFlag } from './backup.ts';
-import { chooseSource } from './restore-source.ts';
+import { chooseSource, sourceFlags } from './restore-source.ts';
 
 export const restore: Command = {
   name: 'restore',
@@ -31,24 +28,7 @@ export const restore: Command = {
   details: `Takes the cluster back to an EtcdBackup, or to a point in the continuous backup of its
 schedule. It first prints the cluster ID, revision and time, and any other history that goes
 further. A trial restore runs before any member stops, and the old volumes are kept.`,
-  flags: [
-    { name: 'backup', type: 'text', about: 'Name of an EtcdBackup' },
-    { name: 'to-time', type: 'text', about: 'A time with a zone: 2026-12-23T13:00:00Z' },
-    { name: 'to-revision', type: 'unsigned', about: 'A revision' },
-    { name: 'latest', type: 'bool', about: 'Every change that was stored' },
-    {
-      name: 'cluster-id',
-      type: 'text',
-      about: "Another cluster whose backups are at the schedule's destination",
-    },
-    { name: 'history', type: 'text', about: "A history at the schedule's destination" },
-    {
-      name: 'identity-secret',
-      type: 'text',
-      about: 'NAME or NAME/KEY of the Secret with the age private key',
-    },
-    ...[scheduleFlag, yesFlag, ...waitFlags],
-  ],
+  flags: [...sourceFlags, yesFlag, ...waitFlags],
   async run(call) {
     const cluster = await findAwakeCluster(call);
     const { name, status, stored, spec } = cluster;
@@ -56,19 +36,7 @@ further. A trial restore runs before any member stops, and the old volumes are k
     if (replaces === '')
       throw new Error(`${name} has not formed: a new cluster restores by spec.bootstrap.restore`);
     requireNoReplica(call, cluster);
-    const { source, text, notes, isEncrypted } = await chooseSource(call, cluster);
-    const [secret, key] = call.flags.text('identity-secret').split('/');
-    if (isEncrypted && !secret) throw new Error('the backup is encrypted: give --identity-secret');
-    const wanted = {
-      ...source,
-      replaces,
-      ...(secret && { identitySecretRef: omitUndefined({ name: secret, key }) }),
-    };
-    const problems = textsOf(
-      validate(restoreFields.spec.restore, wanted, 'restore').findings,
-      'problem',
-    );
-    if (problems.length > 0) throw new Error(problems.join('; '));
+    const { written, text, notes } = await chooseSource(call, cluster);
     const old =
       spec.storageSpec.medium === 'Memory'
         ? 'Its present data is in memory and will be gone'
@@ -77,7 +45,7 @@ further. A trial restore runs before any member stops, and the old volumes are k
     confirm(call, name, [loss, ...notes].join(' '));
     // No field of an earlier restore may stay.
     await requestChange(call, cluster, {
-      spec: { restore: replacingPatch(stored.spec?.['restore'], wanted) },
+      spec: { restore: replacingPatch(stored.spec?.['restore'], written) },
     });
     await followCluster(call, cluster, (now) => judge(call, now, replaces), { isRepair: true });
   },

@@ -15,6 +15,7 @@ import { parseAllDocuments, stringify } from 'yaml';
 import { systemClock } from '../../../src/base/clock.ts';
 import { silentLog } from '../../../src/base/log.ts';
 import { seededRandom } from '../../../src/base/random.ts';
+import { exportJob } from '../../../src/kubectl/commands/rewind-job.ts';
 import { readEtcdBackupSchedule } from '../../../src/operator/api/backup/etcd-backup-schedule.ts';
 import { apiVersion } from '../../../src/operator/api/etcd-cluster.ts';
 import {
@@ -75,8 +76,8 @@ function clientWith(token: string): KubernetesClient {
 }
 
 /** No controller makes the account that pods need. */
-async function makeNamespace(name: string): Promise<void> {
-  await server.send('POST', '/api/v1/namespaces', { metadata: { name } });
+async function makeNamespace(name: string, labels = {}): Promise<void> {
+  await server.send('POST', '/api/v1/namespaces', { metadata: { name, labels } });
   const account = { metadata: { name: 'default' } };
   await server.send('POST', `/api/v1/namespaces/${name}/serviceaccounts`, account);
 }
@@ -176,6 +177,25 @@ test('the production example fits the compute quota that its guide names', async
     cluster.spec.restore && trialJob(cluster, cluster.spec.restore, 'image', { isFullSize: true });
   await create('trial', trial?.spec?.template, { dryRun: 'All' });
   await create('main-3', memberPod('main-3'));
+});
+
+test("a rewind's Job passes the restricted level, and its deadline can be extended", async () => {
+  const namespace = 'restricted';
+  await makeNamespace(namespace, { 'pod-security.kubernetes.io/enforce': 'restricted' });
+  const create = (pod: V1PodTemplateSpec | undefined) => {
+    const metadata = { ...pod?.metadata, namespace, name: 'pod' };
+    return admin.create(resources.pod, { ...pod, metadata });
+  };
+  await assert.rejects(create(barePod), /violates PodSecurity/);
+  const schedule = manifestsIn(production).find(({ kind }) => kind === 'EtcdBackupSchedule');
+  const { run } = readEtcdBackupSchedule(schedule ?? {});
+  const parsed = { place: run.destination, name: undefined, identity: { name: 'age', key: 'key' } };
+  const wanted = exportJob(clusterOf({}), { run, parsed }, { image: 'image', timeoutMs: 1 });
+  const metadata = { ...wanted.metadata, namespace };
+  const job = await admin.create(resources.job, { ...wanted, metadata });
+  await create(job.spec?.template);
+  const at = { namespace, name: job.metadata?.name ?? '' };
+  await admin.mergePatch(resources.job, at, { spec: { activeDeadlineSeconds: 500 } });
 });
 
 test('the Services of a cluster get both IP families on a dual-stack Kubernetes', async () => {

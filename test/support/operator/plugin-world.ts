@@ -2,6 +2,7 @@
 import { mock } from 'node:test';
 import { processInput } from '../../../src/ctl/terminal/input.ts';
 import type { StoredObject } from '../../../src/kubectl/cluster.ts';
+import type { Kubernetes } from '../../../src/kubectl/command.ts';
 import { runPluginIn } from '../../../src/kubectl/plugin.ts';
 import { KubernetesError } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
 import { resources } from '../../../src/operator/kubernetes-client/resources.ts';
@@ -50,6 +51,8 @@ export function world(spec: object = {}, status: object = {}, annotations = {}) 
   );
   /** `onWait` runs whenever the plugin waits, and `stopAsked` stands for Ctrl-C. */
   const hooks = { onWait: async (_ms: number) => {}, stopAsked: () => new Promise<void>(() => {}) };
+  /** A test may replace these ways into the pods. */
+  const pods: Pick<Kubernetes, 'forward' | 'execStream'> = { forward: refuse(403) };
   /** Resolves to the exit code and all output. With an `answer` there is a terminal. */
   const plugin = async (line: string, answer?: string): Promise<string> => {
     const said: unknown[] = [];
@@ -67,8 +70,8 @@ export function world(spec: object = {}, status: object = {}, annotations = {}) 
     const input = { ...processInput, line: () => answer };
     const [isInteractive, { stopAsked }] = [answer !== undefined, hooks];
     const terminal = { output, input, clock, environment: {}, isInteractive, stopAsked };
-    const open = async () => ({ api, namespace: 'db', context: 'lab', forward: refuse(403), exec });
+    const open = async () => ({ api, namespace: 'db', context: 'lab', exec, ...pods });
     return `${await runPluginIn(terminal, open, line.split(' '))} ${said.join('\n')}`;
   };
-  return { api, put, plugin, specOf, exec, hooks };
+  return { api, put, plugin, specOf, exec, hooks, pods };
 }
