@@ -7,6 +7,7 @@ import { conditionIn, isoSeconds } from '../operator/api/conditions.ts';
 import { replaceAnnotation } from '../operator/core/operations/remedy.ts';
 import { isRollingOut } from '../operator/core/template/last-good.ts';
 import { hasSettingsOf } from '../operator/features/backup/backup-status.ts';
+import { readUsage } from '../operator/features/quotas/usage.ts';
 import {
   mountedSecrets,
   securedPorts,
@@ -16,6 +17,7 @@ import { resources } from '../operator/kubernetes-client/resources.ts';
 import { readCertificates } from '../operator/resources/certificate-text.ts';
 import { tlsFiles } from '../operator/resources/tls-names.ts';
 import { methods } from '../proto/generated/descriptors.ts';
+import type { StatusResponse } from '../proto/generated/etcdserverpb.ts';
 import {
   type Cluster,
   connectionFlags,
@@ -42,13 +44,14 @@ export async function overviewOf(call: CommandContext, cluster: Cluster, isRepea
   const { name, status, metadata, spec } = cluster;
   const unread = new Set<string>();
   const skip = (error: unknown): undefined => void unread.add(messageOf(error));
-  const [members, certificates = [], schedules, backups = [], access = []] = await Promise.all([
-    membersOf(call, cluster, skip, isRepeated),
-    certificatesOf(call, cluster).catch(skip),
-    schedulesOf(call, cluster).catch(skip),
-    listForCluster(call, cluster, resources.etcdBackup).catch(skip),
-    accessFindings(call, cluster).catch(skip),
-  ]);
+  const [{ members, prefixes }, certificates = [], schedules, backups = [], access = []] =
+    await Promise.all([
+      membersOf(call, cluster, skip, isRepeated),
+      certificatesOf(call, cluster).catch(skip),
+      schedulesOf(call, cluster).catch(skip),
+      listForCluster(call, cluster, resources.etcdBackup).catch(skip),
+      accessFindings(call, cluster).catch(skip),
+    ]);
   const auth = conditionIn(status, 'AuthReady');
   const step = conditionIn(status, 'Progressing');
   const { update, storage } = status;
@@ -85,6 +88,8 @@ export async function overviewOf(call: CommandContext, cluster: Cluster, isRepea
     image: status.lastGoodTemplate?.image,
     authentication: auth?.status === 'Unknown' ? undefined : auth?.reason,
     ...{ members, certificates, schedules, backup: status.backup, underWay },
+    prefixes: prefixes ?? status.quotas?.prefixes ?? [],
+    arePrefixesLive: prefixes !== undefined,
     ...{ operation: status.operation, queuedOperations: status.queuedOperations },
     hasTls: securedPorts(cluster).length > 0 || status.tlsStages !== undefined,
     findings: [...stale, ...findings.filter((one) => !isPlanned(one)), ...access],
@@ -108,7 +113,7 @@ const REPORT_MS = 60_000;
 function stalenessOf(
   call: CommandContext,
   { status, metadata }: Cluster,
-  members: Awaited<ReturnType<typeof membersOf>>,
+  members: ReturnType<typeof membersFrom>,
 ): readonly Finding[] {
   const unready = members.filter(({ isStale }) => isStale).map(({ name }) => name);
   const leader = members.find(({ role }) => role === 'leader');
@@ -153,6 +158,20 @@ async function membersOf(
   const answers = await Promise.all(
     askers.map(async (ask) => await ask?.(methods.Maintenance.Status, {}).catch(skip)),
   );
+  // The status has only the fullest prefixes, with older figures.
+  const counting = askers.find((_, at) => answers[at]?.isLearner === false);
+  const counts = cluster.status.quotas?.prefixes.length
+    ? await counting?.(methods.Top.Quotas, {}).catch(skip)
+    : undefined;
+  const members = membersFrom(cluster, pods, answers);
+  return { members, prefixes: counts?.quotas.map(readUsage) };
+}
+
+function membersFrom(
+  cluster: Cluster,
+  pods: Awaited<ReturnType<typeof podsOf>> | undefined,
+  answers: readonly (StatusResponse | undefined)[],
+) {
   const leaderId =
     answers.find((one) => one?.leader)?.leader.toString(16) ?? cluster.status.leaderID;
   return cluster.status.members.map((recorded, at) => {

@@ -196,6 +196,24 @@ test('status lists what a cluster lacks against the production example', async (
     assert.equal(await lacking(cluster, schedule), expected);
 });
 
+test("status shows each prefix's usage, and no section without quotas", async () => {
+  const prefixes = [
+    {
+      prefix: '/a/',
+      mode: 'Enforce',
+      sizeBytes: 2e8,
+      usedBytes: 1.7e8,
+      historyBytes: 5e8,
+      isHistoryLimited: true,
+    },
+    { prefix: '/b\n', mode: 'Warn', sizeBytes: 1e6 },
+  ];
+  const shown = await world({}, { quotas: { prefixes } }).plugin('status');
+  assert.match(shown, /\/a\/ +Enforce +191 MiB +162 MiB \(85%\) +477 MiB, refusing writes\n/);
+  assert.match(shown, /\/b\\n +Warn +977 KiB +counting +-\n.*as the operator last saw/);
+  assert.doesNotMatch(await world().plugin('status'), /Prefix quotas/);
+});
+
 test('status says that a rollback is coming', async () => {
   const update = { specHash: 'a', phase: 'Canary', members: [], message: 'it is rolled back by 9' };
   assert.match(await world({}, { update }).plugin('status'), /In progress\n.*rolled back by 9/);

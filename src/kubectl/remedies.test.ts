@@ -134,7 +134,7 @@ test('a full store is one problem', async () => {
   world.store.isOutgrown = true;
   await wait(1);
   const text = await attention(world);
-  assert.match(text, /^.* -- compact \d+\n.*raise spec\.storageSpec/);
+  assert.match(text, /^.*etcd top .*\n.* -- compact \d+\n.*raise spec\.storageSpec/);
   assert.equal(text.match(/NOSPACE/g)?.length, 1);
 });
 

@@ -2,7 +2,8 @@
 
 import { durationText } from '../base/page/format.ts';
 import type { HistoryRange } from '../base/reports/stream-report.ts';
-import { humanBytes } from '../base/text/human-bytes.ts';
+import { binaryBytes, humanBytes } from '../base/text/human-bytes.ts';
+import { printable } from '../base/text/printable.ts';
 import { alignColumns } from '../base/text/table.ts';
 import type { Overview } from './overview.ts';
 import { findingLines } from './remedies.ts';
@@ -35,6 +36,7 @@ export function renderOverview(overview: Overview, nowMs: number): readonly stri
     ...indented(columns(facts.filter(([, value]) => value))),
     ...section('Replica', columns(replicaRows(overview, nowMs))),
     ...section('Members', memberLines(overview)),
+    ...section('Prefix quotas', prefixLines(overview)),
     ...section('Certificates', overview.hasTls ? columns(lifetimes) : ['none: TLS is off']),
     ...section('Backups', columns(backupRows(overview, nowMs))),
     ...section('Operations', operationLines(overview, nowMs)),
@@ -122,6 +124,23 @@ function memberLines({ members }: Overview): readonly string[] {
   return [
     ...columns([head, ...rows]),
     ...(members.some(isRecorded) ? ['* as the operator last saw it'] : []),
+  ];
+}
+
+function prefixLines({ prefixes, arePrefixesLive }: Overview): readonly string[] {
+  if (prefixes.length === 0) return [];
+  const rows = prefixes.map(({ prefix, mode, sizeBytes, usedBytes, historyBytes, ...rest }) => [
+    ...[printable(prefix), mode, binaryBytes(sizeBytes)],
+    usedBytes === undefined
+      ? 'counting'
+      : `${binaryBytes(usedBytes)} (${Math.floor((usedBytes * 100) / sizeBytes)}%)`,
+    historyBytes === undefined
+      ? undefined
+      : `${binaryBytes(historyBytes)}${rest.isHistoryLimited ? ', refusing writes' : ''}`,
+  ]);
+  return [
+    ...columns([['PREFIX', 'MODE', 'SIZE', 'USED', 'HISTORY'], ...rows]),
+    ...(arePrefixesLive ? [] : ['the fullest, as the operator last saw them']),
   ];
 }
 

@@ -14,6 +14,7 @@ import { membership } from './features/membership/feature.ts';
 import { monitoring } from './features/monitoring/feature.ts';
 import { network } from './features/network/feature.ts';
 import { placement } from './features/placement/feature.ts';
+import { quotas } from './features/quotas/feature.ts';
 import { recovery } from './features/recovery/feature.ts';
 import { replica } from './features/replica/feature.ts';
 import { restore } from './features/restore/feature.ts';
@@ -42,6 +43,7 @@ export const operatorFeatures: readonly Feature[] = [
   recovery,
   restore,
   maintenance,
+  quotas,
   hibernation,
   network,
   monitoring,

@@ -185,7 +185,7 @@ only, but the right to create workloads allows mounting any: docs/guides/securit
 - apiGroups: [""]
   resources: [limitranges, resourcequotas]
   verbs: [list]
-# For clusters with spec.monitoring. These are read by name and never listed.
+# For clusters with spec.monitoring, and the ConfigMap of spec.quotas. These are read by name and never listed.
 - apiGroups: [monitoring.coreos.com]
   resources: [podmonitors, prometheusrules]
   verbs: [get, create, patch, delete]

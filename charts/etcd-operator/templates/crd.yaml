@@ -6305,7 +6305,8 @@ spec:
                       type: string
                       description: "When the alarm NOSPACE stops all writes. Remediate: the store is compacted and members
                         are defragmented. With either value, the alarm is disarmed once there is
-                        space."
+                        space. Remediate also compacts when a prefix in quotas is refused for its
+                        history."
                       default: ReportOnly
                       enum:
                         - ReportOnly
@@ -6370,6 +6371,38 @@ spec:
                           - schedule
                           - duration
                       maxItems: 8
+                quotas:
+                  type: array
+                  description: Limits the size of key prefixes, of which none may lie inside another. A change
+                    restarts no member.
+                  items:
+                    type: object
+                    properties:
+                      prefix:
+                        type: string
+                        description: The keys that begin with this text, such as /tenant-a/.
+                        minLength: 1
+                        maxLength: 256
+                      size:
+                        type: string
+                        description: What their present versions may take, such as 200Mi.
+                        maxLength: 32
+                      mode:
+                        type: string
+                        description: Enforce refuses growth beyond the size, and Warn only reports it.
+                        enum:
+                          - Enforce
+                          - Warn
+                    required:
+                      - prefix
+                      - size
+                    x-kubernetes-validations:
+                      - rule: isQuantity(self.size) && quantity(self.size).compareTo(quantity('1')) >= 0
+                        message: size is not a Kubernetes quantity, such as 200Mi
+                  maxItems: 1000
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - prefix
                 hibernate:
                   type: boolean
                   description: Stops all members, the leader last. Volumes and membership stay, and false starts them
@@ -6444,6 +6477,8 @@ spec:
                           - EtcdStoreOutgrowsVolume
                           - EtcdQuotaAlmostFull
                           - EtcdQuotaExceeded
+                          - EtcdPrefixNearlyFull
+                          - EtcdPrefixRefused
                           - EtcdMembersDiffer
                           - EtcdCertificateExpiring
                           - EtcdCertificatesNotReady
@@ -7878,7 +7913,7 @@ spec:
                   properties:
                     compactedRevision:
                       type: integer
-                      description: The revision compacted after a NOSPACE alarm.
+                      description: The revision that Remediate last compacted.
                       format: int64
                     compactedTime:
                       type: string
@@ -7895,6 +7930,66 @@ spec:
                       type: string
                       description: When the next scheduled defragmentation is due.
                       format: date-time
+                quotas:
+                  type: object
+                  description: Present while there are quotas, and for two minutes after the last.
+                  properties:
+                    prefixes:
+                      type: array
+                      description: As the members have them, in order. Of more, only the 100 fullest.
+                      items:
+                        type: object
+                        properties:
+                          prefix:
+                            type: string
+                            description: The declared prefix.
+                          sizeBytes:
+                            type: integer
+                            description: Its size.
+                            format: int64
+                          mode:
+                            type: string
+                            description: Its mode. One of Enforce, Warn.
+                          usedBytes:
+                            type: integer
+                            description: What counts against the size. Absent until it is counted.
+                            format: int64
+                          historyBytes:
+                            type: integer
+                            description: What a compaction would remove. Absent until it is counted.
+                            format: int64
+                          isHistoryLimited:
+                            type: boolean
+                            description: Whether its writes are refused until a compaction.
+                    pending:
+                      type: object
+                      description: Present while members that answer have other quotas than the spec.
+                      properties:
+                        members:
+                          type: array
+                          description: Their names.
+                          items:
+                            type: string
+                        since:
+                          type: string
+                          description: Since when.
+                          format: date-time
+                    emptySince:
+                      type: string
+                      description: Since when neither the spec nor the members have quotas.
+                      format: date-time
+                    compaction:
+                      type: object
+                      description: The compaction that ends the refusals for history.
+                      properties:
+                        revision:
+                          type: integer
+                          description: The revision to compact to.
+                          format: int64
+                        time:
+                          type: string
+                          description: When the cluster had that revision.
+                          format: date-time
                 fencedMembers:
                   type: array
                   description: The members whose fence is in effect.

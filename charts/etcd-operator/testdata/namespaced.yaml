@@ -99,7 +99,7 @@ rules:
   - apiGroups: [""]
     resources: [limitranges, resourcequotas]
     verbs: [list]
-  # For clusters with spec.monitoring. These are read by name and never listed.
+  # For clusters with spec.monitoring, and the ConfigMap of spec.quotas. These are read by name and never listed.
   - apiGroups: [monitoring.coreos.com]
     resources: [podmonitors, prometheusrules]
     verbs: [get, create, patch, delete]
@@ -212,7 +212,7 @@ rules:
   - apiGroups: [""]
     resources: [limitranges, resourcequotas]
     verbs: [list]
-  # For clusters with spec.monitoring. These are read by name and never listed.
+  # For clusters with spec.monitoring, and the ConfigMap of spec.quotas. These are read by name and never listed.
   - apiGroups: [monitoring.coreos.com]
     resources: [podmonitors, prometheusrules]
     verbs: [get, create, patch, delete]

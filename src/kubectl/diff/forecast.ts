@@ -10,6 +10,7 @@ import type { ReconcileResult } from '../../operator/core/pass.ts';
 import { haltReasonOf } from '../../operator/core/state.ts';
 import type { StepInput } from '../../operator/core/step.ts';
 import { nextWindowMs } from '../../operator/features/maintenance/windows.ts';
+import { uncountedNotes } from '../../operator/features/quotas/warnings.ts';
 import { reconcile } from '../../operator/reconcile.ts';
 import { AssumedCluster, type Refusal } from './assumed-cluster.ts';
 import { assumedClusterId } from './assumed-members.ts';
@@ -72,6 +73,9 @@ export async function forecast(
         !present?.status.warnings.includes(text) && !refusals.some((one) => one.includes(text)),
     )
     .map((text) => text.replaceAll(assumedClusterId, 'CLUSTER-ID'));
+  const ofChange = before
+    ? [...replicaNotes(before, input.cluster), ...uncountedNotes(before, input.cluster)]
+    : [];
   const meanwhile = hasOutage ? 'pause' : 'continue';
   const isRefused = !tookWrites && world.members.hasQuorum && world.replica.refusesWrites;
   const otherwise = isRefused ? 'refused' : 'stop';
@@ -81,7 +85,7 @@ export async function forecast(
     volumes,
     dataLoss: [...dataLoss],
     refusals,
-    notes: [...notes, ...(before ? replicaNotes(before, input.cluster) : []), ...warnings],
+    notes: [...notes, ...ofChange, ...warnings],
   };
 }
 

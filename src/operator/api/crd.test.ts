@@ -23,8 +23,10 @@ const freeTexts = [
   // In a certificate, or a request to etcd.
   'clusterDomain commonName extraNames userName roleName roles',
   'permissions.key permissions.rangeEnd permissions.prefix',
+  // In a JSON file, as a string.
+  'quotas.prefix',
   // Parsed or compared.
-  'schedule timeZone volumeSizeRequest autoGrow.max freeSpaceAbove fencedMembers',
+  'schedule timeZone volumeSizeRequest autoGrow.max freeSpaceAbove fencedMembers quotas.size',
 ].flatMap((line) => line.split(' '));
 
 for (const resource of resources) {

@@ -19,6 +19,7 @@ import { monitoringFields } from './cluster/monitoring.ts';
 import { networkFields } from './cluster/network.ts';
 import { operationFields } from './cluster/operation.ts';
 import { placementFields } from './cluster/placement.ts';
+import { quotasFields } from './cluster/quotas.ts';
 import { recoveryFields } from './cluster/recovery.ts';
 import { remedyFields } from './cluster/remedies.ts';
 import { replicaFields, replicaOrTakeoverRule } from './cluster/replica.ts';
@@ -58,6 +59,7 @@ const features = [
   takeoverFields,
   replicaFields,
   maintenanceFields,
+  quotasFields,
   hibernationFields,
   monitoringFields,
   placementFields,

@@ -229,7 +229,7 @@ export function texts(description: string) {
   return z.array(z.string()).describe(description);
 }
 
-/** A list of a status whose items are identified by the field `key`. */
+/** A list whose items are identified by the field `key`. */
 export function listBy<S extends z.ZodType>(description: string, key: string, item: S) {
   const meta = { 'x-kubernetes-list-type': 'map', 'x-kubernetes-list-map-keys': [key] };
   return z.array(item).meta({ description, ...meta });

@@ -95,7 +95,7 @@ export type PlatformAction =
   | ({ readonly kind: 'start-instance' } & PodNamed)
   /** Deletes an unready pod that its workload should have replaced. One that is ready by then stays. */
   | ({ readonly kind: 'delete-instance'; readonly permit: Permit } & PodNamed)
-  /** Annotates a pod with the time, which makes its kubelet refresh the mounted Secrets. */
+  /** Annotates a pod with the time, which makes its kubelet refresh the mounted files. */
   | ({ readonly kind: 'refresh-instance'; readonly atMs: number } & PodNamed)
   /** Takes a silent pod out of the client Service until its kubelet says otherwise. */
   | ({ readonly kind: 'mark-unready' } & PodNamed)
@@ -207,7 +207,7 @@ const actionDescriptions: Readonly<Record<CoreKind, string>> = {
   'record-volume': 'recording the volume of',
   'start-instance': 'starting',
   'delete-instance': 'deleting the outdated pod of',
-  'refresh-instance': 'refreshing the certificates of',
+  'refresh-instance': 'refreshing the mounted files of',
   'mark-unready': 'taking out of the Service',
   'save-backup': 'starting the backup before the update',
   'try-restore': 'starting the trial restore',

@@ -68,6 +68,8 @@ export type Advice = {
   patch(cluster: EtcdCluster, spec: object): string;
   /** Runs a command of etcdctl as root, on any member or on that one. */
   etcdctl(cluster: EtcdCluster, words: string, member?: string): string;
+  /** Shows what fills the store. */
+  top(cluster: EtcdCluster): string;
   /** Shows the state and the events of Kubernetes objects, given as KIND or KIND/NAME. */
   describe(cluster: EtcdCluster, objects: string): string;
   /** Replaces the cluster's data with a backup's. `restoreSuggestions` chooses the flags. */

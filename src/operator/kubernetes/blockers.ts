@@ -74,7 +74,7 @@ export function blockedByLeftovers(
       { reason: 'NameInUse', message, isPassing: false },
       {
         action: 'To stop them and adopt their volumes',
-        command: `kubectl delete statefulset,service,poddisruptionbudget -n ${namespace} -l ${selector}`,
+        command: `kubectl delete statefulset,service,poddisruptionbudget,configmap -n ${namespace} -l ${selector}`,
       },
     );
   }

@@ -38,6 +38,7 @@ export function isWorthWriting(
       // This follows the members' revisions.
       highestRevision: 0,
       ...(figures && status.replica && { replica: { ...status.replica, ...replicaFigures } }),
+      ...(figures && status.quotas && { quotas: { ...status.quotas, prefixes: [] } }),
       members: status.members.map((one) => ({ ...one, ...pagesOf(one), ...ignored })),
     });
   return hashOf(stored) !== hashOf(next);

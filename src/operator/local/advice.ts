@@ -105,6 +105,7 @@ export function localAdvice(file: string, dir: string): Advice {
     },
     patch: (_, spec) => `write ${JSON.stringify(spec)} into the spec in ${manifest}`,
     etcdctl: (_, words) => `etcdctl ${words}`,
+    top: () => 'etcd-ts top',
     describe: () => `read the members' logs in ${inShell(dir)}`,
     retainVolume: (_, folder) => `mv ${inShell(folder)} ANOTHER-PLACE`,
   };

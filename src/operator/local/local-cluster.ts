@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { KubernetesObject } from '@kubernetes/client-node';
+import type { V1ConfigMap } from '@kubernetes/client-node';
 import type { Clock } from '../../base/clock.ts';
 import { httpGet } from '../../base/net/http-get.ts';
 import { timedBumpVariable } from '../../base/revision-bump.ts';
@@ -20,6 +20,7 @@ import type { Platform, PlatformObserved, Snapshot } from '../platform.ts';
 import { founderVariables } from '../resources/founder-password.ts';
 import { restoreHash } from '../resources/founder-restore.ts';
 import { maybeOrdinal } from '../resources/names.ts';
+import { quotaFileName, quotaFileVariable } from '../resources/quota-file.ts';
 import { serverFlags } from '../resources/server-flags.ts';
 import { tlsFlags } from '../resources/tls-flags.ts';
 import { peerSecretName, serverSecretName } from '../resources/tls-names.ts';
@@ -27,6 +28,7 @@ import { addressConflict, portConflict } from './address-check.ts';
 import { type ClientAccess, clientAccess } from './client-access.ts';
 import { DeclaredObjects } from './declared-objects.ts';
 import { FirstQuorum } from './first-quorum.ts';
+import { replaceFile, safeJoin } from './folder-files.ts';
 import { restoreArguments, restoredIn } from './local-backup.ts';
 import { LocalFollower } from './local-follower.ts';
 import { LocalSecrets } from './local-secrets.ts';
@@ -115,7 +117,8 @@ export class LocalCluster implements Platform {
       onEvent,
     );
     this.objects = {
-      get: secrets.get.bind(secrets),
+      get: async (resource, name) =>
+        resource.kind === 'Secret' ? await secrets.get(resource, name) : undefined,
       list: async () => ({ items: [], resourceVersion: '' }),
       create: secrets.create.bind(secrets),
       mergePatch: this.users.mergePatch,
@@ -334,7 +337,10 @@ export class LocalCluster implements Platform {
     if (conflict !== undefined) throw new Error(conflict);
   }
 
-  #rememberObject({ kind = '', metadata }: KubernetesObject, hash: string): void {
+  /** The keys of a ConfigMap become files. After a crash in between, they are written again. */
+  #rememberObject({ kind = '', metadata, data = {} }: V1ConfigMap, hash: string): void {
+    for (const [key, text] of Object.entries(data))
+      replaceFile(safeJoin(this.#options.dir, key), text);
     const name = metadata?.name ?? '';
     const uid = `${kind}/${name}`;
     const remembered = { kind, name, uid, hash, content: undefined, isBeingDeleted: false };
@@ -422,6 +428,7 @@ export class LocalCluster implements Platform {
           [founderVariables.state]: plan.bootstrap.initialClusterState,
         }),
         ...(first && { [timedBumpVariable]: 'true' }),
+        [quotaFileVariable]: join(this.#options.dir, quotaFileName),
         ETCDTS_DRAIN_WHEN_UNHEALTHY: 'true',
         ETCDTS_COMPARE_MEMBERS_TIME: '24h',
         ETCDTS_FAST_FAILOVER: String(

@@ -57,7 +57,15 @@ export function mismatchOf(
 }
 
 /** Status fields that change with every write and are observed again anyway. */
-const movingFigures = ['revision', 'raftIndex', 'raftAppliedIndex', 'dbSize', 'dbSizeInUse'];
+const movingFigures = [
+  'revision',
+  'raftIndex',
+  'raftAppliedIndex',
+  'dbSize',
+  'dbSizeInUse',
+  'usedBytes',
+  'historyBytes',
+];
 
 /** Serializes the part of a status that is worth persisting. */
 export function persistedStatusText(status: EtcdClusterStatus): string {

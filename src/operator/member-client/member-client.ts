@@ -15,7 +15,7 @@ import {
 } from './member-identity.ts';
 import { isWrongPassword, type LogIn, needsNewToken, UserTokens } from './user-tokens.ts';
 
-const { Auth, Cluster, Failover, Health, Maintenance } = methods;
+const { Auth, Cluster, Failover, Health, Maintenance, Top } = methods;
 
 /** How long a call to a member may take; a member that does not answer is unreachable. */
 const CALL_TIMEOUT_MS = 2_000;
@@ -31,10 +31,11 @@ const LOGIN_TIMEOUT_MS = 5_000;
  */
 const LOGINS_MAX = 8;
 /**
- * A member may run any image, and two bytes of an answer can decode to a whole object. Only users
- * and roles need much: an EtcdRole can have 256 ranges of two keys of 1,024 characters.
+ * A member may run any image, and two bytes of an answer can decode to a whole object. Only users,
+ * roles and quotas need much: an EtcdRole can have 256 ranges of two keys of 1,024 characters, and
+ * a cluster 1,000 prefixes of 256 bytes.
  */
-const ANSWER_BYTES_MAX = { usual: 64 * 1024, auth: 640 * 1024 };
+const ANSWER_BYTES_MAX = { usual: 64 * 1024, large: 640 * 1024 };
 /** A pass compares every listed member with every other. */
 export const MEMBERS_MAX = 128;
 
@@ -270,8 +271,9 @@ export class MemberClient {
 }
 
 function bounded<Q, R, Kind>(method: Method<Q, R, Kind>): Method<Q, R, Kind> {
-  const bytesMax =
-    ANSWER_BYTES_MAX[method.path.startsWith('/etcdserverpb.Auth/') ? 'auth' : 'usual'];
+  const { path } = method;
+  const isLarge = path.startsWith('/etcdserverpb.Auth/') || path === Top.Quotas.path;
+  const bytesMax = ANSWER_BYTES_MAX[isLarge ? 'large' : 'usual'];
   const decodeResponse = (bytes: Uint8Array): R => {
     if (bytes.length > bytesMax) throw new Error(`the answer has more than ${bytesMax} bytes`);
     return method.decodeResponse(bytes);

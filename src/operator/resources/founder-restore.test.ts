@@ -58,7 +58,7 @@ test('a founder that settles forgets the backup, its volume and its Secret', () 
   assert.doesNotMatch(JSON.stringify(spec), /saver/);
   assert.deepEqual(
     spec?.volumes?.map(({ name }) => name),
-    ['data'],
+    ['data', 'etcd-ts-quotas'],
   );
   const annotation = 'etcd-ts.dev/initial-cluster-state';
   assert.equal(before.spec?.template.metadata?.annotations?.[annotation], 'existing');

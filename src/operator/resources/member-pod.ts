@@ -30,6 +30,7 @@ import {
 } from './names.ts';
 import { containerSecurityContext, podSecurityContext, withAdditions } from './pod-additions.ts';
 import { copiedSettings } from './pod-field-table.ts';
+import { quotaFileEnv, quotaFileMount, quotaFileVolume } from './quota-file.ts';
 import { serverFlags } from './server-flags.ts';
 import { quotaFlags } from './store-quota.ts';
 import { clientEnvironment, tlsFlags, tlsMounts, tlsText, tlsVolumes } from './tls-flags.ts';
@@ -83,6 +84,7 @@ function podSpec(cluster: EtcdCluster, plan: MemberPlan): V1PodSpec {
     volumes: [
       dataVolume(plan),
       ...tlsVolumes(cluster, plan.tls),
+      quotaFileVolume(cluster),
       ...founderPasswordPart(plan, initialClusterState).volumes,
       ...volumes,
     ],
@@ -138,6 +140,7 @@ function container(cluster: EtcdCluster, plan: MemberPlan): V1Container {
     volumeMounts: [
       { name: dataVolumeName, mountPath: dataMountPath },
       ...tlsMounts(plan.tls),
+      quotaFileMount,
       ...password.mounts,
     ],
   };
@@ -269,5 +272,6 @@ function serverEnvironment({ fastFailover }: MemberPlan): readonly V1EnvVar[] {
     { name: 'ETCDTS_READYZ_TIMEOUT', value: '900ms' },
     { name: 'ETCDTS_DRAIN_WHEN_UNHEALTHY', value: 'true' },
     { name: 'ETCDTS_COMPARE_MEMBERS_TIME', value: '24h' },
+    quotaFileEnv,
   ];
 }

@@ -48,6 +48,7 @@ export const kubectlAdvice: Advice = {
     `kubectl patch etcdcluster -n ${namespace} ${name} --type=merge -p ${inShell(JSON.stringify({ spec }))}`,
   etcdctl: ({ metadata: { namespace, name } }, words, member) =>
     `kubectl etcd ctl -n ${namespace} ${name}${member ? ` --member ${member}` : ''} -- ${words}`,
+  top: ({ metadata: { namespace, name } }) => `kubectl etcd top -n ${namespace} ${name}`,
   describe: ({ metadata }, objects) => `kubectl describe -n ${metadata.namespace} ${objects}`,
   createSecret: ({ metadata: { namespace } }, name, key) =>
     `kubectl create secret generic -n ${namespace} ${inShell(name)} --from-literal=${inShell(key)}=PASSWORD`,

@@ -101,6 +101,43 @@ const missedPromotion = (stopReason?: string) => ({
   members: { 0: promoted, 1: { ...leaderless, ...replica(growing, stopReason) }, 2: promoted },
 });
 
+const quotas = { spec: { quotas: [{ prefix: '/a/', size: 1_000 }] } };
+/** The text of a prefix is no template, and its neighbor stays out of the alert. */
+const prefix = '/{{ 1 }}/';
+const prefixed = (used: string, refusals = always(7)) => ({
+  ...Object.fromEntries(
+    [prefix, '/b/'].map((one) => [`etcd_ts_prefix_quota_bytes{prefix="${one}"}`, always(1_000)]),
+  ),
+  'etcd_ts_prefix_used_bytes{prefix="/b/"}': always(10),
+  [`etcd_ts_prefix_used_bytes{prefix="${prefix}"}`]: used,
+  [`etcd_ts_prefix_refusals_total{prefix="${prefix}"}`]: refusals,
+});
+const nearlyFull = (share: string) => ({
+  EtcdPrefixNearlyFull: `has the prefix "${prefix}" at ${share} of its size`,
+});
+const refused = {
+  EtcdPrefixRefused: `refuses writes to the prefix "${prefix}", for its size or its history`,
+};
+
+const prefixRows: readonly Row[] = [
+  ['a prefix stays below 80%', 10, { ...quotas, all: prefixed(always(799)) }, {}],
+  ['a prefix is not counted yet', 10, { ...quotas, all: prefixed('') }, {}],
+  ['a prefix reaches 80%', 1, { ...quotas, all: prefixed(always(800)) }, nearlyFull('80%')],
+  [
+    'a full prefix is refused on one member',
+    3,
+    { ...quotas, all: prefixed(always(1_010)), members: { 1: prefixed(always(1_010), '0+5x9') } },
+    { ...nearlyFull('101%'), ...refused },
+  ],
+  [
+    'a small prefix is refused for its history',
+    3,
+    { ...quotas, all: prefixed(always(10), '0+5x9') },
+    refused,
+  ],
+  ['a prefix was cleaned up', 9, { ...quotas, all: prefixed('1010 1010 500x9', '0 5 9x9') }, {}],
+];
+
 const replicaRows: readonly Row[] = [
   ['a healthy replica is quiet', 130, { all: replica() }, {}],
   ['a replica lags by 30 seconds', 10, { all: replica(always(30)) }, {}],
@@ -404,6 +441,7 @@ const rows: readonly Row[] = [
     { EtcdOperationSlow: 'has not reached its spec for an hour' },
   ],
   ['only another namespace has an operator', 6, { operator: 'gone' }, absent],
+  ...prefixRows,
   ...replicaRows.map(
     ([claim, minute, given, firing]): Row => [
       claim,
@@ -423,7 +461,7 @@ const skip = !hasProgram('promtool') && 'needs promtool';
 for (const [claim, minute, given, firing] of rows) {
   test(claim, { skip }, async () => {
     const { isOrWasReplica = false } = given;
-    const groups = [...groupsOf('db', given), ...groupsOf('other', { isOrWasReplica })];
+    const groups = [...groupsOf('db', given), ...groupsOf('other', { isOrWasReplica, ...quotas })];
     const other = isOrWasReplica ? { all: replica() } : {};
     await testRules(groups, {
       input_series: [...inputSeries('db', given), ...inputSeries('other', other)],
@@ -453,7 +491,8 @@ function expected(alert: AlertName, severity: string, says: string | undefined):
   if (says === undefined) return [];
   const [member, resource] = [/main-\d/.exec(says)?.[0], /queue for (\w+)/.exec(says)?.[1]];
   const reason = /for good \((\w+)/.exec(says)?.[1];
-  const own = alert === 'EtcdClientsAtRisk' ? client : { member, resource, reason };
+  const ofPrefix = alert.startsWith('EtcdPrefix') && { prefix };
+  const own = alert === 'EtcdClientsAtRisk' ? client : { member, resource, reason, ...ofPrefix };
   const exp_labels = { severity, namespace: 'db', name: 'main', ...own };
   const exp_annotations = {
     summary: `EtcdCluster db/main ${says}`,

@@ -8,7 +8,7 @@ import { testRules } from './promtool.ts';
 import { always, condition, inputSeries, promoted, replica, type Scene } from './scene.ts';
 
 const skip = !hasProgram('promtool') && 'needs promtool';
-const cluster = clusterOf({ monitoring: {} });
+const cluster = clusterOf({ monitoring: {}, quotas: [{ prefix: '/a/', size: 1_000 }] });
 const { panels } = dashboard(cluster, cluster.spec.monitoring ?? assert.fail());
 const queries = panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
 
@@ -86,6 +86,25 @@ for (const [what, scene, writes, ...members] of rows) {
     });
   });
 }
+
+test("a chart shows each prefix's share on the fullest member, and only with quotas", {
+  skip,
+}, async () => {
+  const isChart = ({ title }: { readonly title: string }) => title.startsWith('Prefixes');
+  const counted = (bytes: number) => ({
+    'etcd_ts_prefix_quota_bytes{prefix="/a/"}': always(1_000),
+    'etcd_ts_prefix_used_bytes{prefix="/a/"}': always(bytes),
+  });
+  const expr = panels.find(isChart)?.targets[0]?.expr;
+  await testRules([], {
+    input_series: inputSeries('db', { all: counted(250), members: { 1: counted(500) } }),
+    promql_expr_test: [
+      { expr, eval_time: '3m', exp_samples: [{ labels: '{prefix="/a/"}', value: 0.5 }] },
+    ],
+  });
+  const plain = dashboard(clusterOf({}), cluster.spec.monitoring ?? assert.fail());
+  assert.ok(!plain.panels.some(isChart));
+});
 
 test('every query is valid, and the last chart keeps a stall that one scrape saw', {
   skip,

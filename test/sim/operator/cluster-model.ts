@@ -60,6 +60,7 @@ import {
 } from './objects.ts';
 import { Peers } from './peers.ts';
 import { Ports } from './ports.ts';
+import { Quotas } from './quotas.ts';
 import { ReplicaModel } from './replica-model.ts';
 import { fetchFailure } from './restore-fetch.ts';
 import { Revisions } from './revisions.ts';
@@ -92,6 +93,7 @@ export class World {
   readonly lists = new LaggingLists(this);
   readonly revisions = new Revisions();
   readonly replica = new ReplicaModel(this);
+  readonly quotas = new Quotas(this);
   readonly admission = new Admission();
   /** Whether the nodes' load sometimes outweighs a pod's wish to be spread. */
   isLoadUneven = false;
@@ -215,6 +217,7 @@ export class World {
     runWorkloads(this);
     this.#runPods(ms);
     this.ports.tick();
+    this.quotas.tick();
     this.policies.note();
     this.#offer();
     this.#elect();

@@ -167,7 +167,7 @@ export const commands: readonly Command[] = [
   {
     name: 'look',
     pattern:
-      /^kubectl (describe .*|edit etcdcluster -n db main|etcd ctl .* -- snapshot save FILE)$/,
+      /^kubectl (describe .*|edit etcdcluster -n db main|etcd top -n db main|etcd ctl .* -- snapshot save FILE)$/,
     run: () => false,
   },
 ];

@@ -52,6 +52,7 @@ export function clusterHandlers(world: World, name: string, ownId: bigint): read
       hash: world instanceof OldWorld ? world.hashOf(name, ownId) : 0,
     })),
     ...world.replica.handlers(ownId),
+    ...world.quotas.handlers(name),
     on(KV.Compact, () => {
       if (world.replica.judge.isPassive) world.accuse('compacts a replica');
       if (world.replica.isActive) fail('this cluster is a replica');

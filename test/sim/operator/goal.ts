@@ -58,6 +58,7 @@ export function checkGoal(world: World, { state }: ReconcileResult, asked: numbe
   checkTls(world);
   checkAuthorities(world);
   world.policies.checkGoal();
+  world.quotas.checkGoal();
   checkUpdates(world, asked + world.replica.judge.reseeds.size);
   checkBackupLogin(world);
   checkAccess(world);

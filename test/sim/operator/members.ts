@@ -172,7 +172,11 @@ export class WorldMembers implements Members {
       return await this.#wire[how](rpc, () => this.#answer(name, pod, method, request), name);
     };
     return {
-      read: (method, request) => call(method, request, 'read'),
+      // Without quotas this call draws no fault, so that the fixed seeds keep their stories.
+      read: (method, request) =>
+        method.path === methods.Top.Space.path && !this.#world.quotas.isOn
+          ? Promise.reject(new Error('unknown service'))
+          : call(method, request, 'read'),
       change: async (method, request) => {
         const expected = this.#options.expected(name);
         if (expected === undefined) throw new Error('no member is expected at this address');

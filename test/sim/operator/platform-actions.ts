@@ -62,6 +62,8 @@ export function execute(world: World, action: PlatformAction, stored: Kubernetes
     case 'apply-object':
       if (stored.metadata?.name === 'main.default' && world.policies.isRefused)
         throw new KubernetesError(403, 'Forbidden', 'exceeded quota: networkpolicies');
+      // The caches have no ConfigMaps.
+      if (stored.kind === 'ConfigMap') return void world.api.apply(stored);
       return void world.objects.set(`${stored.kind}/${stored.metadata?.name}`, stored);
     case 'write-secret': {
       const present = world.api.get('Secret', action.secret.name);

@@ -34,6 +34,7 @@ export async function comeToRest(
     calm =
       !person.follow(tick >= stoppedTicks) &&
       !world.replica.isTroubled &&
+      !world.quotas.isOnItsWay &&
       result?.outcome.then === 'continue' &&
       conditionIn(result.status, 'Available')?.reason !== 'AlarmNoSpace' &&
       conditionIn(result.status, 'Progressing')?.reason !== 'WaitingForWindow'

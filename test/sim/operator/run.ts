@@ -30,6 +30,7 @@ import { type Mishap, type Moment, Operator } from './operator.ts';
 import { type PeerMode, peerModeOf } from './peers.ts';
 import { Person } from './person.ts';
 import type { Plant } from './planted-faults.ts';
+import { isQuotaSeed } from './quotas.ts';
 import { isReplicaSeed, ReplicaDraws } from './replica-events.ts';
 import { checkSafety, comeToRest, traceOf } from './rest.ts';
 import { fieldsOf, revert } from './reverts.ts';
@@ -161,6 +162,7 @@ class Run {
       this.#replica = new ReplicaDraws(this.world, seededRandom(seed + 2));
     else if (seed >= 100_000 && seed % 7 === 3) this.world.set('image', oldImage);
     if (isPolicySeed(seed)) this.world.policies.begin(seededRandom(seed + 3));
+    if (isQuotaSeed(seed)) this.world.quotas.begin(seededRandom(seed + 4));
     if (peers === 'new') this.world.peers.useDefault();
     this.world.isLoadUneven = this.#chance(50);
     // This comes from the seed itself, so that it shifts no other draw.
@@ -208,6 +210,7 @@ class Run {
       if (this.#chance(12) && this.#fault() && this.#chance(50)) await operator.notice();
       this.#replica?.tick();
       world.policies.trouble();
+      world.quotas.trouble();
       const isUnattended = this.#has.automatic && world.cluster.status?.recovery?.quorumLoss;
       if (this.#chance(20) && !isUnattended) this.person.follow(this.#chance(30));
       // A user deletes the trial's Job at an arbitrary point.
@@ -244,6 +247,7 @@ class Run {
     const changes = [first, mayScale && this.#chance(30) ? size : undefined];
     await checkForecast(this.world, this.operator, (world) => {
       for (const change of changes) change?.(world);
+      world.quotas.change();
     });
   }
 

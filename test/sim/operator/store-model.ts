@@ -51,6 +51,11 @@ export class StoreModel {
       this.#alarm = leader;
   }
 
+  /** The bytes of live keys, and of old versions. */
+  get contents() {
+    return { liveBytes: this.#data, historyBytes: this.#old };
+  }
+
   compact(): void {
     this.#old = 0;
   }

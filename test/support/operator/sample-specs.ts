@@ -100,6 +100,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
         },
       },
     },
+    { quotas: [{ prefix: '/a/', size: '200Mi', mode: 'Warn' }] },
     { hibernate: true, fencedMembers: ['main-1'], deletionProtection: true },
     { placement: { replaceAfter: '5m', rebalance: false, moveOffCordonedNodes: true } },
     {

@@ -142,7 +142,8 @@ const maintenance = object('Compaction, a full or fragmented store, and times fo
   compaction: compaction.optional(),
   nospace: choice(
     'When the alarm NOSPACE stops all writes. Remediate: the store is compacted and members are ' +
-      'defragmented. With either value, the alarm is disarmed once there is space.',
+      'defragmented. With either value, the alarm is disarmed once there is space. Remediate ' +
+      'also compacts when a prefix in quotas is refused for its history.',
     ['ReportOnly', 'Remediate'],
   ).default('ReportOnly'),
   defrag: defrag.optional(),
@@ -193,7 +194,7 @@ export function checkCompaction(spec: Compacting, { note }: Report): void {
 export type MaintenanceStatus = Parsed<typeof maintenanceStatus>;
 
 export const maintenanceStatus = reported('The last maintenance, from which an operator resumes.', {
-  compactedRevision: integer('The revision compacted after a NOSPACE alarm.').exactOptional(),
+  compactedRevision: integer('The revision that Remediate last compacted.').exactOptional(),
   compactedTime: time('When it was compacted.').exactOptional(),
   disarmedTime: time('When that alarm was disarmed.').exactOptional(),
   defragSchedule: text('The schedule that nextDefragTime was computed from.').exactOptional(),

@@ -34,6 +34,15 @@ export const warningSections = {
     VolumeNotModified: 'A volume does not have its VolumeAttributesClass yet.',
     VolumesKept: 'Volumes from before a restore, or with unused data, stay until you delete them.',
   },
+  'Prefix quotas': {
+    PrefixNearlyFull: 'A prefix in `spec.quotas` has reached 80% of its size.',
+    PrefixFull: 'A prefix has reached its size. In the mode `Enforce`, it takes no new keys.',
+    PrefixHistoryLimited:
+      'The history of a prefix fills the store, so its writes are refused until a compaction.',
+    QuotasOvercommitted: 'The sizes add up to more than half of the backend quota.',
+    QuotasNotApplied: 'Members have other quotas than the spec, or an image without quotas.',
+    QuotaFileRefused: 'A member refuses its quota file, and keeps the last good one.',
+  },
   'Clients and security': {
     ClientsAtRisk: 'Connected clients will be cut off. `status.clientsAtRisk` lists them.',
     UnprotectedService: 'The Service is reachable from outside, and every client may write.',

@@ -1,10 +1,18 @@
 /** Says what an alarm means now, which may be long after it was raised, and what ends it. */
 
 import type { Suggestion } from '../../api/cluster/remedies.ts';
-import { type Cause, conditionIn, withRemedies } from '../../api/conditions.ts';
+import {
+  type Cause,
+  conditionIn,
+  joinSentences,
+  withMessage,
+  withRemedies,
+} from '../../api/conditions.ts';
+import type { EtcdClusterStatus } from '../../api/etcd-cluster.ts';
 import { writeBlockingAlarm } from '../../core/alarms.ts';
+import { reconcileLimits } from '../../core/limits.ts';
 import { largerVolumesPatch } from '../../core/operations/remedy.ts';
-import type { PlanInput } from '../../core/step.ts';
+import { type PlanInput, pauseUntil, proceed, subReconciler } from '../../core/step.ts';
 import { isGrowing } from '../../core/template/volume-growth.ts';
 import { usedShareMax } from '../../core/template/volume-quota.ts';
 import { hasOwnQuota } from '../../resources/store-quota.ts';
@@ -19,7 +27,19 @@ import {
 /** The operator gets this long to find a store that differs, before a person is asked to. */
 const comparisonMs = 60_000;
 
-export function explainAlarm(input: PlanInput): Cause | undefined {
+const liveKeys = 'Live keys fill the store, so a compaction helps only after you have deleted some';
+
+/** The conditions of an alarm. `facts` are sentences on what fills a full store. */
+export function alarmConditions(
+  input: PlanInput,
+  soFar: EtcdClusterStatus,
+  facts: readonly string[] = [],
+) {
+  const refusal = explainAlarm(input, facts);
+  return refusal ? withMessage(soFar, refusal.reason, refusal.message, refusal.remedies) : [];
+}
+
+function explainAlarm(input: PlanInput, facts: readonly string[]): Cause | undefined {
   const { cluster, state, settings } = input;
   const alarm = writeBlockingAlarm(state);
   if (alarm === undefined) return undefined;
@@ -36,9 +56,9 @@ export function explainAlarm(input: PlanInput): Cause | undefined {
     const action = 'Once the stores have room';
     return withRemedies(alarm, compacting(input), growing(input), { action, command: disarm });
   }
-  const saying = (text: string) => ({
+  const saying = (text: string, ...more: readonly string[]) => ({
     ...alarm,
-    message: `writes are refused: alarm NOSPACE, ${text}`,
+    message: joinSentences(`writes are refused: alarm NOSPACE, ${text}`, ...more),
   });
   const cramped = memberOnFullVolume(state);
   if (cramped !== undefined) {
@@ -59,14 +79,25 @@ export function explainAlarm(input: PlanInput): Cause | undefined {
   }
   const full = `the store of ${name} uses ${Math.ceil(usedShare * 100)}% of its quota`;
   const end = `The operator disarms the alarm at ${usedShareMax * 100}% or less`;
-  if (cluster.spec.maintenance?.nospace !== 'Remediate')
-    return withRemedies(saying(`${full}. ${end}`), compacting(input), growing(input));
+  const told = (sentences: readonly string[], ...suggestions: readonly Suggestion[]) =>
+    withRemedies(
+      saying(full, ...facts, ...sentences),
+      lookingAtKeys(input),
+      ...suggestions,
+      growing(input),
+    );
+  if (cluster.spec.maintenance?.nospace !== 'Remediate') {
+    const contents = input.observed.storeContents;
+    if (contents?.kind === 'scanning') return told([end]);
+    const isLive = contents !== undefined && usedShare * contents.liveShare > usedShareMax;
+    return isLive ? told([liveKeys, end]) : told([end], compacting(input));
+  }
   const isCompacted =
     !input.observed.storeWork?.isCompacting &&
     commonRevision(state) === cluster.status?.maintenance?.compactedRevision;
   return isCompacted && !state.members.some((member) => needsDefragAfterAlarm(cluster, member))
-    ? withRemedies(saying(`${full}. It is compacted and still full. ${end}`), growing(input))
-    : saying(`${full}. The operator is compacting the store`);
+    ? told(['The store is compacted and still full', end])
+    : saying(full, ...facts, 'The operator is compacting the store');
 }
 
 function compacting({ cluster, state, settings }: PlanInput): Suggestion {
@@ -74,9 +105,20 @@ function compacting({ cluster, state, settings }: PlanInput): Suggestion {
   return { action: 'To discard the history, and the keys that you have deleted', command };
 }
 
-function growing({ cluster, settings }: PlanInput): Suggestion {
+export function growing({ cluster, settings }: PlanInput): Suggestion {
   const [setting, command] = hasOwnQuota(cluster.spec.etcdOptions)
     ? ['--quota-backend-bytes in spec.etcdOptions', settings.advice.edit(cluster)]
     : ['spec.storageSpec.volumeSizeRequest', settings.advice.patch(cluster, largerVolumesPatch)];
   return { action: `For a larger quota, raise ${setting}`, command };
 }
+
+export function lookingAtKeys({ cluster, settings }: PlanInput): Suggestion {
+  return { action: 'To see which keys take the space', command: settings.advice.top(cluster) };
+}
+
+/** The end of a scan wakes no pass, and the advice on the alarm waits for it. */
+export const awaitScan = subReconciler({ isUnreported: true }, (input) => {
+  if (input.observed.storeContents?.kind !== 'scanning') return proceed;
+  const cause = { reason: 'MakingRoom', message: 'scanning the store' } as const;
+  return pauseUntil(input, input.nowMs + reconcileLimits.settleWaitMs, cause) ?? proceed;
+});

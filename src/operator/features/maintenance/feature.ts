@@ -1,12 +1,12 @@
 import type { MaintenanceStatus } from '../../api/cluster/maintenance.ts';
-import { isoSeconds, withMessage } from '../../api/conditions.ts';
+import { isoSeconds } from '../../api/conditions.ts';
 import type { Action } from '../../core/action.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
 import { persistentWarning } from '../../core/warnings.ts';
 import type { Feature } from '../../feature.ts';
 import { uncompactedWarning } from './compaction.ts';
 import { defragment, lastDefragTime, nextDefragMs } from './defragmentation.ts';
-import { explainAlarm } from './explain-alarm.ts';
+import { alarmConditions, awaitScan } from './explain-alarm.ts';
 import { maintenanceIo } from './io/store-work.ts';
 import { reclaimSpace } from './reclaim-space.ts';
 import { refuseWindows } from './windows.ts';
@@ -20,13 +20,10 @@ const report: Reporter = (input, _, soFar, actions) => {
       : lastDefragTime(input.cluster, one.name);
     return defragmentedTime === undefined ? one : { ...one, defragmentedTime };
   });
-  const refusal = explainAlarm(input);
   return {
     ...persistentWarning(input, 'NotCompacted', uncompactedWarning(input)),
     status: { members, maintenance: maintenanceStatus(input, actions, now) },
-    conditions: refusal
-      ? withMessage(soFar, refusal.reason, refusal.message, refusal.remedies)
-      : [],
+    conditions: alarmConditions(input, soFar),
   };
 };
 
@@ -61,8 +58,10 @@ function maintenanceStatus(
 }
 
 export const maintenance: Feature = {
-  subReconcilers: [reclaimSpace],
+  subReconcilers: [reclaimSpace, awaitScan],
   requests: [defragment, refuseWindows],
   reports: [report],
+  // No member reports what a later scan of its full store finds.
+  polls: ({ observed }) => observed.storeContents !== undefined,
   io: maintenanceIo,
 };

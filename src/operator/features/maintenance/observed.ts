@@ -10,6 +10,8 @@ declare module '../../core/action.ts' {
 declare module '../../core/observed.ts' {
   interface Observed {
     readonly storeWork?: ObservedStoreWork | undefined;
+    /** Read only during the alarm NOSPACE; absent if no member can tell. */
+    readonly storeContents?: StoreContents | undefined;
   }
 }
 
@@ -21,3 +23,8 @@ export type ObservedStoreWork = {
   /** Whether other clusters have taken all places for that kind of work. */
   readonly isHeldBack: Readonly<Record<'defragment' | 'compact', boolean>>;
 };
+
+export type StoreContents =
+  | { readonly kind: 'scanning' }
+  /** `liveShare` of the stored bytes would remain after a compaction. */
+  | { readonly kind: 'scanned'; readonly liveShare: number };

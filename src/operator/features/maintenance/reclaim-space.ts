@@ -4,7 +4,14 @@ import { type Action, event } from '../../core/action.ts';
 import { alarmsOf } from '../../core/alarms.ts';
 import { reconcileLimits } from '../../core/limits.ts';
 import { type ClusterState, type MemberState, membersToCall } from '../../core/state.ts';
-import { act, type PlanInput, pauseUntil, proceed, subReconciler } from '../../core/step.ts';
+import {
+  act,
+  type PlanInput,
+  pauseUntil,
+  proceed,
+  type SubReconcilerOutcome,
+  subReconciler,
+} from '../../core/step.ts';
 import { usedShareMax } from '../../core/template/volume-quota.ts';
 import { defaultQuotaBytes } from '../../resources/store-quota.ts';
 
@@ -22,11 +29,9 @@ export const reclaimSpace = subReconciler({ needs: ['quorum', 'login'] }, (input
   if (full.length === 0 || alarms.some(({ alarm }) => alarm === 'CORRUPT')) {
     return proceed;
   }
-  const { compactedRevision = 0, compactedTime, disarmedTime } = cluster.status?.maintenance ?? {};
-  const since = (time: string | undefined): number => nowMs - (timeOf(time) ?? -Infinity);
-  const able = membersToCall(state);
   if (fullestStore(state).usedShare <= usedShareMax && memberOnFullVolume(state) === undefined) {
-    if (since(disarmedTime) < reconcileLimits.reclaimPauseMs) return proceed;
+    const disarmedMs = timeOf(cluster.status?.maintenance?.disarmedTime) ?? -Infinity;
+    if (nowMs - disarmedMs < reconcileLimits.reclaimPauseMs) return proceed;
     const names = full.map(({ memberName }) => memberName).join(', ');
     const disarm = full.map(
       ({ memberName, memberId }): Action => ({
@@ -34,44 +39,48 @@ export const reclaimSpace = subReconciler({ needs: ['quorum', 'login'] }, (input
         what: `disarming the NOSPACE alarm of ${memberName}`,
         memberName,
         memberId,
-        via: able,
+        via: membersToCall(state),
       }),
     );
     const message = `the stores are within their quota: disarmed the alarm NOSPACE of ${names}`;
     const actions = [...disarm, event('Normal', 'AlarmDisarmed', message)];
     return act('MakingRoom', actions);
   }
-  // A replica compacts only where its source has.
-  if (cluster.spec.maintenance?.nospace !== 'Remediate' || isReplica(cluster)) return proceed;
   const available = conditionIn(cluster.status, 'Available');
   const isRecorded = available?.reason === 'AlarmNoSpace';
-  const pause = (time: string | undefined, ms: number, message: string) =>
-    pauseUntil(input, nowMs - since(time) + ms, { reason: 'MakingRoom', message });
-  const fullTime = isRecorded ? available.lastTransitionTime : isoSeconds(nowMs);
+  const time = isRecorded ? available.lastTransitionTime : isoSeconds(nowMs);
+  return compactIfAsked(input, { revision: commonRevision(state), time, why: 'the store is full' });
+});
+
+/** Compacts if the spec says `Remediate`, once watchers have had a while since `time`. */
+export function compactIfAsked(
+  input: PlanInput,
+  due: { readonly revision: number; readonly time: string; readonly why: string },
+): SubReconcilerOutcome {
+  const { cluster, state, nowMs } = input;
+  // A replica compacts only where its source has.
+  if (cluster.spec.maintenance?.nospace !== 'Remediate' || isReplica(cluster)) return proceed;
+  const { compactedRevision = 0, compactedTime } = cluster.status?.maintenance ?? {};
+  const compactedMs = timeOf(compactedTime) ?? -Infinity;
+  const { watchersMs, compactionMs, reclaimPauseMs } = reconcileLimits;
+  const pause = (untilMs: number, message: string) =>
+    pauseUntil(input, untilMs, { reason: 'MakingRoom', message });
   const paused =
     pause(
-      fullTime,
-      reconcileLimits.watchersMs,
+      Date.parse(due.time) + watchersMs,
       'waiting for watchers to catch up before compacting',
-    ) ??
-    pause(
-      compactedTime,
-      reconcileLimits.compactionMs,
-      `compacting to revision ${compactedRevision}`,
-    );
+    ) ?? pause(compactedMs + compactionMs, `compacting to revision ${compactedRevision}`);
   if (paused !== undefined) return paused;
   const { isCompacting, isHeldBack } = input.observed.storeWork ?? {};
   if (isCompacting || isHeldBack?.compact) return proceed;
-  const revision = commonRevision(state);
-  const isTooSoon = since(compactedTime) < reconcileLimits.reclaimPauseMs;
+  const { revision, why } = due;
   // A lower revision does not count as compacted: the cluster was restored from a backup.
-  if (revision === compactedRevision || isTooSoon) return proceed;
-  const message = `the store is full: compacted to revision ${revision}`;
+  if (revision === compactedRevision || nowMs - compactedMs < reclaimPauseMs) return proceed;
   return act('MakingRoom', [
-    { kind: 'compact', what: 'compacting', revision, via: able },
-    event('Warning', 'Compacted', message),
+    { kind: 'compact', what: 'compacting', revision, via: membersToCall(state) },
+    event('Warning', 'Compacted', `${why}: compacted to revision ${revision}`),
   ]);
-});
+}
 
 /** An old member of a takeover may hide its quota, and counts free pages against it. */
 export function isDisarmedByOperator({ cluster, state }: PlanInput): boolean {

@@ -1,9 +1,11 @@
+import { nearlyFullShare } from '../../../base/reports/prefix-quotas.ts';
 import { type AlertName, alertNames, type MonitoringSpec } from '../../api/cluster/monitoring.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { bytesOf } from '../../api/quantity.ts';
 import { usedShareMax } from '../../core/template/volume-quota.ts';
 import { defaultQuotaBytes, hasOwnQuota, volumeBytesFor } from '../../resources/store-quota.ts';
+import { hasQuotas } from '../quotas/usage.ts';
 import { isOrWasReplica, lagSecondsMax, replicaSeriesOf } from './replica.ts';
 import { clusterMetricNames, type Series, seriesOf } from './series.ts';
 
@@ -29,6 +31,7 @@ export function alertRules(cluster: EtcdCluster, spec: MonitoringSpec) {
   const { namespace, name } = cluster.metadata;
   const series = seriesOf(cluster);
   const ofReplica = replicaAlerts(series);
+  const ofPrefixes = prefixAlerts(series);
   const all: Record<AlertName, Alert> = {
     ...quorumAlerts(series, cluster),
     ...leaderAlerts(series),
@@ -38,11 +41,13 @@ export function alertRules(cluster: EtcdCluster, spec: MonitoringSpec) {
     ...deadlineAlerts(series),
     ...operatorAlerts(series),
     ...ofReplica,
+    ...ofPrefixes,
   };
   const isHibernated = conditionIn(cluster.status, 'Hibernated')?.status === 'True';
   const rules = alertNames
     .filter((alert) => !spec.disabledAlerts?.includes(alert))
     .filter((alert) => isOrWasReplica(cluster) || !(alert in ofReplica))
+    .filter((alert) => hasQuotas(cluster) || !(alert in ofPrefixes))
     .filter((alert) => !isHibernated || whileHibernated.includes(alert))
     .map((alert) => ({
       alert,
@@ -203,6 +208,25 @@ function storeAlerts({ member, quota, used, p99 }: Series) {
       for: '2m',
       severity: 'critical',
       says: 'has members whose data differ',
+    },
+  } satisfies Alerts;
+}
+
+function prefixAlerts({ member, prefixShares }: Series) {
+  const prefix = '{{ printf "%q" $labels.prefix }}';
+  const refusals = `increase(${member('etcd_ts_prefix_refusals_total')}[5m])`;
+  return {
+    EtcdPrefixNearlyFull: {
+      expr: `${prefixShares} >= ${nearlyFullShare}`,
+      for: '1m',
+      severity: 'warning',
+      says: `has the prefix ${prefix} at {{ $value | humanizePercentage }} of its size`,
+    },
+    EtcdPrefixRefused: {
+      expr: `sum by (prefix) (${refusals}) > 0`,
+      for: '1m',
+      severity: 'warning',
+      says: `refuses writes to the prefix ${prefix}, for its size or its history`,
     },
   } satisfies Alerts;
 }

@@ -2,6 +2,7 @@ import type { MonitoringSpec } from '../../api/cluster/monitoring.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
 import { quorumOf } from '../../core/state.ts';
 import { contentHash } from '../../resources/content-hash.ts';
+import { hasQuotas } from '../quotas/usage.ts';
 import { isOrWasReplica, lagSecondsMax, replicaSeriesOf } from './replica.ts';
 import { clusterMetricNames, type Series, seriesOf } from './series.ts';
 import { memberStatusQuery, roleQuery, writeStatusQuery } from './status-queries.ts';
@@ -28,9 +29,10 @@ export function dashboard(cluster: EtcdCluster, { interval, runbookUrl }: Monito
   const rows = [tilesOf(series, cluster)];
   if (isOrWasReplica(cluster)) rows.push(replicaTiles(series));
   const { w, h } = grid.chart;
+  const ofPrefixes = hasQuotas(cluster) ? prefixCharts(series) : [];
   const panels = [
     ...rows.flatMap((tiles, row) => tileRow(tiles, row * grid.tileHeight, interval)),
-    ...[...serviceCharts(series), ...resourceCharts(series)].map((one, at) => ({
+    ...[...serviceCharts(series), ...ofPrefixes, ...resourceCharts(series)].map((one, at) => ({
       ...panelOf(one, interval, false),
       type: 'timeseries',
       gridPos: {
@@ -227,6 +229,18 @@ function serviceCharts(series: Series): readonly Panel[] {
     ['Requests waiting in queues', 'short', queues('wait_seconds')],
     ['Waits of more than 100 ms', 'ops', queues('long_waits')],
     ['Requests refused by queues', 'ops', queues('refusals')],
+  ];
+}
+
+/** A chart with a thousand lines shows nothing, so each has the highest twenty. */
+function prefixCharts(series: Series): readonly Panel[] {
+  const history = series.member('etcd_ts_prefix_history_bytes');
+  const refusals = queriesOf(series).rate('etcd_ts_prefix_refusals_total');
+  const highest = (query: string) => ({ '{{prefix}}': `topk(20, ${query})` });
+  return [
+    ['Prefixes, share of their size', 'percentunit', highest(series.prefixShares)],
+    ['History by prefix', 'bytes', highest(`max by (prefix) (${history})`)],
+    ['Refused writes by prefix', 'ops', highest(`sum by (prefix) (${refusals})`)],
   ];
 }
 

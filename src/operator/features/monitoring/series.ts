@@ -56,6 +56,10 @@ export function seriesOf(cluster: EtcdCluster) {
     quota: `min(${member('etcd_server_quota_backend_bytes')} > 0)`,
     /** What counts against the quota. */
     used: `max(${member('etcd_mvcc_db_total_size_in_use_in_bytes')})`,
+    /** Each prefix's share of its size, on the member where that is highest. */
+    prefixShares:
+      `max by (prefix) (${member('etcd_ts_prefix_used_bytes')} / ` +
+      `${member('etcd_ts_prefix_quota_bytes')})`,
     p99: (histogram: string, by = 'member', window = '5m') =>
       `histogram_quantile(0.99, sum by (${by}, le) ` +
       `(rate(${member(`${histogram}_bucket`)}[${window}])))`,

@@ -41,7 +41,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: ac8b0c73419cdc9f
+    etcd-ts.dev/template-hash: f6b22ff8ed33a83b
     etcd-ts.dev/template: '{"image":"registry.example/other:v0.9.1","etcdOptions":["--heartbeat-interval=50","--election-timeout=500"],"podTemplate":{"metadata":{"labels":{"team":"infra"},"annotations":{"note":"x"}},"spec":{"affinity":{"podAntiAffinity":{}},"nodeSelector":{"disk":"nvme"},"tolerations":[{"key":"dedicated","operator":"Exists"}],"topologySpreadConstraints":[],"resources":{"limits":{"memory":"1Gi"}},"priorityClassName":"system-cluster-critical","schedulerName":"other","imagePullSecrets":[{"name":"pull"}],"imagePullPolicy":"Never","securityContext":{"runAsUser":1000,"fsGroup":1000}}}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -82,7 +82,7 @@ spec:
         etcd-ts.dev/member: main-0
       annotations:
         note: x
-        etcd-ts.dev/template-hash: ac8b0c73419cdc9f
+        etcd-ts.dev/template-hash: f6b22ff8ed33a83b
         etcd-ts.dev/initial-cluster-state: new
     spec:
       affinity:
@@ -145,6 +145,8 @@ spec:
               value: "true"
             - name: ETCDTS_COMPARE_MEMBERS_TIME
               value: 24h
+            - name: ETCDTS_PREFIX_QUOTA_FILE
+              value: /etc/etcd-ts/quotas/prefix-quotas.json
           ports:
             - name: client
               containerPort: 2379
@@ -190,7 +192,14 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/etcd
+            - name: etcd-ts-quotas
+              mountPath: /etc/etcd-ts/quotas
+              readOnly: true
       volumes:
         - name: data
           persistentVolumeClaim:
             claimName: data-main-0-0
+        - name: etcd-ts-quotas
+          configMap:
+            name: main-quotas
+            optional: true

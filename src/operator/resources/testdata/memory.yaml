@@ -11,7 +11,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 1617967b5984c698
+    etcd-ts.dev/template-hash: 654c7270097aa266
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.9.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"memorySize":"8Gi"}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -50,7 +50,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 1617967b5984c698
+        etcd-ts.dev/template-hash: 654c7270097aa266
         etcd-ts.dev/initial-cluster-state: new
     spec:
       affinity:
@@ -140,6 +140,8 @@ spec:
               value: "true"
             - name: ETCDTS_COMPARE_MEMBERS_TIME
               value: 24h
+            - name: ETCDTS_PREFIX_QUOTA_FILE
+              value: /etc/etcd-ts/quotas/prefix-quotas.json
           ports:
             - name: client
               containerPort: 2379
@@ -182,8 +184,15 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/etcd
+            - name: etcd-ts-quotas
+              mountPath: /etc/etcd-ts/quotas
+              readOnly: true
       volumes:
         - name: data
           emptyDir:
             medium: Memory
             sizeLimit: 8Gi
+        - name: etcd-ts-quotas
+          configMap:
+            name: main-quotas
+            optional: true

@@ -126,7 +126,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-1
   annotations:
-    etcd-ts.dev/template-hash: 0562286125c89328
+    etcd-ts.dev/template-hash: 62e19b9ab3ab3dba
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.9.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}}}'
     etcd-ts.dev/peer-url: http://main-1-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-1-0.main-peer.db.svc:2379
@@ -165,7 +165,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-1
       annotations:
-        etcd-ts.dev/template-hash: 0562286125c89328
+        etcd-ts.dev/template-hash: 62e19b9ab3ab3dba
         etcd-ts.dev/initial-cluster-state: new
     spec:
       affinity:
@@ -253,6 +253,8 @@ spec:
               value: "true"
             - name: ETCDTS_COMPARE_MEMBERS_TIME
               value: 24h
+            - name: ETCDTS_PREFIX_QUOTA_FILE
+              value: /etc/etcd-ts/quotas/prefix-quotas.json
           ports:
             - name: client
               containerPort: 2379
@@ -295,7 +297,14 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/etcd
+            - name: etcd-ts-quotas
+              mountPath: /etc/etcd-ts/quotas
+              readOnly: true
       volumes:
         - name: data
           persistentVolumeClaim:
             claimName: data-main-1-0
+        - name: etcd-ts-quotas
+          configMap:
+            name: main-quotas
+            optional: true

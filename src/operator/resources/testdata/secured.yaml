@@ -11,7 +11,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 0562286125c89328
+    etcd-ts.dev/template-hash: 62e19b9ab3ab3dba
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.9.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"both","client":"both","clientCertAuth":true}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -51,7 +51,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 0562286125c89328
+        etcd-ts.dev/template-hash: 62e19b9ab3ab3dba
         etcd-ts.dev/initial-cluster-state: new
         etcd-ts.dev/tls: peer=both,client=both,certificates
     spec:
@@ -150,6 +150,8 @@ spec:
               value: "true"
             - name: ETCDTS_COMPARE_MEMBERS_TIME
               value: 24h
+            - name: ETCDTS_PREFIX_QUOTA_FILE
+              value: /etc/etcd-ts/quotas/prefix-quotas.json
           ports:
             - name: client
               containerPort: 2379
@@ -198,6 +200,9 @@ spec:
             - name: client-tls
               mountPath: /etc/etcd-ts/tls/client
               readOnly: true
+            - name: etcd-ts-quotas
+              mountPath: /etc/etcd-ts/quotas
+              readOnly: true
       volumes:
         - name: data
           persistentVolumeClaim:
@@ -210,6 +215,10 @@ spec:
           secret:
             secretName: main-server-tls
             defaultMode: 288
+        - name: etcd-ts-quotas
+          configMap:
+            name: main-quotas
+            optional: true
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -224,7 +233,7 @@ metadata:
     etcd-ts.dev/cluster-uid: uid-main
     etcd-ts.dev/member: main-0
   annotations:
-    etcd-ts.dev/template-hash: 0562286125c89328
+    etcd-ts.dev/template-hash: 62e19b9ab3ab3dba
     etcd-ts.dev/template: '{"image":"registry.example/etcd-ts:v0.9.0","etcdOptions":[],"podTemplate":{"metadata":{"labels":{},"annotations":{}},"spec":{}},"tls":{"peer":"tls","client":"tls","clientCertAuth":true}}'
     etcd-ts.dev/peer-url: http://main-0-0.main-peer.db.svc:2380
     etcd-ts.dev/client-url: http://main-0-0.main-peer.db.svc:2379
@@ -264,7 +273,7 @@ spec:
         etcd-ts.dev/cluster-uid: uid-main
         etcd-ts.dev/member: main-0
       annotations:
-        etcd-ts.dev/template-hash: 0562286125c89328
+        etcd-ts.dev/template-hash: 62e19b9ab3ab3dba
         etcd-ts.dev/initial-cluster-state: new
         etcd-ts.dev/tls: peer=tls,client=tls,certificates
     spec:
@@ -371,6 +380,8 @@ spec:
               value: "true"
             - name: ETCDTS_COMPARE_MEMBERS_TIME
               value: 24h
+            - name: ETCDTS_PREFIX_QUOTA_FILE
+              value: /etc/etcd-ts/quotas/prefix-quotas.json
           ports:
             - name: client
               containerPort: 2379
@@ -419,6 +430,9 @@ spec:
             - name: client-tls
               mountPath: /etc/etcd-ts/tls/client
               readOnly: true
+            - name: etcd-ts-quotas
+              mountPath: /etc/etcd-ts/quotas
+              readOnly: true
       volumes:
         - name: data
           persistentVolumeClaim:
@@ -431,3 +445,7 @@ spec:
           secret:
             secretName: main-server-tls
             defaultMode: 288
+        - name: etcd-ts-quotas
+          configMap:
+            name: main-quotas
+            optional: true

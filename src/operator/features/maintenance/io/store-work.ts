@@ -8,6 +8,7 @@ import type { Context, FeatureIo } from '../../../feature.ts';
 import { callMembers, disarm } from '../../../member-client/member-actions.ts';
 import type { MemberCalls } from '../../../member-client/member-client.ts';
 import type { ObservedStoreWork } from '../observed.ts';
+import { readContents } from './read-contents.ts';
 
 type StoreAction = ActionOf<'defragment' | 'compact'>;
 type Kind = StoreAction['kind'];
@@ -37,6 +38,7 @@ export function maintenanceIo(context: Context): FeatureIo {
   // No pass is left to report the failure.
   const failed = (error: unknown) => log.warn('maintenance failed', { ...named, error });
   return {
+    observe: async (soFar) => ({ storeContents: await readContents(soFar, members.clientOf) }),
     recall: () => ({ storeWork: work.observe() }),
     planned: (result) => work.reserve(result),
     claim: (batch) => work.start(batch, () => context.executeAll(batch).catch(failed)),

@@ -10,6 +10,8 @@ import {
   SECRET_READ_MS,
 } from '../../../kubernetes-client/kubernetes-client.ts';
 import { type Resource, resourceOf, resources } from '../../../kubernetes-client/resources.ts';
+import { quotaConfigMapName } from '../../../resources/quota-file.ts';
+import { hasQuotas } from '../../quotas/usage.ts';
 import { mountedSecrets, secretNames, securedPorts } from '../../tls/secret-names.ts';
 import { userCertificatesOf } from '../../users/user-certificates.ts';
 import { type Adoption, childAdoption, planAdoption } from '../restored-objects.ts';
@@ -32,7 +34,7 @@ export async function adoptRestored(
   const tlsReady = conditionIn(cluster.status, 'TLSReady');
   const isPlain = securedPorts(cluster).length === 0 && Boolean(cluster.status?.clusterID);
   const isDue = cached.length > 0 || (tlsReady ? tlsReady.reason === 'NameTaken' : !isPlain);
-  const all = [...(isDue ? await tlsAdoptions(client, cluster, users) : []), ...cached];
+  const all = [...(isDue ? await uncachedAdoptions(client, cluster, users) : []), ...cached];
   for (const { kind, name, patch } of all) {
     const resource = resourceOf(kind);
     const at = { namespace: cluster.metadata.namespace, name };
@@ -54,19 +56,22 @@ export async function adoptRestored(
   return all.length === 0 ? undefined : { reason: 'AdoptingObjects', message, isPassing: true };
 }
 
-/** One that cannot be read is skipped; TLSReady reports it. */
-async function tlsAdoptions(
+/** One that cannot be read is skipped; TLSReady or a warning reports it. */
+async function uncachedAdoptions(
   client: Client,
   cluster: EtcdCluster,
   users: readonly EtcdUser[],
 ): Promise<readonly Adoption[]> {
   const { namespace } = cluster.metadata;
-  if (secretNames(cluster, false).length === 0) return [];
   const read = async (resource: Resource, name: string) => {
     const limit = AbortSignal.timeout(SECRET_READ_MS);
     const object = await client.get(resource, { namespace, name }, limit).catch(() => undefined);
     return object === undefined ? [] : childAdoption(cluster, resource.kind, object);
   };
+  const ofQuotas = hasQuotas(cluster)
+    ? await read(resources.configMap, quotaConfigMapName(cluster))
+    : [];
+  if (secretNames(cluster, false).length === 0) return ofQuotas;
   const ofUsers = userCertificatesOf(cluster, users).wanted.map(({ secretName }) => secretName);
   const requests = securedPorts(cluster).flatMap(([port, { source }]) =>
     source.kind === 'cert-manager' ? mountedSecrets(cluster, port) : [],
@@ -75,5 +80,5 @@ async function tlsAdoptions(
     ...requests.map(({ name }) => read(resources.certificate, name)),
     ...[...secretNames(cluster, true), ...ofUsers].map((name) => read(resources.secret, name)),
   ]);
-  return adoptions.flat();
+  return [...ofQuotas, ...adoptions.flat()];
 }

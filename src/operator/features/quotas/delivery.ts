@@ -1,0 +1,96 @@
+/** Brings the declared quotas to the members, through a ConfigMap that their pods mount. */
+import type { V1ConfigMap } from '@kubernetes/client-node';
+import type { PrefixQuota } from '../../../base/reports/prefix-quotas.ts';
+import type { QuotasStatus } from '../../api/cluster/quotas.ts';
+import { isoSeconds } from '../../api/conditions.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import { type Action, podNamed } from '../../core/action.ts';
+import { planObjects } from '../../core/apply-objects.ts';
+import { defaultWaits } from '../../core/limits.ts';
+import { findObject } from '../../core/observed.ts';
+import {
+  act,
+  type Decision,
+  type PlanInput,
+  proceed,
+  type StepInput,
+  subReconciler,
+} from '../../core/step.ts';
+import { contentHash } from '../../resources/content-hash.ts';
+import { childMetadata } from '../../resources/labels.ts';
+import { oncePer } from '../../resources/memoize.ts';
+import { quotaConfigMapName, quotaFileName } from '../../resources/quota-file.ts';
+import { deliveryOf } from '../tls/delivery.ts';
+import { byPrefix, declaredQuotas, quoted } from './usage.ts';
+
+/** No operation waits for this, and Ready stays true: a member runs well without its quotas. */
+export const deliverQuotas = subReconciler({ isUnreported: true }, (input) => {
+  if (input.observed.quotas?.configMap !== 'read') return proceed;
+  const written = writeConfigMap(input);
+  return written.then === 'continue' ? act('ApplyingServices', promptKubelets(input)) : written;
+});
+
+/** After the last quota the ConfigMap stays, with an empty list, until the cluster is deleted. */
+function writeConfigMap(input: PlanInput): Decision {
+  const { cluster, observed } = input;
+  const declared = declaredQuotas(cluster);
+  const name = quotaConfigMapName(cluster);
+  if (declared === undefined) return proceed;
+  if (declared.length === 0 && !findObject(observed, 'ConfigMap', name)) return proceed;
+  return planObjects(input, [configMapOf(cluster, declared)], 'QuotasApplied');
+}
+
+/** Whether the ConfigMap is missing, or was last written without quotas. */
+export function hasEmptyFile({ cluster, observed }: StepInput): boolean {
+  const present = findObject(observed, 'ConfigMap', quotaConfigMapName(cluster));
+  return present === undefined || present.hash === contentHash(configMapOf(cluster, []));
+}
+
+function configMapOf(cluster: EtcdCluster, declared: readonly PrefixQuota[]): V1ConfigMap {
+  return {
+    ...{ apiVersion: 'v1', kind: 'ConfigMap' },
+    metadata: childMetadata(cluster, quotaConfigMapName(cluster)),
+    data: { [quotaFileName]: fileText(declared) },
+  };
+}
+
+/** Equal quotas give equal text, whatever their order. */
+function fileText(quotas: readonly PrefixQuota[]): string {
+  const lines = quotas
+    .toSorted(byPrefix)
+    .map(
+      (one) => `\n  {"prefix": ${quoted(one)}, "size": ${one.sizeBytes}, "mode": "${one.mode}"}`,
+    );
+  return `{"quotas": [${lines.join(',')}\n]}\n`;
+}
+
+/** A full tenant waits for its larger size, and a kubelet takes up to 90 s by itself. */
+function promptKubelets(input: PlanInput): readonly Action[] {
+  const { observed, nowMs } = input;
+  const pending = pendingOf(input);
+  if (pending === undefined) return [];
+  const pods = observed.pods.filter(({ memberName }) => pending.members.includes(memberName));
+  const readers = { pods, secretSyncMs: syncMsOf(input) };
+  const { stale } = deliveryOf(Date.parse(pending.since), readers, nowMs);
+  return stale.map((pod) => ({ kind: 'refresh-instance', ...podNamed(pod), atMs: nowMs }));
+}
+
+/** By then a kubelet has refreshed a mounted ConfigMap without being prompted. */
+export function syncMsOf({ settings }: StepInput): number {
+  return settings.secretSyncMs ?? defaultWaits.secretSyncMs;
+}
+
+/** The members that have other quotas than the spec. The time counts from its last change. */
+export const pendingOf = oncePer((input: StepInput): QuotasStatus['pending'] => {
+  const { cluster, observed, nowMs } = input;
+  const declared = declaredQuotas(cluster);
+  if (declared === undefined) return undefined;
+  const wanted = fileText(declared);
+  const members = (observed.quotas?.members ?? [])
+    .flatMap(({ name, usages }) => (usages && fileText(usages) !== wanted ? name : []))
+    .sort();
+  const { status, metadata } = cluster;
+  const before =
+    status?.observedGeneration === metadata.generation && status.quotas?.pending?.since;
+  return members.length > 0 ? { members, since: before || isoSeconds(nowMs) } : undefined;
+});

@@ -1,0 +1,66 @@
+/** What the spec declares, and what the members have counted. */
+import { type PrefixQuota, quotaProblems } from '../../../base/reports/prefix-quotas.ts';
+import { printableJson } from '../../../base/text/printable.ts';
+import { inBytes, type PrefixUsage } from '../../api/cluster/quotas.ts';
+import type { EtcdCluster } from '../../api/etcd-cluster.ts';
+import type { StepInput } from '../../core/step.ts';
+import { oncePer } from '../../resources/memoize.ts';
+
+/** The status outlasts the spec's quotas until their file is empty. */
+export function hasQuotas({ spec, status }: EtcdCluster): boolean {
+  return (spec.quotas ?? []).length > 0 || status?.quotas !== undefined;
+}
+
+/** Undefined if they break a rule. The members then keep those that they have. */
+export const declaredQuotas = oncePer(
+  ({ spec }: EtcdCluster): readonly PrefixQuota[] | undefined => {
+    const declared = inBytes(spec.quotas);
+    return quotaProblems(declared).length === 0 ? declared : undefined;
+  },
+);
+
+/** A member's answer for one prefix. */
+type Counted = Pick<PrefixQuota, 'prefix' | 'sizeBytes'> &
+  Readonly<Record<'usedBytes' | 'historyBytes', number>> &
+  Readonly<Record<'isEnforced' | 'isCounted' | 'isHistoryLimited', boolean>>;
+
+export function readUsage(counted: Counted): PrefixUsage {
+  const { prefix, sizeBytes, usedBytes, historyBytes } = counted;
+  return {
+    ...{ prefix, sizeBytes, mode: counted.isEnforced ? 'Enforce' : 'Warn' },
+    ...(counted.isCounted && { usedBytes, historyBytes }),
+    ...(counted.isHistoryLimited && { isHistoryLimited: true }),
+  };
+}
+
+/**
+ * The leader's counts. Each member limits history by its own store, so any member's limit shows.
+ * While none answers, and in a forecast, the last counts stand beside the declared sizes.
+ */
+export const usagesOf = oncePer(({ cluster, observed }: StepInput): readonly PrefixUsage[] => {
+  const { members = [] } = observed.quotas ?? {};
+  if (members.length === 0) {
+    const last = cluster.status?.quotas?.prefixes ?? [];
+    const known = new Map(last.map((one) => [one.prefix, one]));
+    const declared = declaredQuotas(cluster)?.filter(({ prefix }) => known.has(prefix));
+    return declared?.map((one) => ({ ...known.get(one.prefix), ...one })) ?? last;
+  }
+  const lists = members.flatMap(({ usages }) => (usages?.length ? [usages] : []));
+  const limited = new Set(lists.flat().flatMap((one) => (one.isHistoryLimited ? one.prefix : [])));
+  return (lists[0] ?? []).map((one) =>
+    limited.has(one.prefix) ? { ...one, isHistoryLimited: true } : one,
+  );
+});
+
+export function usedShareOf({ usedBytes = 0, sizeBytes }: PrefixUsage): number {
+  return usedBytes / sizeBytes;
+}
+
+export function byPrefix(a: Pick<PrefixUsage, 'prefix'>, b: Pick<PrefixUsage, 'prefix'>): number {
+  return Number(a.prefix > b.prefix) - Number(a.prefix < b.prefix);
+}
+
+/** A prefix is any text, so messages show it as a JSON string. */
+export function quoted({ prefix }: Pick<PrefixUsage, 'prefix'>): string {
+  return printableJson(JSON.stringify(prefix));
+}
