@@ -74,6 +74,9 @@ export async function backupPages(
   );
   for (const warning of choice.warnings) work.say(`Warning: ${warning}`);
   const { backup, files, toRevision } = plan;
+  if (plan !== choice.plans[0]) {
+    work.say('Warning: a nearer backup is damaged or needs another key: see "backup verify"');
+  }
   const named = `${work.store.location}${snapshotFile(backup)}, saved at ${backup.metadata.savedAt}`;
   work.say(`read ${named}${toRevision ? `, with the changes to revision ${toRevision}` : ''}`);
   const header = { clusterId: choice.history.clusterId, revision: made.revision, prefix };

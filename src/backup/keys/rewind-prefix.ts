@@ -18,6 +18,7 @@ import { type KeysHeader, type KeyToImport, readKeys } from './keys-file.ts';
 import { copyOfPages, type KeysWork, type OldState } from './old-state.ts';
 import { changeByOthers, type Expected } from './other-writers.ts';
 import { isWritten, RewindPlan } from './rewind-plan.ts';
+import { assertFitsQuotas } from './rewind-quotas.ts';
 import { finishRewindOf, type States, UndoFile } from './undo-file.ts';
 
 export type Rewind = {
@@ -127,6 +128,7 @@ async function decide(
   if (count === 0) work.print('nothing to change');
   else {
     const save = await undo?.prepare(compared, rewind.isUnencrypted);
+    await assertFitsQuotas(rewind.connection, compared, systemClock, work.stop);
     await systemClock.after(Math.max(0, quietAtMs - systemClock.monotonicMs()), work.stop);
     await assertQuiet(rewind.connection, compared);
     if (undo === undefined) return;

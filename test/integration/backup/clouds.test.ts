@@ -66,6 +66,10 @@ for (const emulator of emulators) {
     assert.equal(copy, 'copy/a\n1\n');
     const absent = await ended(start('import', `${place}none`));
     assert.deepEqual(absent, { code: 1, output: `Error: ${place}none: there is no such file\n` });
+    assert.match(await run('export', '--prefix=tenant/', `--from=${place}`, '-'), /"tenant\/a"/);
+    const rewind = ['rewind', '--prefix=copy/', '--quiet-period=0s', '--yes'];
+    await run(...rewind, `--from=${place}`, `--undo-file=${world.path('undo')}`);
+    assert.equal(await client.get('copy/a'), undefined);
   });
 }
 

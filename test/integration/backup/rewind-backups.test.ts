@@ -32,6 +32,7 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
     await stream.stop();
 
     const location = (await listed(world, place))[0]?.location ?? '';
+    await backup('save', place);
     for (const [revision, ...how] of [
       [saved, `--from=${location}`],
       [saved, `--from=${place}`, `--backup=${location.split('/').at(-1)}`],
@@ -44,7 +45,7 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
       const made = await world.try('etcd-ts', 'backup', 'export', '--prefix=/a/', ...how, '-');
       assert.equal(made.code, 0, made.stderr);
       assert.ok(made.stdout === live.stdout, `${how.join(' ')}: ${made.stdout.slice(0, 2_000)}`);
-      assert.doesNotMatch(made.stdout + made.stderr, /neighbor/);
+      assert.doesNotMatch(made.stdout + made.stderr, /neighbor|Warning/);
     }
     const none = await backup('export', '--prefix=/none/', `--from=${place}`, '-');
     assert.match(none.stdout, /^\{"format".*\n\{"end":true,"keys":0\}\n$/);
@@ -55,7 +56,12 @@ for (const kind of ['etcd-ts', 'etcd'] as const) {
     assert.equal(done.code, 0, done.stderr);
     assert.deepEqual([await keys(), await client.get('/neighbor/1')], [old, 'later']);
 
-    writeFileSync(location, readFileSync(location).fill(7, 50, 60));
+    const damage = (path: string) => writeFileSync(path, readFileSync(path).fill(7, 50, 60));
+    damage((await listed(world, place)).find((one) => one.location !== location)?.location ?? '');
+    const older = await backup('export', '--prefix=/a/gone', `--from=${place}`, '-');
+    assert.match(older.stdout, /^.*\n\{"key":"\/a\/gone","value":"back".*\n\{"end".*\n$/);
+    assert.match(older.stderr, /a nearer backup is damaged/);
+    damage(location);
     const broken = await backup('export', '--prefix=/a/', `--from=${place}`, '-');
     assert.deepEqual([broken.code, broken.stdout], [1, '']);
     assert.match(broken.stderr, /checksum/);

@@ -210,6 +210,42 @@ test('a rewind that was undone, or that never wrote, leaves nothing to continue'
   assert.deepEqual(undoFiles(w), ['undo']);
 });
 
+test('a quota refuses a larger result, and never stops a rewind that fits', async (t) => {
+  const w = await rewindWorld(t, 'etcd-ts', (world) => {
+    const quotas = [
+      { prefix: '/a/', size: '100Ki' },
+      { prefix: '/w/', size: 1, mode: 'Warn' },
+    ];
+    writeFileSync(world.path('quotas'), JSON.stringify({ quotas }));
+    return [`--prefix-quota-file=${world.path('quotas')}`];
+  });
+  const { rewind, write, keys } = w;
+  const [large, yes] = ['x'.repeat(10_000), ['--max-txn-ops=1', '--yes']];
+  const to = (revision: number) => [`--to-revision=${revision}`, `--undo-file=undo${revision}`];
+  // One transaction may overshoot.
+  const tooLarge = await write(manyKeys('/a/x/', 11, large));
+  await write({ '/a/x/10': undefined });
+  const fits = await write({ '/a/z1': '', '/a/z2': '', '/w/1': 'old' });
+  const old = await keys('/');
+  await write({ ...manyKeys('/a/x/', 5, ''), '/a/x/9': undefined, '/w/1': undefined });
+  // What must shrink or go comes last in the order of the keys.
+  await write({ '/a/z1': large.repeat(8), '/a/z2': large, '/a/z3': large.repeat(8) });
+  await assert.rejects(write({ '/a/new': '' }), /database space exceeded/);
+  const full = await keys('/');
+
+  for (const args of [['--prefix=/a/'], ['--all'], ['--prefix=/a/', '--dry-run']]) {
+    const { stderr } = await rewind(...args, ...to(tooLarge), ...yes);
+    assert.match(stderr, /prefix "\/a\/" would use 108 KiB of its 100 KiB: raise its quota/);
+  }
+  // The keys beside a narrower prefix count too.
+  assert.match((await rewind('--prefix=/a/x/', ...to(fits), ...yes)).stderr, /would use 26\d KiB/);
+  assert.deepEqual([await keys('/'), undoFiles(w)], [full, []]);
+  assert.equal((await rewind('--prefix=/a/z2', ...to(tooLarge), ...yes)).code, 0);
+  const done = await rewind('--all', ...to(fits), ...yes);
+  assert.equal(done.code, 0, done.stderr);
+  assert.deepEqual(await keys('/'), old);
+});
+
 test('a file may come on standard input, and the question is asked at the terminal', {
   skip: !hasProgram('script') && 'needs script',
 }, async (t) => {
