@@ -41,6 +41,8 @@ export const canaries: Readonly<Record<string, readonly Edit[]>> = {
   'proposal-terms': [['raft/follower.ts', 'core.term : m.term', 'core.term : 0']],
   // The history of a prefix with a quota stays counted after a compaction.
   'counted-compaction': [['mvcc/store.ts', 'this.usage?.compacted(job.to);', '']],
+  // A prefix is scanned between the slices of an entry, and so counts keys that are deleted.
+  'counted-slices': [['service/prefix-quotas.ts', 'store.longWrite !== undefined', 'false']],
   // With --failover. The suspicion timeout does not follow the delays that members see.
   'suspicion-timeout': [['consensus/suspicion-timeout.ts', 'if (value <= 0 || ', 'if (true || ']],
   // Every member that suspects the leader grants every pre-vote.

@@ -48,6 +48,7 @@ describe('whole members under one seed', { concurrency: 2 }, () => {
     ['whole-entries', 15, /read of .* and the log gives|keys off/],
     ['proposal-terms', 1, /repeats a request/],
     ['counted-compaction', 4, /counts .* and a scan/],
+    ['counted-slices', 48, /counts .* and a scan/],
     ['suspicion-timeout', 125, /a needless election/],
     ['best-candidate', 7, /no write within|split the vote/],
   ] as const) {

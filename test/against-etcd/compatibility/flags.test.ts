@@ -84,9 +84,9 @@ const oursAlone = [
   'readyz-timeout',
   'drain-when-unhealthy',
   'compare-members-time',
-  'prefix-quota-file',
   'read-threads',
   'memory-controller',
+  'prefix-quota-file',
   'force-new-cluster-once',
   'force-new-cluster-bump-from',
 ];

@@ -267,6 +267,7 @@ test('every method refuses anonymous clients and ordinary users, with the except
       'Maintenance/Alarm',
       'Maintenance/Status',
       'Replica/ReplicaState',
+      'Top/Quotas',
     ],
   });
   const disarm = encodeAlarmRequest({ action: 2 });
