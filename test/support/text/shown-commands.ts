@@ -44,9 +44,9 @@ export const programs: Readonly<Record<string, Help>> = {
   'etcd-ts': (words) => Promise.resolve(words.length === 0 ? '' : undefined),
   etcdctl: ctl,
   etcdutl,
-  // These two pass their arguments on. The manual's cluster is named `main`.
+  // These two pass their arguments on. The manual's clusters are named `main` and `shared`.
   'kubectl etcd ctl': async (words) =>
-    joined(await plugin(['ctl']), await ctl(words.filter((word) => word !== 'main'))),
+    joined(await plugin(['ctl']), await ctl(words.filter((word) => !/^(main|shared)$/.test(word)))),
   'kubectl etcd top': async () => joined(await plugin(['top']), await top([])),
   'kubectl etcd': plugin,
 };
