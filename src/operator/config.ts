@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { durationMs } from '../base/text/duration.ts';
+import { quantityComplaint, quantityValue } from '../base/text/quantity.ts';
 import { readOnlyFlags } from '../command-line/read-flags.ts';
-import { quantityComplaint, quantityValue } from './api/quantity.ts';
 import { omitUndefined } from './api/schema.ts';
 import { defaultWaits } from './core/limits.ts';
 

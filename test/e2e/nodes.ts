@@ -3,7 +3,7 @@
  * lab/node.sh for the lab, kind-node.sh for kind.
  */
 import type { V1Node, V1NodeList, V1Pod, V1PodList } from '@kubernetes/client-node';
-import { quantityValue } from '../../src/operator/api/quantity.ts';
+import { quantityValue } from '../../src/base/text/quantity.ts';
 import { command, kubectl } from './kubernetes.ts';
 
 const words = (text = ''): readonly string[] => text.split(' ').filter((word) => word !== '');

@@ -1,7 +1,7 @@
 /** What the operator's writes do to claims, if the storage does all that it is asked. */
 
+import { bytesOf } from '../../base/text/quantity.ts';
 import type { EtcdCluster } from '../../operator/api/etcd-cluster.ts';
-import { bytesOf } from '../../operator/api/quantity.ts';
 import type { PlatformAction } from '../../operator/core/action.ts';
 import type { VolumePlan } from '../../operator/core/member-plan.ts';
 import type { ObservedVolume } from '../../operator/core/observed/storage.ts';

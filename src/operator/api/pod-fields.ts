@@ -1,9 +1,9 @@
 /** The parts of a pod that users may set, for members and for backup pods alike. */
 import type { V1Container, V1EnvVar, V1Volume, V1VolumeMount } from '@kubernetes/client-node';
 import * as z from 'zod';
+import { quantityComplaint, quantityValue } from '../../base/text/quantity.ts';
 import { type FieldTree, kubernetesObject, kubernetesTypes } from './kubernetes-types.ts';
 import { isLabelKey, isLabelValue, labelValueLengthMax, labelValuePattern } from './name-rules.ts';
-import { quantityComplaint, quantityValue } from './quantity.ts';
 import {
   celText,
   checked,

@@ -1,8 +1,8 @@
 import { assert } from '../../base/assert.ts';
 import { revisionFloorAt } from '../../base/revision-bump.ts';
+import { bytesOf } from '../../base/text/quantity.ts';
 import { type RestoreSource, seedOf } from '../api/cluster/restore.ts';
 import { foundsWithAuth, rootSecret } from '../api/cluster/users.ts';
-import { bytesOf } from '../api/quantity.ts';
 import { memberVolumePlan } from '../resources/claim.ts';
 import { founderHash } from '../resources/founder-restore.ts';
 import { claimName, memberName } from '../resources/names.ts';

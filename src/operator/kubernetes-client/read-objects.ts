@@ -7,9 +7,9 @@ import {
   type V1StatefulSet,
 } from '@kubernetes/client-node';
 import { maybeParseRefusal } from '../../base/reports/restore-refusal.ts';
+import { quantityValue } from '../../base/text/quantity.ts';
 import { shortened } from '../../base/text/shortened.ts';
 import { clusterKind, type EtcdCluster } from '../api/etcd-cluster.ts';
-import { quantityValue } from '../api/quantity.ts';
 import { omitUndefined } from '../api/schema.ts';
 import { type ReplacedVolume, readRestored } from '../core/observed/restore.ts';
 import { type KeptVolume, type ObservedVolume, resizeFailureIn } from '../core/observed/storage.ts';

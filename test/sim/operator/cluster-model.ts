@@ -27,10 +27,10 @@
  */
 import type { KubernetesObject, V1Service } from '@kubernetes/client-node';
 import type { Random } from '../../../src/base/random.ts';
+import { bytesOf } from '../../../src/base/text/quantity.ts';
 import type { EtcdBackup } from '../../../src/operator/api/backup/etcd-backup.ts';
 import type { Operation } from '../../../src/operator/api/cluster/operation.ts';
 import type { EtcdCluster } from '../../../src/operator/api/etcd-cluster.ts';
-import { bytesOf } from '../../../src/operator/api/quantity.ts';
 import { type MemberBootstrap, plainUrl } from '../../../src/operator/core/member-plan.ts';
 import { selects } from '../../../src/operator/resources/labels.ts';
 import { ManualClock } from '../../support/manual-clock.ts';

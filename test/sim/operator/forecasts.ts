@@ -1,9 +1,9 @@
 /** Compares the answer of `kubectl etcd diff` with what the operator then does to the world. */
 import assert from 'node:assert/strict';
+import { bytesOf } from '../../../src/base/text/quantity.ts';
 import { type Forecast, forecast } from '../../../src/kubectl/diff/forecast.ts';
 import { withSecrets } from '../../../src/kubectl/diff/observe.ts';
 import { conditionIn } from '../../../src/operator/api/conditions.ts';
-import { bytesOf } from '../../../src/operator/api/quantity.ts';
 import { replaceAnnotation } from '../../../src/operator/core/operations/remedy.ts';
 import { nextWindowMs } from '../../../src/operator/features/maintenance/windows.ts';
 import { annotationKeys } from '../../../src/operator/resources/labels.ts';

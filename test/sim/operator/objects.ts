@@ -2,8 +2,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { V1PodTemplateSpec, V1StatefulSet } from '@kubernetes/client-node';
+import { bytesOf } from '../../../src/base/text/quantity.ts';
 import type { RestoreSource } from '../../../src/operator/api/cluster/restore.ts';
-import { bytesOf } from '../../../src/operator/api/quantity.ts';
 import {
   type MemberAddress,
   type MemberBootstrap,

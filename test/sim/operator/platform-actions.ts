@@ -35,7 +35,7 @@
  *   been deleted).
  */
 import type { KubernetesObject } from '@kubernetes/client-node';
-import { bytesOf } from '../../../src/operator/api/quantity.ts';
+import { bytesOf } from '../../../src/base/text/quantity.ts';
 import type { Permit, PlatformAction } from '../../../src/operator/core/action.ts';
 import type { MemberPlan } from '../../../src/operator/core/member-plan.ts';
 import { secretOf } from '../../../src/operator/features/tls/io/secret-of.ts';

@@ -1,5 +1,5 @@
+import { quantityComplaint, quantityValue } from '../../../base/text/quantity.ts';
 import { cronJobDifference, cronPattern, nextCronMs } from '../cron.ts';
-import { quantityComplaint, quantityValue } from '../quantity.ts';
 import {
   celText,
   checked,

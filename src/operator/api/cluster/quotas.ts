@@ -6,7 +6,7 @@ import {
   quotaPrefixBytesMax,
   quotaProblems,
 } from '../../../base/reports/prefix-quotas.ts';
-import { bytesOf, quantityComplaint } from '../quantity.ts';
+import { bytesOf, quantityComplaint } from '../../../base/text/quantity.ts';
 import {
   checked,
   choice,

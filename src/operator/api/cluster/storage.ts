@@ -1,6 +1,6 @@
+import { quantityComplaint, quantityValue } from '../../../base/text/quantity.ts';
 import { nameAdvice, nameLengthMax, namePattern } from '../name-rules.ts';
 import { metadataFields } from '../pod-fields.ts';
-import { quantityComplaint, quantityValue } from '../quantity.ts';
 import { checked, choice, flag, object, reported, text, texts, unquoted } from '../schema.ts';
 
 function percentage(description: string, pattern: RegExp, most: string, standard: string) {

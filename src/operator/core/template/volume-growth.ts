@@ -1,5 +1,5 @@
+import { quantityValue } from '../../../base/text/quantity.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { quantityValue } from '../../api/quantity.ts';
 import { defaultQuotaBytes, quotaFor } from '../../resources/store-quota.ts';
 import type { ObservedVolume } from '../observed/storage.ts';
 import { type ClusterState, type MemberState, ownMembers } from '../state.ts';

@@ -1,5 +1,5 @@
+import { quantityValue } from '../../../base/text/quantity.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { quantityValue } from '../../api/quantity.ts';
 import { defaultQuotaBytes, hasOwnQuota, quotaFor } from '../../resources/store-quota.ts';
 import type { MemberPlan } from '../member-plan.ts';
 import type { ObservedVolume } from '../observed/storage.ts';

@@ -1,7 +1,7 @@
+import { quantityValue } from '../../../base/text/quantity.ts';
 import { timeOf } from '../../api/conditions.ts';
 import { nextCronMs } from '../../api/cron.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { quantityValue } from '../../api/quantity.ts';
 import { event } from '../../core/action.ts';
 import { isOutOfSpace } from '../../core/alarms.ts';
 import { reconcileLimits } from '../../core/limits.ts';

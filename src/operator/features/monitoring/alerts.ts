@@ -1,8 +1,8 @@
 import { nearlyFullShare } from '../../../base/reports/prefix-quotas.ts';
+import { bytesOf } from '../../../base/text/quantity.ts';
 import { type AlertName, alertNames, type MonitoringSpec } from '../../api/cluster/monitoring.ts';
 import { conditionIn } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { bytesOf } from '../../api/quantity.ts';
 import { usedShareMax } from '../../core/template/volume-quota.ts';
 import { defaultQuotaBytes, hasOwnQuota, volumeBytesFor } from '../../resources/store-quota.ts';
 import { hasQuotas } from '../quotas/usage.ts';

@@ -1,9 +1,9 @@
 /** The first member has refused to restore, and has said why by a code. A person must act. */
 import { describeHistory } from '../../../base/reports/history-summary.ts';
 import type { RestoreChoice } from '../../../base/reports/restore-refusal.ts';
+import { bytesOf } from '../../../base/text/quantity.ts';
 import { seedOf, startEmptyAnnotation } from '../../api/cluster/restore.ts';
 import { type Cause, withRemedies } from '../../api/conditions.ts';
-import { bytesOf } from '../../api/quantity.ts';
 import { bootstrapSource } from '../../core/active-restore.ts';
 import { isInMemory } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';

@@ -1,4 +1,4 @@
-import { bytesOf } from '../../api/quantity.ts';
+import { bytesOf } from '../../../base/text/quantity.ts';
 import { isInMemory, ownMembers } from '../../core/state.ts';
 import type { PlanInput } from '../../core/step.ts';
 import { volumeGrowth } from '../../core/template/volume-growth.ts';

@@ -1,5 +1,5 @@
+import { bytesOf } from '../../../base/text/quantity.ts';
 import { withRemedies } from '../../api/conditions.ts';
-import { bytesOf } from '../../api/quantity.ts';
 import { type Action, event, volumeNamed } from '../../core/action.ts';
 import { keptMembers } from '../../core/state.ts';
 import { act, fail, proceed, subReconciler } from '../../core/step.ts';

@@ -1,3 +1,4 @@
+import { bytesOf } from '../../../base/text/quantity.ts';
 import { shortened } from '../../../base/text/shortened.ts';
 import { warn } from '../../api/cluster/warnings.ts';
 import {
@@ -6,7 +7,6 @@ import {
   foreignReason,
   withRemedies,
 } from '../../api/conditions.ts';
-import { bytesOf } from '../../api/quantity.ts';
 import type { Reason } from '../../api/reasons.ts';
 import type { StorageWarning } from '../../core/observed/failover.ts';
 import { type ClusterState, isInMemory, ownMembers } from '../../core/state.ts';

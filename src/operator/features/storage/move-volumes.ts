@@ -1,5 +1,5 @@
+import { bytesOf } from '../../../base/text/quantity.ts';
 import { withRemedies } from '../../api/conditions.ts';
-import { bytesOf } from '../../api/quantity.ts';
 import { event } from '../../core/action.ts';
 import { isOutOfSpace } from '../../core/alarms.ts';
 import type { ObservedVolume } from '../../core/observed/storage.ts';

@@ -1,8 +1,8 @@
+import { bytesOf } from '../../../base/text/quantity.ts';
 import { compactionOptions } from '../../api/cluster/maintenance.ts';
 import type { Phase, Source, TakeoverStatus } from '../../api/cluster/takeover.ts';
 import { type PortTls, type TlsPort, tlsFields } from '../../api/cluster/tls.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { bytesOf } from '../../api/quantity.ts';
 import { isMoving } from '../../core/state.ts';
 import { anyMemberHost } from '../../resources/tls-names.ts';
 import { holdVersionOption, ownNames, tokenKeysPath } from './names.ts';

@@ -1,8 +1,8 @@
 import type { V1NetworkPolicy, V1Pod, V1Service, V1StatefulSet } from '@kubernetes/client-node';
+import { bytesOf } from '../../../base/text/quantity.ts';
 import { optionError, optionValue } from '../../api/cluster/etcd-options.ts';
 import type { OldService, Source } from '../../api/cluster/takeover.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
-import { bytesOf } from '../../api/quantity.ts';
 import { isInMemory } from '../../core/state.ts';
 import { clusterLabels, selects } from '../../resources/labels.ts';
 import { literal } from '../../resources/literal-text.ts';

@@ -1,6 +1,6 @@
 import { messageOf } from '../../../../base/text/error-text.ts';
+import { bytesOf } from '../../../../base/text/quantity.ts';
 import type { EtcdCluster } from '../../../api/etcd-cluster.ts';
-import { bytesOf } from '../../../api/quantity.ts';
 import { activeRestore, requestedRestore } from '../../../core/active-restore.ts';
 import type { ObservedTrial } from '../../../core/observed/restore.ts';
 import type { Observed } from '../../../core/observed.ts';
