@@ -1,5 +1,5 @@
 /**
- * Measures the time and the peak memory of `etcd-ts backup rewind`, on one member:
+ * Measures the time, processor time and peak memory of `etcd-ts backup rewind`, on one member:
  *
  *     node test/bench/rewind.ts [keys...]
  *
@@ -19,10 +19,10 @@ import { runProgram } from '../support/processes/run-program.ts';
 
 const counts = process.argv.length > 2 ? process.argv.slice(2).map(Number) : [10_000, 100_000];
 const [valueBytes, batchKeys] = [2_000, 100];
-const peakReport = encodeURIComponent(
-  "process.on('exit', () => console.log('peak', process.resourceUsage().maxRSS))",
+const usageReport = encodeURIComponent(
+  "process.on('exit', () => console.log(JSON.stringify(process.resourceUsage())))",
 );
-const env = { ...process.env, NODE_OPTIONS: `--import="data:text/javascript,${peakReport}"` };
+const env = { ...process.env, NODE_OPTIONS: `--import="data:text/javascript,${usageReport}"` };
 
 /** Returns the last revision. The values are not UTF-8, like those of Kubernetes. */
 async function fill(client: EtcdClient, count: number): Promise<number> {
@@ -52,8 +52,10 @@ for (const count of counts) {
     const { stdout } = await runProgram(etcdTs, line, { env });
     const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
     assert.match(stdout, new RegExp(`rewound ${count} keys`));
-    const peakMiB = Math.round(Number(/peak (\d+)/.exec(stdout)?.[1]) / 1024);
-    console.log(`${count} keys: ${seconds} s, ${peakMiB} MiB`);
+    const usage = JSON.parse(stdout.slice(stdout.lastIndexOf('{'))) as NodeJS.ResourceUsage;
+    const processor = ((usage.userCPUTime + usage.systemCPUTime) / 1e6).toFixed(1);
+    const peakMiB = Math.round(usage.maxRSS / 1024);
+    console.log(`${count} keys: ${seconds} s, ${processor} s of processor time, ${peakMiB} MiB`);
   } finally {
     client.close();
     await cluster.close();

@@ -17,7 +17,7 @@ export type ImportInput = {
   readonly recipients?: readonly string[];
 };
 
-const chunkBytes = 64 * 1024;
+const chunkBytes = 512 * 1024;
 
 /** The first bytes of what needs another program first, as Latin-1. */
 const packed = [

@@ -57,7 +57,8 @@ export function bytesOfField(fields: Fields, name: string): Uint8Array {
   if (typeof base64 === 'string' && text === undefined) {
     const bytes = Buffer.from(base64, 'base64');
     // Node.js silently skips invalid base64 characters.
-    if (bytes.toString('base64').replace(/=+$/, '') === base64.replace(/=+$/, '')) return bytes;
+    const again = bytes.toString('base64');
+    if (again === base64 || again.replace(/=+$/, '') === base64.replace(/=+$/, '')) return bytes;
   }
   throw new Error(`it has no ${name} as text or in base64`);
 }
