@@ -91,7 +91,9 @@ export class AccessRecorder {
     const named = accessFilesIn([{ name: metadata.access?.file ?? '' }]);
     this.#number = [...own, ...named].reduce((most, { number }) => Math.max(most, number), 0);
     this.#newest = own.toSorted(byVersion).at(-1);
-    const { checkedRevision = position.revision, checkedAt } = metadata.access ?? {};
+    // A record that begins at a revision counts only for later ones.
+    const assumed = position.revision - Number(started.isUnchecked);
+    const { checkedRevision = assumed, checkedAt } = metadata.access ?? {};
     this.#checked = {
       revision: Math.max(checkedRevision, this.#newest?.first ?? 0),
       atMs: Math.max(checkedAt ? Date.parse(checkedAt) : fromMs, this.#newest?.fromMs ?? 0),

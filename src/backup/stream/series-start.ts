@@ -26,6 +26,8 @@ export type Started = {
   readonly needsSnapshot: boolean;
   /** The history's records of users, those of other series too. */
   readonly accessFiles: readonly AccessFile[];
+  /** Whether an earlier stream has stored the position without a check of the users. */
+  readonly isUnchecked: boolean;
 };
 
 /** How the last series of this process ended. */
@@ -63,6 +65,7 @@ export async function startSeries(
     marks: [...marksOf(history), seen.mark],
     needsSnapshot: !intact.some(leadsThere),
     accessFiles: history.series.flatMap(({ access }) => access),
+    isUnchecked: resumed !== undefined && (last?.metadata.access?.checkedRevision ?? 0) < revision,
   };
   if (last !== undefined && resumed !== undefined && canResume(work, last, revision)) {
     const metadata = { ...last.metadata, history: history.id, mark: seen.mark, site: work.site };

@@ -183,6 +183,19 @@ test('a stream that is not root warns once, stays healthy, and keeps the changes
     assert.equal(result instanceof Error ? result : result.data.revision, 2);
   }));
 
+test('a stream that resumes after one that was not root gives its first revision the users', () =>
+  inSite({}, async (site) => {
+    setUsers(site, 'ann:1', 'bob:2');
+    const first = await startStream(site, false);
+    setUsers(site, 'bob:2');
+    write(site);
+    await site.world.sleep(minute);
+    await first.stop();
+    write(site);
+    await (await startStream(site)).stop();
+    assert.equal(await restored(site, { point: { kind: 'revision', revision: 2 } }), 'bob:2');
+  }));
+
 test('pruning removes the records before the oldest backup, and none of a series that it missed', () =>
   inSite({}, async (site) => {
     const { world, place } = site;
