@@ -4004,6 +4004,7 @@ spec:
                             the backup has authentication on, spec.auth.enabled must be true.
                           maxLength: 256
                           pattern: ^[^\x00-\x1f]+$
+                          nullable: true
                         identitySecretRef:
                           type: object
                           description: The age private key of an encrypted backup.
@@ -5080,6 +5081,7 @@ spec:
                       description: "Refused here: only spec.bootstrap.restore takes a prefix."
                       maxLength: 256
                       pattern: ^[^\x00-\x1f]+$
+                      nullable: true
                     identitySecretRef:
                       type: object
                       description: The age private key of an encrypted backup.

@@ -79,8 +79,8 @@ for (const resource of resources) {
     const written = new Set(
       paths?.map((path) => `.${path.filter((key) => key !== '0').join('.')}`),
     );
-    // The nullable fields are those of Kubernetes' own types, which are passed on as written.
-    const passedOn = pathsWhere((field) => 'nullable' in field);
+    // These are Kubernetes' own types, which are passed on as written.
+    const passedOn = pathsWhere((field) => 'nullable' in field && field['type'] !== 'string');
     const own = pathsWhere(() => true).filter(
       (path) =>
         path.startsWith('.spec') && !passedOn.some((one) => `${path}.`.startsWith(`${one}.`)),

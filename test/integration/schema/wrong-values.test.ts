@@ -101,6 +101,9 @@ test('the API server refuses a key prefix in a restore in place, and does not dr
     const wrong = { bootstrap: { restore: { ...restore, keyPrefix } } };
     assert.equal((await create(resource, wrong)).code, 422);
   }
+  // The operator refuses a null, which it must therefore get to see.
+  const blank = { bootstrap: { restore: { ...restore, keyPrefix: null } } };
+  assert.match((await create(resource, blank)).text, /"keyPrefix":null/);
 });
 
 async function disagreement(

@@ -31,7 +31,7 @@ test('only a new cluster takes a key prefix, and never an empty one', () => {
   const source = { destination, latest: true, keyPrefix: '/a b/$(X)/ü' };
   assert.equal(accepted(bootstrap, { restore: source })?.restore?.keyPrefix, source.keyPrefix);
   assert.match(problemsOf({ ...source, replaces: 'c1' }), /keyPrefix is only for a new cluster/);
-  for (const keyPrefix of ['', '/a/\n', '/\0', 7]) {
+  for (const keyPrefix of ['', '/a/\n', '/\0', 7, null]) {
     const problems = refusal(bootstrap, { restore: { ...source, keyPrefix } }, 'spec.bootstrap');
     assert.match(problems, /keyPrefix must be the start of some keys/);
   }

@@ -13,6 +13,7 @@ import {
   integer,
   localOnly,
   name,
+  neverNull,
   object,
   omitUndefined,
   type Parsed,
@@ -178,11 +179,14 @@ function sourceFields(nameDefault: string, aboutKeyPrefix: string) {
       pattern: historyPattern,
       expected: 'eight hexadecimal digits, in quotes',
     }).optional(),
-    keyPrefix: text(aboutKeyPrefix, {
-      maxLength: 256,
-      pattern: keyPrefixPattern,
-      expected: 'the start of some keys, on one line: /tenant-a/',
-    }).optional(),
+    // A template that leaves it blank must not restore every tenant.
+    keyPrefix: neverNull(
+      text(aboutKeyPrefix, {
+        maxLength: 256,
+        pattern: keyPrefixPattern,
+        expected: 'the start of some keys, on one line: /tenant-a/',
+      }),
+    ),
     identitySecretRef: secretKeyRef(
       'The age private key of an encrypted backup.',
       'identity',
