@@ -207,7 +207,7 @@ const actionDescriptions: Readonly<Record<CoreKind, string>> = {
   'record-volume': 'recording the volume of',
   'start-instance': 'starting',
   'delete-instance': 'deleting the outdated pod of',
-  'refresh-instance': 'refreshing the mounted files of',
+  'refresh-instance': 'refreshing the certificates of',
   'mark-unready': 'taking out of the Service',
   'save-backup': 'starting the backup before the update',
   'try-restore': 'starting the trial restore',

@@ -7,6 +7,7 @@ import { httpGet } from '../../base/net/http-get.ts';
 import { timedBumpVariable } from '../../base/revision-bump.ts';
 import { invocationCommand } from '../../base/system/invocation-command.ts';
 import { needsRootLogin, rootSecret } from '../api/cluster/users.ts';
+import { warningSections } from '../api/cluster/warnings.ts';
 import { isoSeconds } from '../api/conditions.ts';
 import type { EtcdCluster, EtcdClusterStatus } from '../api/etcd-cluster.ts';
 import type { EventNote, EventSubject, PlatformAction } from '../core/action.ts';
@@ -70,6 +71,7 @@ export type LocalClusterOptions = {
 const hiddenEvents: ReadonlySet<string> = new Set([
   ...['ServiceApplied', 'DisruptionBudgetApplied', 'PassedOver'],
   ...['Refused', 'EvenSize', 'RestoreNotStarted', 'MemberSilent'],
+  ...['QuotasApplied', ...Object.keys(warningSections['Prefix quotas'])],
 ]);
 
 /**

@@ -42,7 +42,7 @@ const onlyInFiles: readonly Difference[] = [
     /(Ref|\.secret)(\.(name|key|group))?$|\.(authoritySecret|(claim|issuer|serviceAccount)Name)$/,
     (value) => value === 'two words',
   ],
-  ['an unquoted quantity', /\.(volumeSizeRequest|max|freeSpaceAbove)$/, isScalar],
+  ['an unquoted quantity', /\.(volumeSizeRequest|max|freeSpaceAbove|quotas\.0\.size)$/, isScalar],
   ['an unquoted label', /\.(labels|annotations|nodeSelector)\.\w+$/, isScalar],
   [
     'an empty text is absent',

@@ -2,10 +2,13 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { mock, test } from 'node:test';
 import type { EtcdClusterStatus } from '../../../src/operator/api/etcd-cluster.ts';
+import { memberLabels } from '../../../src/operator/resources/labels.ts';
 import { EtcdClient } from '../../support/etcd-client.ts';
-import { withUp } from '../../support/processes/up-cluster.ts';
+import { clusterOf, startMs } from '../../support/operator/operator-fixtures.ts';
+import { world } from '../../support/operator/plugin-world.ts';
+import { type UpCluster, withUp } from '../../support/processes/up-cluster.ts';
 import { until } from '../../support/until.ts';
 
 const skip = process.env['SERVER'] === 'etcd' ? 'a program of etcd-ts only' : false;
@@ -15,6 +18,22 @@ const others = Array.from(
   { length: 998 },
   (_, at) => `{ prefix: ${`/${at}/`.padEnd(256, 'x')}, size: 1Ki }`,
 ).join();
+
+function statusOf(up: UpCluster): EtcdClusterStatus {
+  const text = readFileSync(join(up.folder, 'data', 'up-state.json'), 'utf8');
+  return (JSON.parse(text) as { status: EtcdClusterStatus }).status;
+}
+
+/** `kubectl etcd status`, with an API server in memory whose one pod leads to a real member. */
+async function pluginStatus(up: UpCluster): Promise<string> {
+  const { plugin, put, pods } = world({}, { quotas: statusOf(up).quotas });
+  const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] };
+  put('pod', 'main-0-0', { status }, { labels: memberLabels(clusterOf({}), 'main-0') });
+  Object.assign(pods, { forward: async () => new URL(up.status().endpoints[0] ?? '').host });
+  // The plugin's deadlines count from the time of its own clock.
+  mock.timers.enable({ apis: ['Date'], now: startMs });
+  return await plugin('status').finally(() => mock.timers.reset());
+}
 
 test('quotas are added, raised and removed without a restart or a failed call', { skip }, (t) =>
   withUp(3, async (up) => {
@@ -45,6 +64,9 @@ test('quotas are added, raised and removed without a restart or a failed call', 
     await declare('50Ki', 3);
     await until('up warns', () => /prefix "\/a\/" has reached the size/.test(up.outputTail()));
     assert.equal(up.status().phase, 'Healthy');
+    const shown = await pluginStatus(up);
+    assert.match(shown, /\/a\/ +Enforce +50 KiB +[\d.]+ \w+ \(\d{3,}%\)/);
+    assert.equal(shown.match(/ Enforce /g)?.length, 1_000, shown.slice(-600));
     await declare('500Mi', 0);
     await declare('50Ki', 3);
     await declare(undefined, 0);
@@ -70,11 +92,7 @@ test('Remediate compacts limited history, and a full store names its live keys',
         for (let at = 0; at < 200; at += 1) await client.put(keyOf(at), large);
       };
       const said = (words: RegExp) => until(`up says ${words}`, () => words.test(up.outputTail()));
-      const status = () => {
-        const text = readFileSync(join(up.folder, 'data', 'up-state.json'), 'utf8');
-        return (JSON.parse(text) as { status: EtcdClusterStatus }).status;
-      };
-      await until('the quotas are in force', () => status().quotas?.prefixes.length === 2);
+      await until('the quotas are in force', () => statusOf(up).quotas?.prefixes.length === 2);
 
       await assert.rejects(
         fill(() => '/a/key'),
@@ -86,13 +104,13 @@ test('Remediate compacts limited history, and a full store names its live keys',
       await until('a write', () => client.put('/a/key', large).then(() => true));
 
       up.writeManifest(1, small);
-      await until('the manifest is read', () => status().maintenance === undefined);
+      await until('the manifest is read', () => statusOf(up).maintenance === undefined);
       await assert.rejects(
         fill((at) => `/b/${at}`),
         /database space exceeded$/,
       );
       const advice = await until('the store is scanned', () =>
-        status().conditions.find(({ message }) => message.includes('Live keys fill the store')),
+        statusOf(up).conditions.find(({ message }) => message.includes('Live keys fill the store')),
       );
       assert.match(advice.message, /prefixes: "\/b\/" .*etcd-ts top/);
       assert.doesNotMatch(advice.message, /etcdctl compact/);
