@@ -44,6 +44,8 @@ async function rate(): Promise<void> {
   for (const [title, keys] of [
     ['new keys', Number.POSITIVE_INFINITY],
     ['updates of 100,000 keys', 100_000],
+    // A member has forgotten the size of a version that is this many revisions old.
+    ['updates of 300,000 keys', 300_000],
   ] as const) {
     await using plain = await start(1);
     await using limited = await start(1, quotas);
@@ -60,11 +62,11 @@ async function rate(): Promise<void> {
       return { seconds, busy: busy() - before };
     };
     const [ratios, busyRatios, rates] = [new Latencies(), new Latencies(), new Latencies()];
-    for (let round = 0; round < 50; round++) {
+    for (let round = 0; round < 45; round++) {
       const early = round % 2 === 0 ? await measure(limited, round) : undefined;
       const none = await measure(plain, round);
       const some = early ?? (await measure(limited, round));
-      if (round < 10) continue;
+      if (round < 15) continue;
       ratios.add(none.seconds / some.seconds);
       busyRatios.add(none.busy / some.busy);
       rates.add(count / none.seconds);
@@ -73,7 +75,7 @@ async function rate(): Promise<void> {
       [0.25, 0.5, 0.75].map((at) => of.percentile(at).toFixed(2));
     report(
       `${title}, 1,000 quotas against none (${Math.round(rates.percentile(0.5))} puts/s), quartiles ` +
-        `of 40 pairs: rate ${quartiles(ratios).join(' ')}, ` +
+        `of 30 pairs: rate ${quartiles(ratios).join(' ')}, ` +
         `puts per processor second ${quartiles(busyRatios).join(' ')}`,
       ratios.percentile(0.5) >= 0.9,
     );

@@ -224,6 +224,13 @@ test('history from before the start stops a prefix in a nearly full store, until
   assert.equal(await member.put('b/hot', 10_000), 'ok');
 });
 
+test('history that grows after the count is limited at once', async () => {
+  const member = await churned(quota('a/', 50_000), c);
+  let taken = 0;
+  while (taken < 40 && (await member.put('a/hot', 10_000)) === 'ok') taken += 1;
+  assert.equal(taken, 26);
+});
+
 test('the limit on history starts above 85 % of the backend quota, and ends below 80 %', async () => {
   const member = await churned(b, c);
   const outcomes: boolean[] = [];

@@ -44,7 +44,7 @@ export class PrefixGuard {
   /** Returns undefined if no quota is in the way. Otherwise it rejects if the write is refused. */
   admit(request: DecodedRequest, bytes: number, call: ServiceCall): Promise<void> | undefined {
     const { quotas, isReplica } = this.#parts;
-    if (quotas.usage === undefined || !somePut(request, this.#isRestricted)) return undefined;
+    if (!quotas.mayRefuse || !somePut(request, this.#isRestricted)) return undefined;
     return isReplica() ? undefined : this.#judge(request, bytes, call);
   }
 

@@ -86,6 +86,7 @@ export class PrefixQuotas {
 
   /** Logs the thresholds that were crossed, and starts the scans that are due. Call it regularly. */
   check(): void {
+    this.usage?.renewBounds();
     for (const count of this.usage?.counts ?? []) {
       this.#checkLevel(count);
       this.isHistoryLimited(count);
@@ -98,13 +99,26 @@ export class PrefixQuotas {
     return this.#parts.storeBytes() / (this.#parts.backendQuotaBytes ?? Infinity);
   }
 
+  /** False if no prefix is full or limited for its history. */
+  get mayRefuse(): boolean {
+    const { usage } = this;
+    return (
+      usage !== undefined && (usage.mayHaveFull || this.#isLargeHistory(usage.historyBytesMax))
+    );
+  }
+
+  #isLargeHistory(bytes: number): boolean {
+    return bytes >= historyLimit.historyShare * (this.#parts.backendQuotaBytes ?? Infinity);
+  }
+
   /** Whether the prefix may not add history now. It notes and logs a change. */
-  isHistoryLimited({ quota, history }: PrefixCount): boolean {
-    const { backendQuotaBytes = Infinity, log } = this.#parts;
-    const { enforcedMin, historyShare, startShare, endShare } = historyLimit;
+  isHistoryLimited(count: PrefixCount): boolean {
+    const { quota, history } = count;
+    const { log } = this.#parts;
+    const { enforcedMin, startShare, endShare } = historyLimit;
     const standing = this.#standingOf(quota);
     const isLimited =
-      history.bytes >= historyShare * backendQuotaBytes &&
+      this.#isLargeHistory(history.bytes) &&
       quota.mode === 'Enforce' &&
       this.#enforced >= enforcedMin &&
       this.storeShare > (standing.isHistoryLimited ? endShare : startShare);
@@ -190,5 +204,6 @@ export class PrefixQuotas {
     while (store.longWrite !== undefined) await store.longWrite;
     const isCurrent = store === this.#parts.store() && this.usage?.find(count.key) === count;
     if (isCurrent) store.advanceScan(count.scan, this.#parts.clock);
+    store.usage?.renewBounds();
   }
 }

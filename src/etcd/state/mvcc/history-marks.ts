@@ -12,11 +12,26 @@ const markShare = 1 / 32;
 export class HistoryMarks {
   bytes = 0;
   #marks: Mark[] = [];
+  #newest = 0;
 
   /** Revisions may come in any order. */
   add(bytes: number, revision: number): void {
     this.bytes += bytes;
-    if (this.#marks.push({ first: revision, last: revision, bytes }) >= marksMax) this.#merge();
+    const marks = this.#marks;
+    // With enough marks, most changes join the last one, and so allocate nothing.
+    const open = marks.length >= marksMax / 2 ? marks[marks.length - 1] : undefined;
+    if (
+      open !== undefined &&
+      open.last === this.#newest &&
+      revision >= open.last &&
+      open.bytes + bytes <= this.bytes * markShare
+    ) {
+      open.last = revision;
+      open.bytes += bytes;
+    } else if (marks.push({ first: revision, last: revision, bytes }) >= marksMax) {
+      this.#merge();
+    }
+    this.#newest = Math.max(this.#newest, revision);
   }
 
   compacted(revision: number): void {

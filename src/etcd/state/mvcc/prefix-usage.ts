@@ -7,9 +7,13 @@ import type { Change } from './change.ts';
 import { HistoryMarks } from './history-marks.ts';
 import { keyValueOverheadBytesMax } from './key-value.ts';
 import { findKeyValue } from './live-version.ts';
+import { PrefixTable } from './prefix-table.ts';
+import type { Revision } from './revision.ts';
 import { VersionScan, type VersionVisitor } from './version-scan.ts';
 
 const scratchPlace = new ValueRef({ isOfScan: true });
+/** The sizes of this many revisions take 1 MiB. */
+const recentRevisions = 2 ** 18;
 
 /** What one prefix holds. Until its scan is complete, the counts are lower bounds. */
 export class PrefixCount implements VersionVisitor {
@@ -48,12 +52,10 @@ export class PrefixCount implements VersionVisitor {
     this.scan = new VersionScan(this.key, this);
   }
 
-  /** `bytes` is the size of the change's stored KeyValue. */
-  count(txn: ReadTxn, { type, main, previous }: Change, bytes: number, lease: bigint): void {
+  /** The sizes are those of stored KeyValues. `previousBytes` is 0 for a new key. */
+  count({ type, main }: Change, bytes: number, previousBytes: number, lease: bigint): void {
     const { usedBytes, isFull } = this;
-    if (previous !== undefined) {
-      findKeyValue(txn, previous.main, previous.sub, scratchPlace);
-      const previousBytes = scratchPlace.end - scratchPlace.start;
+    if (previousBytes > 0) {
       this.liveKeys -= 1;
       this.usedBytes -= previousBytes + quotaBytesPerKey;
       this.old(previousBytes, main);
@@ -64,7 +66,7 @@ export class PrefixCount implements VersionVisitor {
     const { growthBytesMax, leasedKeyBytesMax } = limits.fullPrefix;
     const growth = this.usedBytes - usedBytes;
     const isSmall =
-      previous === undefined
+      previousBytes === 0
         ? lease !== 0n && bytes <= leasedKeyBytesMax + keyValueOverheadBytesMax
         : growth <= growthBytesMax + keyValueOverheadBytesMax;
     if (!isFull) this.smallWriteBytes = 0;
@@ -80,7 +82,16 @@ export class PrefixCount implements VersionVisitor {
 export class PrefixUsage {
   /** In the order of the keys. */
   readonly counts: readonly PrefixCount[];
+  /** Upper bounds over all prefixes, by which most writes skip the search for theirs. */
+  mayHaveFull = false;
+  historyBytesMax = 0;
+  readonly #prefixes: PrefixTable;
   readonly #isDiskBound: () => boolean;
+  /**
+   * The size of each recent revision's first change, or 0. Most changes replace a recent version,
+   * which then need not be read from the store.
+   */
+  readonly #recentBytes = new Uint32Array(recentRevisions);
 
   /** Takes over the counts of `before` for the prefixes that stay. */
   constructor(quotas: readonly PrefixQuota[], isDiskBound: () => boolean, before?: PrefixUsage) {
@@ -92,45 +103,53 @@ export class PrefixUsage {
       return count;
     };
     this.counts = quotas.map(countOf).sort((a, b) => compareBytes(a.key, b.key));
+    this.#prefixes = new PrefixTable(this.counts.map(({ key }) => key));
     this.#isDiskBound = isDiskBound;
+    this.renewBounds();
+  }
+
+  /** Call it after a step of a scan, and now and then: changes only raise the bounds. */
+  renewBounds(): void {
+    this.mayHaveFull = false;
+    this.historyBytesMax = 0;
+    for (const count of this.counts) this.#raiseBounds(count);
+  }
+
+  #raiseBounds({ isFull, history }: PrefixCount): void {
+    if (isFull) this.mayHaveFull = true;
+    if (history.bytes > this.historyBytesMax) this.historyBytesMax = history.bytes;
   }
 
   /** The count of the prefix that `key` begins with. */
   find(key: Uint8Array): PrefixCount | undefined {
-    for (let low = 0, high = this.counts.length; low < high; ) {
-      const middle = (low + high) >>> 1;
-      const count = this.counts[middle] as PrefixCount;
-      const order = compareWithPrefix(key, count.key);
-      if (order === 0) return count;
-      if (order > 0) low = middle + 1;
-      else high = middle;
-    }
-    return undefined;
+    const at = this.#prefixes.indexOf(key);
+    return at < 0 ? undefined : this.counts[at];
   }
 
   /** Call it for each change, once `txn` has it. */
   changed(txn: ReadTxn, change: Change, bytes: number, lease: bigint): void {
-    const { key } = change;
+    const { key, main, sub, previous } = change;
     const count = this.find(key);
     if (count === undefined) return;
+    if (sub === 0) this.#recentBytes[main % recentRevisions] = bytes;
     if (!count.scan.isComplete && !isBefore(key, count.scan.key)) return;
     // A large deletion would hold up the log while it reads each of its values from the disk.
-    const isSlow = change.type === 1 && change.sub >= limits.slowGetKeysMax && this.#isDiskBound();
+    const isSlow = change.type === 1 && sub >= limits.slowGetKeysMax && this.#isDiskBound();
     if (isSlow) count.restartScan();
-    else count.count(txn, change, bytes, lease);
+    else count.count(change, bytes, previous ? this.#bytesOf(txn, previous, main) : 0, lease);
+    this.#raiseBounds(count);
+  }
+
+  #bytesOf(txn: ReadTxn, { main, sub }: Revision, now: number): number {
+    const isRecent = sub === 0 && now - main < recentRevisions;
+    const known = isRecent ? (this.#recentBytes[main % recentRevisions] as number) : 0;
+    if (known > 0) return known;
+    findKeyValue(txn, main, sub, scratchPlace);
+    return scratchPlace.end - scratchPlace.start;
   }
 
   /** Call it when the versions are gone: their space is not free before that. */
   compacted(revision: number): void {
     for (const { history } of this.counts) history.compacted(revision);
   }
-}
-
-/** Like `compareBytes`, but 0 for every key that begins with the prefix. */
-function compareWithPrefix(key: Uint8Array, prefix: Uint8Array): number {
-  for (let at = 0; at < prefix.length; at++) {
-    const order = (key[at] ?? -1) - (prefix[at] as number);
-    if (order !== 0) return order;
-  }
-  return 0;
 }
