@@ -21,6 +21,9 @@ test('a file may come late; once lost or malformed it is reported, and the last 
   const good = 'quotas: [{ prefix: a, size: 1 }]';
   await reloader.start();
   assert.equal(await after(), ' | info | ');
+  // A file that never existed is looked for only every ten seconds.
+  assert.equal(await after(good), ' |  | ');
+  await member.elapse(4_000);
   assert.equal(await after(good), 'a | info | ');
   assert.equal(await after(good), 'a |  | ');
   assert.match(await after(''), /^a \| warn \| quotas is missing/);

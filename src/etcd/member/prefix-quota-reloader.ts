@@ -15,6 +15,8 @@ type ReloaderParts = {
 };
 
 const reloadMs = 1_000;
+/** Most members never get a file, and each look wakes two threads. */
+const missingReloadMs = 10_000;
 /** Several times the most quotas with the longest prefixes. */
 const fileBytesMax = 2 * 1024 * 1024;
 
@@ -38,14 +40,20 @@ export class PrefixQuotaReloader {
     await this.#reload();
     const { path, log } = this.#parts;
     if (this.#mayBeMissing) log.info('no prefix quotas until their file exists', { path });
-    this.#stopTimer = this.#parts.clock.every(reloadMs, () => {
-      this.#parts.quotas.check();
-      if (!this.#isReading) void this.#reload();
-    });
+    this.#reloadEvery(this.#mayBeMissing ? missingReloadMs : reloadMs);
   }
 
   stop(): void {
     this.#stopTimer?.();
+    this.#stopTimer = undefined;
+  }
+
+  #reloadEvery(ms: number): void {
+    this.#stopTimer?.();
+    this.#stopTimer = this.#parts.clock.every(ms, () => {
+      this.#parts.quotas.check();
+      if (!this.#isReading) void this.#reload();
+    });
   }
 
   async #reload(): Promise<void> {
@@ -55,6 +63,7 @@ export class PrefixQuotaReloader {
     this.#isReading = true;
     try {
       if (this.#mayBeMissing && !(await disk.exists(path))) return;
+      if (this.#mayBeMissing && this.#stopTimer !== undefined) this.#reloadEvery(reloadMs);
       this.#mayBeMissing = false;
       this.#bytes = await readWholeFile(disk, path, fileBytesMax);
       if (before !== undefined && equalBytes(before, this.#bytes)) return;
