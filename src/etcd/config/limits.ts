@@ -90,8 +90,11 @@ export const limits = Object.freeze({
   fullPrefix: Object.freeze({
     /** The key and value of a new key with a lease, such as a lock's. */
     leasedKeyBytesMax: 512,
-    /** What an update may add, such as Kubernetes' deletion timestamp. */
-    growthBytesMax: 1024,
+    /**
+     * What an update may add. A kubelet deletes a pod only after it has stored its status, and the
+     * first status of a pod with one container adds 1.4 to 2 KiB.
+     */
+    growthBytesMax: 4 * 1024,
     /** What they may add in all: a share of the usage, so that it holds below a lowered size too. */
     allowanceShare: 0.1,
     allowanceBytesMin: 256 * 1024,

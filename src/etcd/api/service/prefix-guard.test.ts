@@ -46,13 +46,13 @@ test('a full prefix refuses new keys and growth before the log, without an alarm
     '8 etcdserver: mvcc: database space exceeded: prefix "b/" uses 4 MiB of its 4 MiB',
   );
   assert.match(await member.put('b/', 0), full);
-  assert.match(await member.put('b/leader', 500 + 1_025), full);
+  assert.match(await member.put('b/leader', 500 + 4_097), full);
   assert.match(await member.put('b/leased', 505, { lease }), full);
   assert.match(await member.put('b/large', mib), full);
   assert.equal(member.consensus.proposed.length, proposed);
   assert.equal((await member.usageOf('b/')).refusals, 5);
   assert.deepEqual((await member.ask(Maintenance.Alarm, {})).alarms, []);
-  assert.equal(await member.put('b/leader', 500 + 1_024), 'ok');
+  assert.equal(await member.put('b/leader', 500 + 4_096), 'ok');
   assert.equal(await member.put('b/leased', 504, { lease }), 'ok');
 });
 
@@ -112,10 +112,17 @@ test('a tenant carries on and cleans up when full, at 125 %, and far above a low
   }
 });
 
+test("a full prefix takes a kubelet's first status, without which it deletes no pod", async () => {
+  const member = await filled(1.25);
+  // The sizes of a member's pod in Kubernetes 1.37: bound to a node, marked, and reported.
+  member.force('b/pod', 11_773);
+  for (const bytes of [11_785, 13_772]) assert.equal(await member.put('b/pod', bytes), 'ok');
+});
+
 test('small writes add a tenth at most, and a flood of them leaves room for smaller ones', async () => {
   for (const flood of [
     (member: QuotaMember, i: number) => member.put(`b/event${i}`, 400, { lease }),
-    (member: QuotaMember, i: number) => member.put(`b/${i % 64}`, 66_500 + 900 * (i >> 6)),
+    (member: QuotaMember, i: number) => member.put(`b/${i % 64}`, 69_500 + 3_900 * (i >> 6)),
   ]) {
     const member = await filled();
     const { usedBytes } = await member.usageOf('b/');
