@@ -23,7 +23,7 @@ export const longSuitesByPart = {
   'k8s-core': ['e2e-install', 'e2e-operator'],
   'k8s-applications': ['e2e-monitoring', 'e2e-applications', 'e2e-kubectl'],
   'k8s-security': ['e2e-security', 'e2e-cert-manager', 'e2e-tenant', 'e2e-webhook'],
-  'k8s-backup': ['e2e-backup', 'e2e-production'],
+  'k8s-backup': ['e2e-backup', 'e2e-production', 'e2e-shared-store'],
   'k8s-recovery': ['e2e-losses', 'e2e-runbooks', 'e2e-way-back'],
   'k8s-sites': ['e2e-standby', 'e2e-lost-site'],
   'k8s-nodes': ['e2e-nodes', 'e2e-control-plane', 'e2e-rollback'],

@@ -140,6 +140,16 @@ export const storySuites: readonly Suite[] = [
     env: { K8S_NODES: '3', K8S_NODE_GRACE: '20', K8S_TOLERATION: '20' },
   },
   {
+    ...e2e(
+      'e2e-shared-store',
+      `Two control planes share examples/tenants.yaml. One fills its prefix, churns, is rewound
+      and is moved, and the other sees no error.`,
+      'kube-apiserver',
+      's3',
+    ),
+    env: { K8S_SYNC: '10' },
+  },
+  {
     name: 'lab',
     shows: "The lab's own volumes, policies and faults behave as in docs/internals/lab.md",
     commands: ['test/e2e/lab/check.sh'],

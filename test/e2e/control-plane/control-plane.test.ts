@@ -27,17 +27,17 @@ import {
   missingLoader,
   until,
 } from '../kubernetes.ts';
+import { KubernetesUser, type Versions } from '../kubernetes-user.ts';
 import { ClusterNode, missingWorkers, workers } from '../nodes.ts';
 import { story } from '../story.ts';
 import { longPatienceMs, TestedCluster } from '../tested-cluster.ts';
-import { Tenant, type Versions } from './tenant.ts';
 
 const namespace = 'e2e-control-plane';
 const cluster = new TestedCluster(namespace, 'store');
 const example = readFileSync(join(repositoryRoot, 'examples/control-plane.yaml'), 'utf8');
 const image = 'localhost/kube-apiserver:e2e';
 const folder = mkdtempSync(join(tmpdir(), 'e2e-control-plane-'));
-const tenant = new Tenant();
+const tenant = new KubernetesUser();
 const step = story(tenant);
 const skip =
   missingLoader ||
@@ -81,7 +81,7 @@ step(
     });
     firstContainer = status?.containerStatuses?.[0]?.containerID ?? assert.fail('no container');
     const [token = ''] = readFileSync(join(folder, 'tokens.csv'), 'utf8').split(',');
-    tenant.connect(status?.podIP ?? '', token);
+    tenant.connect(`https://${status?.podIP}:6443`, token);
     await until('the namespace default', () => tenant.put('changed', 'saved'));
     await tenant.start();
     assert.deepEqual((await writers()).users, ['kube-apiserver']);

@@ -14,9 +14,9 @@ import { openFrontDoor } from '../../integration/replica/front-door.ts';
 import { missingPeers, peerProgram } from '../../support/processes/peers.ts';
 import { kubectlEtcd, patientMembers } from '../application.ts';
 import { command, installOperator, kubectl, until } from '../kubernetes.ts';
+import { type ControlPlane, startControlPlane } from '../lone-control-plane.ts';
 import { story } from '../story.ts';
 import { longPatienceMs, TestedCluster } from '../tested-cluster.ts';
-import { type ControlPlane, startControlPlane } from './control-plane.ts';
 import {
   followerPods,
   following,

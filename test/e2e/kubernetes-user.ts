@@ -1,8 +1,8 @@
-/** A user of the hosted API server: it creates ConfigMaps one after another, and runs an informer. */
+/** A user of a hosted API server: it creates ConfigMaps one after another, and runs an informer. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KubeConfig, makeInformer, type V1ConfigMap } from '@kubernetes/client-node';
-import { KubernetesClient } from '../../../src/operator/kubernetes-client/kubernetes-client.ts';
-import { matching, resources } from '../../../src/operator/kubernetes-client/resources.ts';
+import { KubernetesClient } from '../../src/operator/kubernetes-client/kubernetes-client.ts';
+import { matching, resources } from '../../src/operator/kubernetes-client/resources.ts';
 
 /** The resourceVersion of each ConfigMap by its name. etcd has it as the key's mod revision. */
 export type Versions = ReadonlyMap<string, number>;
@@ -10,7 +10,7 @@ export type Versions = ReadonlyMap<string, number>;
 const namespace = 'default';
 const PAUSE_MS = 200;
 
-export class Tenant {
+export class KubernetesUser {
   readonly acknowledged = new Map<string, number>();
   /** The errors of the writes that were not acknowledged. */
   readonly failures: string[] = [];
@@ -32,9 +32,9 @@ export class Tenant {
   #acknowledgedMs = 0;
   #longestGapMs = 0;
 
-  connect(address: string, token: string): void {
+  connect(server: string, token: string): void {
     // The API server's own certificate is not under test.
-    const cluster = { name: 'hosted', server: `https://${address}:6443`, skipTLSVerify: true };
+    const cluster = { name: 'hosted', server, skipTLSVerify: true };
     this.#config.loadFromClusterAndUser(cluster, { name: 'admin', token });
   }
 
