@@ -179,6 +179,9 @@ step('blue is rewound from the backups, once it has stopped', async (t) => {
   }
   try {
     t.diagnostic(await rewind('--yes'));
+    // The plugin opens the undo file with the key in its Secret, and finds the flood there.
+    const undo = kubectlEtcd(shared, 'rewind', shared.name, `--file=${undoFile}`, '--dry-run');
+    await assert.rejects(undo, /"\/blue\/" would use .* of its 4 MiB/);
   } finally {
     blue = await startOn(shared, 'blue', 'blue');
   }
@@ -200,6 +203,9 @@ step(
     const contents = await objects.contentsOfShop(blue.api);
     await blue[Symbol.asyncDispose]();
     await type('backup');
+    const saved = ['--prefix=/blue/', '--backup=blue-move', '--identity-secret=backup-keys'];
+    const changes = await kubectlEtcd(shared, 'rewind', shared.name, ...saved, '--dry-run');
+    assert.match(changes, /nothing to change/);
     await apply(shownManifests(guide).find((one) => one.includes('keyPrefix')) ?? assert.fail());
     await own.settled(3);
 
