@@ -1,6 +1,8 @@
 /** The keys under a prefix at one revision, page by page, and the lines that an export has for them. */
 import { afterKey, prefixEnd } from '../../base/bytes.ts';
+import { CallError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
+import { Code } from '../../proto/errors.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
 import type { RangeResponse } from '../../proto/generated/etcdserverpb.ts';
 import type { KeyValue } from '../../proto/generated/mvccpb.ts';
@@ -19,7 +21,9 @@ export type KeyPage = {
 const pageMs = 60_000;
 export const pageBytes = 4 * 1024 * 1024;
 const pageKeysFirst = 100;
-const pageKeysMax = 10_000;
+const pageNamesMax = 10_000;
+/** A Range has no limit in bytes, and the member holds a page whole, whatever its values' sizes. */
+const pageValuesMax = 500;
 
 /** Reads the keys at one revision (0: current) in pages of a few megabytes; yields at least one. */
 export async function* pagesOf(
@@ -31,9 +35,19 @@ export async function* pagesOf(
   const rangeEnd = prefixEnd(prefix);
   let key = prefix.length === 0 ? Buffer.of(0) : prefix;
   let [revision, limit] = [wantedRevision, pageKeysFirst];
+  const pageKeysMax = keysOnly ? pageNamesMax : pageValuesMax;
   for (;;) {
     const request = { key, rangeEnd, revision, limit, keysOnly };
-    const page = await connection.call(methods.KV.Range, request, Date.now() + pageMs);
+    let page: RangeResponse;
+    try {
+      page = await connection.call(methods.KV.Range, request, Date.now() + pageMs);
+    } catch (error) {
+      // Large values that follow small ones may not fit into the member's memory, or a message.
+      const isTooLarge = error instanceof CallError && error.code === Code.resourceExhausted;
+      if (!isTooLarge || limit === 1) throw error;
+      limit = Math.ceil(limit / 8);
+      continue;
+    }
     yield page;
     revision ||= page.header?.revision ?? 0;
     const last = page.kvs.at(-1);
@@ -68,9 +82,16 @@ export async function* exportLines(
   let keys = 0;
   for await (const page of pages) {
     seen(page);
-    const head = keys === 0 ? headerLine(page.header) : '';
-    const lines = page.kvs.map((kv) => recordLine(kv, page.ttls.get(kv.lease)));
-    yield Buffer.from(head + lines.join(''));
+    let text = keys === 0 ? headerLine(page.header) : '';
+    for (const kv of page.kvs) {
+      // A page of large values can exceed the longest string.
+      if (text.length >= pageBytes) {
+        yield Buffer.from(text);
+        text = '';
+      }
+      text += recordLine(kv, page.ttls.get(kv.lease));
+    }
+    yield Buffer.from(text);
     keys += page.kvs.length;
   }
   yield Buffer.from(endLine(keys));
