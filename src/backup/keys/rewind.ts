@@ -2,6 +2,7 @@ import { bytesOf } from '../../base/text/go-text.ts';
 import { inShell } from '../../base/text/in-shell.ts';
 import { badArguments } from '../../ctl/failure.ts';
 import type { Call, Command } from '../../ctl/session/command.ts';
+import { globalFlags, variableOf } from '../../ctl/session/global-flags.ts';
 import { confirm } from '../../ctl/terminal/confirm.ts';
 import { cloudFlags } from '../cloud/clouds.ts';
 import { identityFlags, recipientFlags } from '../destination/encryption.ts';
@@ -64,8 +65,6 @@ async function runRewind(call: Call): Promise<void> {
       if (point !== undefined) return stateInBackups({ ...work, ...point }, point.wanted, prefix);
       return stateAtRevision(work, connection, prefix, flags.number('to-revision'));
     };
-    const scope = flags.isOn('all') ? ' --all' : '';
-    const endpoints = flags.typed('endpoints').map((one) => ` --endpoints=${inShell(one)}`);
     await rewindPrefix(work, {
       connection,
       prefix: flags.isOn('all') || flags.isGiven('prefix') ? prefix : undefined,
@@ -73,11 +72,33 @@ async function runRewind(call: Call): Promise<void> {
       undoPath: flags.isOn('dry-run') ? undefined : flags.text('undo-file'),
       isUnencrypted: !mayLackKey(call, work.encryption),
       confirm: async () => flags.isOn('yes') || (await confirm('Rewind?', work.stop)),
-      undoCommand: `etcd-ts backup rewind${endpoints.join('')}${scope}`,
+      undoCommand: undoCommandOf(call),
       quietMs: flags.number('quiet-period'),
       operationsMax,
     });
   });
+}
+
+/** What an undo needs too, to reach the same cluster and open its file. None holds a secret. */
+const repeatedFlags = [
+  ...['endpoints', 'discovery-srv', 'discovery-srv-name', 'cacert', 'cert', 'key'],
+  ...['insecure-discovery', 'insecure-skip-tls-verify', 'insecure-transport'],
+  ...['identity-file', 'max-txn-ops', 'max-request-bytes'],
+];
+
+function undoCommandOf({ flags, session }: Call): string {
+  // A flag is refused beside its variable.
+  const inherited = globalFlags.filter((flag) => session.environment[variableOf(flag)]);
+  const typed = (name: string) =>
+    inherited.some((flag) => flag.name === name) ? [] : flags.typed(name);
+  const words = repeatedFlags.flatMap((name) =>
+    typed(name).map((text) => `--${name}=${inShell(text)}`),
+  );
+  // Without its password, which the command then asks for.
+  const user = typed('user').at(-1)?.split(':')[0];
+  if (user !== undefined) words.push(`--user=${inShell(user)}`);
+  if (flags.isOn('all')) words.push('--all');
+  return ['etcd-ts backup rewind', ...words].join(' ');
 }
 
 function assertFlags({ args, flags }: Call): void {

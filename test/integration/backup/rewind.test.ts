@@ -1,9 +1,11 @@
 /** Rewinding one prefix: what refuses it, what interrupts it, and who may do it. */
 import assert from 'node:assert/strict';
-import { spawn, spawnSync } from 'node:child_process';
+import { execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
+import { promisify } from 'node:util';
+import { generateIdentity } from 'age-encryption';
 import { encryptionWith } from '../../../src/backup/destination/encryption.ts';
 import { stateAtRevision } from '../../../src/backup/keys/old-state.ts';
 import { type Rewind, rewindPrefix } from '../../../src/backup/keys/rewind-prefix.ts';
@@ -14,6 +16,7 @@ import { hasProgram } from '../../run/tools.ts';
 import { etcdTs } from '../../support/processes/launcher.ts';
 import { missingPeers, peerProgram } from '../../support/processes/peers.ts';
 import { until } from '../../support/until.ts';
+import { patience } from './backup-commands.ts';
 import { heldRewind, manyKeys, type RewindWorld, rewindWorld } from './rewind-world.ts';
 import { compact, grant } from './streamed-writes.ts';
 
@@ -244,6 +247,45 @@ test('a quota refuses a larger result, and never stops a rewind that fits', asyn
   const done = await rewind('--all', ...to(fits), ...yes);
   assert.equal(done.code, 0, done.stderr);
   assert.deepEqual(await keys('/'), old);
+});
+
+test('large values that follow small ones are read in pages that fit', async (t) => {
+  const { rewind, write, keys } = await rewindWorld(t);
+  const then = await write({
+    ...manyKeys('/a/pods/', 120, 'old'),
+    ...manyKeys('/a/secrets/', 40, 'o'.repeat(10_000)),
+  });
+  const old = await keys();
+  await write({ '/a/secrets/39': 'new' });
+  const args = ['--prefix=/a/', `--to-revision=${then}`, '--undo-file=undo', '--yes'];
+  // No page is smaller than one value.
+  assert.match((await rewind(...args, '--max-recv-bytes=9000')).stderr, /larger than max/);
+  const done = await rewind(...args, '--max-recv-bytes=100000');
+  assert.equal(done.code, 0, done.stderr);
+  assert.deepEqual(await keys(), old);
+});
+
+test('the printed undo command connects as the rewind did, and has no password', async (t) => {
+  const { world, member, write, keys } = await rewindWorld(t);
+  const then = await write({ '/a/1': 'old' });
+  await write({ '/a/1': 'new' });
+  writeFileSync(world.path('my key'), await generateIdentity());
+  const { PATH } = process.env;
+  const env = { PATH, ETCDCTL_ENDPOINTS: member.endpoint };
+  const run = (line: string) =>
+    promisify(execFile)('sh', ['-c', `${inShell(etcdTs)} ${line} -y --quiet-period=0s`], {
+      cwd: world.folder,
+      env,
+    });
+  const flags = `--identity-file='my key' --user=a:word ${patience.join(' ')}`;
+  const done = await run(`backup rewind --prefix=/a/ --to-revision=${then} --undo-file=u ${flags}`);
+  const [, advice = ''] = /To undo it: etcd-ts (.*)/.exec(done.stderr) ?? [];
+  assert.equal(
+    advice,
+    "backup rewind --identity-file='my key' --user=a --file=u --undo-file=u.undone",
+  );
+  await run(`${advice} --password=word ${patience.join(' ')}`);
+  assert.deepEqual(await keys(), { '/a/1': 'new' });
 });
 
 test('a file may come on standard input, and the question is asked at the terminal', {
