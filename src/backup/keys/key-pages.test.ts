@@ -1,6 +1,27 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { exportLines, type KeyPage, pageBytes } from './key-pages.ts';
+import { CallError } from '../../client/call-error.ts';
+import type { Connection } from '../../client/connection.ts';
+import { Code } from '../../proto/errors.ts';
+import { exportLines, type KeyPage, pageBytes, pagesOf } from './key-pages.ts';
+
+/** The limits that are asked for. Each call receives `bytes`, and the fourth is late. */
+async function limitsAsked(bytes: number): Promise<readonly number[]> {
+  const limits: number[] = [];
+  const call = async (_: unknown, { limit }: { limit: number }) => {
+    connection.receivedBytes += bytes;
+    if (limits.push(limit) === 4) throw new CallError(Code.deadlineExceeded, 'late');
+    return { kvs: [{ key: Buffer.of(1), value: Buffer.of() }], more: limits.length < 5 };
+  };
+  const connection = { call: call as Connection['call'], receivedBytes: 0 };
+  await Array.fromAsync(pagesOf(connection, Buffer.of(), 0));
+  return limits;
+}
+
+test('a page has few values, and fewer after one that a slow link did not deliver', async () => {
+  assert.deepEqual(await limitsAsked(2 * pageBytes), [100, 400, 500, 500, 63]);
+  await assert.rejects(limitsAsked(100), { code: Code.deadlineExceeded });
+});
 
 test('a page of large values is exported in parts, because a string has a longest length', async () => {
   const value = Buffer.alloc(pageBytes / 4, 'x');

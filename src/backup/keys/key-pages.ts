@@ -27,7 +27,7 @@ const pageValuesMax = 500;
 
 /** Reads the keys at one revision (0: current) in pages of a few megabytes; yields at least one. */
 export async function* pagesOf(
-  connection: Connection,
+  connection: Pick<Connection, 'call' | 'receivedBytes'>,
   prefix: Uint8Array,
   wantedRevision: number,
   { keysOnly = false } = {},
@@ -38,13 +38,12 @@ export async function* pagesOf(
   const pageKeysMax = keysOnly ? pageNamesMax : pageValuesMax;
   for (;;) {
     const request = { key, rangeEnd, revision, limit, keysOnly };
+    const before = connection.receivedBytes;
     let page: RangeResponse;
     try {
       page = await connection.call(methods.KV.Range, request, Date.now() + pageMs);
     } catch (error) {
-      // Large values that follow small ones may not fit into the member's memory, or a message.
-      const isTooLarge = error instanceof CallError && error.code === Code.resourceExhausted;
-      if (!isTooLarge || limit === 1) throw error;
+      if (limit === 1 || !isTooLarge(error, connection.receivedBytes - before)) throw error;
       limit = Math.ceil(limit / 8);
       continue;
     }
@@ -57,6 +56,13 @@ export async function* pagesOf(
     const fitting = Math.floor((pageBytes * page.kvs.length) / bytes);
     limit = Math.min(pageKeysMax, 4 * limit, Math.max(1, fitting));
   }
+}
+
+/** Large values that follow small ones may exceed the member's memory, a message or the time. */
+function isTooLarge(error: unknown, receivedBytes: number): boolean {
+  if (!(error instanceof CallError)) return false;
+  const isLate = error.code === Code.deadlineExceeded && receivedBytes > pageBytes;
+  return isLate || error.code === Code.resourceExhausted;
 }
 
 /** The keys of a running cluster, at one revision (0: current). */
