@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { CallError } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
@@ -14,7 +15,7 @@ async function limitsAsked(bytes: number): Promise<readonly number[]> {
     return { kvs: [{ key: Buffer.of(1), value: Buffer.of() }], more: limits.length < 5 };
   };
   const connection = { call: call as Connection['call'], receivedBytes: 0 };
-  await Array.fromAsync(pagesOf(connection, Buffer.of(), 0));
+  await Readable.from(pagesOf(connection, Buffer.of(), 0)).toArray();
   return limits;
 }
 
@@ -30,7 +31,7 @@ test('a page of large values is exported in parts, because a string has a longes
   const pages = async function* (): AsyncGenerator<KeyPage> {
     yield { header: { clusterId: '1', revision: 2, prefix: Buffer.of() }, kvs, ttls: new Map() };
   };
-  const parts = await Array.fromAsync(exportLines(pages(), () => {}));
+  const parts: Uint8Array[] = await Readable.from(exportLines(pages(), () => {})).toArray();
   assert.ok(parts.every(({ length }) => length < 1.5 * pageBytes));
   assert.equal(Buffer.concat(parts).toString().split('\n').length, 1 + kvs.length + 2);
 });
