@@ -107,6 +107,8 @@ export const limits = Object.freeze({
     bytesMin: 16 * 1024,
     /** In a fuller store it takes nothing, because NOSPACE would stop the other prefixes too. */
     storeShareMax: 0.95,
+    /** Of the backend quota: what a prefix may write to a nearly full store until it is counted. */
+    uncountedShare: 0.01,
   }),
   /** The threads for heavy reads. */
   threads: Object.freeze({

@@ -231,6 +231,31 @@ test('history from before the start stops a prefix in a nearly full store, until
   assert.equal(await member.put('b/hot', 10_000), 'ok');
 });
 
+test('a member that is still counting lets no prefix fill a nearly full store', async () => {
+  const member = await churned();
+  const taken = async (key: string): Promise<number> => {
+    let count = 0;
+    while (count < 10 && (await member.put(key, 4_500)) === 'ok') count += 1;
+    return count;
+  };
+  const store = member.machine.state.store;
+  const advance = store.advanceScan.bind(store);
+  store.advanceScan = () => {};
+  member.quotas.declare([b, c]);
+  assert.equal(await taken('b/hot'), 3);
+  assert.match(await member.put('b/hot', 4_500), /^8 .*prefix "b\/" is still being counted/);
+  assert.equal(await member.put('b/leader', 500), 'ok');
+  assert.equal(await member.put('c/warm', 10_000), 'ok');
+  assert.equal(await taken('undeclared'), 10);
+  member.sizeBytes = 840_000;
+  assert.equal(await taken('b/hot'), 10);
+  member.sizeBytes = 860_000;
+  store.advanceScan = advance;
+  await member.scanned();
+  assert.match(await member.put('b/hot', 4_500), limited);
+  assert.equal(await member.put('c/warm', 10_000), 'ok');
+});
+
 test('history that grows after the count is limited at once', async () => {
   const member = await churned(quota('a/', 50_000), c);
   let taken = 0;

@@ -10,6 +10,7 @@ import { putCost } from '../../state/alarm/quota.ts';
 import { checkOpAllowed } from '../../state/auth/request-permission.ts';
 import type { PrefixCount } from '../../state/mvcc/prefix-usage.ts';
 import type { MvccStore } from '../../state/mvcc/store.ts';
+import type { VersionScan } from '../../state/mvcc/version-scan.ts';
 import type { Access, ServiceCall } from './access.ts';
 import type { PrefixQuotas } from './prefix-quotas.ts';
 import { waitingBound } from './space-guard.ts';
@@ -34,6 +35,8 @@ type Window = { readonly second: number; bytes: number; readonly byKey: Map<stri
 export class PrefixGuard {
   readonly #parts: PrefixGuardParts;
   readonly #windows = new WeakMap<PrefixCount, Window>();
+  /** What each prefix has written while it was in doubt. */
+  readonly #doubtfulBytes = new WeakMap<VersionScan, number>();
   #waiting = 0;
   #waitingBytes = 0;
 
@@ -50,7 +53,9 @@ export class PrefixGuard {
 
   readonly #isRestricted = ({ key }: PutRequest): boolean => {
     const count = this.#enforcedFor(key);
-    return count !== undefined && (count.isFull || this.#parts.quotas.isHistoryLimited(count));
+    if (count === undefined) return false;
+    const { quotas } = this.#parts;
+    return count.isFull || quotas.isHistoryLimited(count) || quotas.isInDoubt(count);
   };
 
   #enforcedFor(key: Uint8Array): PrefixCount | undefined {
@@ -87,11 +92,15 @@ export class PrefixGuard {
     const { quotas, store } = this.#parts;
     const { quota, usedBytes, history } = count;
     const valueBytes = store().valueBytesOf(put.key);
+    // With `ignore_value`, the store writes the present value again.
+    const bytes = putCost(put) + (put.ignoreValue ? (valueBytes ?? 0) : 0);
     let cause: string;
     if (count.isFull && !fitsAllowance(put, valueBytes, count)) {
       cause = `uses ${binaryBytes(usedBytes)} of its ${binaryBytes(quota.sizeBytes)}`;
-    } else if (quotas.isHistoryLimited(count) && !this.#takesRenewal(put, valueBytes, count)) {
+    } else if (quotas.isHistoryLimited(count) && !this.#takesRenewal(put, bytes, count)) {
       cause = `has ${binaryBytes(history.bytes)} of history in a nearly full store: compact it`;
+    } else if (quotas.isInDoubt(count) && !this.#takesInDoubt(put, bytes, count)) {
+      cause = 'is still being counted in a nearly full store: try again';
     } else {
       return;
     }
@@ -99,8 +108,23 @@ export class PrefixGuard {
     throw new PrefixQuotaError(quota.prefix, cause);
   }
 
+  /**
+   * A member that has just started does not know yet whose history fills the store. Without this
+   * bound, a prefix that the other members refuse would fill the rest through this one.
+   */
+  #takesInDoubt(put: PutRequest, bytes: number, count: PrefixCount): boolean {
+    const { quotas, backendQuotaBytes = 0 } = this.#parts;
+    // Its renewal has been charged already.
+    if (quotas.isHistoryLimited(count)) return true;
+    const taken = this.#doubtfulBytes.get(count.scan) ?? 0;
+    const budget = limits.limitedHistory.uncountedShare * backendQuotaBytes;
+    if (taken >= budget) return this.#takesRenewal(put, bytes, count);
+    this.#doubtfulBytes.set(count.scan, taken + bytes);
+    return true;
+  }
+
   /** Charges a small write to this second's budget. One key gets only a part of that. */
-  #takesRenewal(put: PutRequest, valueBytes: number | undefined, count: PrefixCount): boolean {
+  #takesRenewal(put: PutRequest, bytes: number, count: PrefixCount): boolean {
     const { quotas, clock, backendQuotaBytes = 0 } = this.#parts;
     const { keyBytesMax, bytesMin, backendShare, storeShareMax } = limits.limitedHistory;
     const second = Math.floor(clock.monotonicMs() / 1_000);
@@ -109,8 +133,6 @@ export class PrefixGuard {
       window = { second, bytes: 0, byKey: new Map() };
       this.#windows.set(count, window);
     }
-    // With `ignore_value`, the store writes the present value again.
-    const bytes = putCost(put) + (put.ignoreValue ? (valueBytes ?? 0) : 0);
     if (bytes > keyBytesMax || quotas.storeShare > storeShareMax) return false;
     const name = latin1Text(put.key);
     const keyBytes = bytes + (window.byKey.get(name) ?? 0);

@@ -99,12 +99,21 @@ export class PrefixQuotas {
     return this.#parts.storeBytes() / (this.#parts.backendQuotaBytes ?? Infinity);
   }
 
-  /** False if no prefix is full or limited for its history. */
+  /** False if no prefix is full, limited for its history, or in doubt. */
   get mayRefuse(): boolean {
     const { usage } = this;
-    return (
-      usage !== undefined && (usage.mayHaveFull || this.#isLargeHistory(usage.historyBytesMax))
-    );
+    if (usage === undefined) return false;
+    if (usage.mayHaveFull || this.#isLargeHistory(usage.historyBytesMax)) return true;
+    return this.#isScanning && this.#isNearlyFull;
+  }
+
+  /** Whether the end of its scan may show that the prefix is limited for its history. */
+  isInDoubt({ scan }: PrefixCount): boolean {
+    return !scan.isComplete && this.#isNearlyFull;
+  }
+
+  get #isNearlyFull(): boolean {
+    return this.#enforced >= historyLimit.enforcedMin && this.storeShare > historyLimit.startShare;
   }
 
   #isLargeHistory(bytes: number): boolean {
