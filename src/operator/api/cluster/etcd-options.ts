@@ -22,7 +22,7 @@ const freeSecurity = [
   ...['cipher-suites', 'tls-min-version', 'tls-max-version'],
 ];
 /** Flags for a member's data and identity, and those that reconcile steps rely on. */
-const owned = ['name', 'data-dir', 'wal-dir', 'max-learners'];
+const owned = ['name', 'data-dir', 'wal-dir', 'max-learners', 'prefix-quota-file'];
 
 export const refusedFlags: readonly RefusedFlags[] = [
   {
