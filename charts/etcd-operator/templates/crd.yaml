@@ -2193,7 +2193,7 @@ spec:
                         ry-cert|discovery-key|discovery-cacert|discovery-user|discovery-password|di\
                         scovery-fallback|discovery-srv|discovery-srv-name|strict-reconfig-check|lis\
                         ten-metrics-urls|force-new-cluster|force-new-cluster-once|force-new-cluster\
-                        -bump-from|unsafe-no-fsync|config-file)(=.*)?$'))"
+                        -bump-from|unsafe-no-fsync|config-file|prefix-quota-file)(=.*)?$'))"
                       message: "each of these belongs to the operator: name, data-dir, wal-dir, listen-peer-urls,
                         listen-client-urls, listen-client-http-urls, max-learners,
                         initial-advertise-peer-urls, initial-cluster, initial-cluster-state,
@@ -2205,7 +2205,7 @@ spec:
                         discovery-password, discovery-fallback, discovery-srv, discovery-srv-name,
                         strict-reconfig-check, listen-metrics-urls, force-new-cluster,
                         force-new-cluster-once, force-new-cluster-bump-from, unsafe-no-fsync,
-                        config-file"
+                        config-file, prefix-quota-file"
                     - rule: "!self.exists(option,
                         option.matches('^--(experimental-)?(cert-file|key-file|client-cert-auth|cli\
                         ent-cert-file|client-key-file|client-crl-file|client-cert-allowed-hostname|\

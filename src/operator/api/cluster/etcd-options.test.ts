@@ -23,6 +23,13 @@ test('tuning options are accepted', () => {
   }
 });
 
+test('no option can replace the file of spec.quotas', () => {
+  assert.equal(
+    optionError('--prefix-quota-file=/a'),
+    '--prefix-quota-file belongs to the operator',
+  );
+});
+
 test("the operator's own flags are refused under every name that the server takes", () => {
   for (const name of owned) {
     for (const option of [`--${name}=x`, `--experimental-${name}=x`, `-${name}=x`, `--${name} x`]) {

@@ -22,12 +22,13 @@ const freeSecurity = [
   ...['cipher-suites', 'tls-min-version', 'tls-max-version'],
 ];
 /** Flags for a member's data and identity, and those that reconcile steps rely on. */
-const owned = ['name', 'data-dir', 'wal-dir', 'max-learners', 'prefix-quota-file'];
+const owned = ['name', 'data-dir', 'wal-dir', 'max-learners'];
+/** These are not in the flag table. The first is read before all other flags. */
+const ownedFiles = ['config-file', 'prefix-quota-file'];
 
 export const refusedFlags: readonly RefusedFlags[] = [
   {
-    // config-file is not in the flag table, because it is read before all other flags.
-    names: [...flagTable.filter(belongsToOperator).map(({ name }) => name), 'config-file'],
+    names: [...flagTable.filter(belongsToOperator).map(({ name }) => name), ...ownedFiles],
     reason: 'belongs to the operator',
     mayBeOff: false,
   },
