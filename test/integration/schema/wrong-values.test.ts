@@ -129,6 +129,9 @@ async function disagreement(
     (JSON.parse(answer.text) as { spec: object }).spec,
     'spec',
   );
+  // The API server must keep this null for the operator to refuse it: CEL takes it for absent.
+  if (at === 'spec.bootstrap.restore.keyPrefix' && value === null)
+    return stored.value === undefined ? undefined : `${title}: restores every prefix`;
   if (stored.value === undefined) return `${title}: stored, but unreadable: ${refusal}`;
   if (refusal !== '')
     return isAmong(onlyParserRefuses) ? undefined : `${title}: stored: ${refusal}`;
