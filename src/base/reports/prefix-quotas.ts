@@ -45,7 +45,7 @@ export function quotaProblems(quotas: readonly Omit<PrefixQuota, 'mode'>[]): Quo
   const problems: QuotaProblem[] = [];
   /** In sorted order, a prefix comes right before those that begin with it. */
   let outer: string | undefined;
-  const sorted = [...quotas.entries()].sort(([, a], [, b]) => compareText(a.prefix, b.prefix));
+  const sorted = [...quotas.entries()].sort(([, a], [, b]) => byPrefix(a, b));
   for (const [index, { prefix, sizeBytes }] of sorted) {
     const message = prefixProblem(prefix, outer);
     if (message === undefined) outer = prefix;
@@ -69,6 +69,6 @@ function prefixProblem(prefix: string, outer: string | undefined): string | unde
     : `${own} lies inside ${other}, and quotas cannot be nested`;
 }
 
-function compareText(a: string, b: string): number {
-  return Number(a > b) - Number(a < b);
+export function byPrefix(a: Pick<PrefixQuota, 'prefix'>, b: Pick<PrefixQuota, 'prefix'>): number {
+  return Number(a.prefix > b.prefix) - Number(a.prefix < b.prefix);
 }

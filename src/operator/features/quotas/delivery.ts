@@ -1,6 +1,7 @@
 /** Brings the declared quotas to the members, through a ConfigMap that their pods mount. */
 import type { V1ConfigMap } from '@kubernetes/client-node';
 import type { PrefixQuota } from '../../../base/reports/prefix-quotas.ts';
+import { byPrefix } from '../../../base/reports/prefix-quotas.ts';
 import type { QuotasStatus } from '../../api/cluster/quotas.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import type { EtcdCluster } from '../../api/etcd-cluster.ts';
@@ -21,7 +22,7 @@ import { childMetadata } from '../../resources/labels.ts';
 import { oncePer } from '../../resources/memoize.ts';
 import { quotaConfigMapName, quotaFileName } from '../../resources/quota-file.ts';
 import { deliveryOf } from '../tls/delivery.ts';
-import { byPrefix, declaredQuotas, quoted } from './usage.ts';
+import { declaredQuotas, quoted } from './usage.ts';
 
 /** No operation waits for this, and Ready stays true: a member runs well without its quotas. */
 export const deliverQuotas = subReconciler({ isUnreported: true }, (input) => {

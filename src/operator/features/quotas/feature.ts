@@ -1,3 +1,4 @@
+import { byPrefix } from '../../../base/reports/prefix-quotas.ts';
 import { listedPrefixesMax, type PrefixUsage } from '../../api/cluster/quotas.ts';
 import { isoSeconds } from '../../api/conditions.ts';
 import type { PlanInput, Reporter } from '../../core/step.ts';
@@ -8,7 +9,7 @@ import { deliverQuotas, hasEmptyFile, pendingOf } from './delivery.ts';
 import { largestPrefixes } from './full-store.ts';
 import { compactHistory, compactionOf } from './history.ts';
 import { quotasIo } from './io/quotas-io.ts';
-import { byPrefix, declaredQuotas, hasQuotas, usagesOf, usedShareOf } from './usage.ts';
+import { declaredQuotas, hasQuotas, usagesOf, usedShareOf } from './usage.ts';
 import { quotaWarnings } from './warnings.ts';
 
 /** A write of earlier quotas that has timed out may still land, so the ConfigMap is read this long. */

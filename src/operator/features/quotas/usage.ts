@@ -56,10 +56,6 @@ export function usedShareOf({ usedBytes = 0, sizeBytes }: PrefixUsage): number {
   return usedBytes / sizeBytes;
 }
 
-export function byPrefix(a: Pick<PrefixUsage, 'prefix'>, b: Pick<PrefixUsage, 'prefix'>): number {
-  return Number(a.prefix > b.prefix) - Number(a.prefix < b.prefix);
-}
-
 /** A prefix is any text, so messages show it as a JSON string. */
 export function quoted({ prefix }: Pick<PrefixUsage, 'prefix'>): string {
   return printableJson(JSON.stringify(prefix));

@@ -1,5 +1,5 @@
 /** The texts have no figure that moves with writes, because each new text is an event. */
-import { nearlyFullShare } from '../../../base/reports/prefix-quotas.ts';
+import { byPrefix, nearlyFullShare } from '../../../base/reports/prefix-quotas.ts';
 import { binaryBytes } from '../../../base/text/human-bytes.ts';
 import { printable } from '../../../base/text/printable.ts';
 import type { PrefixUsage } from '../../api/cluster/quotas.ts';
@@ -15,7 +15,7 @@ import { defaultQuotaBytes } from '../../resources/store-quota.ts';
 import { growing, lookingAtKeys } from '../maintenance/explain-alarm.ts';
 import { pendingOf, syncMsOf } from './delivery.ts';
 import { compactionOf } from './history.ts';
-import { byPrefix, declaredQuotas, quoted, usagesOf, usedShareOf } from './usage.ts';
+import { declaredQuotas, quoted, usagesOf, usedShareOf } from './usage.ts';
 
 /** One warning covers all prefixes in a state, and names this many. */
 const namedMax = 5;
