@@ -86,9 +86,15 @@ export const pendingOf = oncePer((input: StepInput): QuotasStatus['pending'] => 
   const { cluster, observed, nowMs } = input;
   const declared = declaredQuotas(cluster);
   if (declared === undefined) return undefined;
-  const wanted = fileText(declared);
+  const wanted = new Map(declared.map((one) => [one.prefix, one]));
+  const isWanted = ({ prefix, sizeBytes, mode }: PrefixQuota): boolean => {
+    const one = wanted.get(prefix);
+    return one?.sizeBytes === sizeBytes && one.mode === mode;
+  };
+  const isCurrent = (usages: readonly PrefixQuota[]) =>
+    usages.length === wanted.size && usages.every(isWanted);
   const members = (observed.quotas?.members ?? [])
-    .flatMap(({ name, usages }) => (usages && fileText(usages) !== wanted ? name : []))
+    .flatMap(({ name, usages }) => (usages && !isCurrent(usages) ? name : []))
     .sort();
   const { status, metadata } = cluster;
   const before =

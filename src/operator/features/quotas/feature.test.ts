@@ -163,6 +163,14 @@ test('a member that lacks the quotas is reported only after a kubelet has had it
   assert.equal(passes.count(() => ({})).after(1).status.quotas?.pending, undefined);
 });
 
+test('a member is pending for another prefix, size or mode, and not for another order', () => {
+  const pendingIn = (passes: Passes) => passes.after(0).status.quotas?.pending?.members;
+  for (const other of [{ prefix: '/c/' }, { sizeBytes: 999 }, { mode: 'Warn' }] as const)
+    assert.deepEqual(pendingIn(new Counting().count(ofA(other))), names);
+  const swapped = (prefix: string) => ({ prefix: prefix === '/a/' ? '/b/' : '/a/' });
+  assert.equal(pendingIn(new Counting().count(swapped)), undefined);
+});
+
 test('of 1,000 long prefixes the status lists the fullest hundred, and one warning covers all', () => {
   const quotas = Array.from({ length: 1_000 }, (_, at) => ({
     prefix: `${1_000 + at}`.padEnd(256, 'x'),
