@@ -46,6 +46,9 @@ async function runExport(call: Call): Promise<void> {
   const { flags, session } = call;
   const point = await backupPointOf(call);
   const path = await pathArgument(call, 'output', point !== undefined);
+  // It is often a variable that was not set, and would hand one tenant the keys of all.
+  if (flags.isGiven('prefix') && flags.text('prefix') === '')
+    throw badArguments('--prefix is empty: leave it out to export all keys');
   if (flags.number('rev') < 0) throw badArguments('--rev cannot be negative');
   if (point !== undefined && flags.isGiven('rev')) {
     throw badArguments('--rev reads a running cluster: with --from, give --to-revision');

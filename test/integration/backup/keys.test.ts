@@ -195,6 +195,15 @@ test('a key that is left alone keeps its lease, and is not counted', { skip }, a
   assert.equal((await client.range({ key: Buffer.from('/a/1') })).kvs[0]?.lease, lease);
 });
 
+test('an export takes all keys without --prefix, and none with an empty one', async (t) => {
+  const { client, backup } = await start(t);
+  await client.put('/other/1', 'secret');
+  const refused = await backup('export', '--prefix=', '-');
+  assert.match(refused.stderr, /--prefix is empty/);
+  assert.equal(refused.stdout, '');
+  assert.match((await backup('export', '-')).stdout, /secret/);
+});
+
 test('an import into a cluster with a lower revision says so before it writes', async (t) => {
   const [source, target] = [await start(t), await start(t)];
   for (let i = 0; i < 3; i += 1) await source.client.put('/a/1', `${i}`);
