@@ -533,7 +533,8 @@ export const longSuites: readonly Suite[] = [
       of volumeAttributesClassName meet the same server, and so do a takeover's dry runs, the
       production example under a quota, and the check for old CRDs. It gives Services both IP
       families. kustomize renames that example. The exit code of kubectl etcd diff is compared
-      with what kubectl and Helm then change. The suite needs Go, but no root.`,
+      with what kubectl and Helm then change, and none of them gets a blank key prefix stored. The
+      suite needs Go, but no root.`,
     files: ['test/integration/schema/*.test.ts'],
     tools: ['peers', 'lab'],
   },

@@ -3998,13 +3998,18 @@ spec:
                           description: The history to restore (--history), as "etcd-ts backup list" shows it.
                           maxLength: 8
                           pattern: ^[0-9a-f]{8}$
-                        keyPrefix:
-                          type: string
-                          description: Restore only the live keys with this prefix and their leases, and none of the users. If
+                        keys:
+                          type: object
+                          description: Restore only the live keys with one prefix and their leases, and none of the users. If
                             the backup has authentication on, spec.auth.enabled must be true.
-                          maxLength: 256
-                          pattern: ^[^\x00-\x1f]+$
-                          nullable: true
+                          properties:
+                            prefix:
+                              type: string
+                              description: The start of the keys, such as /tenant-a/.
+                              maxLength: 256
+                              pattern: ^[^\x00-\x1f]+$
+                          required:
+                            - prefix
                         identitySecretRef:
                           type: object
                           description: The age private key of an encrypted backup.
@@ -5076,12 +5081,17 @@ spec:
                       description: The history to restore (--history), as "etcd-ts backup list" shows it.
                       maxLength: 8
                       pattern: ^[0-9a-f]{8}$
-                    keyPrefix:
-                      type: string
+                    keys:
+                      type: object
                       description: "Refused here: only spec.bootstrap.restore takes a prefix."
-                      maxLength: 256
-                      pattern: ^[^\x00-\x1f]+$
-                      nullable: true
+                      properties:
+                        prefix:
+                          type: string
+                          description: The start of the keys, such as /tenant-a/.
+                          maxLength: 256
+                          pattern: ^[^\x00-\x1f]+$
+                      required:
+                        - prefix
                     identitySecretRef:
                       type: object
                       description: The age private key of an encrypted backup.
@@ -5630,9 +5640,9 @@ spec:
                         1 : 0) + (has(self.latest) && self.latest ? 1 : 0) > 0"
                       message: "name must name one backup unless toRevision, toTime or latest is set: the newest may be
                         from after the accident"
-                    - rule: "!has(self.keyPrefix)"
-                      message: "keyPrefix is only for a new cluster, in spec.bootstrap.restore: a restore in place
-                        replaces all keys"
+                    - rule: "!has(self.keys)"
+                      message: "keys is only for a new cluster, in spec.bootstrap.restore: a restore in place replaces all
+                        keys"
                 recovery:
                   type: object
                   description: What happens after data is damaged or lost.

@@ -79,14 +79,14 @@ for (const resource of resources) {
     const written = new Set(
       paths?.map((path) => `.${path.filter((key) => key !== '0').join('.')}`),
     );
-    // These are Kubernetes' own types, which are passed on as written.
-    const passedOn = pathsWhere((field) => 'nullable' in field && field['type'] !== 'string');
+    // The nullable fields are those of Kubernetes' own types, which are passed on as written.
+    const passedOn = pathsWhere((field) => 'nullable' in field);
     const own = pathsWhere(() => true).filter(
       (path) =>
         path.startsWith('.spec') && !passedOn.some((one) => `${path}.`.startsWith(`${one}.`)),
     );
     // This field exists only to be refused, so no valid manifest has it.
-    written.add('.spec.restore.keyPrefix');
+    written.add('.spec.restore.keys').add('.spec.restore.keys.prefix');
     assert.deepEqual(
       own.filter((path) => !written.has(path)),
       [],

@@ -38,7 +38,6 @@ export type Checks<T> = {
   readonly review?: (value: T, report: Report) => void;
   /** Rewrites a spelling that `etcd-ts up` accepts although the API server does not. */
   readonly coerce?: (written: unknown) => unknown;
-  readonly keepsNull?: true;
 };
 
 export const checksOf = z.registry<{ readonly checks: object }>();
@@ -131,12 +130,6 @@ export function shortText(description: string) {
 /** An optional text, for which '' means the same as leaving it out. */
 export function blankable<S extends z.ZodType>(schema: S) {
   return checked(schema, { coerce: (value) => (value === '' ? undefined : value) }).optional();
-}
-
-/** An optional field whose null is refused, where it would otherwise count as absent. */
-export function neverNull<S extends z.ZodType>(schema: S) {
-  // The API server drops a null unless the field is nullable.
-  return checked(schema.meta({ nullable: true }), { keepsNull: true }).optional();
 }
 
 /** Accepts an unquoted YAML 8 or true as the string that was meant. */

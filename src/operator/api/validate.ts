@@ -75,7 +75,7 @@ type Walk = {
 /** Drops null and unknown fields, and applies the checks that schema.ts attaches. */
 function prune(schema: z.ZodType, written: unknown, at: string, walk: Walk): unknown {
   const core = coreOf(schema);
-  const checks = checksIn(core);
+  const checks: Checks<unknown> = checksOf.get(core)?.checks ?? {};
   const coerced = checks.coerce ? checks.coerce(written) : written;
   const value = pruneWithin(core, coerced, at, walk);
   if (walk.skipsChecks || (checks.rules ?? checks.review) === undefined) return value;
@@ -109,15 +109,11 @@ function pruneWithin(core: z.ZodType, value: unknown, at: string, walk: Walk): u
   const fields: Record<string, unknown> = {};
   for (const [name, field] of Object.entries<z.ZodType>(core.shape)) {
     // A null field, such as a bare `tls:`, counts as absent.
-    const written = value[name] === null && !checksIn(field).keepsNull ? undefined : value[name];
-    const inner = written === undefined ? undefined : prune(field, written, `${at}.${name}`, walk);
+    const inner =
+      value[name] == null ? undefined : prune(field, value[name], `${at}.${name}`, walk);
     if (inner !== undefined) fields[name] = inner;
   }
   return fields;
-}
-
-function checksIn(schema: z.ZodType): Checks<unknown> {
-  return checksOf.get(coreOf(schema))?.checks ?? {};
 }
 
 /** The schema without its default, its optionality and its transformation. */

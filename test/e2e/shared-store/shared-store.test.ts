@@ -206,7 +206,7 @@ step(
     const saved = ['--prefix=/blue/', '--backup=blue-move', '--identity-secret=backup-keys'];
     const changes = await kubectlEtcd(shared, 'rewind', shared.name, ...saved, '--dry-run');
     assert.match(changes, /nothing to change/);
-    await apply(shownManifests(guide).find((one) => one.includes('keyPrefix')) ?? assert.fail());
+    await apply(shownManifests(guide).find((one) => one.includes('bootstrap:')) ?? assert.fail());
     await own.settled(3);
 
     const moved = await keysOf(own, '');

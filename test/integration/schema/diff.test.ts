@@ -1,58 +1,15 @@
 /** Compares the exit code of `kubectl etcd diff` with what kubectl and Helm then do to the spec. */
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, before, test } from 'node:test';
+import { after, test } from 'node:test';
 import { apiVersion } from '../../../src/operator/api/etcd-cluster.ts';
-import { type LoneApiServer, startLoneApiServer } from '../../support/operator/lone-api-server.ts';
-import { repositoryRoot } from '../../support/processes/peers.ts';
-import { until } from '../../support/until.ts';
+import { file, startApplying, ways } from '../../support/operator/ways-to-apply.ts';
 
-const script = '. test/e2e/lab/env.sh && printf %s "$BIN"';
-const labPrograms = execFileSync('bash', ['-c', script], { cwd: repositoryRoot }).toString();
-const cwd = mkdtempSync(join(tmpdir(), 'diff-'));
-const env = {
-  ...process.env,
-  PATH: [join(repositoryRoot, 'bin'), labPrograms, process.env['PATH']].join(':'),
-  ...{ KUBECONFIG: join(cwd, 'config'), KUBECACHEDIR: cwd, HELM_CACHE_HOME: cwd },
-};
-const run = (line: string) => execFileSync('bash', ['-ec', line], { cwd, env, stdio: 'pipe' });
+const { server, cwd, env, run, stop } = await startApplying();
+after(stop);
 
-let server: LoneApiServer;
-before(async () => {
-  server = await startLoneApiServer();
-  const { url, caFile, token } = server;
-  const config = {
-    'current-context': 'c',
-    clusters: [{ name: 'c', cluster: { server: url, 'certificate-authority': caFile } }],
-    users: [{ name: 'c', user: { token } }],
-    contexts: [{ name: 'c', context: { cluster: 'c', user: 'c', namespace: 'default' } }],
-  };
-  writeFileSync(env.KUBECONFIG, JSON.stringify(config));
-  mkdirSync(join(cwd, 'chart/templates'), { recursive: true });
-  writeFileSync(join(cwd, 'chart/Chart.yaml'), '{apiVersion: v2, name: db, version: 1.0.0}');
-  run(`for file in '${repositoryRoot}'/crds/etcd-ts*; do kubectl create -f "$file"; done`);
-  await until('the CRDs', () => run('kubectl wait crd --all --for=condition=Established'));
-});
-after(async () => {
-  await server[Symbol.asyncDispose]();
-  rmSync(cwd, { recursive: true });
-});
-
-const file = 'chart/templates/object.yaml';
-const ways = {
-  clientSide: { apply: `kubectl apply -f ${file}`, flags: '' },
-  serverSide: { apply: `kubectl apply --server-side -f ${file}`, flags: '--server-side' },
-  helm: { apply: 'helm upgrade --install NAME chart', flags: '' },
-  helmNamed: {
-    apply: 'helm upgrade --install NAME chart',
-    flags: '--server-side --field-manager=helm',
-  },
-  /** As Helm 3 does it. */
-  helmPatching: { apply: 'helm upgrade --install --server-side=false NAME chart', flags: '' },
-};
 type Way = (typeof ways)[keyof typeof ways];
 
 let objects = 0;

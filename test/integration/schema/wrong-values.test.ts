@@ -92,18 +92,15 @@ test('the API server refuses a key prefix in a restore in place, and does not dr
     '/apis/apiextensions.k8s.io/v1/customresourcedefinitions',
     crdOf(resource),
   );
-  const restore = { backupRef: { name: 'b' }, keyPrefix: '/tenant-a/' };
+  const restore = { backupRef: { name: 'b' }, keys: { prefix: '/tenant-a/' } };
   const spec = { bootstrap: { restore } };
   await until('the resource', async () => (await create(resource, spec)).code === 201);
   const { text } = await create(resource, { restore: { ...restore, replaces: 'c1' } });
-  assert.match(text, /keyPrefix is only for a new cluster/);
-  for (const keyPrefix of ['', '/a/\n']) {
-    const wrong = { bootstrap: { restore: { ...restore, keyPrefix } } };
+  assert.match(text, /keys is only for a new cluster/);
+  for (const prefix of ['', '/a/\n']) {
+    const wrong = { bootstrap: { restore: { ...restore, keys: { prefix } } } };
     assert.equal((await create(resource, wrong)).code, 422);
   }
-  // The operator refuses a null, which it must therefore get to see.
-  const blank = { bootstrap: { restore: { ...restore, keyPrefix: null } } };
-  assert.match((await create(resource, blank)).text, /"keyPrefix":null/);
 });
 
 async function disagreement(
@@ -129,9 +126,6 @@ async function disagreement(
     (JSON.parse(answer.text) as { spec: object }).spec,
     'spec',
   );
-  // The API server must keep this null for the operator to refuse it: CEL takes it for absent.
-  if (at === 'spec.bootstrap.restore.keyPrefix' && value === null)
-    return stored.value === undefined ? undefined : `${title}: restores every prefix`;
   if (stored.value === undefined) return `${title}: stored, but unreadable: ${refusal}`;
   if (refusal !== '')
     return isAmong(onlyParserRefuses) ? undefined : `${title}: stored: ${refusal}`;

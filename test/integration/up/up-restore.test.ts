@@ -119,9 +119,9 @@ test('a new cluster begins with one prefix, closed, once its typo is mended', li
   const from = [`--endpoints=${member.endpoint}`, '--user=root:secret'];
   await world.run('etcd-ts', 'backup', 'save', ...from, place);
   await member.kill('SIGKILL');
-  const specOf = (keyPrefix: string) => [
+  const specOf = (prefix: string) => [
     'auth: { enabled: true }',
-    `bootstrap: { restore: { path: ${place}, keyPrefix: ${keyPrefix} } }`,
+    `bootstrap: { restore: { path: ${place}, keys: { prefix: ${prefix} } } }`,
   ];
   await withUp({ size: 1 }, async (up) => {
     await up.stop();

@@ -127,7 +127,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
       },
     },
     ...sources.map((restore) => ({ bootstrap: { restore } })),
-    { bootstrap: { restore: { destination: onClaim, keyPrefix: '/tenant-a/' } } },
+    { bootstrap: { restore: { destination: onClaim, keys: { prefix: '/tenant-a/' } } } },
     ...runs.map(({ destination, encryption, serviceAccountName }: Record<string, unknown>) => ({
       bootstrap: {
         adopt: {

@@ -28,12 +28,13 @@ test('an in-place restore names the cluster to replace and a backup', () => {
 });
 
 test('only a new cluster takes a key prefix, and never an empty one', () => {
-  const source = { destination, latest: true, keyPrefix: '/a b/$(X)/ü' };
-  assert.equal(accepted(bootstrap, { restore: source })?.restore?.keyPrefix, source.keyPrefix);
-  assert.match(problemsOf({ ...source, replaces: 'c1' }), /keyPrefix is only for a new cluster/);
-  for (const keyPrefix of ['', '/a/\n', '/\0', 7, null]) {
-    const problems = refusal(bootstrap, { restore: { ...source, keyPrefix } }, 'spec.bootstrap');
-    assert.match(problems, /keyPrefix must be the start of some keys/);
+  const source = { destination, latest: true, keys: { prefix: '/a b/$(X)/ü' } };
+  assert.equal(accepted(bootstrap, { restore: source })?.restore?.keyPrefix, source.keys.prefix);
+  assert.match(problemsOf({ ...source, replaces: 'c1' }), /keys is only for a new cluster/);
+  for (const prefix of ['', '/a/\n', '/\0', 7, null, undefined]) {
+    const restore = { ...source, keys: { prefix } };
+    const problems = refusal(bootstrap, { restore }, 'spec.bootstrap');
+    assert.match(problems, /keys\.prefix must be the start of some keys/);
   }
 });
 

@@ -13,7 +13,6 @@ import {
   integer,
   localOnly,
   name,
-  neverNull,
   object,
   omitUndefined,
   type Parsed,
@@ -142,7 +141,7 @@ export function describeSource(source: RestoreSource): string {
 const clusterId = { pattern: idPattern, expected: 'a hexadecimal cluster ID, in quotes' };
 const timeExpected = 'a time with a zone: 2026-12-23T13:00:00Z';
 
-function sourceFields(nameDefault: string, aboutKeyPrefix: string) {
+function sourceFields(nameDefault: string, aboutKeys: string) {
   return z.object({
     backupRef: object('An EtcdBackup in this namespace, instead of destination and name.', {
       name: name('Name of the EtcdBackup.'),
@@ -179,14 +178,15 @@ function sourceFields(nameDefault: string, aboutKeyPrefix: string) {
       pattern: historyPattern,
       expected: 'eight hexadecimal digits, in quotes',
     }).optional(),
-    // A template that leaves it blank must not restore every tenant.
-    keyPrefix: neverNull(
-      text(aboutKeyPrefix, {
+    // kubectl and the API server drop a null, so a blank optional text would restore every tenant.
+    // Here it leaves an object without its required field.
+    keys: object(aboutKeys, {
+      prefix: text('The start of the keys, such as /tenant-a/.', {
         maxLength: 256,
         pattern: keyPrefixPattern,
         expected: 'the start of some keys, on one line: /tenant-a/',
       }),
-    ),
+    }).optional(),
     identitySecretRef: secretKeyRef(
       'The age private key of an encrypted backup.',
       'identity',
@@ -229,7 +229,7 @@ const sourceRules: readonly Rule<Source>[] = [
 
 const initialSource = sourceFields(
   'Without it and without a restore point, latest applies.',
-  'Restore only the live keys with this prefix and their leases, and none of the users. If the ' +
+  'Restore only the live keys with one prefix and their leases, and none of the users. If the ' +
     'backup has authentication on, spec.auth.enabled must be true.',
 );
 
@@ -280,10 +280,10 @@ const namedRule: Rule<Source> = {
 
 /** Without the field, the API server would drop it, and every tenant would be restored. */
 const wholeRule: Rule<Source> = {
-  rule: '!has(self.keyPrefix)',
+  rule: '!has(self.keys)',
   message:
-    'keyPrefix is only for a new cluster, in spec.bootstrap.restore: a restore in place replaces all keys',
-  holds: (self) => self.keyPrefix === undefined,
+    'keys is only for a new cluster, in spec.bootstrap.restore: a restore in place replaces all keys',
+  holds: (self) => self.keys === undefined,
 };
 
 const restoring = reported('Present during an in-place restore, once its trial has passed.', {
@@ -331,7 +331,7 @@ export const restoreFields = {
 
 function sourceOf(written: Source): RestoreSource {
   const { backupRef, destination, path = '', toRevision, toTime, clusterID, history } = written;
-  const { identitySecretRef, identityFile, keyPrefix, timeout } = written;
+  const { identitySecretRef, identityFile, keys, timeout } = written;
   const named = backupRef && { backupRef: backupRef.name, why: 'it was not looked up yet' };
   const latest = written.latest === true ? true : undefined;
   const point = omitUndefined({ toRevision, toTime, latest, clusterID, history } as const);
@@ -340,7 +340,7 @@ function sourceOf(written: Source): RestoreSource {
     name: written.name?.replace(/\.(snapshot(\.zst\.age)?|json)$/, ''),
     ...omitUndefined({
       point: Object.keys(point).length === 0 ? undefined : point,
-      keyPrefix,
+      keyPrefix: keys?.prefix,
       identity: identitySecretRef ?? (identityFile ? { path: identityFile } : undefined),
       pod: podSettingsOf(written),
       timeoutSeconds: timeout ? Math.max(1, Math.floor(toMs(timeout) / 1_000)) : undefined,

@@ -58,7 +58,7 @@ test("a moved cluster is warned while a rebuild would take its source's data", (
   const elsewhere = { destination: { pvc: { claimName: 'source' } } };
   const guest = { ...own, movedFrom: 'c0' };
   for (const [history, restore, words] of [
-    [own, { ...elsewhere, keyPrefix: '/a/' }, /would copy the prefix/],
+    [own, { ...elsewhere, keys: { prefix: '/a/' } }, /would copy the prefix/],
     [guest, { destination }, /all keys of cluster c0.* another prefix/],
     [guest, { destination, clusterID: 'c1' }, /^$/],
     [own, { destination }, /^$/],
@@ -67,7 +67,10 @@ test("a moved cluster is warned while a rebuild would take its source's data", (
     const found = warningDetails.filter(({ reason }) => reason === 'RebuildFromSource');
     assert.match(found.map(({ message }) => message).join(), words);
   }
-  assert.deepEqual(warned([], { bootstrap: { restore: { ...elsewhere, keyPrefix: '/a/' } } }), []);
+  assert.deepEqual(
+    warned([], { bootstrap: { restore: { ...elsewhere, keys: { prefix: '/a/' } } } }),
+    [],
+  );
 });
 
 test('a fork is reported only to a cluster whose rebuild would wait at it', () => {

@@ -97,7 +97,7 @@ function rebuildFromSource(
     ? 'copy the prefix again, without what was written here'
     : `restore all keys of cluster ${movedFrom}, which this one was moved out of`;
   const first = isShared ? `Give EtcdBackupSchedule ${name} another prefix. ` : '';
-  const advice = `${first}Set spec.bootstrap.restore to the destination of EtcdBackupSchedule ${name}, without keyPrefix`;
+  const advice = `${first}Set spec.bootstrap.restore to the destination of EtcdBackupSchedule ${name}, without keys.prefix`;
   const message = `a rebuild from spec.bootstrap.restore would ${what}. ${advice}`;
   return { reason: 'RebuildFromSource', message };
 }

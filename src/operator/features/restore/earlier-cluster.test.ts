@@ -137,11 +137,11 @@ test('that warning also ends when the manifest no longer names the history', asy
 });
 
 test('no warning of a cluster with one prefix suggests a restore in place', async () => {
-  const keyPrefix = '/tenant-a/';
+  const keys = { prefix: '/tenant-a/' };
   const { recreate, skipped } = await formed({ size: 1 });
-  await recreate({ destination, name: 'good', keyPrefix });
+  await recreate({ destination, name: 'good', keys });
   assert.match(skipped(), /create a cluster with another name$/);
-  const { warning } = await rebuilt({ ...pinned, keyPrefix });
+  const { warning } = await rebuilt({ ...pinned, keys });
   assert.match(warning(), /remove history from spec.bootstrap.restore$/);
 });
 

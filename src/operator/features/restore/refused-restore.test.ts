@@ -87,7 +87,7 @@ test("an empty destination waits, and only this object's UID allows an empty sta
 });
 
 test('a cluster with a key prefix never starts empty', () => {
-  const spec = { bootstrap: { restore: { ...restore, keyPrefix: '/a/' } } };
+  const spec = { bootstrap: { restore: { ...restore, keys: { prefix: '/a/' } } } };
   const annotations = { [startEmptyAnnotation]: clusterOf({}).metadata.uid };
   const { stall, commands = [], plans } = refused({ code: 'empty' }, spec, annotations);
   assert.deepEqual([stall, plans], ['NoBackupFound', []]);

@@ -1,0 +1,68 @@
+/**
+ * A template with an unset variable writes a null, which kubectl or the API server drops. Where the
+ * value restricts who gets which keys, every way of applying the manifest must then fail.
+ */
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { apiVersion } from '../../../src/operator/api/etcd-cluster.ts';
+import { file, startApplying, ways } from '../../support/operator/ways-to-apply.ts';
+
+const { cwd, run, stop } = await startApplying();
+after(stop);
+
+const { clientSide, serverSide, helm, helmPatching } = ways;
+const updates = [clientSide, serverSide, helm, helmPatching].map(({ apply }) => apply);
+const creations = [...updates, `kubectl create -f ${file}`];
+
+let objects = 0;
+/** Returns a function that applies a spec, always to the same new object. */
+function applier(command: string, kind: string) {
+  const name = `db-${objects++}`;
+  return (spec: string): void => {
+    const head = `apiVersion: ${apiVersion}\nkind: ${kind}\nmetadata: { name: ${name} }`;
+    writeFileSync(join(cwd, file), `${head}\nspec: { ${spec} }\n`);
+    run(command.replace('NAME', name));
+  };
+}
+
+const restore = (more: string) => `bootstrap: { restore: { backupRef: { name: b }, ${more} } }`;
+const ofPrefix = (prefix: string) => restore(`keys: { prefix: ${prefix} }`);
+const backup = 'clusterRef: db, destination: { pvc: { claimName: c } }';
+
+const fields: readonly (readonly [kind: string, path: RegExp, spec: typeof ofPrefix, string])[] = [
+  ['EtcdCluster', /keys\.prefix/, ofPrefix, '/a/'],
+  ['EtcdCluster', /auth\.enabled/, (value) => `auth: { enabled: ${value} }`, 'true'],
+  [
+    'EtcdRole',
+    /permissions\[0\]/,
+    (value) => `clusterRef: db, permissions: [{ access: Read, prefix: ${value} }]`,
+    '/a/',
+  ],
+  [
+    'EtcdBackup',
+    /encryption/,
+    (value) => `${backup}, encryption: { recipients: ${value} }`,
+    `[age1${'q'.repeat(58)}]`,
+  ],
+];
+
+for (const command of creations) {
+  test(`${command} creates no object with a blank restriction`, () => {
+    for (const [kind, path, spec, value] of fields) {
+      assert.throws(() => applier(command, kind)(spec('')), path);
+      applier(command, kind)(spec(value));
+    }
+  });
+}
+
+for (const command of updates) {
+  test(`${command} gives no existing cluster a blank key prefix`, () => {
+    for (const earlier of [ofPrefix('/a/'), restore('')]) {
+      const apply = applier(command, 'EtcdCluster');
+      apply(earlier);
+      assert.throws(() => apply(ofPrefix('')), /keys\.prefix/);
+    }
+  });
+}
