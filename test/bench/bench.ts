@@ -10,7 +10,7 @@
  *   AGAINST=path[,path…]    other checkouts as opponents instead of Go etcd
  *   AGAINST=none            with ONLY=bystander, no opponent
  *   PAIRS=3                 the pairs of all but the long scenarios
- *   SECONDS_EACH=2          the length of a load; `apiserver` and `steady` last 15 times as long
+ *   SECONDS_EACH=2          the length of a load; `apiserver`, `steady` and `idle` take up to 15
  *   SEED=n                  the sizes and counts of an earlier run
  *   K8S_APISERVER=path      another kube-apiserver than the lab's, for the row `apiserver`
  *   BENCH_HUGE=1            adds the long scenarios, ten million keys and 20 GB of history
@@ -36,6 +36,7 @@ import { everydayScenarios } from './scenarios/everyday.ts';
 import { growthScenarios } from './scenarios/growth.ts';
 import { leaseScenarios } from './scenarios/lease.ts';
 import { maintenanceScenarios } from './scenarios/maintenance.ts';
+import { podScenarios } from './scenarios/pod.ts';
 import { putScenarios } from './scenarios/put.ts';
 import { rangeScenarios } from './scenarios/range.ts';
 import { steadyScenario } from './scenarios/steady.ts';
@@ -51,6 +52,7 @@ const all: readonly Scenario[] = [
   ...growthScenarios,
   ...controlPlaneScenarios,
   steadyScenario,
+  ...podScenarios,
   apiserverScenario,
 ];
 

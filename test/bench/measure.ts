@@ -43,3 +43,20 @@ export async function measureOnce(
     ...target.memory(),
   };
 }
+
+/** What the members use while `load` lasts. */
+export async function measureUse(target: Target, load: () => Promise<unknown>): Promise<Figures> {
+  const [startMs, cpuBefore, wakeUpsBefore] = [
+    performance.now(),
+    target.cpuSeconds(),
+    target.wakeUps(),
+  ];
+  await load();
+  const seconds = (performance.now() - startMs) / 1_000;
+  target.podTraffic.assertProbesPassed();
+  return {
+    millicores: ((target.cpuSeconds() - cpuBefore) * 1_000) / seconds,
+    wakeUps: (target.wakeUps() - wakeUpsBefore) / seconds,
+    ...target.memory(),
+  };
+}

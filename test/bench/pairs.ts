@@ -39,19 +39,28 @@ async function measure(scenario: Scenario, runners: readonly Runner[], plan: Pla
   const pairs: Pair[] = [];
   for (let pair = 0; pair < (scenario.isLong ? 1 : plan.pairs); pair += 1) {
     const figures: Record<Side, Figures> = { ours: {}, theirs: {} };
-    for (const runner of pair % 2 === 0 ? runners : runners.toReversed()) {
-      try {
-        const late = setTimeout(scenarioMsMax, undefined, { ref: false }).then(() => {
-          throw new Error(`no result after ${scenarioMsMax / 1000} s`);
-        });
-        figures[runner.side] = await Promise.race([runner.run(scenario, { ...plan, pair }), late]);
-      } catch (error) {
-        console.error(scenario.name, error, runner.logTail());
-        // Both sides restart, so that the group's next scenario finds the same data on each.
-        for (const each of runners) await each.close();
-        const [cause] = String(error).split('\n');
-        return { scenario, pairs: [], failure: `${runner.contender.name}: ${cause}` };
-      }
+    const inOrder = pair % 2 === 0 ? runners : runners.toReversed();
+    for (const turn of scenario.isSimultaneous ? [inOrder] : inOrder.map((one) => [one])) {
+      let failure: string | undefined;
+      const run = async (runner: Runner): Promise<void> => {
+        try {
+          const late = setTimeout(scenarioMsMax, undefined, { ref: false }).then(() => {
+            throw new Error(`no result after ${scenarioMsMax / 1000} s`);
+          });
+          figures[runner.side] = await Promise.race([
+            runner.run(scenario, { ...plan, pair }),
+            late,
+          ]);
+        } catch (error) {
+          console.error(scenario.name, error, runner.logTail());
+          failure = `${runner.contender.name}: ${String(error).split('\n')[0]}`;
+        }
+      };
+      await Promise.all(turn.map(run));
+      if (failure === undefined) continue;
+      // Both sides restart, so that the group's next scenario finds the same data on each.
+      for (const each of runners) await each.close();
+      return { scenario, pairs: [], failure };
     }
     pairs.push(figures);
   }

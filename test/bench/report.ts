@@ -16,6 +16,7 @@ export const columns: Readonly<Record<FigureName, string>> = {
   seconds: 'seconds',
   cpuSeconds: 'CPU seconds',
   millicores: 'millicores',
+  wakeUps: 'wake-ups a second',
   databaseMib: 'MiB on disk',
   p50Ms: 'p50 ms',
   p99Ms: 'p99 ms',

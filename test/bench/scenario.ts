@@ -11,6 +11,8 @@ export type Figures = {
   readonly cpuMicros?: number;
   readonly clientMicros?: number;
   readonly millicores?: number;
+  /** How often a second a thread of any member has gone to sleep, and so has to be woken. */
+  readonly wakeUps?: number;
   /** Of all members, right after the load. */
   readonly workingSetMib?: number;
   readonly anonMib?: number;
@@ -53,6 +55,8 @@ export type ServerSpec = {
   readonly isSecured?: boolean;
   /** Peers use mutual TLS, and so does a further port of each member: `Target.mutualTls`. */
   readonly isMutual?: boolean;
+  /** Mutual TLS, and the variables, probes and streams that the operator's pods have. */
+  readonly isPod?: boolean;
 };
 
 /** The tables of the report, in their order. */
@@ -74,6 +78,8 @@ export type Scenario = {
   readonly server: ServerSpec;
   /** It takes too long for several pairs, so it runs only on request, once, and is not published. */
   readonly isLong?: boolean;
+  /** Both sides are measured at the same time, because they leave the machine almost idle. */
+  readonly isSimultaneous?: boolean;
   readonly goals?: readonly Goal[];
   run(target: Target, scale: Scale): Promise<Figures>;
 };

@@ -3,6 +3,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
+import { credentials } from '@grpc/grpc-js';
 import { utf8Bytes } from '../../src/base/bytes.ts';
 import { encodeRangeRequest, type StatusResponse } from '../../src/proto/generated/etcdserverpb.ts';
 import { EtcdClient } from '../support/etcd-client.ts';
@@ -12,6 +13,8 @@ import { MemoryGroup } from '../support/processes/memory-group.ts';
 import { until } from '../support/until.ts';
 import type { Contender } from './contender.ts';
 import { GrpcConnection } from './load/grpc-connection.ts';
+import { serverVariables } from './pod/member-pod.ts';
+import { PodTraffic } from './pod/pod-traffic.ts';
 
 /** All other flags are left at their defaults. */
 type Settings = {
@@ -19,6 +22,7 @@ type Settings = {
   readonly quotaGib: number;
   readonly isSecured?: boolean;
   readonly isMutual?: boolean;
+  readonly isPod?: boolean;
   /** A memory limit for each member. */
   readonly memberMib?: number;
   readonly flags?: readonly string[];
@@ -36,6 +40,8 @@ export class Target {
   readonly contender: Contender;
   readonly folder: string;
   readonly members: readonly MemberProcess[];
+  readonly podTraffic = new PodTraffic();
+  readonly #mutualClients: EtcdClient[] = [];
   #client: EtcdClient | undefined;
   #group: MemoryGroup | undefined;
   #limited: readonly MemoryGroup[] = [];
@@ -44,16 +50,19 @@ export class Target {
   readonly #securedPort: number | undefined;
 
   static async start(contender: Contender, settings: Settings): Promise<Target> {
-    const { members: size, quotaGib, isSecured, memberMib, flags = [], variables } = settings;
+    const { members: size, quotaGib, isSecured, isPod, memberMib, flags = [] } = settings;
     const limited = Array.from({ length: memberMib ? size : 0 }, () => new MemoryGroup());
     for (const one of limited) one.limit(memberMib ?? 0);
     const group = MemoryGroup.isPossible() ? new MemoryGroup() : undefined;
     const folder = mkdtempSync(join(tmpdir(), 'bench-'));
     const securedPort = isSecured ? await freePort() : undefined;
-    const mutual = settings.isMutual ? await issueMutualTls(folder, size) : undefined;
+    const mutual = settings.isMutual || isPod ? await issueMutualTls(folder, size) : undefined;
+    const variables = [...(isPod ? serverVariables : []), ...(settings.variables?.(folder) ?? [])];
+    const metricsPorts: number[] = [];
     const members: MemberProcess[] = [];
     for (let i = 1; i <= size; i += 1) {
       const clientPort = await freePort();
+      if (isPod) metricsPorts.push(await freePort());
       const runBy = (limited[i - 1] ?? group)?.runBy;
       members.push(
         new MemberProcess({
@@ -62,10 +71,11 @@ export class Target {
             `--quota-backend-bytes=${quotaGib * 2 ** 30}`,
             ...securedFlags(folder, clientPort, securedPort),
             ...(mutual ? mutualFlags(mutual, clientPort, i - 1) : []),
+            ...(isPod ? [`--listen-metrics-urls=http://127.0.0.1:${metricsPorts.at(-1)}`] : []),
             ...flags,
           ],
           isSecured: mutual !== undefined,
-          runBy: variables ? ['env', ...variables(folder), ...(runBy ?? [])] : runBy,
+          runBy: variables.length > 0 ? ['env', ...variables, ...(runBy ?? [])] : runBy,
           launcher: contender.launcher,
           name: `m${i}`,
           dataDir: join(folder, `m${i}`),
@@ -83,6 +93,7 @@ export class Target {
     try {
       await Promise.all(members.map((member) => member.ready()));
       await target.leader();
+      if (isPod) await target.#startPodTraffic(metricsPorts);
     } catch (error) {
       await target.close();
       throw error;
@@ -124,6 +135,16 @@ export class Target {
   get client(): EtcdClient {
     this.#client ??= new EtcdClient(this.endpoint, 120_000);
     return this.#client;
+  }
+
+  /** Connects to the mutual TLS port of the member with this plain endpoint, until `close`. */
+  mutualClient(endpoint: string): EtcdClient {
+    const { urls, ca, cert, key } = this.mutualTls;
+    const url = urls[this.members.findIndex((member) => member.endpoint === endpoint)] as string;
+    const tls = credentials.createSsl(readFileSync(ca), readFileSync(key), readFileSync(cert));
+    const client = new EtcdClient(new URL(url).host, undefined, tls);
+    this.#mutualClients.push(client);
+    return client;
   }
 
   /** The newest revision that any member has applied, which covers every response so far. */
@@ -179,21 +200,22 @@ export class Target {
   }
 
   /** Processor time of the members' threads so far, which the scheduler counts in nanoseconds. */
-  cpuSeconds(): number {
+  cpuSeconds(members = this.members): number {
     let [nanoseconds, ticks] = [0, 0];
-    for (const { pid } of this.members) {
-      for (const thread of readdirSync(`/proc/${pid}/task`)) {
-        nanoseconds += Number.parseInt(
-          readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'),
-          10,
-        );
-      }
+    for (const { pid } of members) {
+      nanoseconds += sumOverThreads(pid, 'schedstat', /^(\d+)/);
       const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
       const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
       ticks += Number(fields[11]) + Number(fields[12]);
     }
     // Only the coarse count of ticks includes threads that have ended.
     return Math.max(nanoseconds / 1e9, ticks / 100);
+  }
+
+  /** How often the members' threads have gone to sleep so far: their voluntary context switches. */
+  wakeUps(members = this.members): number {
+    const field = /^voluntary_ctxt_switches:\s+(\d+)/m;
+    return members.reduce((sum, { pid }) => sum + sumOverThreads(pid, 'status', field), 0);
   }
 
   /** Memory of all members together. The kernel cannot drop anonymous memory: no file backs it. */
@@ -213,11 +235,27 @@ export class Target {
   }
 
   async close(): Promise<void> {
-    this.#client?.close();
+    await this.podTraffic[Symbol.asyncDispose]();
+    for (const client of [this.#client, ...this.#mutualClients]) client?.close();
     await Promise.all(this.members.map((member) => member.kill('SIGKILL')));
     process.off('exit', this.#removeFolder);
     this.#removeFolder();
     for (const group of [this.#group, ...this.#limited]) await group?.remove();
+  }
+
+  async #startPodTraffic(metricsPorts: readonly number[]): Promise<void> {
+    const { urls, ...files } = this.mutualTls;
+    const members = this.members.map(({ name, peerUrl }, at) => ({
+      name,
+      peerUrl,
+      clientUrl: urls[at] as string,
+    }));
+    const clusterId = (await statusOf(this.#member(0))).header?.clusterId;
+    const isOurs = this.contender.launcher !== undefined;
+    await this.podTraffic.start(
+      metricsPorts,
+      isOurs ? { ...files, clusterId, members } : undefined,
+    );
   }
 
   #member(index: number): MemberProcess {
@@ -231,6 +269,12 @@ export class Target {
   readonly #removeFolder = (): void => {
     rmSync(this.folder, { recursive: true, force: true, maxRetries: 3 });
   };
+}
+
+function sumOverThreads(pid: number | undefined, file: string, field: RegExp): number {
+  const read = (thread: string) => readFileSync(`/proc/${pid}/task/${thread}/${file}`, 'utf8');
+  const values = readdirSync(`/proc/${pid}/task`).map((thread) => field.exec(read(thread))?.[1]);
+  return values.reduce((sum, value) => sum + Number(value), 0);
 }
 
 async function statusOf(member: MemberProcess): Promise<StatusResponse> {

@@ -1,9 +1,11 @@
 /**
  * `make budget`: counts the work of one idle second and of one write that shares no batch, on the
- * leader and a follower of three members. It needs strace. LAUNCHER names another build.
+ * leader and a follower of three members. They run as the operator's pods do: with mutual TLS, probes
+ * and the operator's stream. It needs strace. LAUNCHER names another build.
  *
  * The least possible work is reasoned, not measured: it allows one read or write for each message,
- * and a thread for the sync. Copies are those in JavaScript. A cell reads "leader / follower".
+ * and a thread for the sync. Copies are those in JavaScript, and a probe comes on top.
+ * A cell reads "leader / follower".
  *
  *                                a write    an idle second
  *   turns of the event loop      3 / 3      20 / 10
@@ -19,19 +21,24 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { etcdTs } from '../../support/processes/launcher.ts';
 import type { MemberProcess } from '../../support/processes/member-process.ts';
-import { ProcessCluster } from '../../support/processes/process-cluster.ts';
 import { until } from '../../support/until.ts';
+import { putSteadily, steadyValue } from '../load/steady-puts.ts';
+import { formatTable } from '../report.ts';
+import { Target } from '../target.ts';
 import type { Totals } from './probe.ts';
 
 const seconds = 10;
-const writesPerSecond = 20;
-const value = 'v'.repeat(2_000);
+const writesPerSecond = [20, 1];
 
 type Counts = Record<string, number>;
 
-const probe = `NODE_OPTIONS=--import=${import.meta.resolve('./probe.ts')}`;
-const cluster = await ProcessCluster.start({ size: 3, kind: 'etcd-ts', runBy: ['env', probe] });
+const variables = () => [`NODE_OPTIONS=--import=${import.meta.resolve('./probe.ts')}`];
+const cluster = await Target.start(
+  { name: 'etcd-ts', launcher: etcdTs },
+  { members: 3, quotaGib: 2, isPod: true, variables },
+);
 try {
   await printBudget();
 } finally {
@@ -39,47 +46,59 @@ try {
 }
 
 async function printBudget(): Promise<void> {
-  const leader = await cluster.leader();
+  const endpoint = await cluster.leader();
+  const leader = cluster.members.find((member) => member.endpoint === endpoint) as MemberProcess;
   const follower = cluster.members.find((member) => member !== leader) as MemberProcess;
-  const put = (i: number) => cluster.client(leader).put(`key-${i % 500}`, value);
+  const client = cluster.mutualClient(endpoint);
   const countBoth = () => Promise.all([countPerSecond(leader), countPerSecond(follower)]);
-  const write = async (): Promise<void> => {
-    const startMs = performance.now();
-    for (let i = 0; i < (seconds + 2) * writesPerSecond; i += 1) {
-      await sleep(Math.max(0, startMs + (i * 1_000) / writesPerSecond - performance.now()));
-      await put(i);
-    }
-  };
   // The first scrape starts the process's own metrics.
-  for (const { clientUrl } of cluster.members) await (await fetch(`${clientUrl}/metrics`)).text();
-  for (let i = 0; i < 1_000; i += 1) await put(i);
-  const [busy] = await Promise.all([sleep(1_000).then(countBoth), write()]);
+  for (const member of cluster.members)
+    await (await fetch(`http://${member.endpoint}/metrics`)).text();
+  await putSteadily(client, 1_000, 1);
+  const loads: { readonly rate: number; readonly counts: readonly Counts[] }[] = [];
+  for (const rate of writesPerSecond) {
+    const writing = putSteadily(client, rate, 2 * seconds + 2);
+    loads.push({ rate, counts: (await Promise.all([sleep(1_000).then(countBoth), writing]))[0] });
+  }
   // The last checkpoint and the collections that follow a load are not part of an idle second.
-  await sleep(45_000);
+  await sleep(30_000);
   const idle = await countBoth();
+  cluster.podTraffic.assertProbesPassed();
   const rows = Object.keys(idle[0]).map((name) => {
-    const atRest = (role: 0 | 1) => idle[role][name] as number;
-    const perWrite = (role: 0 | 1) => (Number(busy[role][name]) - atRest(role)) / writesPerSecond;
-    const cells = [perWrite(0), perWrite(1), atRest(0), atRest(1)];
-    return `| ${name} | ${cells.map((cell) => cell.toFixed(1)).join(' | ')} |`;
+    const atRest = idle.map((counts) => counts[name] as number);
+    const perWrite = loads.map(({ rate, counts }) =>
+      counts.map((busy, role) => (Number(busy[name]) - Number(atRest[role])) / rate),
+    );
+    return [
+      name,
+      ...[...perWrite, atRest].map((both) => both.map((n) => n.toFixed(1)).join(' / ')),
+    ];
   });
-  console.log('| | a write: leader | follower | an idle second: leader | follower |');
-  console.log(['| - | - | - | - | - |', ...rows].join('\n'));
+  const head = writesPerSecond.map((rate) => `a write, at ${rate} a second`);
+  console.log(formatTable(['leader / follower', ...head, 'an idle second'], rows));
 }
 
+/** Wake-ups come first, because strace puts a thread to sleep at each system call. */
 async function countPerSecond(member: MemberProcess): Promise<Counts> {
+  const [wakeUpsBefore, cpuBefore] = [cluster.wakeUps([member]), cluster.cpuSeconds([member])];
+  await sleep(seconds * 1_000);
+  const untraced = {
+    'wake-ups': cluster.wakeUps([member]) - wakeUpsBefore,
+    'CPU ms': (cluster.cpuSeconds([member]) - cpuBefore) * 1_000,
+  };
   const before = await totalsOf(member);
   const calls = await systemCalls(member);
   const after = await totalsOf(member);
   const count = (pattern: string) => calls.filter((call) => call.match(pattern)).length;
   const peerPorts = cluster.members.map(({ config }) => config.peerPort).join('|');
   const totals: Counts = {
+    ...untraced,
     'turns of the event loop': after.turns - before.turns,
     'system calls': calls.length,
     'files opened': count(' openat\\('),
     'writes to peers': count(` writev?\\(\\d+<TCP.*:(${peerPorts})\\b`),
     'hand-overs between threads': count(' futex\\(.*FUTEX_WAIT| write\\(.*eventfd'),
-    'copies of the value': (after.copiedBytes - before.copiedBytes) / value.length,
+    'copies of the value': (after.copiedBytes - before.copiedBytes) / steadyValue.length,
     'KiB of objects': (after.allocatedBytes - before.allocatedBytes) / 1024,
   };
   return Object.fromEntries(Object.entries(totals).map(([name, sum]) => [name, sum / seconds]));

@@ -11,8 +11,9 @@ import { MemberProcess, type ServerKind } from '../../support/processes/member-p
 import { peerProgram } from '../../support/processes/peers.ts';
 import { type ClusterTls, etcdctlTls, tlsFlags } from '../../support/processes/process-cluster.ts';
 import { until } from '../../support/until.ts';
+import { serverVariables } from '../pod/member-pod.ts';
+import type { OperatorAccess } from '../pod/operator.ts';
 import { Firewall } from './firewall.ts';
-import { serverVariables } from './member-pod.ts';
 
 /** Members are named by their role before the fault. The witness is a follower that always runs. */
 const roles = ['leader', 'follower', 'witness'] as const;
@@ -28,7 +29,7 @@ export type Node = {
 };
 
 export const login = { username: 'app', password: 'secret' };
-export const rootUser = { name: 'root', password: 'root-secret' };
+const rootUser = { name: 'root', password: 'root-secret' };
 
 export class RideCluster implements AsyncDisposable {
   readonly ca: CertificateAuthority;
@@ -76,6 +77,16 @@ export class RideCluster implements AsyncDisposable {
     const node = this.nodes.find((one) => one.role === role);
     if (node === undefined) throw new Error(`the cluster has no ${role} yet`);
     return node;
+  }
+
+  async operatorAccess(): Promise<OperatorAccess> {
+    return {
+      ...this.ca.issue('operator', '', []),
+      ca: this.ca.file,
+      user: rootUser,
+      clusterId: (await this.node('witness').client.status()).header?.clusterId,
+      members: this.nodes.map(({ member }) => member),
+    };
   }
 
   /** Moves the leadership to this member, unless it leads already. */

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { readinessProbe } from './member-pod.ts';
+import { probeResults } from '../pod/kubelet.ts';
+import { readinessProbe } from '../pod/member-pod.ts';
 
 type Ports = { readonly client: number; readonly metrics: number };
 
@@ -56,26 +56,13 @@ export class Service implements Disposable {
   }
 
   async #probe(member: Ports): Promise<void> {
-    const {
-      httpGet,
-      periodSeconds = 10,
-      timeoutSeconds = 1,
-      failureThreshold = 3,
-    } = readinessProbe;
+    const { failureThreshold = 3 } = readinessProbe;
     let failures = 0;
-    while (this.#members.has(member)) {
-      const period = sleep(1_000 * periodSeconds);
-      const passes = await fetch(`http://127.0.0.1:${member.metrics}${httpGet?.path}`, {
-        headers: { connection: 'close' },
-        signal: AbortSignal.timeout(1_000 * timeoutSeconds),
-      }).then(
-        ({ ok }) => ok,
-        () => false,
-      );
+    for await (const passes of probeResults(readinessProbe, member.metrics)) {
+      if (!this.#members.has(member)) return;
       failures = passes ? 0 : failures + 1;
-      if (passes && this.#members.has(member)) this.#ready.add(member);
+      if (passes) this.#ready.add(member);
       if (failures >= failureThreshold) this.#ready.delete(member);
-      await period;
     }
   }
 

@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServerKind } from '../../support/processes/member-process.ts';
 import { until } from '../../support/until.ts';
+import { startOperator } from '../pod/operator.ts';
 import { type Application, hasStarted, nameOf, startApplications } from './applications.ts';
 import type { RideCase } from './cases.ts';
 import { RideCluster } from './cluster.ts';
 import { deadLeaseMsMax } from './expectations.ts';
 import type { Scene } from './faults.ts';
 import { Firewall } from './firewall.ts';
-import { startOperator } from './operator.ts';
 import { type Observations, type Outcome, outcomeOf } from './outcome.ts';
 import { Service } from './service.ts';
 import { Witness } from './witness.ts';
@@ -41,7 +41,9 @@ export async function runTrial(
   const witness = new Witness(cluster);
   await witness.takeStandbysLocks();
   running.use(witness.beat());
-  if (rideCase.hasOperator && kind === 'etcd-ts') await startOperator(cluster, running);
+  if (rideCase.hasOperator && kind === 'etcd-ts') {
+    await startOperator(await cluster.operatorAccess(), running);
+  }
   const applications = startApplications(cluster, service, rideCase);
   for (const { journal } of applications) {
     running.defer(() => writeFileSync(join(folder, `${journal.name}.log`), journal.toString()));

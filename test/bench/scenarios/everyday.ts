@@ -94,22 +94,6 @@ function storeSize(name: string, title: string, sizes: Span): Scenario {
   };
 }
 
-const idle: Scenario = {
-  name: 'idle',
-  title: 'Three idle members',
-  table: 'rest',
-  server: three,
-  goals: [{ figure: 'millicores', max: 1.25 }],
-  run: async (target, scale) => {
-    const share = scale.isQuick ? 0.2 : 1;
-    if (scale.pair === 0) await setTimeout(8_000 * share);
-    const [startMs, before] = [performance.now(), target.cpuSeconds()];
-    await setTimeout(1_500 * share);
-    const millicores = ((target.cpuSeconds() - before) * 1e6) / (performance.now() - startMs);
-    return { millicores, ...target.memory() };
-  },
-};
-
 export const everydayScenarios: readonly Scenario[] = [
   row('list', 'List in pages of about 10,000: keys', list, [atLeast(1.5)]),
   row('list-beside-writes', 'The same beside 500 puts a second', { ...list, putsPerSecond: 500 }, [
@@ -155,7 +139,6 @@ export const everydayScenarios: readonly Scenario[] = [
     { load: 'put', workers: 8, objects: 500, bytes: [50_000, 150_000] },
     [atLeast(1.3)],
   ),
-  idle,
   row(
     'three-put-32',
     'Three members: 32 clients put',

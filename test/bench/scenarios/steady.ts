@@ -1,8 +1,6 @@
 /** A small control plane's traffic: the rate at which most clusters spend their lives. */
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
-import { credentials } from '@grpc/grpc-js';
 import { utf8Bytes } from '../../../src/base/bytes.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import {
@@ -13,10 +11,11 @@ import {
   type TxnRequestInit,
   type WatchResponse,
 } from '../../../src/proto/generated/etcdserverpb.ts';
-import { EtcdClient } from '../../support/etcd-client.ts';
+import type { EtcdClient } from '../../support/etcd-client.ts';
 import { until } from '../../support/until.ts';
 import { txnPath, valueAt } from '../keyspace.ts';
 import { Latencies } from '../load/latencies.ts';
+import { measureUse } from '../measure.ts';
 import type { Figures, Scale, Scenario } from '../scenario.ts';
 import type { Target } from '../target.ts';
 
@@ -42,9 +41,8 @@ class SteadyLoad {
   readonly #clients: readonly EtcdClient[];
   readonly #random: Random;
 
-  constructor({ mutualTls: { urls, ca, cert, key } }: Target, seed: number) {
-    const tls = credentials.createSsl(readFileSync(ca), readFileSync(key), readFileSync(cert));
-    this.#clients = urls.map((url) => new EtcdClient(new URL(url).host, undefined, tls));
+  constructor(target: Target, seed: number) {
+    this.#clients = target.members.map(({ endpoint }) => target.mutualClient(endpoint));
     this.#random = seededRandom(seed);
   }
 
@@ -83,7 +81,6 @@ class SteadyLoad {
         call % 2 === 0 ? this.#update(call, key, dueMs) : this.#client(call).range({ key });
       sent.catch((error: unknown) => this.failures.push(String(error)));
     }
-    for (const client of this.#clients) client.close();
   }
 
   async #update(call: number, key: Uint8Array, dueMs: number): Promise<void> {
@@ -122,14 +119,12 @@ async function run(target: Target, scale: Scale): Promise<Figures> {
   const load = running.get(target) as SteadyLoad;
   const latencies = new Latencies();
   load.latencies = latencies;
-  const [startMs, cpuBefore] = [performance.now(), target.cpuSeconds()];
-  await setTimeout(loads * scale.seconds * 1_000);
-  const millicores = ((target.cpuSeconds() - cpuBefore) * 1e6) / (performance.now() - startMs);
+  const use = await measureUse(target, () => setTimeout(loads * scale.seconds * 1_000));
   const [p50Ms, p99Ms] = [latencies.percentile(0.5), latencies.percentile(0.99)];
   const { updates } = load;
   assert.deepEqual(load.failures, []);
   await until('the watches have every update', () => load.events >= updates, { limitMs: 15_000 });
-  return { millicores, p50Ms, p99Ms, ...target.memory() };
+  return { ...use, p50Ms, p99Ms };
 }
 
 export const steadyScenario: Scenario = {

@@ -5,21 +5,26 @@ import { FailoverStreams } from '../../../src/operator/member-client/failover-st
 import { TlsContexts } from '../../../src/operator/member-client/member-channel.ts';
 import { MemberClient } from '../../../src/operator/member-client/member-client.ts';
 import { UserTokens } from '../../../src/operator/member-client/user-tokens.ts';
+import type { CertificateFiles } from '../../support/network/certificates.ts';
 import { until } from '../../support/until.ts';
-import { type RideCluster, rootUser } from './cluster.ts';
+
+/** The members, and the operator's files and login for them. */
+export type OperatorAccess = CertificateFiles & {
+  readonly ca: string;
+  readonly user?: { readonly name: string; readonly password: string };
+  readonly clusterId: bigint | undefined;
+  readonly members: readonly Readonly<Record<'name' | 'peerUrl' | 'clientUrl', string>>[];
+};
 
 /** Resolves once every member has reported. The streams stay open until `running` is disposed. */
 export async function startOperator(
-  cluster: RideCluster,
+  { ca, cert, key, user, clusterId, members }: OperatorAccess,
   running: AsyncDisposableStack,
 ): Promise<void> {
   const read = (path: string): string => readFileSync(path, 'utf8');
-  const { cert, key } = cluster.ca.issue('operator', '', []);
-  const tls = { caBundle: read(cluster.ca.file), certificate: read(cert), key: read(key) };
-  const credentials = { tls: { ...tls, serverName: 'localhost' }, user: rootUser };
-  const clusterId = (await cluster.node('witness').client.status()).header?.clusterId;
+  const tls = { caBundle: read(ca), certificate: read(cert), key: read(key) };
+  const credentials = { tls: { ...tls, serverName: 'localhost' }, ...(user && { user }) };
   const [tokens, contexts] = [new UserTokens(), new TlsContexts()];
-  const members = cluster.nodes.map(({ member }) => member);
   const streams = new FailoverStreams(
     systemClock,
     ({ memberName, endpoint }) => {
