@@ -27,6 +27,7 @@ import {
   type Status,
   statusOf,
 } from '../../transport/status.ts';
+import type { DirectRoutes } from './direct-route.ts';
 import { GatewayCall } from './gateway-call.ts';
 import { type Exchange, type GatewayResponse, httpExchange } from './gateway-exchange.ts';
 import { GatewayStream, REFUSAL_DELAY_MS, streamHeaders } from './gateway-stream.ts';
@@ -61,7 +62,7 @@ const notFound: Status = { code: Code.notFound, message: 'Not Found' };
 const wrongMethod: Status = { code: Code.unimplemented, message: 'Method Not Allowed' };
 
 /** Serves every route in proto/ by POST with a JSON body, and as a WebSocket. */
-export function registerGateway(app: FastifyInstance, options: GatewayOptions): void {
+export function registerGateway(app: FastifyInstance, direct: DirectRoutes, options: GatewayOptions): void {
   const routes = new Map<string, (exchange: Exchange) => Promise<void>>();
   for (const method of services.flatMap((service) => service.methods)) {
     const rpc = options.rpcs.get(method.path);
@@ -76,6 +77,10 @@ export function registerGateway(app: FastifyInstance, options: GatewayOptions): 
       });
     for (const route of method.routes) {
       routes.set(route, answer);
+      direct.set(route, {
+        method: 'POST',
+        answer: (request, response, usual) => void answer(httpExchange(request, response, usual)),
+      });
       app.post(route, (_request, reply) => answer(takenFromFramework(reply)));
     }
   }

@@ -13,6 +13,7 @@ import { RefusalLog } from '../../transport/tls/refusal-log.ts';
 import { cleanTarget, redirectPage } from './clean-path.ts';
 import { crossOriginHeaders, isForeignOrigin, unknownHostMessage } from './cross-origin.ts';
 import { registerDebugVars } from './debug-vars.ts';
+import type { DirectRoutes } from './direct-route.ts';
 import { registerGateway } from './gateway.ts';
 import { type HealthOptions, registerHealth } from './health.ts';
 import type { HttpServerOptions, MetricsSource } from './http-options.ts';
@@ -20,7 +21,7 @@ import { reportNodeEndings } from './node-endings.ts';
 import type { OpenCalls } from './open-calls.ts';
 import { registerPage } from './page.ts';
 import { registerProfiles } from './profiles.ts';
-import { methodNotAllowed, notFound, send } from './text-response.ts';
+import { methodNotAllowed, notFound, send, type TextResponse } from './text-response.ts';
 import { registerTopData } from './top-data.ts';
 import { registerVersion } from './version.ts';
 import { GatewayRequest, isWebSocketUpgrade } from './web-sockets.ts';
@@ -48,6 +49,7 @@ export async function createHttpApp(
   isNamed: (socket: Duplex) => boolean,
 ): Promise<HttpApp> {
   let server: Server | undefined;
+  const direct: DirectRoutes = new Map();
   const upgrades =
     options.client?.servesGateway === true ? { IncomingMessage: GatewayRequest } : {};
   const app = Fastify({
@@ -64,7 +66,12 @@ export async function createHttpApp(
         // The client's next request then takes a new connection, which leads to another member.
         const { health } = options;
         if (health.isLeaving() || health.isDraining()) response.shouldKeepAlive = false;
-        handler(request, response);
+        const { url = '', method, headers } = request;
+        const route = direct.get(url);
+        const isDirect = route !== undefined && route.method === method;
+        if (!isDirect || refusalOf(options, isNamed, request, url)) return handler(request, response);
+        const usual = crossOriginHeaders(options.browsers.allowedOrigins, headers.origin);
+        route.answer(request, response, usual);
       });
       return server;
     },
@@ -78,7 +85,7 @@ export async function createHttpApp(
     else redirect(request, reply, location);
   });
   await yieldToLoop();
-  registerRoutes(app, options, calls);
+  registerRoutes(app, direct, options, calls);
   await yieldToLoop();
   await app.ready();
   await yieldToLoop();
@@ -89,7 +96,7 @@ export async function createHttpApp(
   return { app, server };
 }
 
-function registerRoutes(app: FastifyInstance, options: HttpServerOptions, calls: OpenCalls): void {
+function registerRoutes(app: FastifyInstance, direct: DirectRoutes, options: HttpServerOptions, calls: OpenCalls): void {
   // Handlers read bodies themselves: the gateway streams them and, like etcd's, ignores their
   // content type.
   app.removeAllContentTypeParsers();
@@ -126,7 +133,7 @@ function registerRoutes(app: FastifyInstance, options: HttpServerOptions, calls:
   registerOpenApi(app);
   registerPage(app, client.page, health);
   registerTopData(app, client.rpcs, options.clock);
-  registerGateway(app, { ...client, calls, clock, log });
+  registerGateway(app, direct, { ...client, calls, clock, log });
 }
 
 /** The paths whose handler serves a whole subtree. */
@@ -156,16 +163,36 @@ function isSecured(socket: Duplex): boolean {
 const certificateIsIgnored =
   'CommonName of client sending a request against gateway will be ignored and not used as expected';
 
-function hostRefusal(
+/** The status of an answer to a host that is not on the list. */
+const misdirected = 421;
+
+/** Applies the host, certificate and CORS rules. `route` is the path of the matched route. */
+function refusalOf(
   { browsers, client }: HttpServerOptions,
-  { socket, headers }: IncomingMessage,
-): string | undefined {
+  isNamed: (socket: Duplex) => boolean,
+  request: IncomingMessage,
+  route: string | undefined,
+): TextResponse | undefined {
+  const { socket, headers } = request;
   // Probes and Prometheus reach a metrics port by IP address, which is not on any host list.
-  const isOpen = isSecured(socket) || client === undefined;
-  return isOpen ? undefined : unknownHostMessage(browsers.allowedHosts, headers);
+  const isOpen = client === undefined || isSecured(socket);
+  const unknownHost = isOpen ? undefined : unknownHostMessage(browsers.allowedHosts, headers);
+  if (unknownHost !== undefined) {
+    return { status: misdirected, body: `${unknownHost}\n`, nosniff: true };
+  }
+  const isUser = isNamed(socket) && client?.isAuthEnabled() === true;
+  // The matched route is checked because a path can be spelled in many ways.
+  if (isUser && route?.startsWith('/v3/') === true) {
+    return { status: 400, body: `${certificateIsIgnored}\n`, nosniff: true };
+  }
+  if (isWebSocketUpgrade(request) && isForeignOrigin(browsers.allowedOrigins, headers)) {
+    const body = `the origin ${JSON.stringify(headers.origin)} is not allowed by --cors\n`;
+    return { status: 403, body, nosniff: true };
+  }
+  return undefined;
 }
 
-/** Applies the host, certificate and CORS rules. Returns false if it has already responded. */
+/** Returns false if it has already responded. */
 function admit(
   options: HttpServerOptions,
   isNamed: (socket: Duplex) => boolean,
@@ -173,28 +200,17 @@ function admit(
   request: FastifyRequest,
   reply: FastifyReply,
 ): boolean {
-  const { browsers: rules } = options;
-  const { headers } = request.raw;
-  const refusal = hostRefusal(options, request.raw);
-  if (refusal !== undefined) {
-    const { host = '' } = headers;
+  const { host = '', origin } = request.raw.headers;
+  const refusal = refusalOf(options, isNamed, request.raw, request.routeOptions.url);
+  if (refusal?.status === misdirected) {
     const message = 'rejecting HTTP request to prevent DNS rebinding attacks';
     refusals.tell(message, host, 'the host is not in --host-whitelist', { host });
-    send(reply, { status: 421, body: `${refusal}\n`, nosniff: true });
+  }
+  if (refusal !== undefined) {
+    send(reply, refusal);
     return false;
   }
-  const isUser = isNamed(request.raw.socket) && options.client?.isAuthEnabled() === true;
-  // The matched route is checked because a path can be spelled in many ways.
-  if (isUser && request.routeOptions.url?.startsWith('/v3/') === true) {
-    send(reply, { status: 400, body: `${certificateIsIgnored}\n`, nosniff: true });
-    return false;
-  }
-  if (isWebSocketUpgrade(request.raw) && isForeignOrigin(rules.allowedOrigins, headers)) {
-    const body = `the origin ${JSON.stringify(headers.origin)} is not allowed by --cors\n`;
-    send(reply, { status: 403, body, nosniff: true });
-    return false;
-  }
-  reply.headers(crossOriginHeaders(rules.allowedOrigins, headers.origin));
+  reply.headers(crossOriginHeaders(options.browsers.allowedOrigins, origin));
   if (request.method !== 'OPTIONS') return true;
   reply.code(200).send();
   return false;
