@@ -35,6 +35,22 @@ export function yieldToLoop(): Promise<void> {
   });
 }
 
+let turnEnd: Promise<void> | undefined;
+
+/**
+ * Resolves after this turn's socket reads, for all callers at once. Whatever has arrived by the
+ * first of two waits in a row has been read after the second.
+ */
+export function sharedEndOfTurn(): Promise<void> {
+  turnEnd ??= new Promise((resolve) => {
+    setImmediate(() => {
+      turnEnd = undefined;
+      resolve();
+    });
+  });
+  return turnEnd;
+}
+
 /** The event loop as an argument, so that a simulation can decide when deferred work runs. */
 export type Turns = {
   readonly atEndOfTurn: typeof atEndOfTurn;

@@ -15,6 +15,8 @@ export type Exchange = {
   readonly body: Readable;
   /** False if the client waits for the answer without ending the body. */
   readonly doesBodyEnd: boolean;
+  /** Returns undefined and takes nothing if the body is still arriving, or is longer. */
+  takeWholeBody(bytesMax: number): Uint8Array | undefined;
   /** Emits `close` when the client has left. Call `takeOver` before writing to it. */
   readonly response: GatewayResponse;
   takeOver(): GatewayResponse;
@@ -32,6 +34,11 @@ export function httpExchange(
     request,
     body: request,
     doesBodyEnd: true,
+    takeWholeBody: (bytesMax) => {
+      const { complete, destroyed, readableLength } = request;
+      if (!complete || destroyed || readableLength > bytesMax) return undefined;
+      return readableLength === 0 ? undefined : (request.read(readableLength) as Buffer);
+    },
     response,
     takeOver: () => {
       for (const [name, value] of Object.entries(usual)) {

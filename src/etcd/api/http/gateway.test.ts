@@ -324,3 +324,44 @@ test('each message of a stream is one HTTP chunk, whatever its size', async () =
     assert.equal(String(await response('1.0')).split('\r\n\r\n')[1], lines.join(''));
   });
 });
+
+test('the rules of access and the answer are the same with and without the framework', async () => {
+  const rpcs = [put(() => encodePutResponse({ header: { revision: 2 } }))];
+  const allowedOrigins = ['http://a.example'];
+  for (const [rules, status, origin] of [
+    [{}, 200, '*'],
+    [{ allowedOrigins }, 200, 'http://a.example'],
+    [{ allowedOrigins: ['http://b.example'] }, 200, undefined],
+    [{ allowedHosts: ['etcd.example'] }, 421, undefined],
+  ] as const) {
+    await withServer({ rpcs, ...rules }, async ({ url }) => {
+      const init = { ...post('{}'), headers: { origin: 'http://a.example' } };
+      const direct = await ask(`${url}/v3/kv/put`, init);
+      assert.deepEqual(
+        [direct.status, direct.headers['access-control-allow-origin']],
+        [status, origin],
+      );
+      assert.deepEqual(await ask(`${url}/v3/kv/put?routed`, init), direct);
+    });
+  }
+});
+
+test('a body is read whole, in chunks of one packet and after a pause', async () => {
+  const keys: string[] = [];
+  const rpc = put((request) => {
+    keys.push(Buffer.from(decodePutRequest(request).key).toString());
+    return encodePutResponse({});
+  });
+  const head = 'POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n';
+  const [first, rest] = [`${head}a\r\n{"key":"Zm\r\n`, '4\r\n9v"}\r\n0\r\n\r\n'];
+  await withServer({ rpcs: [rpc] }, async ({ port }) => {
+    const socket = connect(port, '127.0.0.1');
+    // The first request is answered while the second is incomplete.
+    for (const bytes of [first + rest + first, rest]) {
+      socket.write(bytes);
+      assert.match(String(await once(socket, 'data')), /^HTTP\/1.1 200 /);
+    }
+    socket.destroy();
+  });
+  assert.deepEqual(keys, ['foo', 'foo']);
+});

@@ -3,7 +3,7 @@ import type { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply } from 'fastify';
 import { sizeOf } from '../../../base/bytes.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { whenAllIsRead, yieldToLoop } from '../../../base/end-of-turn.ts';
+import { sharedEndOfTurn } from '../../../base/end-of-turn.ts';
 import type { Log } from '../../../base/log.ts';
 import type { MethodDescriptor } from '../../../proto/descriptor.ts';
 import { Code, isRefusal } from '../../../proto/errors.ts';
@@ -34,6 +34,7 @@ import { GatewayStream, REFUSAL_DELAY_MS, streamHeaders } from './gateway-stream
 import { httpStatusOf, statusJson } from './http-status.ts';
 import { jsonChunks } from './json-chunks.ts';
 import { JsonReader } from './json-reader.ts';
+import { firstValue } from './json-stream.ts';
 import { JsonWriter } from './json-writer.ts';
 import type { OpenCalls } from './open-calls.ts';
 import { messageFromJson, messageToJson, parseJson } from './protojson.ts';
@@ -62,7 +63,11 @@ const notFound: Status = { code: Code.notFound, message: 'Not Found' };
 const wrongMethod: Status = { code: Code.unimplemented, message: 'Method Not Allowed' };
 
 /** Serves every route in proto/ by POST with a JSON body, and as a WebSocket. */
-export function registerGateway(app: FastifyInstance, direct: DirectRoutes, options: GatewayOptions): void {
+export function registerGateway(
+  app: FastifyInstance,
+  direct: DirectRoutes,
+  options: GatewayOptions,
+): void {
   const routes = new Map<string, (exchange: Exchange) => Promise<void>>();
   for (const method of services.flatMap((service) => service.methods)) {
     const rpc = options.rpcs.get(method.path);
@@ -121,7 +126,12 @@ async function answerUnary(
     call = new GatewayCall(exchange, options.clock);
     options.calls.enter(call, 'unary');
     const message = await readOne(options, method, exchange, call);
-    if (writePaths.has(method.path)) await assertConnected(exchange);
+    if (writePaths.has(method.path)) {
+      // After a pause of the member, the end of a connection may wait right behind its request.
+      // Node reads it only in the next turn, by which the write would have been proposed.
+      await sharedEndOfTurn();
+      if (!exchange.request.socket.readable) throw callCanceled;
+    }
     call.assertWanted();
     const parts = await call.untilAborted(callInParts(rpc, message, call));
     const bytes = sizeOf(parts);
@@ -129,8 +139,7 @@ async function answerUnary(
       const json = messageToJson(method.response, method.decodeResponse(joinParts(parts)));
       exchange.send(200, json, { 'grpc-metadata-content-type': 'application/grpc' });
     };
-    // A turn's answers leave together, after its reads, which wakes their clients less often.
-    if (bytes <= limits.jsonUnqueuedBytes) return await yieldToLoop().then(send);
+    if (bytes <= limits.jsonUnqueuedBytes) return send();
     const writer = writerFor(options, method, call, exchange.response);
     if (bytes <= limits.jsonAnswerBytesAtOnce) return await writer.whole(bytes, send);
     response = exchange.takeOver();
@@ -148,15 +157,6 @@ async function answerUnary(
   } finally {
     call?.close();
   }
-}
-
-/**
- * After a pause of the member, the end of a connection may wait right behind its request. Node
- * reads it only in the next turn, by which the write would have been proposed.
- */
-async function assertConnected({ request: { socket } }: Exchange): Promise<void> {
-  await new Promise<void>(whenAllIsRead);
-  if (!socket.readable) throw callCanceled;
 }
 
 function writerFor(
@@ -250,8 +250,28 @@ function pumpRequests(
   stream.onPause = (isPaused) => reader.setPaused(isPaused);
 }
 
-/** Reads a single request: the first JSON value of the body, or the empty message. */
-function readOne(
+/**
+ * Reads a single request: the first JSON value of the body, or the empty message. It resolves after
+ * the turn's socket reads. By then most bodies are whole and need no stream, and the turn's calls
+ * run and are answered together, which wakes their clients less often.
+ */
+async function readOne(
+  options: GatewayOptions,
+  method: MethodDescriptor,
+  exchange: Exchange,
+  call: Call,
+): Promise<Uint8Array> {
+  await sharedEndOfTurn();
+  const body = exchange.takeWholeBody(limits.jsonUnqueuedBytes);
+  if (body !== undefined) {
+    return encodeRequest(options, method, firstValue(body, options.receiveBytesMax * jsonGrowth));
+  }
+  const message = await readArriving(options, method, exchange, call);
+  await sharedEndOfTurn();
+  return message;
+}
+
+function readArriving(
   options: GatewayOptions,
   method: MethodDescriptor,
   { body, doesBodyEnd }: Exchange,
@@ -266,7 +286,7 @@ function readOne(
         if (!doesBodyEnd) resolve(first);
         return false;
       },
-      onEnd: () => resolve(first ?? encodeRequest(options, method, '{}')),
+      onEnd: () => resolve(first ?? encodeRequest(options, method)),
       onError: reject,
     });
     const closed = (): void => {
@@ -282,11 +302,7 @@ function readerParts(options: GatewayOptions, body: Readable, call: Call) {
   return { body, sharing, bytesMax: receiveBytesMax * jsonGrowth, client: () => clientOf(call) };
 }
 
-function encodeRequest(
-  options: GatewayOptions,
-  method: MethodDescriptor,
-  text: string,
-): Uint8Array {
+function encodeRequest(options: GatewayOptions, method: MethodDescriptor, text = '{}'): Uint8Array {
   const message = method.encodeRequest(messageFromJson(method.request, parseJson(text)));
   if (message.length > options.receiveBytesMax) {
     throw messageTooLarge(message.length, options.receiveBytesMax);

@@ -69,7 +69,8 @@ export async function createHttpApp(
         const { url = '', method, headers } = request;
         const route = direct.get(url);
         const isDirect = route !== undefined && route.method === method;
-        if (!isDirect || refusalOf(options, isNamed, request, url)) return handler(request, response);
+        if (!isDirect || refusalOf(options, isNamed, request, url))
+          return handler(request, response);
         const usual = crossOriginHeaders(options.browsers.allowedOrigins, headers.origin);
         route.answer(request, response, usual);
       });
@@ -96,7 +97,12 @@ export async function createHttpApp(
   return { app, server };
 }
 
-function registerRoutes(app: FastifyInstance, direct: DirectRoutes, options: HttpServerOptions, calls: OpenCalls): void {
+function registerRoutes(
+  app: FastifyInstance,
+  direct: DirectRoutes,
+  options: HttpServerOptions,
+  calls: OpenCalls,
+): void {
   // Handlers read bodies themselves: the gateway streams them and, like etcd's, ignores their
   // content type.
   app.removeAllContentTypeParsers();

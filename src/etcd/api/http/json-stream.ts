@@ -3,6 +3,17 @@ import { latin1Text } from '../../../base/bytes.ts';
 import { Code, StatusError } from '../../../proto/errors.ts';
 import { messageTooLarge } from '../../transport/status.ts';
 
+/** The characters that end a run of plain text in a string. */
+const stringStops = /["\\]/g;
+
+/** Returns the first value of a whole body, or undefined if it has none. */
+export function firstValue(body: Uint8Array, bytesMax: number): string | undefined {
+  const splitter = new JsonSplitter(bytesMax);
+  for (const value of splitter.push(body)) return value;
+  for (const value of splitter.finish()) return value;
+  return undefined;
+}
+
 /**
  * Splits a request body into JSON values as they arrive, because a watch may send several requests,
  * with or without whitespace between them. Only objects are accepted; their content is not
@@ -55,6 +66,12 @@ export class JsonSplitter {
   *#take(text: string): Iterable<string> {
     let from = 0;
     for (let at = 0; at < text.length; ) {
+      if (this.#inString && !this.#escaped) {
+        // Most of a request is base64.
+        stringStops.lastIndex = at;
+        if (!stringStops.test(text)) break;
+        at = stringStops.lastIndex - 1;
+      }
       const isComplete = this.#step(text.charCodeAt(at++));
       if (!isComplete) continue;
       this.#begun.push(text.slice(from, at));

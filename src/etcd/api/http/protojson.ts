@@ -157,7 +157,7 @@ function readBytes(field: FieldDescriptor, json: unknown): Uint8Array {
   // Padding is optional but must be correct if present. A value must not mix the two alphabets.
   const isBase64 =
     text !== undefined &&
-    /^(?:[\w-]*|[A-Za-z\d+/]*)={0,2}$/.test(text) &&
+    /^(?:[A-Za-z\d+/]*|[\w-]*)={0,2}$/.test(text) &&
     (text.endsWith('=') ? text.length % 4 === 0 : text.length % 4 !== 1);
   if (!isBase64) throw wrongValue(field, json);
   const bytes = Buffer.from(text, 'base64');

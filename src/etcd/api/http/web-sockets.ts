@@ -134,6 +134,7 @@ function exchangeOver(client: WebSocket, request: Exchange['request']): Exchange
     request,
     body,
     doesBodyEnd: false,
+    takeWholeBody: () => undefined,
     response,
     takeOver: () => response,
     send: (_httpStatus, json) => void response.end(`${json}\n`),
