@@ -25,12 +25,27 @@ export const nearlyFullShare = 0.8;
 export const historyLimit = {
   /** With fewer enforced prefixes, there is no neighbor to protect. */
   enforcedMin: 2,
-  /** The limit starts when the store is above this share, and ends when it is below the next. */
-  startShare: 0.85,
-  endShare: 0.8,
-  /** It applies only to a prefix with this much history. */
+  /** With less history in all of them, it is not what fills the store. */
   historyShare: 0.25,
+  /** Above this share of the store, a prefix is limited if it has that much history alone. */
+  firstShare: 0.85,
+  /** Above this one, only an equal part of `spareShare` is not, and no renewal passes. */
+  lastShare: 0.97,
+  spareShare: 0.01,
+  /** A limit ends this far below its start, and stops the renewals too this far above it. */
+  marginShare: 0.05,
 } as const;
+
+/**
+ * The share of the store above which a prefix with this history is limited; Infinity if it never is.
+ * The history that it takes falls by the same factor with each percent of the store. So those that
+ * churn most are stopped first, and all of `enforced` prefixes before they can fill it together.
+ */
+export function historyLimitStart(history: number, enforced: number): number {
+  const { historyShare, firstShare, lastShare, spareShare } = historyLimit;
+  const part = Math.log(historyShare / history) / Math.log((historyShare * enforced) / spareShare);
+  return part > 1 ? Infinity : firstShare + Math.max(0, part) * (lastShare - firstShare);
+}
 
 /** A broken rule. `message` follows the path of the field, or of the list if there is no `at`. */
 export type QuotaProblem = {

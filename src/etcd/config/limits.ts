@@ -105,10 +105,8 @@ export const limits = Object.freeze({
     /** Of the backend quota: 32 KiB of 2 GiB, or the leases of several hundred nodes. */
     backendShare: 2 ** -16,
     bytesMin: 16 * 1024,
-    /** In a fuller store it takes nothing, because NOSPACE would stop the other prefixes too. */
-    storeShareMax: 0.95,
-    /** Of the backend quota: what a prefix may write to a nearly full store until it is counted. */
-    uncountedShare: 0.01,
+    /** Of the backend quota: what all prefixes may write to a nearly full store until they are counted. */
+    uncountedShare: 0.02,
   }),
   /** The threads for heavy reads. */
   threads: Object.freeze({

@@ -204,12 +204,12 @@ test('Warn refuses nothing, and an uncounted prefix only once its scan has passe
   assert.equal((await member.usageOf('b/')).isCounted, false);
 });
 
-/** The store is 86 % full. The history of `b/` is 30 % of its quota, and that of `c/` 20 %. */
+/** The store is 86 % full. The history of `b/` is 30 % of its quota, and that of `c/` 10 %. */
 async function churned(...quotas: ReturnType<typeof quota>[]): Promise<QuotaMember> {
   const member = new QuotaMember();
   await member.ask(Lease.LeaseGrant, { ID: lease, TTL: 60 });
   for (let i = 0; i <= 30; i++) member.force('b/hot', 10_000);
-  for (let i = 0; i <= 20; i++) member.force('c/warm', 10_000);
+  for (let i = 0; i <= 10; i++) member.force('c/warm', 10_000);
   member.sizeBytes = 860_000;
   await member.declare(...quotas);
   return member;
@@ -227,7 +227,7 @@ test('history from before the start stops a prefix in a nearly full store, until
   await carryOn(member);
   await member.compact(5);
   assert.match(await member.put('b/hot', 10_000), limited);
-  await member.compact(20);
+  await member.compact(25);
   assert.equal(await member.put('b/hot', 10_000), 'ok');
 });
 
@@ -260,7 +260,8 @@ test('history that grows after the count is limited at once', async () => {
   const member = await churned(quota('a/', 50_000), c);
   let taken = 0;
   while (taken < 40 && (await member.put('a/hot', 10_000)) === 'ok') taken += 1;
-  assert.equal(taken, 26);
+  // With that of `c/`, the history passes a quarter before its own reaches 18 %.
+  assert.equal(taken, 20);
 });
 
 test('the limit on history starts above 85 % of the backend quota, and ends below 80 %', async () => {
@@ -268,6 +269,7 @@ test('the limit on history starts above 85 % of the backend quota, and ends belo
   const outcomes: boolean[] = [];
   for (const percent of [81, 79, 84, 86]) {
     member.sizeBytes = percent * 10_000;
+    member.quotas.check();
     outcomes.push((await member.put('b/hot', 10_000)) === 'ok');
   }
   assert.deepEqual(outcomes, [false, true, true, false]);
@@ -286,7 +288,7 @@ test('history is not limited for a single quota, for Warn, or for what other key
   }
 });
 
-test('renewals pass at a bounded rate beside a churn of small values, until the store is at 95 %', async () => {
+test('renewals pass at a bounded rate beside a churn of small values, until the store is at 90 %', async () => {
   const member = await churned(quota('b/', mib), c);
   const taken = async (keyAt: (i: number) => string): Promise<number> => {
     await member.elapse(1_000);
@@ -298,7 +300,7 @@ test('renewals pass at a bounded rate beside a churn of small values, until the 
   assert.equal(await taken(() => 'b/one'), 3_000);
   assert.equal(await taken((i) => `b/${i}`), 12_000);
   await member.elapse(1_000);
-  member.sizeBytes = 960_000;
+  member.sizeBytes = 910_000;
   assert.match(await member.put('b/leader', 500), limited);
   assert.equal(await member.deletePrefix('b/hot'), 1);
 });

@@ -113,12 +113,11 @@ export class PrefixGuard {
    * bound, a prefix that the other members refuse would fill the rest through this one.
    */
   #takesInDoubt(put: PutRequest, bytes: number, count: PrefixCount): boolean {
-    const { quotas, backendQuotaBytes = 0 } = this.#parts;
+    const { quotas } = this.#parts;
     // Its renewal has been charged already.
     if (quotas.isHistoryLimited(count)) return true;
     const taken = this.#doubtfulBytes.get(count.scan) ?? 0;
-    const budget = limits.limitedHistory.uncountedShare * backendQuotaBytes;
-    if (taken >= budget) return this.#takesRenewal(put, bytes, count);
+    if (taken >= quotas.doubtfulBytesMax) return this.#takesRenewal(put, bytes, count);
     this.#doubtfulBytes.set(count.scan, taken + bytes);
     return true;
   }
@@ -126,14 +125,14 @@ export class PrefixGuard {
   /** Charges a small write to this second's budget. One key gets only a part of that. */
   #takesRenewal(put: PutRequest, bytes: number, count: PrefixCount): boolean {
     const { quotas, clock, backendQuotaBytes = 0 } = this.#parts;
-    const { keyBytesMax, bytesMin, backendShare, storeShareMax } = limits.limitedHistory;
+    const { keyBytesMax, bytesMin, backendShare } = limits.limitedHistory;
     const second = Math.floor(clock.monotonicMs() / 1_000);
     let window = this.#windows.get(count);
     if (window?.second !== second) {
       window = { second, bytes: 0, byKey: new Map() };
       this.#windows.set(count, window);
     }
-    if (bytes > keyBytesMax || quotas.storeShare > storeShareMax) return false;
+    if (bytes > keyBytesMax || !quotas.hasRoomForRenewals(count)) return false;
     const name = latin1Text(put.key);
     const keyBytes = bytes + (window.byKey.get(name) ?? 0);
     const budget = Math.max(bytesMin, backendShare * backendQuotaBytes);

@@ -4,6 +4,7 @@ import type { Log } from '../../../base/log.ts';
 import { Pace } from '../../../base/pace.ts';
 import {
   historyLimit,
+  historyLimitStart,
   nearlyFullShare,
   type PrefixQuota,
 } from '../../../base/reports/prefix-quotas.ts';
@@ -95,15 +96,18 @@ export class PrefixQuotas {
   }
 
   /** The share of the backend quota that is in use. */
-  get storeShare(): number {
-    return this.#parts.storeBytes() / (this.#parts.backendQuotaBytes ?? Infinity);
+  get #storeShare(): number {
+    return this.#shareOf(this.#parts.storeBytes());
   }
 
   /** False if no prefix is full, limited for its history, or in doubt. */
   get mayRefuse(): boolean {
     const { usage } = this;
     if (usage === undefined) return false;
-    if (usage.mayHaveFull || this.#isLargeHistory(usage.historyBytesMax)) return true;
+    if (usage.mayHaveFull) return true;
+    if (this.#hasLargeHistory && this.#storeShare > historyLimit.firstShare - historyLimit.marginShare) {
+      return true;
+    }
     return this.#isScanning && this.#isNearlyFull;
   }
 
@@ -113,24 +117,44 @@ export class PrefixQuotas {
   }
 
   get #isNearlyFull(): boolean {
-    return this.#enforced >= historyLimit.enforcedMin && this.storeShare > historyLimit.startShare;
+    return this.#enforced >= historyLimit.enforcedMin && this.#storeShare > historyLimit.firstShare;
   }
 
-  #isLargeHistory(bytes: number): boolean {
-    return bytes >= historyLimit.historyShare * (this.#parts.backendQuotaBytes ?? Infinity);
+  /** What a prefix may write to a nearly full store until it is counted. */
+  get doubtfulBytesMax(): number {
+    const { uncountedShare } = limits.limitedHistory;
+    return (uncountedShare * (this.#parts.backendQuotaBytes ?? 0)) / this.#enforced;
+  }
+
+  get #hasLargeHistory(): boolean {
+    const share = this.#shareOf(this.usage?.enforcedHistoryBytes ?? 0);
+    return share >= historyLimit.historyShare && this.#enforced >= historyLimit.enforcedMin;
+  }
+
+  #shareOf(bytes: number): number {
+    return bytes / (this.#parts.backendQuotaBytes ?? Infinity);
+  }
+
+  #limitStartOf({ history }: PrefixCount): number {
+    return historyLimitStart(this.#shareOf(history.bytes), this.#enforced);
+  }
+
+  /** False once the renewals of a limited prefix would bring the limit on others with far less. */
+  hasRoomForRenewals(count: PrefixCount): boolean {
+    const { marginShare, lastShare } = historyLimit;
+    return this.#storeShare <= Math.min(this.#limitStartOf(count) + marginShare, lastShare);
   }
 
   /** Whether the prefix may not add history now. It notes and logs a change. */
   isHistoryLimited(count: PrefixCount): boolean {
     const { quota, history } = count;
     const { log } = this.#parts;
-    const { enforcedMin, startShare, endShare } = historyLimit;
     const standing = this.#standingOf(quota);
+    const margin = standing.isHistoryLimited ? historyLimit.marginShare : 0;
     const isLimited =
-      this.#isLargeHistory(history.bytes) &&
+      this.#hasLargeHistory &&
       quota.mode === 'Enforce' &&
-      this.#enforced >= enforcedMin &&
-      this.storeShare > (standing.isHistoryLimited ? endShare : startShare);
+      this.#storeShare > this.#limitStartOf(count) - margin;
     if (isLimited === standing.isHistoryLimited) return isLimited;
     standing.isHistoryLimited = isLimited;
     this.#changes += 1;

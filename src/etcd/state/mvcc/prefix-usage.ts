@@ -82,9 +82,9 @@ export class PrefixCount implements VersionVisitor {
 export class PrefixUsage {
   /** In the order of the keys. */
   readonly counts: readonly PrefixCount[];
-  /** Upper bounds over all prefixes, by which most writes skip the search for theirs. */
+  /** By these two, most writes skip the search for their prefix. */
   mayHaveFull = false;
-  historyBytesMax = 0;
+  enforcedHistoryBytes = 0;
   readonly #prefixes: PrefixTable;
   readonly #isDiskBound: () => boolean;
   /**
@@ -108,16 +108,17 @@ export class PrefixUsage {
     this.renewBounds();
   }
 
-  /** Call it after a step of a scan, and now and then: changes only raise the bounds. */
+  /** Call it after a step of a scan, and now and then: changes never reset `mayHaveFull`. */
   renewBounds(): void {
     this.mayHaveFull = false;
-    this.historyBytesMax = 0;
-    for (const count of this.counts) this.#raiseBounds(count);
+    this.enforcedHistoryBytes = 0;
+    for (const count of this.counts) this.#sumUp(count, 0);
   }
 
-  #raiseBounds({ isFull, history }: PrefixCount): void {
+  /** `summedBytes` of its history are in the sum already. */
+  #sumUp({ isFull, history, quota }: PrefixCount, summedBytes: number): void {
     if (isFull) this.mayHaveFull = true;
-    if (history.bytes > this.historyBytesMax) this.historyBytesMax = history.bytes;
+    if (quota.mode === 'Enforce') this.enforcedHistoryBytes += history.bytes - summedBytes;
   }
 
   /** The count of the prefix that `key` begins with. */
@@ -135,9 +136,10 @@ export class PrefixUsage {
     if (!count.scan.isComplete && !isBefore(key, count.scan.key)) return;
     // A large deletion would hold up the log while it reads each of its values from the disk.
     const isSlow = change.type === 1 && sub >= limits.slowGetKeysMax && this.#isDiskBound();
+    const summedBytes = count.history.bytes;
     if (isSlow) count.restartScan();
     else count.count(change, bytes, previous ? this.#bytesOf(txn, previous, main) : 0, lease);
-    this.#raiseBounds(count);
+    this.#sumUp(count, summedBytes);
   }
 
   #bytesOf(txn: ReadTxn, { main, sub }: Revision, now: number): number {
@@ -151,5 +153,6 @@ export class PrefixUsage {
   /** Call it when the versions are gone: their space is not free before that. */
   compacted(revision: number): void {
     for (const { history } of this.counts) history.compacted(revision);
+    this.renewBounds();
   }
 }
