@@ -44,7 +44,6 @@ async function rate(): Promise<void> {
   for (const [title, keys] of [
     ['new keys', Number.POSITIVE_INFINITY],
     ['updates of 100,000 keys', 100_000],
-    // A member has forgotten the size of a version that is this many revisions old.
     ['updates of 300,000 keys', 300_000],
   ] as const) {
     await using plain = await start(1);

@@ -105,7 +105,10 @@ export class PrefixQuotas {
     const { usage } = this;
     if (usage === undefined) return false;
     if (usage.mayHaveFull) return true;
-    if (this.#hasLargeHistory && this.#storeShare > historyLimit.firstShare - historyLimit.marginShare) {
+    if (
+      this.#hasLargeHistory &&
+      this.#storeShare > historyLimit.firstShare - historyLimit.marginShare
+    ) {
       return true;
     }
     return this.#isScanning && this.#isNearlyFull;

@@ -12,31 +12,40 @@ const markShare = 1 / 32;
 export class HistoryMarks {
   bytes = 0;
   #marks: Mark[] = [];
-  #newest = 0;
+  /** The newest mark. Most changes join it, and so visit no other object. */
+  #first = 0;
+  #last = 0;
+  #openBytes = 0;
+  /** While there are few marks, each change gets its own. */
+  #hasMany = false;
 
   /** Revisions may come in any order. */
   add(bytes: number, revision: number): void {
     this.bytes += bytes;
-    const marks = this.#marks;
-    // With enough marks, most changes join the last one, and so allocate nothing.
-    const open = marks.length >= marksMax / 2 ? marks[marks.length - 1] : undefined;
-    if (
-      open !== undefined &&
-      open.last === this.#newest &&
-      revision >= open.last &&
-      open.bytes + bytes <= this.bytes * markShare
-    ) {
-      open.last = revision;
-      open.bytes += bytes;
-    } else if (marks.push({ first: revision, last: revision, bytes }) >= marksMax) {
-      this.#merge();
-    }
-    this.#newest = Math.max(this.#newest, revision);
+    if (revision < this.#last) return this.#push({ first: revision, last: revision, bytes });
+    if (!this.#hasMany || this.#openBytes + bytes > this.bytes * markShare) this.#closeMark();
+    if (this.#openBytes === 0) this.#first = revision;
+    this.#last = revision;
+    this.#openBytes += bytes;
   }
 
   compacted(revision: number): void {
+    this.#closeMark();
     this.#marks = this.#marks.filter((mark) => mark.last > revision);
+    this.#hasMany = this.#marks.length >= marksMax / 2;
     this.bytes = this.#marks.reduce((sum, mark) => sum + mark.bytes, 0);
+  }
+
+  #closeMark(): void {
+    if (this.#openBytes === 0) return;
+    this.#push({ first: this.#first, last: this.#last, bytes: this.#openBytes });
+    this.#openBytes = 0;
+  }
+
+  #push(mark: Mark): void {
+    const count = this.#marks.push(mark);
+    if (count >= marksMax / 2) this.#hasMany = true;
+    if (count >= marksMax) this.#merge();
   }
 
   #merge(): void {

@@ -112,19 +112,3 @@ test('a large deletion is counted again only if its values would come from the d
     assert.deepEqual([a.liveKeys, a.usedBytes, a.history.bytes], model.of('a', 0));
   }
 });
-
-test('the remembered size of a revision is not taken for that of one 2^18 before it', () => {
-  const [machine, model] = [new StateMachine(new MemoryBackend()), new Model()];
-  const { store } = machine.state;
-  store.countPrefixes(quotasOf('a'));
-  finishScans(store);
-  const put = (key: string, bytes: number) =>
-    model.apply(machine, { put: { key: utf8Bytes(key), value: new Uint8Array(bytes) } });
-  put('a1', 10);
-  put('a2', 20);
-  store.write((txn) => store.bump(txn, 2 ** 18 + 1));
-  put('a1', 500);
-  put('a3', 600);
-  put('a2', 700);
-  assert.equal(countsOf(store)[0]?.usedBytes, model.of('a', 0)[1]);
-});

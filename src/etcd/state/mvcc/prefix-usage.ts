@@ -6,19 +6,21 @@ import { ValueRef } from '../../storage/backend/value-ref.ts';
 import type { Change } from './change.ts';
 import { HistoryMarks } from './history-marks.ts';
 import { keyValueOverheadBytesMax } from './key-value.ts';
+import { LiveSizes } from './live-sizes.ts';
 import { findKeyValue } from './live-version.ts';
 import { PrefixTable } from './prefix-table.ts';
 import type { Revision } from './revision.ts';
 import { VersionScan, type VersionVisitor } from './version-scan.ts';
 
 const scratchPlace = new ValueRef({ isOfScan: true });
-/** The sizes of this many revisions take 1 MiB. */
-const recentRevisions = 2 ** 18;
 
 /** What one prefix holds. Until its scan is complete, the counts are lower bounds. */
 export class PrefixCount implements VersionVisitor {
   readonly key: Uint8Array;
-  quota: PrefixQuota;
+  /** Copied from the quota: with many prefixes, each object that a change visits is a cache miss. */
+  sizeBytes = 0;
+  isEnforced = false;
+  #quota: PrefixQuota;
   liveKeys = 0;
   /** What the quota's size limits. */
   usedBytes = 0;
@@ -29,12 +31,25 @@ export class PrefixCount implements VersionVisitor {
 
   constructor(quota: PrefixQuota) {
     this.key = utf8Bytes(quota.prefix);
-    this.quota = quota;
+    this.#quota = quota;
     this.scan = new VersionScan(this.key, this);
+    this.declare(quota);
+  }
+
+  get quota(): PrefixQuota {
+    return this.#quota;
+  }
+
+  declare(quota: PrefixQuota): this {
+    if (this.sizeBytes !== quota.sizeBytes) this.smallWriteBytes = 0;
+    this.#quota = quota;
+    this.sizeBytes = quota.sizeBytes;
+    this.isEnforced = quota.mode === 'Enforce';
+    return this;
   }
 
   get isFull(): boolean {
-    return this.usedBytes >= this.quota.sizeBytes;
+    return this.usedBytes >= this.sizeBytes;
   }
 
   live(bytes: number): void {
@@ -87,21 +102,13 @@ export class PrefixUsage {
   enforcedHistoryBytes = 0;
   readonly #prefixes: PrefixTable;
   readonly #isDiskBound: () => boolean;
-  /**
-   * The size of each recent revision's first change, or 0. Most changes replace a recent version,
-   * which then need not be read from the store.
-   */
-  readonly #recentBytes = new Uint32Array(recentRevisions);
+  readonly #sizes = new LiveSizes();
 
   /** Takes over the counts of `before` for the prefixes that stay. */
   constructor(quotas: readonly PrefixQuota[], isDiskBound: () => boolean, before?: PrefixUsage) {
     const known = new Map(before?.counts.map((count) => [count.quota.prefix, count]));
-    const countOf = (quota: PrefixQuota): PrefixCount => {
-      const count = known.get(quota.prefix) ?? new PrefixCount(quota);
-      if (count.quota.sizeBytes !== quota.sizeBytes) count.smallWriteBytes = 0;
-      count.quota = quota;
-      return count;
-    };
+    const countOf = (quota: PrefixQuota): PrefixCount =>
+      known.get(quota.prefix)?.declare(quota) ?? new PrefixCount(quota);
     this.counts = quotas.map(countOf).sort((a, b) => compareBytes(a.key, b.key));
     this.#prefixes = new PrefixTable(this.counts.map(({ key }) => key));
     this.#isDiskBound = isDiskBound;
@@ -116,9 +123,9 @@ export class PrefixUsage {
   }
 
   /** `summedBytes` of its history are in the sum already. */
-  #sumUp({ isFull, history, quota }: PrefixCount, summedBytes: number): void {
+  #sumUp({ isFull, history, isEnforced }: PrefixCount, summedBytes: number): void {
     if (isFull) this.mayHaveFull = true;
-    if (quota.mode === 'Enforce') this.enforcedHistoryBytes += history.bytes - summedBytes;
+    if (isEnforced) this.enforcedHistoryBytes += history.bytes - summedBytes;
   }
 
   /** The count of the prefix that `key` begins with. */
@@ -132,22 +139,14 @@ export class PrefixUsage {
     const { key, main, sub, previous } = change;
     const count = this.find(key);
     if (count === undefined) return;
-    if (sub === 0) this.#recentBytes[main % recentRevisions] = bytes;
+    const known = this.#sizes.replace(key, previous, main, sub, change.type === 0 ? bytes : 0);
     if (!count.scan.isComplete && !isBefore(key, count.scan.key)) return;
     // A large deletion would hold up the log while it reads each of its values from the disk.
     const isSlow = change.type === 1 && sub >= limits.slowGetKeysMax && this.#isDiskBound();
     const summedBytes = count.history.bytes;
     if (isSlow) count.restartScan();
-    else count.count(change, bytes, previous ? this.#bytesOf(txn, previous, main) : 0, lease);
+    else count.count(change, bytes, known || (previous ? storedBytes(txn, previous) : 0), lease);
     this.#sumUp(count, summedBytes);
-  }
-
-  #bytesOf(txn: ReadTxn, { main, sub }: Revision, now: number): number {
-    const isRecent = sub === 0 && now - main < recentRevisions;
-    const known = isRecent ? (this.#recentBytes[main % recentRevisions] as number) : 0;
-    if (known > 0) return known;
-    findKeyValue(txn, main, sub, scratchPlace);
-    return scratchPlace.end - scratchPlace.start;
   }
 
   /** Call it when the versions are gone: their space is not free before that. */
@@ -155,4 +154,9 @@ export class PrefixUsage {
     for (const { history } of this.counts) history.compacted(revision);
     this.renewBounds();
   }
+}
+
+function storedBytes(txn: ReadTxn, { main, sub }: Revision): number {
+  findKeyValue(txn, main, sub, scratchPlace);
+  return scratchPlace.end - scratchPlace.start;
 }
