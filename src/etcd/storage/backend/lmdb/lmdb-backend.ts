@@ -57,6 +57,7 @@ import {
   readMetaPages,
   restrictToOwner,
 } from './prepare-file.ts';
+import { renewReader, type SharedReader } from './shared-reader.ts';
 import { ensureStoreId } from './store-id.ts';
 import { verifyCheckpoint } from './verify-checkpoint.ts';
 
@@ -101,17 +102,15 @@ type LmdbOpenOptions = RootDatabaseOptionsWithPath;
 /** The state that a checkpoint captures. */
 type Moment = { readonly pin: Pin; readonly metaPages: Uint8Array; readonly sizeBytes: number };
 /** Parts of the binding that its type declarations leave out. */
-type Internals = {
+type Internals = SharedReader & {
   env: {
     info(): { lastPageNumber: number; mapSize: number };
     startWriting(address: number, ended: (status: number) => void): void;
   };
-  resetReadTxn(): void;
   db: {
     dbi: number;
     stat(): { treeBranchPageCount: number; treeLeafPageCount: number; overflowPages: number };
   };
-  ensureReadTxn(): void;
 };
 
 /**
@@ -195,6 +194,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     // Pin before the first write transaction, while the state matches the checkpoint on disk.
     this.#checkpointPin = this.#pinLatest();
     this.#dbs = openBuckets(this.#root);
+    this.#renewReader();
     this.#txn = new LmdbTxn(this.#dbs, undefined);
     this.#latest = new LmdbTxn(this.#dbs, undefined, true);
     this.#commits = new CommitInstructions(writingThread(this.#root, this.#dbs));
@@ -235,7 +235,12 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     return this.#knownMeta;
   }
 
+  #renewReader(): void {
+    renewReader(this.#root as unknown as Internals);
+  }
+
   #forgetLastCommit(): void {
+    this.#renewReader();
     this.#knownSizeBytes = undefined;
     this.#knownInUseBytes = undefined;
     this.#knownMeta = undefined;
@@ -307,6 +312,7 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
    */
   #prepareTransaction(changes?: Changes): readonly PageWrite[] {
     this.#root.transactionSync(() => ABORT);
+    this.#renewReader();
     const reachedBytes = this.sizeBytes() + mapMarginBytes;
     if (reachedBytes <= this.#mapBytes) return this.#freeList.sortIfDue(this.sizeBytes(), changes);
     // The binding adds a map of twice the size when the file outgrows the last one.
@@ -368,8 +374,6 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
       if (sorting.length > 0) await writePages(this.#fd, sorting);
       const status = await this.#commits.run(part);
       if (status !== 0) nativeAddon.lmdbError(status);
-      // The binding's cached read transaction may predate this commit.
-      (this.#root as unknown as Internals).resetReadTxn();
       this.#forgetLastCommit();
       meter?.committed((meter.clock.monotonicMs() - startMs) / 1_000);
       // The new pages are still in the processor's cache, and the next checkpoint need not wait.
@@ -493,8 +497,8 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
   }
 
   #pinLatest(): Pin {
-    // Otherwise the binding may hand out the transaction that earlier reads of this turn used.
-    (this.#root as unknown as Internals).resetReadTxn();
+    // Otherwise the binding may hand out the transaction that earlier reads used.
+    this.#renewReader();
     return this.#root.useReadTransaction();
   }
 

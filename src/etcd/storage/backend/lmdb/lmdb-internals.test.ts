@@ -7,6 +7,7 @@ import { silentLog } from '../../../../base/log.ts';
 import { cFunction } from '../../../../base/system/c-library.ts';
 import { nodeDisk } from '../../file-system/node-disk.ts';
 import { buckets } from '../backend.ts';
+import { ChunkPool, PendingWrites } from '../write-behind/pending-writes.ts';
 import { FileTables } from './file-cursor.ts';
 import { LmdbBackend } from './lmdb-backend.ts';
 import { prepareOpen } from './lmdb-open.ts';
@@ -78,6 +79,27 @@ test('the reported sizes are those of the file', async (t) => {
   assert.equal(backend.sizeInUseBytes(), usedPages * pageBytes);
   assert.equal(backend.sizeBytes(), (newestMeta(fs.readFileSync(path)).lastPage + 1) * pageBytes);
   assert.equal(backend.latest.count('index', Buffer.of(), undefined), 20);
+});
+
+test('reads start no timer, and see each commit', async (t) => {
+  const { backend } = await openStore(t);
+  const timers = t.mock.method(globalThis, 'setTimeout');
+  const read = () => backend.latest.get('index', key)?.[0];
+  assert.equal(read(), undefined);
+  backend.write((txn) => txn.put('index', key, Buffer.of(1)));
+  assert.equal(read(), 1);
+  const pin = backend.pin();
+  const writes = new PendingWrites(new ChunkPool(0));
+  writes.set('index', key, Buffer.of(2));
+  const committed = backend.commit([writes]);
+  read();
+  await committed;
+  assert.deepEqual([read(), pin.get('index', key)?.[0]], [2, 1]);
+  pin.close();
+  await backend.checkpoint();
+  assert.equal(read(), 2);
+  assert.equal(timers.mock.callCount(), 0);
+  assert.equal(globalThis.setTimeout, timers);
 });
 
 test('the lock file fits the room that we allocate', async (t) => {
