@@ -42,6 +42,10 @@ export type ConnectionOptions<Head> = {
 
 const drainPing = Buffer.from('draining', 'latin1');
 const keepalivePing = Buffer.from('anybody?', 'latin1');
+/** Go's gRPC client sends this ping after data, to measure the link. It sets it no deadline. */
+const bandwidthPing = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
+/** That client widens its windows only if two thirds of 64 KiB arrive before the ping's answer. */
+const UNMEASURED_BYTES_MAX = 32 * 1024;
 const STREAM_ID_MAX = 0x7fffffff;
 /** Data frames stop at half this size, so only headers and acknowledgements can reach it. */
 const PAUSE_BYTES = 2 * limits.http2SocketUnsentBytesMax;
@@ -69,6 +73,9 @@ export class Http2Connection<Head> {
   /** When the backlog of unread responses became large. */
   #stalledSinceMs: number | undefined;
   #answersSeen = 0;
+  #owesBandwidthAck = false;
+  /** The length of the output at the last answer to a `bandwidthPing`. */
+  #measuredBytes = 0;
   #closingMs = 0;
 
   constructor(socket: Duplex, options: ConnectionOptions<Head>) {
@@ -157,6 +164,7 @@ export class Http2Connection<Head> {
   /** Sends this turn's output in one write. */
   flush(): void {
     this.#isFlushDue = false;
+    if (this.#owesBandwidthAck) this.#maybeAckBandwidthPing();
     this.#output.flush();
     this.#streams.countUnsent();
     // Stop reading from a peer that does not read, or its responses would pile up.
@@ -242,10 +250,23 @@ export class Http2Connection<Head> {
 
   #pinged(payload: Buffer): void {
     const { sender, nowMs, size } = this.#streams;
-    sender.ping(Flag.ack, payload);
+    if (payload.equals(bandwidthPing) && !this.#owesBandwidthAck) this.#owesBandwidthAck = true;
+    else sender.ping(Flag.ack, payload);
     if (this.#options.acceptsAllPings === true) return;
     if (this.#pings.accept(nowMs, size > 0, sender.answers)) return;
     throw new ConnectionError(ErrorCode.enhanceYourCalm, 'too_many_pings', 'too-many-pings');
+  }
+
+  /**
+   * The client sends no second ping before this answer. An immediate answer would therefore cost
+   * every small response a ping, and both sides a wake-up.
+   */
+  #maybeAckBandwidthPing(): void {
+    const { totalBytes } = this.#output;
+    if (totalBytes - this.#measuredBytes < UNMEASURED_BYTES_MAX || !this.#isOpen) return;
+    this.#measuredBytes = totalBytes;
+    this.#owesBandwidthAck = false;
+    this.#streams.sender.ping(Flag.ack, bandwidthPing);
   }
 
   /**

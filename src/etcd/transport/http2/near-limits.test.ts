@@ -86,6 +86,30 @@ test('a client may tune its windows every second, and end each request with an e
   });
 });
 
+test("Go's bandwidth ping is answered after 32 KiB, and any other ping at once", async () => {
+  await withPeer(async ({ peer }) => {
+    const [bandwidth, keepalive] = [Buffer.of(2, 4, 16, 16, 9, 14, 7, 7), Buffer.alloc(8)];
+    let id = 1;
+    const acksAfter = async (bytes: number, ping?: Buffer): Promise<number> => {
+      id += 2;
+      await statusOf(peer.headers(id, echoPath).message(id, Buffer.alloc(bytes)), id);
+      peer.number(FrameType.windowUpdate, 0, bytes);
+      if (ping !== undefined) peer.frame(FrameType.ping, 0, 0, ping);
+      await turns(4);
+      return peer.all(FrameType.ping).length;
+    };
+    assert.equal(await acksAfter(10_000, bandwidth), 0);
+    assert.equal(await acksAfter(10_000, keepalive), 1);
+    assert.equal(await acksAfter(10_000), 1);
+    assert.equal(await acksAfter(10_000), 2);
+    // A large response must not wait for wider windows.
+    for (let i = 0; i < 3; i += 1) await acksAfter(15_000);
+    assert.equal(await acksAfter(1, bandwidth), 3);
+    const payloads = peer.all(FrameType.ping).map(({ payload }) => payload);
+    assert.deepEqual(payloads, [keepalive, bandwidth, bandwidth]);
+  });
+});
+
 test('a watcher may ping at the shortest interval while nothing is sent to it', async () => {
   await withPeer(async ({ peer, clock, endings }) => {
     peer.headers(1, bidiPath);

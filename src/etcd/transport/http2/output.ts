@@ -66,6 +66,11 @@ export class Output {
     return this.#partsBytes + this.at - this.#from + this.#socket.writableLength;
   }
 
+  /** All bytes of the connection so far, the unsent ones included. */
+  get totalBytes(): number {
+    return this.#writtenBytes + this.#partsBytes + this.at - this.#from;
+  }
+
   /** Like `unsentBytes`, but 0 once the socket is gone. */
   get heldBytes(): number {
     return this.#socket.destroyed ? 0 : this.unsentBytes;
