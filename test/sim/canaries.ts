@@ -39,6 +39,14 @@ export const canaries: Readonly<Record<string, readonly Edit[]>> = {
   ],
   // A forwarded proposal names no term, so a later leader takes it beside its repetition.
   'proposal-terms': [['raft/follower.ts', 'core.term : m.term', 'core.term : 0']],
+  // A follower and its leader confirm a read alone, also among five voters.
+  'read-quorum': [
+    ['progress/tracker.ts', 'count >= majoritySize(this.voters.length)', '$& || count === 2'],
+  ],
+  // The answer to a read lets a follower commit entries that the leader has not compared.
+  'read-commit': [
+    ['raft/read-index.ts', 'Math.min(progress.match, core.log.committed)', 'core.log.committed'],
+  ],
   // The history of a prefix with a quota stays counted after a compaction.
   'counted-compaction': [['mvcc/store.ts', 'this.usage?.compacted(job.to);', '']],
   // A prefix is scanned between the slices of an entry, and so counts keys that are deleted.

@@ -7,7 +7,7 @@ import { checkExport, download } from './exports.ts';
 import type { FaultKind } from './plan.ts';
 import type { Workload } from './workload.ts';
 
-type Clients = Pick<Workload, 'clingTo' | 'read'>;
+type Clients = Pick<Workload, 'clingTo' | 'read' | 'readAfterPut'>;
 
 /** Resolves when the last fault has ended. */
 export async function injectFaults(cluster: Cluster, workload: Clients): Promise<void> {
@@ -28,9 +28,31 @@ export async function injectFaults(cluster: Cluster, workload: Clients): Promise
     world.tell('fault', `${kind}${where} for ${Math.round(lastsMs)} ms`);
     world.count(kind);
     if (kind === 'failover') await workload.clingTo(cluster.leader() ?? node);
-    running.push(inject(cluster, kind, node, lastsMs));
+    running.push(
+      kind === 'failover'
+        ? failOver(cluster, workload, cluster.leader() ?? node, lastsMs)
+        : inject(cluster, kind, node, lastsMs),
+    );
   }
   await Promise.all(running);
+}
+
+/**
+ * The operator cannot reach a leader that is cut off, but some clients still can. Among five
+ * members, one follower stays with it.
+ */
+async function failOver(cluster: Cluster, workload: Clients, leader: Node, lastsMs: number) {
+  const { world, plan, nodes } = cluster;
+  const followers = nodes.filter((one) => one !== leader);
+  const side = nodes.length < 5 ? [leader] : [leader, world.pick(followers)];
+  const survivors = nodes.filter((one) => !side.includes(one));
+  const mend = cut(cluster, side, survivors, 'both');
+  await world.sleep(world.between(0, 0.3) * plan.electionMs);
+  const successor = world.pick(survivors);
+  await forgetLeader(new Client(cluster), successor, survivors);
+  void workload.readAfterPut(successor, side);
+  await world.sleep(lastsMs);
+  mend();
 }
 
 /** A moment between two slices is too short to be hit by chance, so it is stretched and aimed at. */
@@ -72,7 +94,12 @@ function victim(cluster: Cluster): Node {
   return world.pick([loading, cluster.leader(), undefined]) ?? world.pick(nodes);
 }
 
-export async function inject(cluster: Cluster, kind: FaultKind, node: Node, lastsMs: number) {
+export async function inject(
+  cluster: Cluster,
+  kind: Exclude<FaultKind, 'failover'>,
+  node: Node,
+  lastsMs: number,
+) {
   const { world, plan, network } = cluster;
   const { life, volume } = node;
   let undo = (): void => {};
@@ -125,15 +152,6 @@ export async function inject(cluster: Cluster, kind: FaultKind, node: Node, last
     case 'slow-link':
       undo = slowDown(cluster, node);
       break;
-    case 'failover': {
-      // The operator cannot reach a leader that is cut off, but some clients still can.
-      const leader = cluster.leader() ?? node;
-      const survivors = cluster.nodes.filter((one) => one !== leader);
-      undo = cut(cluster, [leader], survivors, 'both');
-      await world.sleep(world.between(0, 0.3) * plan.electionMs);
-      await forgetLeader(new Client(cluster), world.pick(survivors), survivors);
-      break;
-    }
     case 'lossy-network':
       network.loss = world.pick([0.05, 0.3]);
       undo = () => {

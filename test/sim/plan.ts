@@ -67,11 +67,14 @@ export function drawPlan(world: World): Plan {
   const snapshotCount = world.pick([5, 20, 60]);
   const names = Array.from({ length: 12 }, (_, i) => `m${i}`);
   const gates = some(['InitialCorruptCheck', 'CompactHashCheck', 'LeaseCheckpoint'], 0.3);
+  const founders = world.pick([3, 3, 3, 4, 5]);
+  // Only five members can lose a leader together with a follower.
+  const splits = founders === 5 ? (['failover'] as const) : [];
   return {
-    founders: world.pick([3, 3, 3, 4, 5]),
+    founders,
     electionMs,
     faultsMs: world.pick([5, 7, 9, 20]) * electionMs,
-    faults: [world.pick(faultKinds), ...some(faultKinds, 0.35)],
+    faults: [world.pick(faultKinds), ...some(faultKinds, 0.35), ...splits],
     chores: ['compact', ...some(choreKinds, 0.6)],
     keys: world.pick([3, 12, 40]),
     snapshotCount,

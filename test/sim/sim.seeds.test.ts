@@ -47,6 +47,8 @@ describe('whole members under one seed', { concurrency: 2 }, () => {
     ['early-acknowledgement', 42, /gets snapshot after snapshot|has not caught up/],
     ['whole-entries', 15, /read of .* and the log gives|keys off/],
     ['proposal-terms', 1, /repeats a request/],
+    ['read-quorum', 24, /read of .* \(newest\) .* outside of/],
+    ['read-commit', 1, /beyond the last index/],
     ['counted-compaction', 4, /counts .* and a scan/],
     ['counted-slices', 48, /counts .* and a scan/],
     ['suspicion-timeout', 125, /a needless election/],

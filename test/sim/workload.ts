@@ -204,6 +204,13 @@ export class Workload {
     return true;
   }
 
+  /** The readers must not answer without the write, whatever they know of its leader. */
+  async readAfterPut(writer: Node, readers: readonly Node[]): Promise<void> {
+    const client = new Client(this.#cluster);
+    await this.#put(client, writer, 0n);
+    await Promise.all(readers.map((node) => this.read(client, node, 'newest')));
+  }
+
   /** Takes leases one after the other, renews each for a while, then revokes or forgets it. */
   async #hold(): Promise<void> {
     const { world, plan } = this.#cluster;

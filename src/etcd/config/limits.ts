@@ -153,6 +153,11 @@ export const limits = Object.freeze({
   raftInflightBytesMax: 16 * 1024 * 1024,
   /** How long a new commit index waits for entries to piggyback on. */
   raftCommitNewsMs: 1,
+  /**
+   * How long a read waits for the quickest followers before all are asked. Node's timers count
+   * whole milliseconds, so one of 1 ms may fire at once.
+   */
+  raftReadPatienceMs: 2,
   /** Committed entries applied in one transaction: about ten milliseconds of the event loop. */
   raftApplyEntriesMax: 1_000,
   raftApplyBytesMax: 4_194_304,

@@ -140,6 +140,21 @@ test('followers hear of the last commit after a millisecond without further writ
   assert.deepEqual(cluster.of(2n).keys(), ['a']);
 });
 
+test('a leader keeps no timer for a commit that the next entries have carried', async (t) => {
+  const cluster = await clusterOf(t, 3);
+  await cluster.beats(1);
+  const { timerCount } = cluster.clock;
+  await cluster.of(1n).loop.propose(put('a'));
+  await turns();
+  assert.equal(cluster.clock.timerCount, timerCount + 1);
+  const releases = cluster.members.map(({ wal }) => wal.hold());
+  const next = cluster.of(1n).loop.propose(put('b'));
+  await turns();
+  assert.equal(cluster.clock.timerCount, timerCount);
+  for (const release of releases) release();
+  await next;
+});
+
 test('a follower learns at once that its forwarded proposal committed', async (t) => {
   const cluster = await clusterOf(t, 3);
   await cluster.of(2n).loop.propose(put('a'));
@@ -335,6 +350,68 @@ test('a read barrier sees every write that was acknowledged before', async (t) =
   const barrier = watched(follower.loop.readBarrier().then(() => [...follower.keys()]));
   await cluster.beats(2);
   assert.deepEqual(barrier.value, ['a']);
+});
+
+/** Reads at a member without letting time pass. Returns the messages as `from>to`. */
+async function messagesOfRead(cluster: LoopCluster, id: bigint) {
+  const sent: string[] = [];
+  cluster.onSend = (from, { to }) => void sent.push(`${from}>${to}`);
+  const read = watched(cluster.of(id).loop.readBarrier());
+  await turns();
+  return { sent, isAnswered: () => 'value' in read };
+}
+
+test('a read at a follower of three takes two messages, which bring it the last commit', async (t) => {
+  const cluster = await clusterOf(t, 3);
+  await cluster.of(1n).loop.propose(put('a'));
+  await turns();
+  const { sent, isAnswered } = await messagesOfRead(cluster, 3n);
+  assert.deepEqual([sent, isAnswered(), cluster.of(3n).keys()], [['3>1', '1>3'], true, ['a']]);
+});
+
+test('a follower and its leader confirm no read alone among five voters', async (t) => {
+  const cluster = await clusterOf(t, 5);
+  for (const id of [3n, 4n, 5n]) cluster.cut(id);
+  const { isAnswered } = await messagesOfRead(cluster, 2n);
+  await cluster.beats(3);
+  assert.ok(!isAnswered());
+  cluster.heal();
+  await cluster.beats(1);
+  assert.ok(isAnswered());
+});
+
+for (const size of [3, 5]) {
+  test(`a leader of ${size} asks only the quickest followers for its next reads`, async (t) => {
+    const cluster = await clusterOf(t, size);
+    assert.equal((await messagesOfRead(cluster, 1n)).sent.length, 2 * (size - 1));
+    const { sent, isAnswered } = await messagesOfRead(cluster, 1n);
+    cluster.clock.advance(limits.raftReadPatienceMs);
+    await turns();
+    assert.deepEqual([sent.length, isAnswered()], [size - 1, true]);
+  });
+}
+
+test('a follower that falls silent delays one read by 2 ms, and no later one', async (t) => {
+  const cluster = await clusterOf(t, 3);
+  await messagesOfRead(cluster, 1n);
+  for (const [silent, other] of [
+    [2n, 3n],
+    [3n, 2n],
+  ] as const) {
+    cluster.heal();
+    cluster.cut(silent);
+    const { isAnswered } = await messagesOfRead(cluster, 1n);
+    assert.ok(!isAnswered());
+    cluster.clock.advance(2);
+    await turns();
+    assert.ok(isAnswered());
+    for (let beat = 0; beat < 25; beat += 1) {
+      assert.ok((await messagesOfRead(cluster, 1n)).isAnswered());
+      await cluster.beats(1);
+    }
+    await messagesOfRead(cluster, 1n);
+    assert.deepEqual((await messagesOfRead(cluster, 1n)).sent, [`1>${other}`, `${other}>1`]);
+  }
 });
 
 test('a deposed leader that does not know it answers no linearizable read', async (t) => {

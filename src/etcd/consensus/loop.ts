@@ -24,6 +24,7 @@ import type {
 } from './consensus.ts';
 import { encodeAnonymous, encodeEntry } from './entry-encoding.ts';
 import { HandOver } from './hand-over.ts';
+import { LateMessages } from './late-messages.ts';
 import { LeaderFailureDetector } from './leader-failure-detector.ts';
 import { LeaderLease } from './leader-lease.ts';
 import { MemberHealth } from './member-health.ts';
@@ -112,7 +113,7 @@ export class ConsensusLoop implements Consensus {
   readonly #queue: ProposalQueue;
   readonly #stopping = new AbortController();
   readonly #slowApply = new StepSize(limits.slowApplyEntries);
-  #commitBroadcastScheduled = false;
+  readonly #late: LateMessages;
   #soft: SoftState | undefined;
   #leaderSinceMs = 0;
   #leaderHeardMs: number;
@@ -143,6 +144,7 @@ export class ConsensusLoop implements Consensus {
     this.health = new MemberHealth(options);
     this.#handOver = new HandOver(options, this.health);
     this.#queue = new ProposalQueue(options);
+    this.#late = new LateMessages(options.raft, options.clock, (input) => this.#handIn(input));
     this.failureDetector =
       options.fastFailover &&
       new LeaderFailureDetector({
@@ -179,6 +181,7 @@ export class ConsensusLoop implements Consensus {
   async #end(): Promise<void> {
     this.#stopped = true;
     this.#stopTicks?.();
+    this.#late.stop();
     this.#stopping.abort();
     this.refuseRequests();
     await this.#appending;
@@ -509,7 +512,7 @@ export class ConsensusLoop implements Consensus {
       this.#confirmations.applied(Number.POSITIVE_INFINITY);
       const canAsk = this.#readIndex.canAsk || this.#confirmations.canAsk;
       if ((hasApplied && raft.hasEntriesToApply) || canAsk) this.#schedule();
-      this.#scheduleCommitBroadcast();
+      if (!this.#stopped) this.#late.update();
     } catch (error) {
       this.#fail(error);
     } finally {
@@ -630,21 +633,6 @@ export class ConsensusLoop implements Consensus {
       (value) => this.#handIn(() => resume(value)),
       (error: unknown) => this.#fail(error),
     );
-  }
-
-  /**
-   * Followers normally learn the commit index from the next append. If no append follows soon, it
-   * is sent in a message of its own.
-   */
-  #scheduleCommitBroadcast(): void {
-    const { raft, clock } = this.#options;
-    if (this.#commitBroadcastScheduled || !raft.hasUnsentCommit) return;
-    this.#commitBroadcastScheduled = true;
-    const index = raft.commitIndex;
-    void clock.after(limits.raftCommitNewsMs).then(() => {
-      this.#commitBroadcastScheduled = false;
-      this.#handIn(() => raft.sendCommit(index));
-    });
   }
 
   #softChanged(soft: SoftState): void {

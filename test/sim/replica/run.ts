@@ -112,6 +112,7 @@ async function leaveBehind(cluster: Cluster): Promise<void> {
 function disturb({ source, replica }: Pair, witness: Witness): Promise<void>[] {
   const clients = {
     clingTo: () => Promise.resolve(),
+    readAfterPut: () => Promise.resolve(),
     read: (client: Client, node: Node) => witness.read(client, node),
   };
   const running = [source, replica].map((cluster) => injectFaults(cluster, clients));

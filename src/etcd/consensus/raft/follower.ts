@@ -100,5 +100,6 @@ function forward(core: Core, m: Message): StepResult {
 function receiveReadIndex(core: Core, m: Message): void {
   const request = m.entries[0];
   if (m.entries.length !== 1 || request === undefined) return;
+  core.log.commitTo(m.commit);
   core.reads.push({ requestId: request.data, index: m.index });
 }

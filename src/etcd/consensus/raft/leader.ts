@@ -51,6 +51,7 @@ export function tickLeader(core: Core): void {
     if (core.config.checkQuorum) checkQuorum(core);
     // A transfer that was not done by now has failed; proposals are accepted again.
     core.transferee = 0n;
+    core.readOnly.raceAgain();
   }
   if (core.role !== 'leader' || core.heartbeatElapsed < core.config.heartbeatTicks) return;
   core.heartbeatElapsed = 0;

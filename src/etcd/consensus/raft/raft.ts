@@ -113,7 +113,9 @@ export class Raft {
    */
   readIndex(requestId: Uint8Array): StepResult {
     const request = { type: EntryType.EntryNormal, term: 0, index: 0, data: requestId };
-    return this.#stepLocal(MessageType.MsgReadIndex, this.#core.id, [request]);
+    const { id, term } = this.#core;
+    const fields = { type: MessageType.MsgReadIndex, to: id, entries: [request], logTerm: term };
+    return step(this.#core, buildMessage(fields, id, 0));
   }
 
   /** Stands for election now, unless this member leads, does not vote, or cannot apply yet. */
@@ -188,6 +190,19 @@ export class Raft {
     if (core.role !== 'leader') return;
     core.commitToTell = Math.max(core.commitToTell, index);
     broadcastAppends(core, 'news');
+  }
+
+  /**
+   * Names an unconfirmed read for which only the quickest followers were asked, or is 0. If it
+   * stays the same for long, `askAllFollowers` should be called.
+   */
+  get partlyAskedRead(): number {
+    return this.#core.readOnly.partlyAsked;
+  }
+
+  askAllFollowers(): void {
+    const core = this.#core;
+    if (core.readOnly.giveUpOnQuickest()) core.readsWaiting = true;
   }
 
   /** `work` is on disk, its snapshot installed. `work` must be the one handed out last. */

@@ -39,7 +39,9 @@ export function answerConfirmed(core: Core): void {
 }
 
 function startRead(core: Core, m: Message): void {
-  if (core.tracker.isSingleVoter(core.id)) {
+  // The member that asked was in this term after its read began, just as if it had answered a
+  // heartbeat. Only etcd-ts from 0.9 on names its term (docs/adr/0033-fewer-messages.md).
+  if (core.tracker.isQuorum(core.id, m.logTerm === core.term ? m.from : core.id)) {
     answerRead(core, m, core.log.committed);
     return;
   }
@@ -58,6 +60,19 @@ function answerRead(core: Core, request: Message, index: number): void {
     type: MessageType.MsgReadIndexResp,
     to: request.from,
     index,
+    commit: request.logTerm === 0 ? 0 : tellCommit(core, request.from),
     entries: request.entries,
   });
+}
+
+/**
+ * The answer carries the commit index as a heartbeat does. An append with it would be a third
+ * message, and could wait behind large entries.
+ */
+function tellCommit(core: Core, to: bigint): number {
+  const progress = core.tracker.progress.get(to);
+  if (progress === undefined) return 0;
+  const commit = Math.min(progress.match, core.log.committed);
+  progress.sentCommit = Math.max(progress.sentCommit, commit);
+  return commit;
 }

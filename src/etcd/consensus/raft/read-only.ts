@@ -8,6 +8,9 @@ export type PendingRead = { readonly request: Message; readonly index: number };
  * Linearizable reads without log entries (dissertation section 6.4). Reads are numbered from 1 in
  * each leadership; heartbeats carry the number of the newest one, and an answer that echoes n
  * confirms that this leader was still followed after read n was accepted, hence all reads up to n.
+ *
+ * The followers that have confirmed a read first are asked alone for the next ones. All take part
+ * again after `raceAgain`, and all are asked until then if those few keep a read waiting.
  */
 export class ReadOnly {
   readonly #limit: number;
@@ -18,12 +21,44 @@ export class ReadOnly {
   /** Reads that arrived before the term's first commit, when the commit index may be stale. */
   #postponed: Message[] = [];
 
+  /** The members whose answers have made a quorum first. */
+  #quickest: readonly bigint[] | 'unknown' | 'too-slow' = 'unknown';
+  /** The newest read for which only they were asked. */
+  #lastPartlyAsked = 0;
+  #partlyAsked = 0;
+
   constructor(limit: number) {
     this.#limit = limit;
   }
 
   get isFull(): boolean {
     return this.#unconfirmed.length + this.#postponed.length >= this.#limit;
+  }
+
+  /** A read that waits for the quickest followers alone, or 0. It stays until it is confirmed. */
+  get partlyAsked(): number {
+    return this.#partlyAsked;
+  }
+
+  /** The followers to ask for the newest reads; undefined for all. */
+  takeFollowersToAsk(): readonly bigint[] | undefined {
+    if (typeof this.#quickest === 'string') return undefined;
+    this.#lastPartlyAsked = this.#newest();
+    this.#updatePartlyAsked();
+    return this.#quickest;
+  }
+
+  /** Returns true if reads are waiting for which all followers must now be asked. */
+  giveUpOnQuickest(): boolean {
+    if (this.#partlyAsked === 0) return false;
+    this.#quickest = 'too-slow';
+    this.#lastPartlyAsked = 0;
+    this.#partlyAsked = 0;
+    return true;
+  }
+
+  raceAgain(): void {
+    this.#quickest = 'unknown';
   }
 
   postpone(request: Message): void {
@@ -55,12 +90,20 @@ export class ReadOnly {
     if (confirmed <= this.#confirmed) return [];
     const taken = this.#unconfirmed.splice(0, confirmed - this.#confirmed);
     this.#confirmed = confirmed;
+    if (this.#quickest === 'unknown' && confirmed > this.#lastPartlyAsked)
+      this.#quickest = tracker.voters.filter((id) => (this.#acks.get(id) ?? 0) >= confirmed);
+    this.#updatePartlyAsked();
     return taken;
   }
 
   /** The context for heartbeats; undefined if no read is waiting. */
   heartbeatContext(): Uint8Array | undefined {
     return this.#unconfirmed.length === 0 ? undefined : encodeReadCount(this.#newest());
+  }
+
+  #updatePartlyAsked(): void {
+    if (this.#partlyAsked > this.#confirmed) return;
+    this.#partlyAsked = this.#lastPartlyAsked > this.#confirmed ? this.#lastPartlyAsked : 0;
   }
 
   #newest(): number {

@@ -31,7 +31,7 @@ export class ReadyBuilder {
   take(mayApply: boolean): Ready | undefined {
     const core = this.#core;
     if (core.role === 'leader') {
-      if (core.readsWaiting) broadcastHeartbeats(core);
+      if (core.readsWaiting) broadcastHeartbeats(core, core.readOnly.takeFollowersToAsk());
       core.readsWaiting = false;
       flushAppends(core);
     }

@@ -73,6 +73,14 @@ export function flushAppends(core: Core): void {
     while (maybeSendAppend(core, id, progress, evenIfEmpty)) evenIfEmpty = false;
   }
   core.sharedEntries = noEntries;
+  core.hasUnsentCommit &&= canAnyBumpCommit(core);
+}
+
+function canAnyBumpCommit({ id: self, log, tracker }: Core): boolean {
+  for (const [id, progress] of tracker.progress) {
+    if (id !== self && progress.canBumpCommit(log.committed)) return true;
+  }
+  return false;
 }
 
 /** The highest index that every member, learners included, is known to this leader to have. */
@@ -98,11 +106,11 @@ export function sentIndexOf({ id: self, log, tracker }: Core): number {
  * `index` tells followers which entries no member can need from them, and `reject` tells one that
  * its answers have not arrived for an election timeout.
  */
-export function broadcastHeartbeats(core: Core): void {
+export function broadcastHeartbeats(core: Core, only?: readonly bigint[]): void {
   const context = core.readOnly.heartbeatContext();
   const index = replicatedIndexOf(core);
   for (const [id, progress] of core.tracker.progress) {
-    if (id === core.id) continue;
+    if (id === core.id || only?.includes(id) === false) continue;
     const commit = Math.min(progress.match, core.log.committed);
     core.emit({
       type: MessageType.MsgHeartbeat,

@@ -17,6 +17,12 @@ export class Tracker {
     return this.voters.length === 1 && this.voters[0] === id;
   }
 
+  /** True if these members, which may be the same, are a quorum without any other. */
+  isQuorum(one: bigint, other: bigint): boolean {
+    const count = Number(this.isVoter(one)) + Number(other !== one && this.isVoter(other));
+    return count >= majoritySize(this.voters.length);
+  }
+
   isVoter(id: bigint): boolean {
     const progress = this.progress.get(id);
     return progress !== undefined && !progress.isLearner;
