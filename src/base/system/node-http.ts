@@ -5,7 +5,7 @@ import type { Writable } from 'node:stream';
  * Loads `node:http` without `import`, which saves 30 ms at startup. An import reads every export,
  * including WebSocket, and that compiles Node's whole fetch implementation.
  */
-export const { Agent, createServer, IncomingMessage, request, ServerResponse } =
+export const { Agent, createServer, IncomingMessage, request, ServerResponse, STATUS_CODES } =
   process.getBuiltinModule('node:http');
 export type Agent = NodeAgent;
 

@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { test } from 'node:test';
-import { turns } from '../../../test/support/manual-clock.ts';
+import { ManualClock, turns } from '../../../test/support/manual-clock.ts';
+import { until } from '../../../test/support/until.ts';
+import { limits } from '../config/limits.ts';
 import { PortMux } from './port-mux.ts';
 
 const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
@@ -125,14 +127,7 @@ test('a port in use is reported, not swallowed', async () => {
 });
 
 test('a connection that says nothing is cut when its time is up', async () => {
-  const { promise: timeUp, resolve: fire } = Promise.withResolvers<void>();
-  const clock = {
-    wallMs: () => 0,
-    monotonicMs: () => 0,
-    after: () => timeUp,
-    timeout: () => new AbortController().signal,
-    every: () => () => {},
-  };
+  const clock = new ManualClock();
   const sides = { http1: () => {}, http2: () => {} };
   const mux = await PortMux.listen(
     { kind: 'tcp', host: '127.0.0.1', port: 0 },
@@ -144,7 +139,8 @@ test('a connection that says nothing is cut when its time is up', async () => {
   const silent = connect(mux.port, '127.0.0.1');
   await once(silent, 'connect');
   const end = closed(silent);
-  fire();
+  await until('the connection is accepted', () => clock.timerCount === 1);
+  clock.advance(limits.firstBytesTimeoutMs);
   await end;
   await mux.close();
 });

@@ -121,13 +121,11 @@ export class PortMux {
     closeOnError(this.#endings, socket);
     if (!this.#room(socket)) return this.#acceptProbe(socket);
     if (this.#tls !== undefined && this.#security.kind === 'tls') return this.#tls.accept(socket);
-    const decided = new AbortController();
-    socket.once('close', () => decided.abort());
-    this.#clock.after(limits.firstBytesTimeoutMs, decided.signal).then(
-      () => closeWithReason(this.#endings, socket, 'silent-connection'),
-      () => {},
+    const decided = this.#clock.every(limits.firstBytesTimeoutMs, () =>
+      closeWithReason(this.#endings, socket, 'silent-connection'),
     );
-    this.#decide(socket, [], () => decided.abort());
+    socket.once('close', decided);
+    this.#decide(socket, [], decided);
   }
 
   #acceptProbe(socket: Socket): void {

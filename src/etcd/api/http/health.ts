@@ -1,4 +1,5 @@
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { EventEmitter } from 'node:events';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import { messageOf } from '../../../base/text/error-text.ts';
@@ -49,12 +50,13 @@ export type HealthOptions = {
 
 type Check = {
   readonly name: string;
-  readonly run: (options: HealthOptions, signal: AbortSignal) => Promise<void> | void;
+  /** `probe` is aborted when the client has left, or when a check gives up. */
+  readonly run: (options: HealthOptions, probe: AbortController) => Promise<void> | void;
 };
 
 const serializableRead: Check = {
   name: 'serializable_read',
-  run: ({ source }, signal) => source.serializableRead(signal),
+  run: ({ source }, { signal }) => source.serializableRead(signal),
 };
 
 /** Liveness never asks another member: restarting this one would not bring a quorum back. */
@@ -87,6 +89,16 @@ const checks: Readonly<Record<ProbeType, readonly Check[]>> = {
   ],
 };
 
+type Probe = { readonly type: ProbeType; readonly all: readonly Check[] };
+
+/** By path. Each check also has a path of its own. */
+const probes = new Map<string, Probe>(
+  (['livez', 'readyz'] as const).flatMap((type) => [
+    [`/${type}`, { type, all: checks[type] }] as const,
+    ...checks[type].map((one) => [`/${type}/${one.name}`, { type, all: [one] }] as const),
+  ]),
+);
+
 /** Appears only while it fails, so that /readyz otherwise lists etcd's checks. */
 const shutdown: Check = {
   name: 'shutdown',
@@ -99,24 +111,26 @@ const shutdown: Check = {
  * Gives up after `--readyz-timeout`, unless entries are still being applied. Such a member has a
  * quorum and is only busy; in an overloaded cluster all members would otherwise be unready at once.
  */
-async function readWithQuorum(options: HealthOptions, signal: AbortSignal): Promise<void> {
+async function readWithQuorum(options: HealthOptions, probe: AbortController): Promise<void> {
   const { source, clock, readyzTimeoutMs } = options;
   const outage = source.outage();
   if (outage !== undefined) throw new OutageError(outage, 'refused');
-  if (readyzTimeoutMs === 0) return await source.linearizableRead(signal);
-  const done = new AbortController();
-  const stuck = async (): Promise<never> => {
-    await clock.after(readyzTimeoutMs / 2, done.signal);
-    for (let index = -1; index !== source.appliedIndex(); ) {
-      index = source.appliedIndex();
-      await clock.after(readyzTimeoutMs / 2, done.signal);
-    }
-    throw new Error(`no quorum has answered within ${readyzTimeoutMs}ms`);
-  };
+  if (readyzTimeoutMs === 0) return await source.linearizableRead(probe.signal);
+  let index = -1;
+  let stuck: Error | undefined;
+  const stopTimer = clock.every(readyzTimeoutMs / 2, () => {
+    const before = index;
+    index = source.appliedIndex();
+    if (index !== before) return;
+    stuck = new Error(`no quorum has answered within ${readyzTimeoutMs}ms`);
+    probe.abort(stuck);
+  });
   try {
-    await Promise.race([source.linearizableRead(AbortSignal.any([signal, done.signal])), stuck()]);
+    await source.linearizableRead(probe.signal);
+  } catch (error) {
+    throw stuck ?? error;
   } finally {
-    done.abort();
+    stopTimer();
   }
 }
 
@@ -126,48 +140,47 @@ export function registerHealth(app: FastifyInstance, options: HealthOptions): vo
     const answer = await answerHealth(options, queryOf(request));
     return send(reply, answer);
   });
-  for (const type of ['livez', 'readyz'] as const) {
-    registerProbe(app, `/${type}`, type, checks[type], options);
-    for (const check of checks[type]) {
-      registerProbe(app, `/${type}/${check.name}`, type, [check], options);
-    }
+  for (const path of probes.keys()) {
+    app.all(path, async (request, reply) => {
+      if (request.method !== 'GET') return methodNotAllowed(reply);
+      return send(reply, await answerProbe(options, path, queryOf(request), reply.raw));
+    });
   }
 }
 
-function registerProbe(
-  app: FastifyInstance,
-  path: string,
-  type: ProbeType,
-  all: readonly Check[],
+/** Runs the checks of a path in `probes`, and gives them up when `client` closes. */
+export async function answerProbe(
   options: HealthOptions,
-): void {
-  app.all(path, async (request, reply) => {
-    if (request.method !== 'GET') return methodNotAllowed(reply);
-    const query = queryOf(request);
-    const excluded = path === `/${type}` ? query.getAll('exclude') : [];
-    const isLeaving = path === '/readyz' && options.source.isLeaving();
-    const chosen = (isLeaving ? [shutdown, ...all] : all).filter(
-      (check) => !excluded.includes(check.name),
-    );
-    return withAbort(reply, async (signal) => {
-      const answer = await runChecks(options, type, chosen, signal, query.has('verbose'));
-      if (answer.status !== 200) options.log.error('Health check error', { path });
-      return send(reply, answer);
-    });
-  });
+  path: string,
+  query: URLSearchParams,
+  client: EventEmitter,
+): Promise<TextResponse> {
+  const { type, all } = probes.get(path) as Probe;
+  const excluded = path === `/${type}` ? query.getAll('exclude') : [];
+  const isLeaving = path === '/readyz' && options.source.isLeaving();
+  const chosen = (isLeaving ? [shutdown, ...all] : all).filter(
+    (check) => !excluded.includes(check.name),
+  );
+  const probe = new AbortController();
+  const cancel = (): void => probe.abort(new Error('context canceled'));
+  client.on('close', cancel);
+  const answer = await runChecks(options, type, chosen, probe, query.has('verbose'));
+  client.off('close', cancel);
+  if (answer.status !== 200) options.log.error('Health check error', { path });
+  return answer;
 }
 
 async function runChecks(
   options: HealthOptions,
   type: ProbeType,
   chosen: readonly Check[],
-  signal: AbortSignal,
+  probe: AbortController,
   verbose: boolean,
 ): Promise<TextResponse> {
   let report = '';
   let ok = true;
   for (const check of chosen) {
-    const failure = await failureOf(check, options, signal);
+    const failure = await failureOf(check, options, probe);
     options.observer.check(type, check.name, failure === undefined);
     if (failure !== undefined) ok = false;
     report +=
@@ -180,10 +193,10 @@ async function runChecks(
 async function failureOf(
   check: Check,
   options: HealthOptions,
-  signal: AbortSignal,
+  probe: AbortController,
 ): Promise<string | undefined> {
   try {
-    await check.run(options, signal);
+    await check.run(options, probe);
     return undefined;
   } catch (error) {
     return messageOf(error);
@@ -256,17 +269,6 @@ async function storeReason(
   } finally {
     done.abort();
   }
-}
-
-/** Aborts the work for a probe when its client disconnects. */
-async function withAbort(
-  reply: FastifyReply,
-  run: (signal: AbortSignal) => Promise<FastifyReply>,
-): Promise<FastifyReply> {
-  const controller = new AbortController();
-  const onClose = () => controller.abort(new Error('context canceled'));
-  reply.raw.once('close', onClose);
-  return run(controller.signal);
 }
 
 function queryOf(request: FastifyRequest): URLSearchParams {

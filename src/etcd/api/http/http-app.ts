@@ -15,8 +15,8 @@ import { crossOriginHeaders, isForeignOrigin, unknownHostMessage } from './cross
 import { registerDebugVars } from './debug-vars.ts';
 import type { DirectRoutes } from './direct-route.ts';
 import { registerGateway } from './gateway.ts';
-import { type HealthOptions, registerHealth } from './health.ts';
-import type { HttpServerOptions, MetricsSource } from './http-options.ts';
+import { registerHealth } from './health.ts';
+import { type HttpServerOptions, healthOptionsOf, type MetricsSource } from './http-options.ts';
 import { reportNodeEndings } from './node-endings.ts';
 import type { OpenCalls } from './open-calls.ts';
 import { registerPage } from './page.ts';
@@ -112,14 +112,7 @@ function registerRoutes(
     options.log.error('an HTTP request failed unexpectedly', { path: request.url, error });
     return reply.code(500).send('Internal Server Error\n');
   });
-  const health: HealthOptions = {
-    source: options.health,
-    observer: options.healthObserver,
-    timeoutMs: options.healthTimeoutMs,
-    readyzTimeoutMs: options.readyzTimeoutMs,
-    clock: options.clock,
-    log: options.log,
-  };
+  const health = healthOptionsOf(options);
   registerHealth(app, health);
   registerMetrics(app, options.metrics);
   if (options.client === undefined) return;

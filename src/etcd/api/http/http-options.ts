@@ -5,7 +5,7 @@ import type { Client } from '../../telemetry/calls/client.ts';
 import type { Endings } from '../../telemetry/calls/endings.ts';
 import type { Call, RpcTable } from '../../transport/rpc.ts';
 import type { DebugSource } from './debug-vars.ts';
-import type { HealthObserver, HealthSource } from './health.ts';
+import type { HealthObserver, HealthOptions, HealthSource } from './health.ts';
 import type { PageOptions } from './page.ts';
 import type { VersionSource } from './version.ts';
 
@@ -23,6 +23,11 @@ export type HttpServerOptions = {
   readonly clock: Clock;
   readonly log: Log;
 };
+
+export function healthOptionsOf(options: HttpServerOptions): HealthOptions {
+  const { health: source, healthObserver: observer, readyzTimeoutMs, clock, log } = options;
+  return { source, observer, timeoutMs: options.healthTimeoutMs, readyzTimeoutMs, clock, log };
+}
 
 /** Supplies the text of /metrics; the metrics themselves are in metrics/. */
 export interface MetricsSource {

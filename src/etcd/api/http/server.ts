@@ -2,6 +2,7 @@ import type { Duplex } from 'node:stream';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import type { HttpApp } from './http-app.ts';
 import type { HttpServerOptions } from './http-options.ts';
+import { KubeletProbes } from './kubelet-probes.ts';
 import { OpenCalls } from './open-calls.ts';
 
 /** The slowest of Node's modules that the framework and the routes load. */
@@ -9,20 +10,23 @@ const frameworkBuiltins = ['node:http', 'node:crypto', 'node:https', 'node:http2
 
 /**
  * The HTTP/1 side of a port. It does not listen; the port's owner hands it connections. The
- * framework is loaded on the first connection, because many members never get one and a restarting
- * member then serves gRPC sooner.
+ * framework is loaded on the first connection that is not a probe of the kubelet, because many
+ * members never get one and a restarting member then serves gRPC sooner.
  */
 export class HttpServer {
   readonly #options: HttpServerOptions;
   readonly #calls: OpenCalls;
   /** Connections whose client certificate has a CommonName. */
   readonly #named = new WeakSet<Duplex>();
+  /** A client port has rules for hosts and certificates, which only the framework applies. */
+  readonly #probes: KubeletProbes | undefined;
   #loading: Promise<HttpApp> | undefined;
   #stopped = false;
 
   constructor(options: HttpServerOptions) {
     this.#options = options;
     this.#calls = new OpenCalls(options.clock);
+    this.#probes = options.client === undefined ? new KubeletProbes(options) : undefined;
   }
 
   /**
@@ -30,6 +34,7 @@ export class HttpServer {
    * subject is the CommonName of the client's certificate, on ports that ask for one.
    */
   async accept(socket: Duplex, certificateSubject = ''): Promise<void> {
+    if (!this.#stopped && this.#probes?.take(socket) === true) return;
     if (certificateSubject !== '') this.#named.add(socket);
     try {
       this.#loading ??= this.#load();

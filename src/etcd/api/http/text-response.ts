@@ -1,4 +1,5 @@
 import type { FastifyReply } from 'fastify';
+import { STATUS_CODES } from '../../../base/system/node-http.ts';
 
 /** A text answer, byte for byte as etcd gives it. */
 export type TextResponse = {
@@ -8,12 +9,25 @@ export type TextResponse = {
   readonly nosniff: boolean;
 };
 
+function headersOf({ nosniff }: TextResponse): Readonly<Record<string, string>> {
+  const type = { 'content-type': 'text/plain; charset=utf-8' };
+  return nosniff ? { 'x-content-type-options': 'nosniff', ...type } : type;
+}
+
 export function send(reply: FastifyReply, answer: TextResponse): FastifyReply {
-  if (answer.nosniff) reply.header('x-content-type-options', 'nosniff');
-  return reply
-    .code(answer.status)
-    .header('content-type', 'text/plain; charset=utf-8')
-    .send(answer.body);
+  return reply.code(answer.status).headers(headersOf(answer)).send(answer.body);
+}
+
+/** The whole text of a connection's last response. */
+export function closingResponse(
+  answer: TextResponse,
+  headers: Readonly<Record<string, string>>,
+): string {
+  const { status, body } = answer;
+  let head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n`;
+  for (const [name, value] of Object.entries({ ...headers, ...headersOf(answer) }))
+    head += `${name}: ${value}\r\n`;
+  return `${head}content-length: ${Buffer.byteLength(body)}\r\nconnection: close\r\n\r\n${body}`;
 }
 
 /** Refuses a method other than GET on a GET-only path. */
