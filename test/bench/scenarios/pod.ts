@@ -5,7 +5,7 @@ import { measureUse } from '../measure.ts';
 import type { Scenario, ServerSpec } from '../scenario.ts';
 
 /** A pair measures for as long as this many loads of other rows. */
-const loads = { settling: 15, idle: 10, writing: 7.5 };
+const loads = { settling: 30, idle: 7.5, writing: 5 };
 
 const server: ServerSpec = {
   members: 3,
