@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Turns } from '../../base/end-of-turn.ts';
 import type { Log } from '../../base/log.ts';
+import { everyShared } from '../../base/shared-timer.ts';
 import { StepSize } from '../../base/step-size.ts';
 import { EtcdError, type EtcdErrorName, type OutageError } from '../../proto/errors.ts';
 import { type InternalRaftRequestInit } from '../../proto/generated/etcdserverpb.ts';
@@ -168,7 +169,8 @@ export class ConsensusLoop implements Consensus {
   }
 
   start(): void {
-    this.#stopTicks = this.#options.clock.every(this.#options.heartbeatMs, () => this.#tick());
+    const { clock, heartbeatMs } = this.#options;
+    this.#stopTicks = everyShared(clock, heartbeatMs, () => this.#tick(), { isExact: true });
     this.#schedule();
   }
 

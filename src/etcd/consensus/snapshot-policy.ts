@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { everyShared } from '../../base/shared-timer.ts';
 import { memoryShare } from '../../base/system/memory-share.ts';
 import type { Config } from '../config/config.ts';
 import type { Limits } from '../config/limits.ts';
@@ -95,7 +96,7 @@ export class SnapshotPolicy {
   }
 
   start(): void {
-    this.#stopStep = this.#options.clock.every(CHECKPOINT_STEP_MS, () => {
+    this.#stopStep = everyShared(this.#options.clock, CHECKPOINT_STEP_MS, () => {
       this.#holdForReceivers();
       this.#sinceCheckpoint.steps += 1;
       if (!this.#mayWait()) this.#step();

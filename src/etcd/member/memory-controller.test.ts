@@ -15,23 +15,24 @@ function controlled(limit?: number) {
   const perSecond = { activeMs: 500, allocated: 10 };
   const total = { activeMs: 0, allocated: 0, samples: 0 };
   let [sampledMs, collectsUntilMs, unmapped] = [clock.monotonicMs(), 0, 0];
-  const sample = () => {
+  const activity = () => {
     const nowMs = clock.monotonicMs();
     total.activeMs += (perSecond.activeMs * (nowMs - sampledMs)) / 1_000;
     total.allocated += (perSecond.allocated * (nowMs - sampledMs)) / 1_000;
-    total.samples += 1;
     sampledMs = nowMs;
+    return { nowMs, activeMs: total.activeMs, limitBytes: now.limit && now.limit * MIB };
+  };
+  const sample = () => {
+    total.samples += 1;
     return {
-      nowMs,
-      activeMs: total.activeMs,
-      limitBytes: now.limit && now.limit * MIB,
+      ...activity(),
       anonymousBytes: now.anonymous * MIB,
       mappedBytes: now.mapped * MIB,
       heapBytes: now.heap * MIB,
       oldBytes: now.heap * MIB,
       bufferBytes: now.buffers * MIB,
       allocatedBytes: total.allocated * MIB,
-      isCollecting: nowMs < collectsUntilMs,
+      isCollecting: clock.monotonicMs() < collectsUntilMs,
       isUnmapping: unmapped % now.unmapSteps !== 0,
     };
   };
@@ -41,7 +42,7 @@ function controlled(limit?: number) {
     if (action === 'collect-in-background') collectsUntilMs = clock.monotonicMs() + 1_500;
     if (action === 'unmap-store') unmapped += 1;
   };
-  const memory = { sample, perform, tuneCollector: () => void actions.push('tune') };
+  const memory = { sample, activity, perform, tuneCollector: () => void actions.push('tune') };
   const log = { ...silentLog, warn: (_: string, fields: unknown) => void warnings.push(fields) };
   const controller = new MemoryController(memory, clock, log);
   const within = (seconds: number): string[] => {
@@ -199,12 +200,12 @@ test('a limit that is lowered in place is reported once, and obeyed', () => {
   ]);
 });
 
-test('one timer samples once a second while idle, and more often under heavy load or pressure', () => {
+test('one timer samples rarely while idle, and most often under heavy load or pressure', () => {
   for (const [limit, activeMs, expected] of [
-    [undefined, 0, 10],
+    [undefined, 0, 1],
     [undefined, 100, 10],
     [undefined, 500, 100],
-    [256, 0, 100],
+    [256, 0, 10],
     [128, 0, 500],
   ] as const) {
     const { clock, perSecond, within, samplesWithin } = started(limit);
@@ -212,5 +213,31 @@ test('one timer samples once a second while idle, and more often under heavy loa
     within(10);
     assert.equal(samplesWithin(10), expected);
     assert.equal(clock.timerCount, 1);
+  }
+});
+
+test('an idle member notices a load and a new limit at the next step of its timer', () => {
+  for (let restSeconds = 20; restSeconds < 30; restSeconds += 1) {
+    const rested = (limit: number) => {
+      const process = started(limit);
+      process.perSecond.activeMs = 10;
+      process.within(restSeconds);
+      return process;
+    };
+    for (const [limit, stepSeconds] of [
+      [4_096, 1],
+      [256, 0.1],
+    ] as const) {
+      const { now, perSecond, within } = rested(limit);
+      perSecond.activeMs = 300;
+      now.buffers += 20;
+      // The first sample of a roomy member finds the load heavy, and its second one acts.
+      const actions = within(stepSeconds === 1 ? 1.1 : stepSeconds);
+      assert.deepEqual(actions, ['collect-young']);
+    }
+    const { now, warnings, within } = rested(4_096);
+    now.limit = 2_048;
+    within(1);
+    assert.equal(warnings.length, 1);
   }
 });

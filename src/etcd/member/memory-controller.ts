@@ -1,6 +1,7 @@
-import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { everyShared, type TimerClock } from '../../base/shared-timer.ts';
 import {
+  type Activity,
   decide,
   firstState,
   type MemoryAction,
@@ -8,26 +9,31 @@ import {
   type MemoryState,
   shrunkHeapBytesMax,
   stateAfter,
+  stateAfterRest,
 } from './memory-rules.ts';
 
 export interface ControlledMemory {
   sample(): MemorySample;
+  /** The part of a sample that costs next to nothing. */
+  activity(): Activity;
   perform(action: MemoryAction): void;
   /** Sets V8's flags. V8 rejects cached code after that, so the program must be loaded. */
   tuneCollector(): void;
 }
 
+const sharedMsMin = 1_000;
+
 /** Samples the process on one timer, and does what memory-rules.ts decides. */
 export class MemoryController {
   readonly #memory: ControlledMemory;
-  readonly #clock: Pick<Clock, 'every'>;
+  readonly #clock: TimerClock;
   readonly #log: Log;
   #phase: 'starting' | 'started' = 'starting';
   #state: MemoryState;
   #limitBytes: number | undefined;
   #timer: { readonly everyMs: number; readonly stop: () => void } | undefined;
 
-  constructor(memory: ControlledMemory, clock: Pick<Clock, 'every'>, log: Log) {
+  constructor(memory: ControlledMemory, clock: TimerClock, log: Log) {
     this.#memory = memory;
     this.#clock = clock;
     this.#log = log;
@@ -59,7 +65,19 @@ export class MemoryController {
     this.#state = actions.length === 0 ? state : stateAfter(decision, this.#memory.sample());
     if (everyMs === this.#timer?.everyMs) return;
     this.#timer?.stop();
-    this.#timer = { everyMs, stop: this.#clock.every(everyMs, () => this.#step()) };
+    const run = (): void => this.#stepUnlessResting();
+    // A shared timer would keep a short step for its other tasks when the load is over.
+    const stop =
+      everyMs < sharedMsMin
+        ? this.#clock.every(everyMs, run)
+        : everyShared(this.#clock, everyMs, run);
+    this.#timer = { everyMs, stop };
+  }
+
+  #stepUnlessResting(): void {
+    const rested = stateAfterRest(this.#state, this.#memory.activity());
+    if (rested) this.#state = rested;
+    else this.#step();
   }
 
   #reportNewLimit(limitBytes: number | undefined): void {

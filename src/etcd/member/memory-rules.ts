@@ -29,6 +29,8 @@ export type MemorySample = {
   readonly isUnmapping: boolean;
 };
 
+export type Activity = Pick<MemorySample, 'nowMs' | 'activeMs' | 'limitBytes'>;
+
 export type MemoryAction =
   | 'collect-young'
   /** A full collection that pauses the event loop. */
@@ -45,7 +47,12 @@ export type MemoryAction =
 type State = {
   /** The sample that the rules for each second saw last. */
   lastSecond: MemorySample;
+  /** Where the current second began, which is later if samples were left out. */
+  secondStart: Activity;
   idleSeconds: number;
+  /** How many samples may be left out while the member stays idle. */
+  skipsLeft: number;
+  lastActivity: Activity;
   /** Whether the event loop worked little in the last second. */
   isLoadLight: boolean;
   heavySeconds: number;
@@ -83,6 +90,8 @@ const SECOND_MS_MIN = 950;
 export const shrunkHeapBytesMax = 64 * MIB;
 /** An idle second has less work than `activeMs`. Less growth is not worth a collection. */
 const IDLE = { activeMs: 30, seconds: 5, growthBytes: 24 * MIB };
+/** Another thread can allocate while the event loop is idle, so some samples remain. */
+const IDLE_SKIPS = 9;
 const LIGHT_LOAD_ACTIVE_MS = 250;
 const TRIMMED_GROWTH_BYTES = 4 * MIB;
 /** Marking more often, or a larger heap, for so little would cost too much processor time. */
@@ -106,7 +115,10 @@ const rules: Record<'always' | 'started' | 'eachSecond', readonly Rule[]> = {
 export function firstState(sample: MemorySample): MemoryState {
   return {
     lastSecond: sample,
+    secondStart: sample,
     idleSeconds: 0,
+    skipsLeft: 0,
+    lastActivity: sample,
     isLoadLight: false,
     heavySeconds: 0,
     idleFloorBytes: 0,
@@ -133,14 +145,36 @@ export function decide(
   const apply = (some: readonly Rule[]) => some.flatMap((rule) => rule(state, sample));
   const actions = apply(rules.always);
   if (phase === 'started') actions.push(...apply(rules.started));
-  if (phase === 'started' && sample.nowMs - state.lastSecond.nowMs >= SECOND_MS_MIN) {
-    const activeMs = rateOf('activeMs', state, sample);
+  if (phase === 'started' && sample.nowMs - state.secondStart.nowMs >= SECOND_MS_MIN) {
+    const activeMs = rateOf('activeMs', state.secondStart, sample);
     state.isLoadLight = activeMs < LIGHT_LOAD_ACTIVE_MS;
     state.idleSeconds = activeMs < IDLE.activeMs ? state.idleSeconds + 1 : 0;
     actions.push(...apply(rules.eachSecond));
     state.lastSecond = sample;
+    state.secondStart = sample;
   }
-  return { sample, state, actions, nextSampleMs: nextSampleMs(state, sample) };
+  const nextMs = nextSampleMs(state, sample);
+  const hasWork =
+    actions.length > 0 || state.isTrimDue || sample.isCollecting || sample.isUnmapping;
+  const mayRest = state.idleSeconds >= IDLE.seconds && nextMs >= SAMPLE_MS.busy && !hasWork;
+  state.skipsLeft = mayRest ? IDLE_SKIPS : 0;
+  state.lastActivity = sample;
+  return { sample, state, actions, nextSampleMs: nextMs };
+}
+
+/** The state after leaving out a sample. Undefined if work or a new limit calls for one. */
+export function stateAfterRest(state: MemoryState, now: Activity): MemoryState | undefined {
+  const { lastActivity: last, secondStart, skipsLeft } = state;
+  const isIdle = rateOf('activeMs', last, now) < IDLE.activeMs;
+  if (skipsLeft === 0 || !isIdle || now.limitBytes !== last.limitBytes) return undefined;
+  // The rate of a load that begins must not be averaged over the rest before it.
+  const isSecondOver = now.nowMs - secondStart.nowMs >= SECOND_MS_MIN;
+  return {
+    ...state,
+    skipsLeft: skipsLeft - 1,
+    lastActivity: now,
+    secondStart: isSecondOver ? now : secondStart,
+  };
 }
 
 /** What an action has left is the new floor. `after` is a sample from right after the actions. */
@@ -168,10 +202,11 @@ function nextSampleMs(state: MemoryState, sample: MemorySample): number {
   return state.idleSeconds === 0 || isSmall ? SAMPLE_MS.busy : SAMPLE_MS.idle;
 }
 
-/** The increase per second since the last second's sample. */
-function rateOf(total: 'activeMs' | 'allocatedBytes', state: State, sample: MemorySample): number {
-  const { lastSecond } = state;
-  return ((sample[total] - lastSecond[total]) * 1_000) / (sample.nowMs - lastSecond.nowMs);
+type Timed<Total extends string> = Readonly<Record<Total | 'nowMs', number>>;
+
+/** The increase of a total per second. */
+function rateOf<Total extends string>(total: Total, from: Timed<Total>, to: Timed<Total>): number {
+  return ((to[total] - from[total]) * 1_000) / (to.nowMs - from.nowMs);
 }
 
 /** Far below its limit, a member spends no processor time on saving memory while it works. */
@@ -281,7 +316,7 @@ function collectOld(state: State, sample: MemorySample): readonly MemoryAction[]
  */
 function sizeYoung(state: State, sample: MemorySample): readonly MemoryAction[] {
   const couldGrow = state.heavySeconds >= HEAVY.seconds;
-  const isHeavy = rateOf('allocatedBytes', state, sample) >= HEAVY.bytesPerSecond;
+  const isHeavy = rateOf('allocatedBytes', state.lastSecond, sample) >= HEAVY.bytesPerSecond;
   state.heavySeconds = isHeavy ? state.heavySeconds + 1 : 0;
   const mayGrow = state.heavySeconds >= HEAVY.seconds;
   if (mayGrow === couldGrow) return [];

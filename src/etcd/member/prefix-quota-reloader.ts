@@ -1,6 +1,7 @@
 import { equalBytes } from '../../base/bytes.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
+import { everyShared } from '../../base/shared-timer.ts';
 import { messageWithCauses } from '../../base/text/error-text.ts';
 import type { PrefixQuotas } from '../api/service/prefix-quotas.ts';
 import { parsePrefixQuotas } from '../config/prefix-quota-file.ts';
@@ -50,7 +51,7 @@ export class PrefixQuotaReloader {
 
   #reloadEvery(ms: number): void {
     this.#stopTimer?.();
-    this.#stopTimer = this.#parts.clock.every(ms, () => {
+    this.#stopTimer = everyShared(this.#parts.clock, ms, () => {
       this.#parts.quotas.check();
       if (!this.#isReading) void this.#reload();
     });

@@ -11,7 +11,7 @@ import { currentMemoryLimit } from '../../base/system/container-limits.ts';
 import { readIfThere } from '../../base/system/read-if-there.ts';
 import { processMappings, StoreUnmapper } from './mapped-pages.ts';
 import type { ControlledMemory } from './memory-controller.ts';
-import type { MemoryAction, MemorySample } from './memory-rules.ts';
+import type { Activity, MemoryAction, MemorySample } from './memory-rules.ts';
 
 /**
  * The major version of Node.js on which the flags below were measured. Other versions may not know
@@ -41,16 +41,21 @@ export class NodeMemory implements ControlledMemory {
   #isCollecting = false;
   #costly: { readonly atMs: number; readonly sizes: CostlySizes } | undefined;
 
+  activity(): Activity {
+    const activeMs = performance.eventLoopUtilization().active;
+    return { nowMs: systemClock.monotonicMs(), activeMs, limitBytes: this.limitBytes() };
+  }
+
   sample(): MemorySample {
-    const nowMs = systemClock.monotonicMs();
+    const { nowMs, activeMs, limitBytes } = this.activity();
     if (this.#costly === undefined || nowMs - this.#costly.atMs >= costlySizesMs)
       this.#costly = { atMs: nowMs, sizes: readCostlySizes() };
     const { anonymousBytes, mappedBytes, oldBytes } = this.#costly.sizes;
     const heap = getHeapStatistics();
     return {
       nowMs,
-      activeMs: performance.eventLoopUtilization().active,
-      limitBytes: this.limitBytes(),
+      activeMs,
+      limitBytes,
       anonymousBytes,
       mappedBytes,
       heapBytes: heap.used_heap_size,

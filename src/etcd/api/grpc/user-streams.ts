@@ -1,4 +1,5 @@
 import type { Clock } from '../../../base/clock.ts';
+import { everyShared } from '../../../base/shared-timer.ts';
 import { EtcdError } from '../../../proto/errors.ts';
 import { endedFor } from '../../telemetry/calls/endings.ts';
 import type { Call, RpcStream } from '../../transport/rpc.ts';
@@ -30,7 +31,7 @@ export class UserStreams {
     if (!mayHaveUser || call.signal.aborted) return undefined;
     const bound: UserStream = new UserStream(stream, call, this.#access, () => this.#forget(bound));
     this.#open.add(bound);
-    this.#stop ??= this.#clock.every(CHECK_MS, () => {
+    this.#stop ??= everyShared(this.#clock, CHECK_MS, () => {
       for (const open of this.#open) open.check();
     });
     return bound;

@@ -1,5 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { History } from '../../../base/page/member-page-data.ts';
+import { everyShared } from '../../../base/shared-timer.ts';
 import { limits } from '../../config/limits.ts';
 
 /** Running totals since startup, except for the size. */
@@ -35,7 +36,7 @@ export class RecentHistory {
   open(): void {
     this.#last = this.#read();
     this.#lastMs = this.#clock.monotonicMs();
-    this.#stop = this.#clock.every(stepMs, () => this.#step());
+    this.#stop = everyShared(this.#clock, stepMs, () => this.#step());
   }
 
   shown(): History {

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { Clock } from '../../../base/clock.ts';
 import type { Random } from '../../../base/random.ts';
 import type { ClientSummary } from '../../../base/reports/client-summary.ts';
+import { everyShared } from '../../../base/shared-timer.ts';
 import { EtcdError } from '../../../proto/errors.ts';
 import {
   encodeDrainResponse,
@@ -120,7 +121,7 @@ export class FailoverService {
     };
     const stops = [
       consensus.onChange(() => send()),
-      clock.every(heartbeatMs, () => {
+      everyShared(clock, heartbeatMs, () => {
         if (trouble() !== told.trouble) send();
       }),
     ];

@@ -1,6 +1,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import { outageReasons } from '../../../base/reports/outage.ts';
+import { everyShared } from '../../../base/shared-timer.ts';
 import { OutageError } from '../../../proto/errors.ts';
 import { formatId, stringifyBigJson } from '../../../proto/ids.ts';
 import type { Consensus, Outage } from '../../consensus/consensus.ts';
@@ -58,7 +59,7 @@ export class OutageDrain {
     const { consensus, clock, heartbeatMs } = this.#options;
     this.#dismissClients = dismissClients;
     this.#stops = [
-      clock.every(heartbeatMs, () => this.#tick()),
+      everyShared(clock, heartbeatMs, () => this.#tick()),
       consensus.onChange(() => {
         if (this.outage === undefined) this.#endOutage();
       }),

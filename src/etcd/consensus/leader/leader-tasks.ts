@@ -1,5 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
+import { everyShared } from '../../../base/shared-timer.ts';
 import type {
   InternalRaftRequestInit,
   LeaseCheckpointInit,
@@ -68,7 +69,7 @@ export class LeaderTasks {
       void this.#revokeExpired();
       void this.#checkpointLeases();
     };
-    this.#stops.push(clock.every(EXPIRY_STEP_MS, step));
+    this.#stops.push(everyShared(clock, EXPIRY_STEP_MS, step));
     const revision = this.#options.currentRevision();
     const compactor = createCompactor(this.#options.autoCompaction, clock.monotonicMs(), revision);
     if (compactor === undefined) return;

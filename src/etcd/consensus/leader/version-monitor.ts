@@ -1,5 +1,6 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
+import { everyShared } from '../../../base/shared-timer.ts';
 import { servedEtcdVersion } from '../../../version.ts';
 import {
   compareVersions,
@@ -46,9 +47,9 @@ export class VersionMonitor {
 
   start(): void {
     const { clock, downgradeCheckMs } = this.#options;
-    this.#stops.push(clock.every(VERSION_STEP_MS, () => this.#step()));
+    this.#stops.push(everyShared(clock, VERSION_STEP_MS, () => this.#step()));
     if (downgradeCheckMs <= 0) return;
-    this.#stops.push(clock.every(downgradeCheckMs, () => void this.#endDowngrade()));
+    this.#stops.push(everyShared(clock, downgradeCheckMs, () => void this.#endDowngrade()));
   }
 
   stop(): void {

@@ -1,11 +1,15 @@
-import { collectDefaultMetrics, type Metric, Registry } from 'prom-client';
+import { createHistogram } from 'node:perf_hooks';
+import { collectDefaultMetrics, type Gauge, type Metric, Registry } from 'prom-client';
+import { systemClock } from '../../../base/clock.ts';
+import { everyShared, type TimerClock } from '../../../base/shared-timer.ts';
 import type { Family } from './instruments.ts';
 
-/**
- * The interval of the timer that measures the event loop's lag. prom-client's default of 10 ms
- * would wake a quiet member more often than all its other work.
- */
+/** The default heartbeat, so that measuring the event loop's lag wakes no member. */
 const LAG_SAMPLE_MS = 100;
+/** prom-client cannot be told to start no timer of its own. */
+const NEVER_MS = 2 ** 31 - 1;
+
+type CollectingGauge = Gauge & { collect: () => void };
 
 /**
  * Renders our instruments and prom-client's process metrics (CPU time, memory, descriptors, event
@@ -14,7 +18,7 @@ const LAG_SAMPLE_MS = 100;
 export class Exposition {
   readonly #registry = new Registry();
 
-  constructor(families: readonly Family[]) {
+  constructor(families: readonly Family[], clock: TimerClock = systemClock) {
     for (const family of families) {
       // The registry needs only a metric's description and a way to get its values.
       const metric = {
@@ -26,27 +30,35 @@ export class Exposition {
       };
       this.#registry.registerMetric(metric as unknown as Metric);
     }
-    collectDefaultMetrics({
-      register: this.#registry,
-      eventLoopMonitoringPrecision: LAG_SAMPLE_MS,
-    });
-    for (const figure of ['min', 'max', 'mean', 'p50', 'p90', 'p99'])
-      this.#subtractInterval(`nodejs_eventloop_lag_${figure}_seconds`);
+    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: NEVER_MS });
+    this.#reportLag(clock);
   }
 
   async text(): Promise<string> {
     return await this.#registry.metrics();
   }
 
-  /** Node.js reports the time between two samples, of which only the excess is lag. */
-  #subtractInterval(name: string): void {
-    const gauge = this.#registry.getSingleMetric(name) as Metric;
-    const get = async () => {
-      const { values, ...description } = await gauge.get();
-      const lagOf = (seconds: number): number => Math.max(0, seconds - LAG_SAMPLE_MS / 1_000);
-      return { ...description, values: values.map((one) => ({ ...one, value: lagOf(one.value) })) };
+  /** Replaces prom-client's figures by the lateness of a shared timer since the last scrape. */
+  #reportLag(clock: TimerClock): void {
+    const micros = createHistogram();
+    let lastMs = clock.monotonicMs();
+    everyShared(clock, LAG_SAMPLE_MS, () => {
+      const nowMs = clock.monotonicMs();
+      micros.record(Math.max(1, Math.round((nowMs - lastMs - LAG_SAMPLE_MS) * 1_000)));
+      lastMs = nowMs;
+    });
+    const gauge = (figure: string) =>
+      this.#registry.getSingleMetric(`nodejs_eventloop_lag${figure}_seconds`) as CollectingGauge;
+    // This gauge is scraped first, and its `collect` sets the others.
+    const first = gauge('');
+    const { collect } = first;
+    first.collect = () => {
+      collect();
+      const { count, min, max, mean, stddev } = micros;
+      const [p50, p90, p99] = [50, 90, 99].map((percent) => micros.percentile(percent));
+      for (const [name, value = 0] of Object.entries({ min, max, mean, stddev, p50, p90, p99 }))
+        gauge(`_${name}`).set(count === 0 ? 0 : value / 1e6);
+      micros.reset();
     };
-    this.#registry.removeSingleMetric(name);
-    this.#registry.registerMetric({ name, get } as unknown as Metric);
   }
 }

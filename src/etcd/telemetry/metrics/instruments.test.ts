@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
-import perfHooks from 'node:perf_hooks';
 import { test } from 'node:test';
+import { ManualClock } from '../../../../test/support/manual-clock.ts';
 import { Exposition } from './exposition.ts';
 import { Instruments } from './instruments.ts';
 
@@ -73,15 +73,18 @@ test('a reset leaves the series without labels at zero and no other', async () =
   assert.deepEqual(series, ['plain_total 0']);
 });
 
-test("the event loop's lag leaves out the interval of its timer", async (t) => {
-  const histogram = { min: 99e6, max: 600e6, mean: 0, stddev: 0, percentile: () => 0 };
-  const { mock } = t.mock.method(perfHooks, 'monitorEventLoopDelay', () => ({
-    ...histogram,
-    enable: () => {},
-    reset: () => {},
-  }));
-  const text = await new Exposition([]).text();
-  assert.deepEqual(mock.calls[0]?.arguments, [{ resolution: 100 }]);
-  assert.match(text, /^nodejs_eventloop_lag_min_seconds 0$/m);
-  assert.match(text, /^nodejs_eventloop_lag_max_seconds 0\.5$/m);
+test("the event loop's lag is the lateness of a timer since the last scrape", async () => {
+  const clock = new ManualClock();
+  const exposition = new Exposition([], clock);
+  const lags = async (): Promise<string[]> => {
+    const figures = (await exposition.text()).match(
+      /(?<=^nodejs_eventloop_lag_m(in|ax)_seconds ).*/gm,
+    );
+    return (figures ?? []).map((seconds) => Number(seconds).toFixed(2));
+  };
+  clock.advance(300);
+  clock.standStill(600);
+  clock.advance(0);
+  assert.deepEqual(await lags(), ['0.00', '0.50']);
+  assert.deepEqual(await lags(), ['0.00', '0.00']);
 });

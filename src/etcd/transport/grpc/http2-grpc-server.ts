@@ -3,6 +3,7 @@ import { Chain } from '../../../base/chain.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { beforeNextTurn } from '../../../base/end-of-turn.ts';
 import type { Log } from '../../../base/log.ts';
+import { everyShared } from '../../../base/shared-timer.ts';
 import { limits } from '../../config/limits.ts';
 import type { Sharing } from '../../scheduling/sharing.ts';
 import { unshared } from '../../scheduling/sharing.ts';
@@ -92,7 +93,7 @@ export class Http2GrpcServer implements GrpcServer, Http2Application<RequestHead
       lost: (lost) => this.#lost(lost),
     });
     this.#connections.add(connection);
-    this.#stopSupervising ??= this.clock.every(this.#superviseMs, () => this.#supervise());
+    this.#stopSupervising ??= everyShared(this.clock, this.#superviseMs, () => this.#supervise());
     if (this.#isStopping) connection.drain('stopping');
   }
 

@@ -3,6 +3,7 @@ import { systemClock } from '../../../base/clock.ts';
 import { yieldToLoop } from '../../../base/end-of-turn.ts';
 import type { Log } from '../../../base/log.ts';
 import type { TlsContext } from '../../../base/net/tls-context.ts';
+import { everyShared } from '../../../base/shared-timer.ts';
 import { Endings } from '../../telemetry/calls/endings.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 
@@ -35,7 +36,7 @@ export class OpenConnections {
   add(socket: TLSSocket, context: TlsContext): void {
     if (socket.destroyed) return;
     this.#open.set(socket, context);
-    this.#stop ??= systemClock.every(CHECK_MS, () => this.#tick());
+    this.#stop ??= everyShared(systemClock, CHECK_MS, () => this.#tick());
     socket.once('close', () => {
       this.#open.delete(socket);
       if (this.#open.size > 0) return;
