@@ -3,9 +3,10 @@
  * imported dynamically apart from it (docs/adr/0007-run-the-sources.md).
  *   node tools/bundle.ts [FOLDER]     default: dist
  */
+import { hash } from 'node:crypto';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
-import { build, type Metafile, type Plugin } from 'esbuild';
+import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild';
 import { licensesText, packageBill } from './bill-of-materials.ts';
 
 const folder = process.argv[2] ?? 'dist';
@@ -21,23 +22,72 @@ const neverLoaded = ['apache-arrow', 'open'];
 
 /** Bundled CommonJS code needs a `require` for Node's built-ins, which ES modules lack. */
 const banner =
-  "import { createRequire as requireOfBundle } from 'node:module';\n" +
-  'const require = requireOfBundle(import.meta.url);';
+  "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);";
 
-/** Programs and threads. */
-const entries = ['start', 'cli', 'embedded/embedded-member', 'etcd/storage/snap/trailer-thread'];
+/** Sources below `src`, by the names of their files in the bundle. */
+type Entries = Readonly<Record<string, string>>;
+
+/** Programs whose start is most of their time. Each is one file, which `cached-program.ts` runs. */
+const shortPrograms: Entries = {
+  ctl: 'ctl/ctl',
+  status: 'ctl/status/status',
+  top: 'ctl/top/top',
+  db: 'etcd/db/db',
+  etcdutl: 'etcdutl',
+};
+
+/** Shared code would split the server into two dozen files. */
+const server: Entries = { server: 'etcd/main' };
+
+/** These share their packages, such as the clouds' SDKs. */
+const otherPrograms: Entries = {
+  backup: 'backup/backup',
+  replica: 'replica/replica',
+  kubectl: 'kubectl/plugin',
+  operator: 'operator/main',
+  up: 'operator/local/up',
+  down: 'operator/local/down',
+};
+
+/** Points the command line at the programs' own files. The short ones must have been written. */
+const programsApart: Plugin = {
+  name: 'programs-apart',
+  setup(bundler) {
+    const importOf = (source: string): RegExp => new RegExp(`^\\./${source}\\.ts$`);
+    for (const [name, source] of Object.entries({ ...server, ...otherPrograms, cli: 'cli' })) {
+      const path = `./${name}.js`;
+      bundler.onResolve({ filter: importOf(source) }, () => ({ path, external: true }));
+    }
+    for (const [path, source] of Object.entries(shortPrograms)) {
+      bundler.onResolve({ filter: importOf(source) }, () => ({ path, namespace: 'short' }));
+    }
+    bundler.onLoad({ filter: /./, namespace: 'short' }, ({ path }) => {
+      const content = hash('sha256', readFileSync(join(folder, `${path}.cjs`))).slice(0, 32);
+      const run = `run${path.replace(/^./, (first) => first.toUpperCase())}`;
+      const contents = `import { loadProgram } from './cached-program.ts';
+        const folder = process.getBuiltinModule('node:module').getCompileCacheDir();
+        const { exports, saveCache } = loadProgram(
+          new URL('./${path}.cjs', import.meta.url).href,
+          folder && folder + '/${path}-${content}',
+        );
+        process.once('exit', saveCache);
+        export const { ${run} } = exports;`;
+      return { contents, resolveDir: resolve('src') };
+    });
+  },
+};
 
 /**
  * Loads some of Node's modules at their first use instead of at their import. They are slow to
- * load, and a restart needs none of them for its first answer.
+ * load, and neither a restart nor a short command needs them for its first answer.
  */
 const lazyBuiltins: Plugin = {
   name: 'lazy-builtins',
   setup(bundler) {
-    const filter = /^node:(crypto|zlib|child_process|dns\/promises|util)$/;
+    const filter = /^(node:(crypto|zlib|child_process|dns\/promises|util|https?)|zlib)$/;
     bundler.onResolve({ filter }, ({ path, importer, kind }) => {
-      const isOurs = importer.startsWith(resolve('src'));
-      return isOurs && kind === 'import-statement' ? { path, namespace: 'lazy' } : undefined;
+      const isOurs = importer.startsWith(resolve('src')) && kind === 'import-statement';
+      return isOurs || isOfGrpc(importer) ? { path, namespace: 'lazy' } : undefined;
     });
     bundler.onLoad({ filter, namespace: 'lazy' }, ({ path }) => {
       const names = Object.keys(process.getBuiltinModule(path) ?? {});
@@ -49,6 +99,26 @@ const lazyBuiltins: Plugin = {
     });
   },
 };
+
+/** grpc-js asks whether each address is IPv6, and Node's pattern for that compiles for 5 ms. */
+const quickAddressCheck: Plugin = {
+  name: 'quick-address-check',
+  setup(bundler) {
+    const filter = /^net$/;
+    bundler.onResolve({ filter }, ({ path, importer }) =>
+      isOfGrpc(importer) ? { path, namespace: 'quick' } : undefined,
+    );
+    bundler.onLoad({ filter, namespace: 'quick' }, () => ({
+      contents: `const net = process.getBuiltinModule('node:net');
+        const isIPv6 = (text) => String(text).includes(':') && net.isIPv6(text);
+        module.exports = Object.create(net, { isIPv6: { value: isIPv6 } });`,
+    }));
+  },
+};
+
+function isOfGrpc(path: string): boolean {
+  return path.includes('/@grpc/grpc-js/');
+}
 
 /**
  * Leaves out the parts of Fastify that a member never loads: schema compilers and injected
@@ -62,18 +132,9 @@ const leanFastify: Plugin = {
   },
 };
 
-/** Points the command line at the server's own bundle. */
-const serverApart: Plugin = {
-  name: 'server-apart',
-  setup(bundler) {
-    const filter = /^\.\/etcd\/main\.ts$/;
-    bundler.onResolve({ filter }, () => ({ path: './server.js', external: true }));
-  },
-};
-
-async function bundle(entryPoints: Record<string, string>, plugins: Plugin[]): Promise<Metafile> {
+async function bundle(entries: Entries, options: BuildOptions): Promise<Metafile> {
   const { metafile } = await build({
-    entryPoints,
+    entryPoints: Object.entries(entries).map(([out, source]) => ({ in: `src/${source}.ts`, out })),
     outdir: folder,
     bundle: true,
     splitting: true,
@@ -82,12 +143,13 @@ async function bundle(entryPoints: Record<string, string>, plugins: Plugin[]): P
     target: 'node22.13',
     legalComments: 'none',
     logLevel: 'warning',
-    metafile: true,
     external: [...external, ...neverLoaded],
-    plugins,
     banner: { js: banner },
+    ...options,
+    metafile: true,
   });
   restoreNamedExports(metafile);
+  for (const path of Object.keys(metafile.outputs)) keepToAscii(path);
   return metafile;
 }
 
@@ -108,14 +170,23 @@ function restoreNamedExports({ inputs, outputs }: Metafile): void {
   }
 }
 
-const programs = Object.fromEntries(entries.map((name) => [basename(name), `src/${name}.ts`]));
-// Code shared with the other programs would split the server into two dozen files.
-const bundles = [
-  await bundle(programs, [serverApart]),
-  await bundle({ server: 'src/etcd/main.ts' }, [lazyBuiltins, leanFastify]),
-  await bundle({ 'read-thread': 'src/etcd/member/read-thread.ts' }, [lazyBuiltins]),
-];
-for (const path of bundles.flatMap(({ outputs }) => Object.keys(outputs))) keepToAscii(path);
+const plugins = [lazyBuiltins, quickAddressCheck];
+const bundles = await Promise.all([
+  bundle(server, { plugins: [lazyBuiltins, leanFastify] }),
+  bundle({ ...otherPrograms, 'embedded-member': 'embedded/embedded-member' }, { plugins }),
+  bundle({ 'read-thread': 'etcd/member/read-thread' }, { plugins }),
+  bundle({ 'trailer-thread': 'etcd/storage/snap/trailer-thread' }, { plugins }),
+  bundle(shortPrograms, {
+    plugins,
+    splitting: false,
+    format: 'cjs',
+    outExtension: { '.js': '.cjs' },
+    supported: { 'dynamic-import': false },
+    define: { 'import.meta.url': 'urlOfBundle' },
+    banner: { js: "'use strict';" },
+  }),
+]);
+await bundle({ start: 'start', cli: 'cli' }, { plugins: [programsApart], splitting: false });
 const bill = packageBill('.', bundles.flatMap(packagesOf));
 writeFileSync(join(folder, 'bom.cdx.json'), JSON.stringify(bill, null, 1));
 writeFileSync(join(folder, 'licenses.txt'), licensesText(bill));

@@ -25,10 +25,13 @@ rm "$folder/app/dist/embedded.d.ts" "$folder/app/dist/embedded.d.cts"
   find . -name '*.map' -o -name '*.d.ts' -o -name '*.d.cts' -o -name '*.musl.node' -o -name '*.abi*.node' |
     while read -r file; do rm "$file"; done
 )
-# The image is read-only, so it brings the server's compiled code. Node.js keeps it by its version
-# and the processor's features, and compiles as usual where they differ.
+# The image is read-only, so it brings the compiled code of the server and of ctl. Node.js keeps it by
+# its version and the processor's features, and compiles as usual where they differ.
 if [ "$cpu" = "$(node -p process.arch)" ]; then
   NODE_COMPILE_CACHE_PORTABLE=1 "$folder/app/bin/etcd-ts" server --help >/dev/null
+  # No member listens there. The attempt runs most of what a call runs.
+  NODE_COMPILE_CACHE_PORTABLE=1 "$folder/app/bin/etcd-ts" ctl get key --command-timeout=100ms \
+    --endpoints "unix://$folder/none" 2>/dev/null || true
 fi
 chmod -R u=rwX,go=rX "$folder"
 for name in etcd etcdctl; do

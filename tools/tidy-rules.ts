@@ -56,7 +56,7 @@ const outer = rules('src', '', {
   'base/system base/progress-output.ts': ['base', 'node:*'],
   'base/text base/buffers base/reports': ['base'],
   'version.ts command-choice.ts embedded/api.ts etcd/config/limits.ts': [''],
-  'old-node.ts': [''],
+  'old-node.ts cached-program.ts': [''],
   'start.ts': ['cli.ts old-node.ts'],
   'cli.ts': [
     'base version.ts command-choice.ts etcdutl.ts etcd/db/db.ts ctl operator backup replica kubectl',

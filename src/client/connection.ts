@@ -345,6 +345,7 @@ function tlsFor({ security }: Endpoint, given: ClientTls | undefined): ClientTls
 function optionsOf(settings: ConnectionSettings): ChannelOptions {
   return {
     ...(settings.userAgent && { 'grpc.primary_user_agent': settings.userAgent }),
+    'grpc.enable_channelz': 0,
     'grpc.max_send_message_length': -1,
     'grpc.max_receive_message_length': settings.receiveBytesMax,
     'grpc.initial_reconnect_backoff_ms': 100,

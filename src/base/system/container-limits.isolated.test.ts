@@ -78,7 +78,12 @@ test('threads follow the cores within bounds', () => {
 });
 
 /** Runs the launcher on a fake system. Returns Node's arguments, then the trim threshold. */
-function launched(t: TestContext, system: Record<string, string>, environment = {}): string {
+function launched(
+  t: TestContext,
+  system: Record<string, string>,
+  environment = {},
+  args = ['server', 'a b'],
+): string {
   const root = mkdtempSync(join(tmpdir(), 'launcher-'));
   t.after(() => rmSync(root, { recursive: true }));
   const write = (path: string, content: string, mode = 0o644): void => {
@@ -91,7 +96,7 @@ function launched(t: TestContext, system: Record<string, string>, environment = 
   write('node_modules/.bin/node', '#!/bin/sh\necho "$@" $MALLOC_TRIM_THRESHOLD_\n', 0o755);
   for (const [path, content] of Object.entries(system)) write(path, content);
   const env = { PATH: process.env['PATH'], ...environment };
-  const output = execFileSync(join(root, 'bin/etcd-ts'), ['server', 'a b'], { env });
+  const output = execFileSync(join(root, 'bin/etcd-ts'), args, { env });
   return output.toString().trim().replace(`${root}/`, '').replace('--disable-sigusr1 ', '');
 }
 
@@ -144,4 +149,23 @@ test('without a limit the launcher leaves the old generation alone, and NODE_OPT
     MALLOC_TRIM_THRESHOLD_: '7',
   };
   assert.equal(launched(t, limited, environment), 'src/cli.ts server a b 7');
+});
+
+test("only commands that judge certificates themselves start without Node's CAs", (t) => {
+  const lacksCas = (args: string[], environment = {}): boolean =>
+    launched(t, {}, environment, args).includes('--use-openssl-ca');
+  for (const name of ['ctl', 'status', 'top']) assert.ok(lacksCas([name]), name);
+  for (const name of ['server', 'backup', 'operator']) assert.ok(!lacksCas([name, 'ctl']), name);
+  assert.ok(!lacksCas(['ctl'], { NODE_OPTIONS: '--use-bundled-ca' }));
+});
+
+test('a backup starts with a larger heap where there is room, and a stream never', (t) => {
+  const isLarger = (name: string, limitMib: number): boolean => {
+    const limit = `${limitMib * MIB}\n`;
+    const system = { 'proc/self/cgroup': '0::/\n', 'sys/fs/cgroup/memory.max': limit };
+    return launched(t, system, {}, ['backup', name]).includes('--initial-old-space-size');
+  };
+  assert.ok(isLarger('save', 1024));
+  assert.ok(!isLarger('save', 512));
+  assert.ok(!isLarger('stream', 1024));
 });
