@@ -29,6 +29,33 @@ export type TakeEntry = (
   end: number,
 ) => boolean;
 
+/** Larger entries get a buffer of their own, which is not kept. */
+const scratchEntry = Buffer.allocUnsafeSlow(64 * 1024);
+
+/**
+ * Passes the next entries to `visit`, the fastest way that the cursor has, until `visit` returns
+ * false: that entry is the last one. Returns false if the cursor has ended. The bytes are valid
+ * during the call, which must not visit another cursor.
+ */
+export function visitEntries(cursor: Cursor, visit: TakeEntry): boolean {
+  let goesOn = true;
+  const take: TakeEntry = (bytes, keyStart, valueStart, end) => {
+    if (!goesOn) return false;
+    goesOn = visit(bytes, keyStart, valueStart, end);
+    return true;
+  };
+  for (cursor.skim?.(take); goesOn; cursor.skim?.(take)) {
+    if (!cursor.next()) return false;
+    const { key, valueBytes } = cursor;
+    const end = key.length + valueBytes;
+    const bytes = end <= scratchEntry.length ? scratchEntry : Buffer.allocUnsafeSlow(end);
+    bytes.set(key);
+    cursor.copyValue(bytes, key.length, 0, valueBytes);
+    take(bytes, 0, key.length, end);
+  }
+  return true;
+}
+
 /** Collects entries, each value after its key. A cursor that only measures skips `data`. */
 export interface Batch {
   readonly data: Buffer;

@@ -266,6 +266,19 @@ test('an outline has the position but refuses reads, and a start loads its keys'
   await Promise.all([state.close(), leader.close()]);
 });
 
+test('HashKV waits for a long write, whose pins cannot open the cursors that it needs', async (t) => {
+  const state = await newPlace(t).open();
+  put(state, 'a', '1');
+  const { backend, store } = state.current;
+  const long = backend.beginLongWrite?.();
+  assert.ok(long);
+  const hashing = store.hashKv(0);
+  put(state, 'b', '2');
+  long.end();
+  assert.deepEqual(await hashing, await store.hashKv(0));
+  await state.close();
+});
+
 test('a load that can never end says so in the words that the operator acts on', async (t) => {
   const leader = await newPlace(t).open();
   put(leader, 'a', '1');

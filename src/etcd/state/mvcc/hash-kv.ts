@@ -1,5 +1,7 @@
-import type { PinnedRead, ReadTxn } from '../../storage/backend/backend.ts';
-import { isTombstone, keyValueOf } from './history-record.ts';
+import { type Cursor, visitEntries } from '../../../base/cursor.ts';
+import { cursorsOf, type PinnedRead, type ReadTxn } from '../../storage/backend/backend.ts';
+import { ValueRef, viewOf } from '../../storage/backend/value-ref.ts';
+import { isTombstone, keyValueOffset } from './history-record.ts';
 import type { KeyIndex } from './key-index.ts';
 import { keyOf } from './key-value.ts';
 import { KvHasher } from './kv-hasher.ts';
@@ -30,14 +32,15 @@ export type HashKvAnswer = HashKvResult & {
  * Work per event-loop turn: about half a millisecond, since a client request takes several turns.
  * Hashing does not sleep between steps, because members wait for each other's hashes.
  */
-const recordsPerStep = 100;
-const bytesPerStep = 128 * 1024;
+const recordsPerStep = 2_000;
+const lookupsPerStep = 200;
+const bytesPerStep = 512 * 1024;
 
 /**
  * Computes etcd's hash of the records up to `revision`. It covers every record above
  * `compactRevision` but only live ones below it, so members agree however far their background
  * deletion has got. When no key is live at `revision`, etcd hashes whatever it has not deleted yet;
- * we hash what it will have when it is done.
+ * we hash what it will have when it is done. Call it directly after `pin()`, outside a long write.
  */
 export async function hashKvOf(
   pin: PinnedRead,
@@ -45,63 +48,103 @@ export async function hashKvOf(
   revision: number,
   compactRevision: number,
   yieldToLoop: () => Promise<void>,
-  ahead: Pick<ReadAhead, 'records'>,
+  ahead: Pick<ReadAhead, 'records' | 'history'>,
 ): Promise<Pick<HashKvAnswer, 'hash' | 'compactionHash' | 'isEmpty'>> {
-  const strict = await hashPass(pin, index, revision, compactRevision, true, yieldToLoop, ahead);
+  const open = await cursorsOf(pin, 'mapped');
+  const end = historyKey(Math.max(revision + 1, 0), 0);
+  const run = async (onlyAlive: boolean): Promise<HashPass> => {
+    const pass = new HashPass(
+      { pin, index, revision, compactRevision, onlyAlive },
+      open('history'),
+    );
+    for (let prefetched = 0; !pass.isDone; await yieldToLoop()) {
+      const isUsedUp = prefetched <= 0 || prefetched === Number.POSITIVE_INFINITY;
+      if (isUsedUp)
+        prefetched = await ahead[pass.needsIndex ? 'records' : 'history'](pass.nextKey, end);
+      const recordsMax = Math.min(recordsPerStep, prefetched);
+      prefetched -= index.gathering(pin, () => pass.step(recordsMax));
+    }
+    return pass;
+  };
+  const strict = await run(true);
   if (strict.anyAlive) return { hash: strict.hash };
-  const { hash } = await hashPass(pin, index, revision, compactRevision, false, yieldToLoop, ahead);
+  const { hash } = await run(false);
   return { hash, isEmpty: true, ...(hash !== strict.hash && { compactionHash: strict.hash }) };
 }
 
-async function hashPass(
-  pin: PinnedRead,
-  index: KeyIndex,
-  revision: number,
-  compactRevision: number,
-  onlyAlive: boolean,
-  yieldToLoop: () => Promise<void>,
-  ahead: Pick<ReadAhead, 'records'>,
-): Promise<{ hash: number; anyAlive: boolean }> {
-  const feed = new KvHasher();
-  const aliveAt = onlyAlive ? revision : compactRevision;
-  const end = historyKey(Math.max(revision + 1, 0), 0);
-  let anyAlive = false;
-  let prefetched = 0;
-  /** Returns where the next step starts; undefined after the last. */
-  const step = (start: Uint8Array, stepMax: number): Uint8Array | undefined => {
-    let seen = 0;
-    let bytes = 0;
-    for (const [key, record] of pin.range('history', start, end, { isBorrowed: true })) {
-      if (seen === stepMax || bytes > bytesPerStep) return new Uint8Array(key);
-      seen += 1;
-      prefetched -= 1;
-      bytes += record.length;
-      const main = mainOf(key);
-      const sub = subOf(key);
-      const tombstone = isTombstone(record);
-      const keyValue = keyValueOf(record);
-      // Above the compacted revision, liveness matters only until one live record is found.
-      const decide: boolean = main <= compactRevision || (onlyAlive && !anyAlive);
-      const alive: boolean =
-        decide && !tombstone && isNewestAt(pin, index, keyOf(keyValue), main, sub, aliveAt);
-      anyAlive ||= alive;
-      if (main === compactRevision && tombstone) continue;
-      if (main <= compactRevision && !alive) continue;
-      feed.record(main, sub, tombstone, keyValue);
-    }
-    return undefined;
-  };
-  let from: Uint8Array | undefined = historyKey(0, 0);
-  while (from !== undefined) {
-    const start: Uint8Array = from;
-    const isUsedUp = prefetched <= 0 || prefetched === Number.POSITIVE_INFINITY;
-    if (isUsedUp) prefetched = await ahead.records(start, end);
-    const stepMax = Math.min(recordsPerStep, prefetched);
-    from = index.gathering(pin, () => step(start, stepMax));
-    await yieldToLoop();
+type Hashed = {
+  readonly pin: PinnedRead;
+  readonly index: KeyIndex;
+  readonly revision: number;
+  readonly compactRevision: number;
+  /** Whether an old record counts only if it is live at `revision`, and not at the compaction. */
+  readonly onlyAlive: boolean;
+};
+
+/** One pass over the history. */
+class HashPass {
+  isDone = false;
+  anyAlive = false;
+  readonly #hashed: Hashed;
+  readonly #history: Cursor;
+  readonly #feed = new KvHasher();
+  /** The revision of the last record. */
+  #main = 0;
+  #sub = -1;
+  /** What the current step may still read. */
+  #records = 0;
+  #lookups = 0;
+  #bytes = 0;
+
+  constructor(hashed: Hashed, history: Cursor) {
+    this.#hashed = hashed;
+    this.#history = history;
   }
-  return { hash: feed.sum(), anyAlive };
+
+  get hash(): number {
+    return this.#feed.sum();
+  }
+
+  get nextKey(): Uint8Array {
+    return historyKey(this.#main, this.#sub + 1);
+  }
+
+  /** Above the compacted revision, liveness matters only until one live record is found. */
+  get needsIndex(): boolean {
+    return this.#main <= this.#hashed.compactRevision || (this.#hashed.onlyAlive && !this.anyAlive);
+  }
+
+  /** Returns how many records it has read. */
+  step(recordsMax: number): number {
+    [this.#records, this.#lookups, this.#bytes] = [recordsMax, lookupsPerStep, bytesPerStep];
+    if (!visitEntries(this.#history, this.#take)) this.isDone = true;
+    return recordsMax - this.#records;
+  }
+
+  /** Returns whether the step goes on. */
+  readonly #take = (bytes: Uint8Array, key: number, record: number, end: number): boolean => {
+    const { pin, index, revision, compactRevision, onlyAlive } = this.#hashed;
+    const main = (this.#main = mainOf(bytes, key));
+    const sub = (this.#sub = subOf(bytes, key));
+    this.isDone = main > revision;
+    if (this.isDone) return false;
+    const tombstone = isTombstone(bytes, record);
+    const start = Math.min(record + keyValueOffset(bytes, record), end);
+    let alive = false;
+    if (!tombstone && this.needsIndex) {
+      const aliveAt = onlyAlive ? revision : compactRevision;
+      alive = isNewestAt(pin, index, keyOf(viewOf(bytes, start, end)), main, sub, aliveAt);
+      this.anyAlive ||= alive;
+      this.#lookups -= 1;
+    }
+    if (main > compactRevision || alive) this.#feed.record(main, sub, tombstone, bytes, start, end);
+    this.#records -= 1;
+    this.#bytes -= end - record;
+    return this.#records > 0 && this.#lookups > 0 && this.#bytes > 0;
+  };
 }
+
+const scratchPlace = new ValueRef({ isOfScan: true });
 
 /** A record with an empty key, which only etcdutl writes, is not indexed and counts as live. */
 function isNewestAt(
@@ -113,8 +156,7 @@ function isNewestAt(
   revision: number,
 ): boolean {
   if (key.length === 0) return true;
-  const indexRecord = index.get(txn, key);
-  if (indexRecord === undefined) return false;
-  const newest = versionAt(txn, indexRecord, revision);
+  if (!index.find(txn, key, scratchPlace)) return false;
+  const newest = versionAt(txn, scratchPlace.view(), revision);
   return newest !== undefined && newest.main === main && newest.sub === sub;
 }

@@ -1,4 +1,5 @@
 import { crc32c } from '@node-rs/crc32';
+import { copyBytes } from '../../../base/cursor.ts';
 import { etcdKeyBytes, writeEtcdRevisionKey } from './revision.ts';
 
 /** Large enough to amortize the native call over many records. */
@@ -44,10 +45,18 @@ export class KvHasher {
     this.#add(Buffer.from(bucket));
   }
 
-  record(main: number, sub: number, tombstone: boolean, keyValue: Uint8Array): void {
+  /** The KeyValue lies in `bytes`. */
+  record(
+    main: number,
+    sub: number,
+    tombstone: boolean,
+    bytes: Uint8Array,
+    start = 0,
+    end = bytes.length,
+  ): void {
     if (this.#used + etcdKeyBytes + 1 > bufferBytes) this.#flush();
     this.#used += writeEtcdRevisionKey(this.#buffer, this.#used, main, sub, tombstone);
-    this.#add(keyValue);
+    this.#add(bytes, start, end);
   }
 
   append(part: HashPart): void {
@@ -68,14 +77,15 @@ export class KvHasher {
     return this.#crc;
   }
 
-  #add(bytes: Uint8Array): void {
-    if (this.#used + bytes.length > bufferBytes) this.#flush();
-    if (bytes.length > bufferBytes) {
-      this.#hash(bytes);
+  #add(bytes: Uint8Array, start = 0, end = bytes.length): void {
+    const length = end - start;
+    if (this.#used + length > bufferBytes) this.#flush();
+    if (length > bufferBytes) {
+      this.#hash(bytes.subarray(start, end));
       return;
     }
-    this.#buffer.set(bytes, this.#used);
-    this.#used += bytes.length;
+    copyBytes(bytes, start, end, this.#buffer, this.#used);
+    this.#used += length;
   }
 
   #flush(): void {

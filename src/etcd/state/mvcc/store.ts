@@ -384,6 +384,7 @@ export class MvccStore {
    * client retrying after timeouts does not pile up hashes.
    */
   async hashKv(revision: number, signal?: AbortSignal, client?: Client): Promise<HashKvAnswer> {
+    while (this.longWrite !== undefined) await this.longWrite;
     const cached = this.#compactionHashes.find(({ hashRevision }) => hashRevision === revision);
     if (cached !== undefined && revision !== 0)
       return { ...cached, revision: this.#currentRevision };

@@ -86,7 +86,7 @@ export interface ReadTxn {
     about: number,
   ): PartialCount;
   /** A faster way to read whole buckets, where there is one: see `cursorsOf`. */
-  cursors?(): Promise<OpenCursor>;
+  cursors?(access?: FileAccess): Promise<OpenCursor>;
 }
 
 /** `next` is the key at which counting has stopped; undefined if the whole range was counted. */
@@ -106,9 +106,15 @@ export function countPartially(
 
 export type OpenCursor = (bucket: Bucket) => Cursor;
 
+/**
+ * `read` keeps the file out of the process's resident memory, and prefetches. `mapped` costs a
+ * third as much, and leaves the prefetching to the caller.
+ */
+export type FileAccess = 'read' | 'mapped';
+
 /** Cursors over whole buckets, valid while `pin` is open. Call it directly after `pin()`. */
-export async function cursorsOf(pin: ReadTxn): Promise<OpenCursor> {
-  if (pin.cursors !== undefined) return await pin.cursors();
+export async function cursorsOf(pin: ReadTxn, access?: FileAccess): Promise<OpenCursor> {
+  if (pin.cursors !== undefined) return await pin.cursors(access);
   return (bucket) => new IterableCursor(pin.range(bucket, emptyBytes, undefined));
 }
 

@@ -1,4 +1,4 @@
-import type { FileCommit, OpenCursor, PinnedRead } from './backend.ts';
+import type { FileAccess, FileCommit, OpenCursor, PinnedRead } from './backend.ts';
 import { countPartially, cursorsOf } from './backend.ts';
 
 /** A handle on a pin. Its owner counts the handles, and closes the pin itself. */
@@ -18,7 +18,7 @@ export class CountedPin implements PinnedRead {
   count: PinnedRead['count'] = (bucket, from, to) => this.#pin.count(bucket, from, to);
   countSome: NonNullable<PinnedRead['countSome']> = (...range) =>
     countPartially(this.#pin, ...range);
-  cursors = (): Promise<OpenCursor> => cursorsOf(this.#pin);
+  cursors = (access?: FileAccess): Promise<OpenCursor> => cursorsOf(this.#pin, access);
   laterCommit = async (): Promise<FileCommit | undefined> => await this.#pin.laterCommit?.();
 
   close(): void {

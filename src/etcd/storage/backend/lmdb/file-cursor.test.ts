@@ -6,7 +6,7 @@ import { type TestContext, test } from 'node:test';
 import { ManualClock } from '../../../../../test/support/manual-clock.ts';
 import { testSeed } from '../../../../../test/support/seed.ts';
 import { emptyBytes } from '../../../../base/bytes.ts';
-import { type Cursor, IterableCursor } from '../../../../base/cursor.ts';
+import { type Cursor, IterableCursor, visitEntries } from '../../../../base/cursor.ts';
 import { silentLog } from '../../../../base/log.ts';
 import { type Random, seededRandom } from '../../../../base/random.ts';
 import { historyKey } from '../../../state/mvcc/revision.ts';
@@ -38,6 +38,17 @@ function readAll(cursor: Cursor): Buffer[] {
     cursor.copyValue(value, 0, 0, middle);
     found.push(Buffer.from(cursor.key), value);
   }
+  return found;
+}
+
+/** Stops after every third entry. */
+function visitAll(cursor: Cursor): Buffer[] {
+  const found: Buffer[] = [];
+  const visit = (bytes: Buffer, key: number, value: number, end: number): boolean => {
+    found.push(Buffer.from(bytes.subarray(key, value)), Buffer.from(bytes.subarray(value, end)));
+    return found.length % 6 !== 0;
+  };
+  for (let steps = 1; visitEntries(cursor, visit); steps++) assert.equal(found.length, 6 * steps);
   return found;
 }
 
@@ -74,7 +85,7 @@ test('a cursor shows the pinned moment, whatever is pending, committing or writt
     change(backend, random);
     if (round % 3 === 2) await backend.drain();
     const pin = backend.pin();
-    const opening = cursorsOf(pin);
+    const opening = cursorsOf(pin, round % 4 < 2 ? 'read' : 'mapped');
     const expected = readAll(new IterableCursor(pin.range('history', emptyBytes, undefined)));
     for (let later = 0; later < 3; later++) {
       change(backend, random);
@@ -82,6 +93,7 @@ test('a cursor shows the pinned moment, whatever is pending, committing or writt
     }
     const open = await opening;
     assert.deepEqual(readAll(open('history')), expected);
+    assert.deepEqual(visitAll(open('history')), expected);
     assert.deepEqual(readAll(open('alarm')), []);
     pin.close();
   }
@@ -131,6 +143,16 @@ test('a cursor fails on a damaged page, and reads nothing once its pin is closed
   const page = Math.floor(file.indexOf(marker) / pageBytes);
   writeFileSync(path, file.fill(0, page * pageBytes, (page + 1) * pageBytes), { flag: 'r+' });
   assert.throws(() => readAll(open('history')), new RegExp(`damaged: page ${page}:`));
+  pin.close();
+  assert.throws(() => readAll(open('history')), /replaced or closed/);
+});
+
+test('a cursor does not touch the mapping once its pin is closed', async (t) => {
+  const { backend } = await openStore(t);
+  backend.write((txn) => txn.put('history', Buffer.from('key'), emptyBytes));
+  await backend.drain();
+  const pin = backend.pin();
+  const open = await cursorsOf(pin, 'mapped');
   pin.close();
   assert.throws(() => readAll(open('history')), /replaced or closed/);
 });

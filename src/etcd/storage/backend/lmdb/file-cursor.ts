@@ -4,7 +4,7 @@ import { utf8Text } from '../../../../base/bytes.ts';
 import { type Cursor, copyBytes, type TakeEntry } from '../../../../base/cursor.ts';
 import type { Bucket, OpenCursor } from '../backend.ts';
 import type { ScanAhead } from '../prefetch/scan-ahead.ts';
-import type { Read } from './file-mapping.ts';
+import { type Mapping, mappedRead, type Read } from './file-mapping.ts';
 import {
   childAt,
   compareKeyAt,
@@ -30,16 +30,25 @@ import {
 import { pageBytes } from './prepare-file.ts';
 
 /**
- * Cursors over the commit that `metaPages` describe. They read lmdb's file with read(2) instead of
- * through its map, so a pass over the whole store adds nothing to the process's resident memory.
+ * Cursors over the commit that `metaPages` describe. Without `mapping` they read lmdb's file with
+ * read(2), so a pass over the whole store adds nothing to the process's resident memory.
  *
  * A read transaction no newer than that commit must stay open, so that lmdb reuses none of its
  * pages. `fd` must throw once that transaction is closed.
  */
-export function fileCursors(fd: () => number, metaPages: Buffer, ahead: ScanAhead): OpenCursor {
+export function fileCursors(
+  fd: () => number,
+  metaPages: Buffer,
+  ahead: ScanAhead,
+  mapping?: Mapping,
+): OpenCursor {
+  const mapped = mapping && mappedRead(mapping);
   const tables = new FileTables(newestMeta(metaPages), (target, at, length, position) => {
+    // This throws before the mapping of a closed store is read.
+    const file = fd();
+    if (mapped !== undefined) return mapped(target, at, length, position);
     ahead.reading(position, length);
-    return readSync(fd(), target, at, length, position);
+    return readSync(file, target, at, length, position);
   });
   return (bucket) => new FileCursor(tables, tables.rootOf(bucket));
 }

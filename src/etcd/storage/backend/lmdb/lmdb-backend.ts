@@ -16,6 +16,7 @@ import {
   buckets,
   type Changes,
   type CommittingBackend,
+  type FileAccess,
   type FileCommit,
   type LoadedRange,
   type OpenCursor,
@@ -253,6 +254,14 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     });
   }
 
+  /** Cut to the file's size. */
+  #mappingOf(fd: number): Mapping | undefined {
+    const { size: bytes } = fstatSync(fd);
+    // The binding keeps an outgrown mapping until it closes, and an open file never shrinks.
+    const whole = (this.#mapping ??= mappingOf(fd));
+    return whole && bytes <= whole.bytes ? { ...whole, bytes } : undefined;
+  }
+
   pin(): PinnedRead {
     const begun = this.#writeCount + this.#commitCount;
     let isOpen = true;
@@ -262,21 +271,18 @@ export class LmdbBackend implements CommittingBackend, FileBackend {
     };
     // The meta pages are stable only between commits, so cursors include a commit that is running.
     // The pin itself may or may not; the write-behind layers above hide the difference.
-    const cursors = async (): Promise<OpenCursor> => {
+    const cursors = async (access?: FileAccess): Promise<OpenCursor> => {
       if (this.#committing !== undefined) await this.#committing;
       assert(begun === this.#writeCount + this.#commitCount, 'cursors directly follow their pin');
-      return fileCursors(fd, readMetaPages(fd()), this.#scanAhead());
+      const mapping = access === 'mapped' ? this.#mappingOf(fd()) : undefined;
+      return fileCursors(fd, readMetaPages(fd()), this.#scanAhead(), mapping);
     };
     const laterCommit = async (): Promise<FileCommit | undefined> => {
       try {
         while (this.#committing !== undefined) await this.#committing;
         if (this.#failure !== undefined) return undefined;
         const meta = newestMeta(readMetaPages(fd()));
-        const { size: bytes } = fstatSync(fd());
-        // The binding keeps an outgrown mapping until it closes, and an open file never shrinks.
-        const whole = (this.#mapping ??= mappingOf(fd()));
-        const mapping = whole && bytes <= whole.bytes ? { ...whole, bytes } : undefined;
-        return { fd: fd(), meta, mapping };
+        return { fd: fd(), meta, mapping: this.#mappingOf(fd()) };
       } catch {
         // The pin is closed, or the disk has failed, which the writer reports.
         return undefined;

@@ -4,6 +4,7 @@ import {
   countPartially,
   cursorsOf,
   type Entry,
+  type FileAccess,
   type FileCommit,
   type OpenCursor,
   type PartialCount,
@@ -111,8 +112,8 @@ export class LayeredTxn implements WriteTxn, PinnedRead {
     return { count: count + countMerged(this.#below, pending, bucket, from, next ?? to), next };
   }
 
-  async cursors(): Promise<OpenCursor> {
-    const open = await cursorsOf(this.#below);
+  async cursors(access?: FileAccess): Promise<OpenCursor> {
+    const open = await cursorsOf(this.#below, access);
     return (bucket) => {
       const pending = this.#laneOf(bucket).layers.map(({ writes }) => writes);
       return pending.some((writes) => writes.mayHaveIn(bucket, emptyBytes, undefined))
