@@ -33,6 +33,8 @@ export type MemberSnapshot = {
   readonly bytes: number;
   /** Throws at the end if the checksum does not match. */
   readonly chunks: AsyncIterable<Uint8Array>;
+  /** The file's SHA-256 in hexadecimal, once all chunks have been read. */
+  sha256(): string;
   close(): void;
 };
 
@@ -97,8 +99,8 @@ export async function openBare(asked: Asked): Promise<Omit<MemberSnapshot, 'figu
   });
   if (first.done === true) throw new Error(`${member.name} sent an empty snapshot`);
   const { blob, remainingBytes, version } = first.value;
+  const checksum = new Checksum();
   const chunks = async function* (): AsyncGenerator<Uint8Array> {
-    const checksum = new Checksum();
     checksum.add(blob);
     yield blob;
     try {
@@ -114,7 +116,14 @@ export async function openBare(asked: Asked): Promise<Omit<MemberSnapshot, 'figu
   };
   const bytes = blob.length + remainingBytes + checksumBytes;
   const served = version === '' ? (member.status?.version ?? '') : version;
-  return { member, version: served, bytes, chunks: chunks(), close };
+  return {
+    member,
+    version: served,
+    bytes,
+    chunks: chunks(),
+    sha256: () => checksum.sha256(),
+    close,
+  };
 }
 
 /** Undefined if the member refuses, as it does when it compacts between the two calls. */

@@ -207,11 +207,12 @@ async function writeSnapshot(
   const plainPath = keepsPlain ? await scratch.keep(fromMember()) : undefined;
   const plain = plainPath === undefined ? fromMember() : scratch.chunks(plainPath);
   const keys = encryption.recipients.length;
-  const hash = createHash('sha256');
+  // The snapshot's own check has hashed the plain bytes already.
+  const hash = keys > 0 ? createHash('sha256') : undefined;
   let bytes = 0;
   async function* stored(): AsyncGenerator<Uint8Array> {
     for await (const chunk of keys > 0 ? encryption.encrypt(plain) : plain) {
-      hash.update(chunk);
+      hash?.update(chunk);
       bytes += chunk.length;
       yield chunk;
     }
@@ -220,7 +221,7 @@ async function writeSnapshot(
   const known = Object.entries({ ...facts, ...(keys === 0 && { bytes: most }) });
   const about = Object.fromEntries(known.map(([key, value]) => [key, `${value}`]));
   await store.write(file, stored(), { bytes: most, about, stop });
-  return { bytes, sha256: hash.digest('hex'), plainPath };
+  return { bytes, sha256: hash?.digest('hex') ?? snapshot.sha256(), plainPath };
 }
 
 /** Claims a name. This second's name may belong to another backup or a killed save. */

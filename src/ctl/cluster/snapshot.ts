@@ -79,18 +79,25 @@ export class Checksum {
 
   add(bytes: Uint8Array): void {
     this.#bytes += bytes.length;
-    const all = Buffer.concat([this.#last, bytes]);
-    const before = Math.max(0, all.length - checksumBytes);
-    this.#hash.update(all.subarray(0, before));
-    this.#last = all.subarray(before);
+    const isShort = bytes.length < checksumBytes;
+    if (!isShort) this.#hash.update(this.#last);
+    const rest = isShort ? Buffer.concat([this.#last, bytes]) : bytes;
+    const before = Math.max(0, rest.length - checksumBytes);
+    this.#hash.update(rest.subarray(0, before));
+    this.#last = Buffer.from(rest.subarray(before));
   }
 
   check(): void {
     if (this.#bytes % sectorBytes !== checksumBytes) {
       throw new Error(`sha256 checksum not found [bytes: ${this.#bytes}]`);
     }
-    if (this.#hash.digest().equals(this.#last)) return;
+    if (this.#hash.copy().digest().equals(this.#last)) return;
     throw new Error('sha256 checksum does not match: the snapshot was damaged on its way');
+  }
+
+  /** The hash of all bytes so far, with the checksum, in hexadecimal. */
+  sha256(): string {
+    return this.#hash.copy().update(this.#last).digest('hex');
   }
 }
 

@@ -174,8 +174,12 @@ test('lmdb finds, changes and deletes the entries of loaded trees of any shape',
 function beforeWrites(hook: () => Promise<void>): Disk {
   const open: Disk['open'] = async (path, mode) => {
     const file = await nodeDisk.open(path, mode);
-    const write = file.writeDurably.bind(file);
-    file.writeDurably = (bytes, position) => hook().then(() => write(bytes, position));
+    const write = file.write.bind(file);
+    file.write = async (bytes, position) => {
+      // Only the load's batches of pages are so large.
+      if (bytes.length > 2 ** 20) await hook();
+      await write(bytes, position);
+    };
     return file;
   };
   return { ...nodeDisk, open };

@@ -48,6 +48,38 @@ test('a large file is synced while it is written', async (t) => {
   assert.deepEqual(syncedMib, [4, 8, 9]);
 });
 
+test('a write or a sync that fails once fails the whole file', async (t) => {
+  for (const [method, nth] of [
+    ['sync', 0],
+    ['sync', 1],
+    ['write', 0],
+    ['write', 2],
+  ] as const) {
+    const disk = await newDisk();
+    const open = disk.open.bind(disk);
+    t.mock.method(disk, 'open', async (...args: Parameters<typeof open>) => {
+      const file = await open(...args);
+      const fail = () => Promise.reject(new Error('bad block'));
+      t.mock.method(file, method).mock.mockImplementationOnce(fail, nth);
+      return file;
+    });
+    await assert.rejects(writeChunks(disk, '/d/a.db', [Buffer.alloc(9 * 2 ** 20)]), /bad block/);
+    assert.deepEqual(await disk.list('/d'), []);
+  }
+});
+
+test('a source may reuse its chunk while the disk is still writing', async (t) => {
+  const dir = mkdtempSync(join(tmpdir(), 'snapshot-file-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const chunk = Buffer.alloc(700_001);
+  function* chunks(): Iterable<Buffer> {
+    for (let i = 0; i < 20; i++) yield chunk.fill(i);
+  }
+  await writeChunks(nodeDisk, join(dir, 'a.db'), chunks());
+  const expected = Buffer.concat(Array.from(chunks(), (one) => Buffer.from(one)));
+  assert.ok(readFileSync(join(dir, 'a.db')).equals(expected));
+});
+
 test('a snapshot may be written to the current folder', async () => {
   const disk = new MemoryDisk();
   await disk.makeDir('.');

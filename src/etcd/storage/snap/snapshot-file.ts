@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import { equalBytes } from '../../../base/bytes.ts';
 import { noProgress } from '../../../base/progress.ts';
 import type { Disk } from '../file-system/disk.ts';
+import { SyncBehind } from '../file-system/sync-behind.ts';
 
 /**
  * A snapshot as `etcdctl snapshot save` writes it, and as the Snapshot RPC streams it:
@@ -15,8 +16,7 @@ import type { Disk } from '../file-system/disk.ts';
 export const TRAILER_BYTES = 32;
 const SECTOR_BYTES = 512;
 const HASH_STEP_BYTES = 1024 * 1024;
-/** One sync of a whole large file would stall the log of a member on the same disk. */
-const UNSYNCED_BYTES_MAX = 4 * 1024 * 1024;
+const SYNC_STEP_BYTES = 4 * 1024 * 1024;
 
 export type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
@@ -44,22 +44,18 @@ export async function writeChunks(
   // Never write through a planted link, or inherit the permissions of an existing file.
   await disk.remove(temporary);
   const file = await disk.open(temporary, 'create');
-  let size = 0;
-  let syncedSize = 0;
+  const writes = new SyncBehind(file);
+  const writer = new BatchWriter(writes);
   try {
-    for await (const chunk of chunks) {
-      await file.write(chunk, size);
-      size += chunk.length;
-      if (size - syncedSize < UNSYNCED_BYTES_MAX) continue;
-      await file.sync();
-      syncedSize = size;
-    }
+    for await (const chunk of chunks) await writer.add(chunk);
+    await writer.end();
     const synced = syncing();
     await file.sync();
     synced();
     await file.close();
   } catch (error) {
     // The sender died or the disk is full; a partial database is useless.
+    await writes.settled();
     await file.close();
     await disk.remove(temporary);
     throw error;
@@ -71,7 +67,47 @@ export async function writeChunks(
     throw error;
   }
   await disk.syncDir(dirname(path));
-  return size;
+  return writer.bytes;
+}
+
+/** Collects chunks in one buffer while the disk takes the other. Each call is awaited. */
+class BatchWriter {
+  bytes = 0;
+  readonly #writes: SyncBehind;
+  #filling = Buffer.alloc(0);
+  #taken = Buffer.alloc(0);
+  #filledBytes = 0;
+
+  constructor(writes: SyncBehind) {
+    this.#writes = writes;
+  }
+
+  /** Copies the chunk. An idle disk gets it at once. */
+  async add(chunk: Uint8Array): Promise<void> {
+    for (let at = 0; at < chunk.length; ) {
+      // The buffers' pages are taken from the system only as they fill.
+      if (this.#filling.length === 0) this.#filling = Buffer.allocUnsafeSlow(SYNC_STEP_BYTES);
+      const room = SYNC_STEP_BYTES - (this.bytes % SYNC_STEP_BYTES);
+      const part = chunk.subarray(at, at + room);
+      this.#filling.set(part, this.#filledBytes);
+      this.#filledBytes += part.length;
+      this.bytes += part.length;
+      at += part.length;
+      if (part.length === room || !this.#writes.isWriting) await this.#send();
+    }
+  }
+
+  async end(): Promise<void> {
+    if (this.#filledBytes > 0) await this.#send();
+    await this.#writes.end();
+  }
+
+  async #send(): Promise<void> {
+    await this.#writes.ready();
+    const batch = this.#filling.subarray(0, this.#filledBytes);
+    [this.#filling, this.#taken, this.#filledBytes] = [this.#taken, this.#filling, 0];
+    this.#writes.start(batch, this.bytes - batch.length, this.bytes % SYNC_STEP_BYTES === 0);
+  }
 }
 
 export type SnapshotCheck =

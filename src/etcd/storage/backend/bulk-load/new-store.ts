@@ -1,5 +1,6 @@
 import { assert } from '../../../../base/assert.ts';
 import { type Disk, type DiskFile, readWholeFile } from '../../file-system/disk.ts';
+import { SyncBehind } from '../../file-system/sync-behind.ts';
 import type { Bucket } from '../backend.ts';
 import { writeCheckpoint } from '../lmdb/checkpoint-file.ts';
 import {
@@ -31,7 +32,7 @@ export class NewStore {
   readonly #head: Buffer;
   readonly #meta: Meta;
   readonly #pages: NewPages;
-  #writing = Promise.resolve();
+  readonly #writes: SyncBehind;
 
   static async open(disk: Disk, dir: string): Promise<NewStore> {
     const head = Buffer.from(await readWholeFile(disk, `${dir}/${dataName}`));
@@ -42,6 +43,7 @@ export class NewStore {
     this.#disk = disk;
     this.#dir = dir;
     this.#file = file;
+    this.#writes = new SyncBehind(file);
     this.#meta = newestMeta(head);
     this.#head = head.subarray(0, (this.#meta.lastPage + 1) * pageBytes);
     this.#pages = new NewPages(this.#meta.lastPage + 1, this.#meta.transaction);
@@ -68,16 +70,15 @@ export class NewStore {
   /** Waits for the previous write and starts the next one, if enough pages are ready. */
   async flush(bytesMin = writeBytesMin): Promise<void> {
     if (this.#pages.filledBytes < bytesMin) return;
-    await this.#writing;
+    await this.#writes.ready();
     const { bytes, position } = this.#pages.take();
-    this.#writing = this.#file.writeDurably(bytes, position);
-    this.#writing.catch(() => {}); // The next flush or `finish` reports it.
+    this.#writes.start(bytes, position, true);
   }
 
   /** Leaves a store with a checkpoint. Pass `isSynced` as false if the disk ignores syncs. */
   async finish(isSynced = true): Promise<void> {
     await this.flush(1);
-    await this.#writing;
+    await this.#writes.end();
     writeLastPage(this.#head, this.#meta.slot, this.#pages.nextPage - 1);
     await this.#file.write(this.#head, 0);
     await this.#file.sync();
@@ -87,7 +88,7 @@ export class NewStore {
   }
 
   async close(): Promise<void> {
-    await Promise.allSettled([this.#writing]);
+    await this.#writes.settled();
     await this.#file.close();
   }
 }
