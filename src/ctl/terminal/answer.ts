@@ -5,7 +5,7 @@
 import { encodePutResponse, type ResponseHeader } from '../../proto/generated/etcdserverpb.ts';
 import { formatId, stringifyBigJson } from '../../proto/ids.ts';
 import { exitCodes, Failure } from '../failure.ts';
-import { goJson } from './go-json.ts';
+import { goJsonChunks } from './go-json.ts';
 import type { Output } from './output.ts';
 
 export const outputFormats = ['fields', 'json', 'protobuf', 'simple', 'table'] as const;
@@ -35,8 +35,9 @@ export function showAnswer(output: Output, form: OutputFormat, answer: Answer): 
       return output.raw((answer.protobuf ?? unsupported(form))());
     case 'json': {
       const { json } = answer;
-      const value = 'value' in json ? json.value : goJson(json.type, json.message);
-      return output.lines([stringifyBigJson(value)]);
+      if ('value' in json) return output.lines([stringifyBigJson(json.value)]);
+      for (const chunk of goJsonChunks(json.type, json.message)) output.raw(chunk);
+      return;
     }
   }
 }
