@@ -103,7 +103,7 @@ export class LmdbReads implements ReadTxn {
         const value = this.#guarded(bucket, () => this.#value(page, node));
         if (value === undefined) continue;
         if (left-- <= 0) return;
-        yield [Uint8Array.from(key), value];
+        yield [new Uint8Array(key), value];
       }
     }
   }
@@ -206,7 +206,7 @@ export class LmdbReads implements ReadTxn {
     const length = valueLengthAt(page, node);
     if (nodeFlagsAt(page, node) !== nodeFlag.bigData) {
       const start = valueStartAt(page, node);
-      return Uint8Array.from(page.subarray(start, start + length));
+      return new Uint8Array(page.subarray(start, start + length));
     }
     const ref = overflowAt(page, node);
     this.#assertNotCut(ref.page, ref.pages);
