@@ -111,18 +111,14 @@ async function spool(work: Work, prefix: Uint8Array, fetched: Fetched): Promise<
     const places = new Map<string, readonly [number, number]>();
     work.progress.begin('reading the keys', keys.count, 'entries');
     const records = async function* (): AsyncGenerator<Uint8Array> {
-      let [slice, sliceStart, position] = [[] as Uint8Array[], 0, 0];
+      let position = 0;
       for (const [, record] of restored.entries('key')) {
         places.set(latin1Text(decodeKeyValue(record).key), [position, record.length]);
-        slice.push(Buffer.from(record));
         position += record.length;
         work.progress.advance(1);
-        if (position - sliceStart < pageBytes) continue;
-        yield Buffer.concat(slice);
-        [slice, sliceStart] = [[], position];
+        yield record;
         work.stop.throwIfAborted();
       }
-      yield Buffer.concat(slice);
     };
     const kept = await work.scratch.keep(records());
     const ttls = new Map(history?.leaseTtls);
@@ -146,8 +142,9 @@ async function* spooledPages(
         yield { header, kvs, ttls };
         [kvs, size] = [[], 0];
       }
-      const record = Buffer.alloc(bytes);
-      readSync(file.fd, record, 0, bytes, position);
+      const record = Buffer.allocUnsafe(bytes);
+      if (readSync(file.fd, record, 0, bytes, position) < bytes)
+        throw new Error('a scratch file is cut short');
       kvs.push(decodeKeyValue(record));
       size += bytes;
     }

@@ -17,16 +17,14 @@ export type KeyRecord = {
 
 export type Fields = Readonly<Record<string, unknown>>;
 
-export function keyFields(record: KeyRecord): Fields {
-  const { key, value, createRevision, modRevision, version, lease } = record;
-  return {
-    ...bytesField('key', key),
-    ...bytesField('value', value),
-    createRevision,
-    modRevision,
-    version,
-    ...(lease !== 0n && { lease: formatId(lease) }),
-  };
+/** The fields are assigned one by one, because spreading them takes most of an export's time. */
+export function keyFields(record: KeyRecord): Record<string, unknown> {
+  const fields = bytesField('value', record.value, bytesField('key', record.key));
+  fields['createRevision'] = record.createRevision;
+  fields['modRevision'] = record.modRevision;
+  fields['version'] = record.version;
+  if (record.lease !== 0n) fields['lease'] = formatId(record.lease);
+  return fields;
 }
 
 /** Throws if a field is missing or has the wrong type. */
@@ -42,10 +40,16 @@ export function recordOf(fields: Fields): KeyRecord {
   };
 }
 
-export function bytesField(name: string, bytes: Uint8Array): Fields {
+/** Adds the field to `fields`, and returns them. */
+export function bytesField(
+  name: string,
+  bytes: Uint8Array,
+  fields: Record<string, unknown> = {},
+): Record<string, unknown> {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (isUtf8(buffer)) return { [name]: buffer.toString('utf8') };
-  return { [`${name}Base64`]: buffer.toString('base64') };
+  if (isUtf8(buffer)) fields[name] = buffer.toString('utf8');
+  else fields[`${name}Base64`] = buffer.toString('base64');
+  return fields;
 }
 
 export function bytesOfField(fields: Fields, name: string): Uint8Array {

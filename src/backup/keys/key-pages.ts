@@ -1,6 +1,6 @@
 /** The keys under a prefix at one revision, page by page, and the lines that an export has for them. */
 import { afterKey, prefixEnd } from '../../base/bytes.ts';
-import { CallError } from '../../client/call-error.ts';
+import { CallError, received } from '../../client/call-error.ts';
 import type { Connection } from '../../client/connection.ts';
 import { Code } from '../../proto/errors.ts';
 import { methods } from '../../proto/generated/descriptors.ts';
@@ -25,36 +25,68 @@ const pageNamesMax = 10_000;
 /** A Range has no limit in bytes, and the member holds a page whole, whatever its values' sizes. */
 const pageValuesMax = 500;
 
-/** Reads the keys at one revision (0: current) in pages of a few megabytes; yields at least one. */
+type Reader = Pick<Connection, 'call' | 'serverStream' | 'receivedBytes'>;
+type Rest = { key: Uint8Array; rangeEnd: Uint8Array; revision: number; keysOnly: boolean };
+
+/**
+ * Reads the keys at one revision (0: current) in pages of a few megabytes. It yields at least one,
+ * and only the first is sure to have a header.
+ */
 export async function* pagesOf(
-  connection: Pick<Connection, 'call' | 'receivedBytes'>,
+  connection: Reader,
   prefix: Uint8Array,
-  wantedRevision: number,
+  revision: number,
   { keysOnly = false } = {},
 ): AsyncGenerator<RangeResponse> {
-  const rangeEnd = prefixEnd(prefix);
-  let key = prefix.length === 0 ? Buffer.of(0) : prefix;
-  let [revision, limit] = [wantedRevision, pageKeysFirst];
+  const key = prefix.length === 0 ? Buffer.of(0) : prefix;
+  const rest: Rest = { key, rangeEnd: prefixEnd(prefix), revision, keysOnly };
   const pageKeysMax = keysOnly ? pageNamesMax : pageValuesMax;
-  for (;;) {
-    const request = { key, rangeEnd, revision, limit, keysOnly };
+  for (let [limit, triesStream] = [pageKeysFirst, true]; ; ) {
     const before = connection.receivedBytes;
     let page: RangeResponse;
     try {
-      page = await connection.call(methods.KV.Range, request, Date.now() + pageMs);
+      page = await connection.call(methods.KV.Range, { ...rest, limit }, Date.now() + pageMs);
     } catch (error) {
       if (limit === 1 || !isTooLarge(error, connection.receivedBytes - before)) throw error;
       limit = Math.ceil(limit / 8);
       continue;
     }
     yield page;
-    revision ||= page.header?.revision ?? 0;
+    rest.revision ||= page.header?.revision ?? 0;
     const last = page.kvs.at(-1);
     if (!page.more || last === undefined) return;
-    key = afterKey(last.key);
+    const from = (rest.key = afterKey(last.key));
+    if (triesStream && (yield* streamed(connection, rest))) return;
+    // A server before etcd 3.7 has no such stream. One that has brought keys is opened again.
+    triesStream = rest.key !== from;
     const bytes = page.kvs.reduce((sum, kv) => sum + kv.key.length + kv.value.length, 1);
     const fitting = Math.floor((pageBytes * page.kvs.length) / bytes);
     limit = Math.min(pageKeysMax, 4 * limit, Math.max(1, fitting));
+  }
+}
+
+/**
+ * Reads on without a round trip for each page, and advances `rest.key`. Returns false if the stream
+ * fails or is late. The next Range then has the client's retries, and reports an error that lasts.
+ */
+async function* streamed(connection: Reader, rest: Rest): AsyncGenerator<RangeResponse, boolean> {
+  let stream: Awaited<ReturnType<typeof open>> | undefined;
+  const open = () =>
+    connection.serverStream(methods.KV.RangeStream, { ...rest }, Date.now() + pageMs);
+  try {
+    stream = await open();
+    for await (const { rangeResponse: page } of received(stream)) {
+      const last = page?.kvs.at(-1);
+      if (page === undefined || last === undefined) continue;
+      rest.key = afterKey(last.key);
+      yield page;
+    }
+    return true;
+  } catch (error) {
+    if (!(error instanceof CallError)) throw error;
+    return false;
+  } finally {
+    stream?.cancel();
   }
 }
 

@@ -37,7 +37,9 @@ export function headerLine({ clusterId, revision, prefix }: KeysHeader): string 
 
 /** `ttl` is the one that the key's lease was granted with, or 0 if it has none or has ended. */
 export function recordLine(record: KeyRecord, ttl = 0): string {
-  return lineOf({ ...keyFields(record), ...(ttl > 0 && { ttl }) });
+  const fields = keyFields(record);
+  if (ttl > 0) fields['ttl'] = ttl;
+  return lineOf(fields);
 }
 
 export function endLine(keys: number): string {
