@@ -48,7 +48,11 @@ async function send(target: Target, scale: Scale, load: Load): Promise<Figures> 
 }
 
 const one: ServerSpec = { members: 1, fill: (target, scale) => send(target, scale, fill) };
-const three: ServerSpec = { members: 3 };
+const few = { objects: 1_000 };
+const three: ServerSpec = {
+  members: 3,
+  fill: (target, scale) => send(target, scale, { ...fill, ...few }),
+};
 
 function row(name: string, title: string, load: Load, goals: Goal[] = [], server = one): Scenario {
   const run = async (target: Target, scale: Scale): Promise<Figures> => {
@@ -151,6 +155,13 @@ export const everydayScenarios: readonly Scenario[] = [
     'Three members: one client puts',
     { load: 'put', workers: 1 },
     [atLeast(1.1)],
+    three,
+  ),
+  row(
+    'three-get-1x1',
+    'Three members: one client gets',
+    { load: 'get', workers: 1, ...few },
+    [atLeast(1.5)],
     three,
   ),
   storeSize('small', '200 to 400 B', [200, 400]),
