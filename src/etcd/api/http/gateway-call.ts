@@ -1,8 +1,9 @@
 import type { IncomingMessage } from 'node:http';
+import type { Duplex } from 'node:stream';
 import type { Clock } from '../../../base/clock.ts';
 import { Code, StatusError } from '../../../proto/errors.ts';
 import type { Call, Cancelable } from '../../transport/rpc.ts';
-import { socketAddresses } from '../../transport/socket-addresses.ts';
+import { type SocketAddresses, socketAddresses } from '../../transport/socket-addresses.ts';
 import { callCanceled, callDeadlineExceeded } from '../../transport/status.ts';
 import type { Exchange } from './gateway-exchange.ts';
 
@@ -16,6 +17,9 @@ const timeoutUnitNanoseconds: Readonly<Record<string, bigint>> = {
 };
 /** The longest delay that Node's timers support; a later deadline gets no timer. */
 const timerMsMax = 2 ** 31 - 1;
+
+/** The calls of a connection share its addresses, so that each need not build and hash the text. */
+const addresses = new WeakMap<Duplex, SocketAddresses>();
 
 /** A call that came in as JSON. `close` must be called when it is answered. */
 export class GatewayCall implements Call {
@@ -39,9 +43,10 @@ export class GatewayCall implements Call {
   constructor({ request, response }: Exchange, clock: Clock) {
     this.#clock = clock;
     this.#headers = request.headers;
-    const { local, remote } = socketAddresses(request.socket);
-    this.localAddress = local;
-    this.remoteAddress = remote;
+    let ends = addresses.get(request.socket);
+    if (ends === undefined) addresses.set(request.socket, (ends = socketAddresses(request.socket)));
+    this.localAddress = ends.local;
+    this.remoteAddress = ends.remote;
     const timeoutMs = parseTimeoutMs(this.#header('grpc-timeout'));
     this.deadlineMs = clock.monotonicMs() + timeoutMs;
     if (timeoutMs <= timerMsMax) {

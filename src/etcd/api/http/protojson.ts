@@ -108,19 +108,20 @@ function readMessage(type: string, json: unknown, depth: number): object {
     throw invalid(`proto: syntax error: unexpected token ${show(json)}`);
   }
   const message: Record<string, unknown> = {};
-  const seenOneofs = new Set<string>();
-  for (const [name, value] of Object.entries(json)) {
+  let seenOneofs: Set<string> | undefined;
+  for (const name of Object.keys(json)) {
+    const value = (json as Plain)[name];
     const field = fieldNamed(type, name);
     if (field === undefined || value === null) continue;
     if (field.jsonName in message) throw invalid(`proto: duplicate field ${JSON.stringify(name)}`);
-    if (field.oneof !== undefined && seenOneofs.has(field.oneof)) {
+    if (field.oneof !== undefined && seenOneofs?.has(field.oneof) === true) {
       const oneof = `${type}.${field.oneof}`;
       throw invalid(`proto: error parsing ${JSON.stringify(name)}, oneof ${oneof} is already set`);
     }
     const read = field.repeated ? readList(field, value, depth) : readValue(field, value, depth);
     if (read === undefined) continue;
     message[field.jsonName] = read;
-    if (field.oneof !== undefined) seenOneofs.add(field.oneof);
+    if (field.oneof !== undefined) (seenOneofs ??= new Set()).add(field.oneof);
   }
   return message;
 }
@@ -153,15 +154,20 @@ function readValue(field: FieldDescriptor, json: unknown, depth: number): unknow
 }
 
 function readBytes(field: FieldDescriptor, json: unknown): Uint8Array {
-  const text = typeof json === 'string' ? json.replace(/[\r\n]/g, '') : undefined;
-  // Padding is optional but must be correct if present. A value must not mix the two alphabets.
-  const isBase64 =
-    text !== undefined &&
-    /^(?:[A-Za-z\d+/]*|[\w-]*)={0,2}$/.test(text) &&
-    (text.endsWith('=') ? text.length % 4 === 0 : text.length % 4 !== 1);
-  if (!isBase64) throw wrongValue(field, json);
-  const bytes = Buffer.from(text, 'base64');
+  if (typeof json !== 'string') throw wrongValue(field, json);
+  const bytes = Buffer.from(json, 'base64');
+  // Most clients write the canonical form, and encoding again is quicker than matching it.
+  if (bytes.toString('base64') !== json && !isBase64(json)) throw wrongValue(field, json);
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}
+
+/** Padding is optional but must be correct if present. A value must not mix the two alphabets. */
+function isBase64(lines: string): boolean {
+  const text = lines.replace(/[\r\n]/g, '');
+  return (
+    /^(?:[A-Za-z\d+/]*|[\w-]*)={0,2}$/.test(text) &&
+    (text.endsWith('=') ? text.length % 4 === 0 : text.length % 4 !== 1)
+  );
 }
 
 function readEnum(field: FieldDescriptor, json: unknown): number | undefined {
