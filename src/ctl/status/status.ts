@@ -79,7 +79,7 @@ async function runStatusCommand({ flags, session }: Call): Promise<void> {
   }
   const view = { ...seen, isManaged: up !== undefined };
   const role = view.replica && describeReplica(view.replica, Date.now());
-  const ofRole = role === undefined ? [] : [roleFinding(role)];
+  const ofRole = role === undefined ? [] : [roleFinding(role, view.isManaged)];
   const problems = [...problemsOf(view), ...(role?.isFollowing ? [] : ofRole)].map(asTyped);
   const notes = [...(role?.isFollowing ? ofRole : []), ...notesOf(view)].map(asTyped);
   if (form === 'json') output.lines([json(view, problems, [...fromUp, ...notes])]);
@@ -91,8 +91,9 @@ async function runStatusCommand({ flags, session }: Call): Promise<void> {
   if (problems.length > 0) throw new Failure(exitCodes.error, 'not healthy', false);
 }
 
-function roleFinding({ title, text }: ReturnType<typeof describeReplica>): Finding {
-  const next = '"etcd-ts replica status" compares it with its source';
+function roleFinding({ title, text }: ReturnType<typeof describeReplica>, isUp: boolean): Finding {
+  const flags = isUp ? 'the flags that up prints for "replica check"' : '--replica-endpoints';
+  const next = `"etcd-ts replica status" compares it with its source, given ${flags}`;
   return { what: printableLines(`${title}. ${text}`), next };
 }
 

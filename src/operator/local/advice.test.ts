@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { clusterOf } from '../../../test/support/operator/operator-fixtures.ts';
-import type { Condition } from '../api/etcd-cluster.ts';
-import { conditionNotices, localAdvice, quorumAdvice } from './advice.ts';
+import type { Condition, EtcdClusterStatus } from '../api/etcd-cluster.ts';
+import { conditionNotices, localAdvice, progressOf, quorumAdvice } from './advice.ts';
 
 const logEnd = { term: 2, index: 9 };
 const command = ['etcd-ts', 'server', '--data-dir=/my data/c-0/data'];
@@ -82,4 +82,12 @@ test('changes in progress are not reported', () => {
     condition('AuthReady', 'Unknown', 'NotAsked', 'nothing known'),
   ];
   assert.deepEqual(conditionNotices({ conditions, clusterID: 'a1' }), []);
+});
+
+test('members that are kept stopped are explained, and a cluster that is awake is not', () => {
+  const progress = (type: string, status: string) =>
+    progressOf({ conditions: [{ type, status, message: 'why' }] } as unknown as EtcdClusterStatus);
+  assert.equal(progress('Hibernated', 'True'), 'why');
+  assert.equal(progress('Fenced', 'True'), 'why');
+  assert.equal(progress('Hibernated', 'False'), undefined);
 });

@@ -41,11 +41,14 @@ export function statusNotices({
   return [warning ? `${result}; ${warning}` : result, ...warnings];
 }
 
-/** What is being done to the members, or why that has stalled; undefined at rest. */
+/** What is being done to the members, why that has stalled, or why some are kept stopped. */
 export function progressOf(status: EtcdClusterStatus): string | undefined {
   const stalled = conditionIn(status, 'Stalled');
   if (stalled?.status === 'True') return stalled.message;
-  if (status.operation === undefined) return undefined;
+  if (status.operation === undefined) {
+    const holds = [conditionIn(status, 'Hibernated'), conditionIn(status, 'Fenced')];
+    return holds.find((one) => one?.status === 'True')?.message;
+  }
   const { kind, member, message } = status.operation;
   return `${kind}${member ? ` of ${member}` : ''}: ${message}`;
 }

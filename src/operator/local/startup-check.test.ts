@@ -42,6 +42,18 @@ test('a crash-looping member is reported as the cause', () => {
   });
 });
 
+test('a lost quorum is reported with its remedy, and its recovery is awaited', () => {
+  const judge = new StartupCheck(0);
+  const lost = (reason: string) => {
+    const status = statusOf('QuorumLost', false);
+    const loss = { type: 'QuorumLost', status: 'True', reason, message: 'annotate it' };
+    return { ...status, conditions: [...status.conditions, loss] } as EtcdClusterStatus;
+  };
+  const answer = { kind: 'fails', cause: 'annotate it', isOver: false };
+  assert.deepEqual(judge.judge(lost('WaitingForConfirmation'), pods(3), 1_000), answer);
+  assert.equal(judge.judge(lost('Recovering'), pods(3), 1_000), undefined);
+});
+
 test('a slow member does not end the run', () => {
   const judge = new StartupCheck(0);
   const status = statusOf('Creating', false);

@@ -50,7 +50,12 @@ export class StartupCheck {
         : undefined;
     }
     this.#servesSinceMs = undefined;
-    const failing = pods.filter(({ restartCount }) => restartCount >= ENDS_MIN);
+    // Members without data exit at every start, but only a run that goes on can recover the cluster.
+    const loss = conditionIn(status, 'QuorumLost');
+    const isLost = loss?.status === 'True';
+    if (isLost && loss.reason !== 'Recovering')
+      return { kind: 'fails', cause: loss.message, isOver: false };
+    const failing = isLost ? [] : pods.filter(({ restartCount }) => restartCount >= ENDS_MIN);
     const isOver = failing.length > 0;
     if (!isOver && nowMs - this.#startedMs < WAIT_MS_MAX) return undefined;
     const reasons = failing.map((pod) => {
