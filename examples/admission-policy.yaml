@@ -23,7 +23,7 @@ spec:
           'EtcdCluster': ['size', 'version', 'etcdOptions', 'podTemplate', 'updateStrategy',
             'fastFailover', 'storageSpec', 'tls', 'auth', 'bootstrap', 'restore', 'recovery',
             'maintenance', 'hibernate', 'fencedMembers', 'monitoring', 'placement', 'networkPolicy',
-            'deletionProtection'],
+            'quotas', 'deletionProtection'],
           'podTemplate': ['spec'],
           'spec': ['resources', 'topologySpreadConstraints', 'hostUsers'],
           'resources': ['requests', 'limits'],
@@ -52,6 +52,7 @@ spec:
           'compaction': ['keepWithin', 'keepRevisions'],
           'defrag': ['schedule', 'freeSpaceAbove'],
           'windows[]': ['schedule', 'duration', 'timeZone'],
+          'quotas[]': ['prefix', 'size', 'mode'],
           'monitoring': ['enabled', 'alerts', 'dashboard', 'interval', 'labels', 'disabledAlerts',
             'backupMaxAge', 'runbookUrl'],
           'placement': ['replaceAfter', 'rebalance', 'moveOffCordonedNodes'],
@@ -96,6 +97,8 @@ spec:
           ).join()).join()).join()).join()).join()).join() +
           spec.?maintenance.?windows.orValue([]).map(item,
             item.map(a, !(a in rows['windows[]']), ' maintenance.windows[].' + a).join()).join() +
+          spec.?quotas.orValue([]).map(item,
+            item.map(a, !(a in rows['quotas[]']), ' quotas[].' + a).join()).join() +
           spec.?permissions.orValue([]).map(item,
             item.map(a, !(a in rows['permissions[]']), ' permissions[].' + a).join()).join()
         )[0])[0]

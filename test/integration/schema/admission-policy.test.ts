@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { parseAllDocuments } from 'yaml';
+import { prefixQuotasMax } from '../../../src/base/reports/prefix-quotas.ts';
 import { crdOf, resources } from '../../../src/operator/api/crd.ts';
 import { apiVersion } from '../../../src/operator/api/etcd-cluster.ts';
 import { type LoneApiServer, startLoneApiServer } from '../../support/operator/lone-api-server.ts';
@@ -68,6 +69,15 @@ async function refusedIn(kind: string, spec: unknown): Promise<readonly string[]
 const shown = (path: readonly string[]) => path.join('.').replace(/\.\d+/g, '[]');
 const covers = (refused: readonly string[], path: readonly string[]) =>
   path.some((_, at) => refused.includes(shown(path.slice(0, at + 1))));
+
+test('an author may declare as many quotas as a cluster takes', async () => {
+  const quotas = Array.from({ length: prefixQuotasMax }, (_, at) => ({
+    prefix: `/${at}/`,
+    size: '1Mi',
+    mode: 'Warn',
+  }));
+  assert.deepEqual(await refusedIn('EtcdCluster', { quotas }), []);
+});
 
 for (const [kind, specs] of Object.entries(samples)) {
   test(`${kind}: forbidden fields and those of a later release are refused at any depth`, async () => {
