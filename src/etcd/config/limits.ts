@@ -375,8 +375,11 @@ export const limits = Object.freeze({
   peerSnapshotStallMs: 30_000,
   /** Timeout for the receiver to store a snapshot after its last byte was sent. */
   peerSnapshotAnswerMs: 300_000,
-  /** etcd's interval between round-trip probes of each peer. */
-  peerProbeMs: 4_000,
+  /**
+   * The interval between round-trip probes of each peer. At etcd's 4 s an idle connection is
+   * closed, so a probe that came late would pay for a TLS handshake, and report it as the trip.
+   */
+  peerProbeMs: 3_750,
   /** etcd's read and write deadline on a peer connection, milliseconds. */
   peerDeadlineMs: 5_000,
   /** Longest wait between two attempts to dial a stream, milliseconds (etcd's rate limit). */
