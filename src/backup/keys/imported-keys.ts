@@ -39,6 +39,8 @@ type ImportSettings = {
 const callMs = 60_000;
 /** Bounds the attempts for a batch whose keys other clients keep changing. */
 const attemptsMax = 10;
+/** No more, because a batch of short keys may bring 128 large values from the cluster. */
+const batchesAheadMax = 1;
 /** A placeholder revision: the key table needs one for each record. */
 const placeholder = { main: 1, sub: 0 };
 
@@ -64,8 +66,8 @@ export class ImportedKeys {
   async compare(keys: AsyncIterable<KeyToImport>): Promise<Comparison> {
     const sum = { created: 0, changed: 0, same: 0, leased: 0, leftOut: 0 };
     const comparison: Comparison = { ...sum, firstChanged: emptyBytes, firstLeftOut: emptyBytes };
-    for await (const batch of batchesOf(keys, this.#operationsMax)) {
-      for (const found of await this.#find(batch)) {
+    for await (const batch of this.#findAhead(keys)) {
+      for (const found of batch) {
         const { wanted } = found;
         if (this.#known.isNewest(wanted.key, placeholder)) {
           throw new Error(`line ${wanted.line}: the file has the key ${quoted(wanted.key)} twice`);
@@ -78,8 +80,7 @@ export class ImportedKeys {
   }
 
   async write(keys: AsyncIterable<KeyToImport>, overwrites: boolean): Promise<void> {
-    for await (const batch of batchesOf(keys, this.#operationsMax))
-      await this.#writeBatch(batch, overwrites);
+    for await (const batch of this.#findAhead(keys)) await this.#writeBatch(batch, overwrites);
   }
 
   /** Counts the cluster's keys under the prefix that the file does not have. */
@@ -109,6 +110,17 @@ export class ImportedKeys {
     }
   }
 
+  /** The cluster reads the next batch while the caller works on one. No key is in two of them. */
+  async *#findAhead(keys: AsyncIterable<KeyToImport>): AsyncGenerator<readonly Found[]> {
+    const asked: Promise<readonly Found[]>[] = [];
+    for await (const batch of batchesOf(keys, this.#operationsMax)) {
+      const finding = this.#find(batch);
+      finding.catch(() => {}); // Its turn reports it.
+      if (asked.push(finding) > batchesAheadMax) yield* asked.splice(0, 1);
+    }
+    yield* asked;
+  }
+
   async #find(batch: readonly KeyToImport[]): Promise<readonly Found[]> {
     this.#stop.throwIfAborted();
     const { entries, revision } = await readBatch(this.#connection, batch);
@@ -122,9 +134,12 @@ export class ImportedKeys {
   }
 
   /** Writes the batch atomically, and only if none of its keys changed since they were read. */
-  async #writeBatch(batch: readonly KeyToImport[], overwrites: boolean): Promise<void> {
+  async #writeBatch(first: readonly Found[], overwrites: boolean): Promise<void> {
+    this.#stop.throwIfAborted();
+    const batch = first.map(({ wanted }) => wanted);
     for (let attempt = 1; attempt <= attemptsMax; attempt += 1) {
-      const found = (await this.#find(batch)).filter((one) => !isSame(one) && !lacksTtl(one));
+      const read = attempt === 1 ? first : await this.#find(batch);
+      const found = read.filter((one) => !isSame(one) && !lacksTtl(one));
       const changed = found.find(({ current }) => current !== undefined);
       if (changed !== undefined && !overwrites) throw changedMeanwhile(changed.wanted.key);
       if (found.length === 0) return;
@@ -132,7 +147,8 @@ export class ImportedKeys {
       await this.#leases.grant(leases);
       const writes = found.map(({ wanted, current, newLease }) => {
         const lease = newLease ? this.#leases.idOf(newLease) : wanted.lease && current?.lease;
-        return { ...wanted, lease: lease ?? 0n, modRevision: current?.modRevision ?? 0 };
+        const { key, value } = wanted;
+        return { key, value, lease: lease ?? 0n, modRevision: current?.modRevision ?? 0 };
       });
       try {
         if ((await writeIfUnchanged(this.#connection, writes)) !== undefined) return;

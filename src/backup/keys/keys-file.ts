@@ -142,6 +142,7 @@ function keyOf(fields: Fields): Uint8Array {
 
 /** A lease may be a number, as in etcdctl's JSON. A key with only a TTL gets its own lease. */
 function leaseIn(fields: Fields, line: number): ExportedLease | undefined {
+  if (fields['lease'] === undefined && fields['ttl'] === undefined) return undefined;
   const id = JSON.stringify(fields['lease'] ?? 0);
   const ttlSeconds = fields['ttl'] === undefined ? 0 : countOf(fields, 'ttl');
   if (!/^"?0*"?$/.test(id)) return { id, ttlSeconds };
