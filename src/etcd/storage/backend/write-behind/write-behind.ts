@@ -203,13 +203,16 @@ export class WriteBehindBackend implements FileBackend {
     return this.#committing ?? this.#commit('all');
   }
 
-  /** Keeps little pending, because the first count or scan afterwards merges all of it. */
+  /**
+   * Commits early, because counts and scans afterwards must merge what is pending. It waits only at
+   * the bound of all writes: a commit takes longer than the slices that it holds.
+   */
   #roomInLongWrite(): Promise<void> | undefined {
     const share = this.#pendingBytes() / this.#backlogBytes;
     if (share > 1 / 16 && this.#committing === undefined && !this.#mustStayWhole) {
       this.#commit('all').catch(() => undefined);
     }
-    return share > 1 / 4 ? (this.#committing ?? this.#lastCheckpoint) : undefined;
+    return share > 1 ? (this.#committing ?? this.#lastCheckpoint) : undefined;
   }
 
   async drain(only?: 'history'): Promise<void> {
