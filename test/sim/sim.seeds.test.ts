@@ -43,15 +43,15 @@ describe('whole members under one seed', { concurrency: 2 }, () => {
 
   // Each search begins at the first seed that is known to find the fault, which saves time.
   for (const [repair, from, symptom] of [
-    ['complete-compaction', 25, /brings back|exports of .* differ|has not finished its compaction/],
-    ['early-acknowledgement', 42, /gets snapshot after snapshot|has not caught up/],
-    ['whole-entries', 15, /read of .* and the log gives|keys off/],
-    ['proposal-terms', 1, /repeats a request/],
+    ['complete-compaction', 26, /brings back|exports of .* differ|has not finished its compaction/],
+    ['early-acknowledgement', 44, /gets snapshot after snapshot|has not caught up/],
+    ['whole-entries', 21, /read of .* and the log gives|keys off/],
+    ['proposal-terms', 5, /repeats a request/],
     ['read-quorum', 24, /read of .* \(newest\) .* outside of/],
-    ['read-commit', 1, /beyond the last index/],
+    ['read-commit', 5, /beyond the last index/],
     ['counted-compaction', 4, /counts .* and a scan/],
-    ['counted-slices', 48, /counts .* and a scan/],
-    ['suspicion-timeout', 125, /a needless election/],
+    ['counted-slices', 132, /counts .* and a scan/],
+    ['suspicion-timeout', 122, /a needless election/],
     ['best-candidate', 7, /no write within|split the vote/],
   ] as const) {
     test(`the simulation finds the fault that comes back without ${repair}`, async () => {
