@@ -179,7 +179,7 @@ const server = rules('src/etcd', serverBasics, {
   'telemetry/audit': [`${calls} telemetry/logging`, 'node:*', 'config'],
   'telemetry/timing': ['config/go-values.ts', '', metrics],
   'telemetry/logging': ['config/log-settings.ts', 'node:*'],
-  [metrics]: ['', 'prom-client'],
+  [metrics]: ['', 'prom-client node:perf_hooks'],
   [calls]: [''],
 
   config: ['', 'node:* yaml'],

@@ -37,7 +37,7 @@ export const historyLimit = {
 } as const;
 
 /**
- * The share of the store above which a prefix with this history is limited; Infinity if it never is.
+ * The share of the store above which a prefix with this history is limited, or else Infinity.
  * The history that it takes falls by the same factor with each percent of the store. So those that
  * churn most are stopped first, and all of `enforced` prefixes before they can fill it together.
  */

@@ -50,7 +50,7 @@ export class StartupCheck {
         : undefined;
     }
     this.#servesSinceMs = undefined;
-    // Members without data exit at every start, but only a run that goes on can recover the cluster.
+    // Members without data exit at every start, but only a run that goes on can recover them.
     const loss = conditionIn(status, 'QuorumLost');
     const isLost = loss?.status === 'True';
     if (isLost && loss.reason !== 'Recovering')

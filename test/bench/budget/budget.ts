@@ -1,7 +1,7 @@
 /**
  * `make budget`: counts the work of one idle second and of one write that shares no batch, on the
- * leader and a follower of three members. They run as the operator's pods do: with mutual TLS, probes
- * and the operator's stream. It needs strace. LAUNCHER names another build.
+ * leader and a follower of three members. They run as the operator's pods do: with mutual TLS,
+ * probes and the operator's stream. It needs strace. LAUNCHER names another build.
  *
  * The least possible work is reasoned, not measured: it allows one read or write for each message,
  * and a thread for the sync. Copies are those in JavaScript, and a probe comes on top.
