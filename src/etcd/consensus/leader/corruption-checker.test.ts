@@ -73,7 +73,8 @@ test('a member that starts is refused only by a different hash of the same compa
   await assert.rejects(setUp({ peers }).checker.initialCheck(), words);
 });
 
-test('a peer that has compacted at the deletion of the last key does not differ', async () => {
+/** One store's answers for the deletion of its last key, before and after a compaction there. */
+async function hashesOfEmptied() {
   const machine = new StateMachine(new MemoryBackend());
   const key = utf8Bytes('a');
   machine.apply({ put: { key } });
@@ -83,6 +84,24 @@ test('a peer that has compacted at the deletion of the last key does not differ'
   await machine.apply({ compaction: { revision: 3 } }).compaction?.done;
   const compacted = await machine.state.store.hashKv(3);
   assert.notEqual(compacted.hash, own.hash);
+  return { own, compacted };
+}
+
+test('a peer that has yet to compact at the deletion of the last key does not differ', async () => {
+  const { own: lagging, compacted } = await hashesOfEmptied();
+  for (const [answer, expected] of [
+    [lagging, []],
+    [{ ...lagging, compactionHash: 1 }, [3n]],
+  ] as const) {
+    const peers = () => [peer(2n, compacted), peer(3n, answer)];
+    const { checker, raised } = setUp({ compactions: [compacted], peers });
+    await checker.compactHashCheck();
+    assert.deepEqual(raised, expected);
+  }
+});
+
+test('a peer that has compacted at the deletion of the last key does not differ', async () => {
+  const { own, compacted } = await hashesOfEmptied();
   for (const [answer, expected] of [
     [compacted, []],
     [{ ...compacted, hash: 1 }, [2n]],

@@ -192,8 +192,10 @@ export class CorruptionChecker {
         continue;
       }
       compared += 1;
-      const alike = byHash.get(answer.hash);
-      if (alike === undefined) byHash.set(answer.hash, [id]);
+      // A peer that has yet to apply the compaction hashes its history instead.
+      const hash = answer.compactionHash ?? answer.hash;
+      const alike = byHash.get(hash);
+      if (alike === undefined) byHash.set(hash, [id]);
       else alike.push(id);
     }
     if (byHash.size === 1) return this.#noteConsistent(own, compared, peers.length);

@@ -130,6 +130,7 @@ function hashKvJson(hashed: PeerHashKv): string {
       compact_revision: hashed.compactRevision,
       hash_revision: hashed.hashRevision,
     }),
+    { compaction_hash: hashed.compactionHash },
   );
   return JSON.stringify(fields);
 }

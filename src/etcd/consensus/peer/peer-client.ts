@@ -186,6 +186,7 @@ export async function fetchHashKv(
     hash: count(json['hash']),
     compactRevision: count(json['compact_revision']),
     hashRevision: count(json['hash_revision']),
+    ...('compaction_hash' in json && { compactionHash: count(json['compaction_hash']) }),
   };
 }
 

@@ -313,6 +313,12 @@ test('HashKV travels unchanged, zeros and all', async (t) => {
   await assert.rejects(fetchHashKv(url, 2, 8n, inTime()), { name: 'ClusterIDMismatch' });
 });
 
+test('HashKV of an emptied store brings the hash of a compaction too, even if that is 0', async (t) => {
+  const hashed = { revision: 3, hash: 7, compactRevision: 2, hashRevision: 3, compactionHash: 0 };
+  const { url } = await member(t, { hashKv: async () => hashed });
+  assert.deepEqual(await fetchHashKv(url, 3, 7n, inTime()), hashed);
+});
+
 test('a HashKV is aborted when the requesting peer disconnects', async (t) => {
   const asked = Promise.withResolvers<AbortSignal>();
   const { url } = await member(t, {

@@ -68,6 +68,8 @@ export type PeerHashKv = {
   readonly hash: number;
   readonly compactRevision: number;
   readonly hashRevision: number;
+  /** Our extension, for a revision without live keys: the hash of a compaction there. */
+  readonly compactionHash?: number;
 };
 
 /** This member's identity as sent to every peer. Fixed for the life of the transport. */
