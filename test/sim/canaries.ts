@@ -45,7 +45,7 @@ export const canaries: Readonly<Record<string, readonly Edit[]>> = {
   ],
   // The answer to a read lets a follower commit entries that the leader has not compared.
   'read-commit': [
-    ['raft/read-index.ts', 'Math.min(progress.match, core.log.committed)', 'core.log.committed'],
+    ['raft/read-index.ts', 'progress.cappedCommit(core.log.committed)', 'core.log.committed'],
   ],
   // The history of a prefix with a quota stays counted after a compaction.
   'counted-compaction': [['mvcc/store.ts', 'this.usage?.compacted(job.to);', '']],

@@ -414,6 +414,26 @@ test('a follower that falls silent delays one read by 2 ms, and no later one', a
   }
 });
 
+test('after all followers have stalled for a moment, the leader goes back to asking one', async (t) => {
+  const cluster = await clusterOf(t, 3);
+  await messagesOfRead(cluster, 1n);
+  const { term } = cluster.of(1n).loop;
+  for (const { id } of cluster.others(1n)) cluster.cut(id);
+  const { sent, isAnswered } = await messagesOfRead(cluster, 1n);
+  for (let ms = 0; ms < 50; ms += 1) {
+    cluster.clock.advance(1);
+    await turns();
+  }
+  assert.deepEqual([sent, isAnswered()], [['1>2', '1>2', '1>3'], false]);
+  cluster.heal();
+  await cluster.beats(1);
+  assert.ok(isAnswered());
+  await cluster.beats(10);
+  await messagesOfRead(cluster, 1n);
+  assert.deepEqual((await messagesOfRead(cluster, 1n)).sent, ['1>2', '2>1']);
+  assert.equal(cluster.of(1n).loop.term, term);
+});
+
 test('a deposed leader that does not know it answers no linearizable read', async (t) => {
   const cluster = await clusterOf(t, 3);
   await cluster.beats(1);

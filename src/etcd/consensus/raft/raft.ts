@@ -269,7 +269,7 @@ export class Raft {
   /** True if local reads are linearizable without contacting any other member. */
   get canReadAlone(): boolean {
     const { role, log, tracker, id, hasCommittedInTerm } = this.#core;
-    if (role !== 'leader' || !tracker.isSingleVoter(id)) return false;
+    if (role !== 'leader' || !tracker.isQuorum(id)) return false;
     return log.applied >= log.committed && hasCommittedInTerm;
   }
   get commitIndex(): number {

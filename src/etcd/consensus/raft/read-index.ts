@@ -72,7 +72,7 @@ function answerRead(core: Core, request: Message, index: number): void {
 function tellCommit(core: Core, to: bigint): number {
   const progress = core.tracker.progress.get(to);
   if (progress === undefined) return 0;
-  const commit = Math.min(progress.match, core.log.committed);
+  const commit = progress.cappedCommit(core.log.committed);
   progress.sentCommit = Math.max(progress.sentCommit, commit);
   return commit;
 }

@@ -101,17 +101,16 @@ export function sentIndexOf({ id: self, log, tracker }: Core): number {
 }
 
 /**
- * The commit index is capped by what the follower is known to have: it must not commit an entry of
- * its own that the leader has not compared yet. etcd neither sets nor reads two more fields here:
- * `index` tells followers which entries no member can need from them, and `reject` tells one that
- * its answers have not arrived for an election timeout.
+ * etcd neither sets nor reads two of these fields: `index` tells followers which entries no member
+ * can need from them, and `reject` tells one that its answers have not arrived for an election
+ * timeout.
  */
 export function broadcastHeartbeats(core: Core, only?: readonly bigint[]): void {
   const context = core.readOnly.heartbeatContext();
   const index = replicatedIndexOf(core);
   for (const [id, progress] of core.tracker.progress) {
     if (id === core.id || only?.includes(id) === false) continue;
-    const commit = Math.min(progress.match, core.log.committed);
+    const commit = progress.cappedCommit(core.log.committed);
     core.emit({
       type: MessageType.MsgHeartbeat,
       to: id,

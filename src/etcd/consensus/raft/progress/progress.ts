@@ -151,6 +151,11 @@ export class Progress {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
+  /** The member must not commit an entry of its own that the leader has not compared yet. */
+  cappedCommit(commit: number): number {
+    return Math.min(this.match, commit);
+  }
+
   /** Requests a send. A pending request is never downgraded. */
   scheduleSend(mode: 'news' | 'always'): void {
     if (this.pendingSend !== 'always') this.pendingSend = mode;

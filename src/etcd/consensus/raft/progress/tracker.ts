@@ -13,12 +13,8 @@ export class Tracker {
   readonly #votes = new Map<bigint, boolean>();
   #scratch: number[] = [];
 
-  isSingleVoter(id: bigint): boolean {
-    return this.voters.length === 1 && this.voters[0] === id;
-  }
-
   /** True if these members, which may be the same, are a quorum without any other. */
-  isQuorum(one: bigint, other: bigint): boolean {
+  isQuorum(one: bigint, other = one): boolean {
     const count = Number(this.isVoter(one)) + Number(other !== one && this.isVoter(other));
     return count >= majoritySize(this.voters.length);
   }
