@@ -90,6 +90,8 @@ async function serveReplica(call: Call, work: Seeding, state: State): Promise<vo
   }
   if (replica.record.promotion === undefined) return;
   work.say(`the replica was ${promotionText(replica.record)}`);
+  // A call to a source that is gone would hold the stop up until its deadline.
+  work.stop.addEventListener('abort', () => call.session.close());
   await watchFormerSource(sides, replica.record.promotion, state);
 }
 
@@ -103,6 +105,7 @@ async function watchFormerSource(
   let [from, hasGap] = [revision, false];
   while (!stop.aborted) {
     const late = await findWrites(sides, from).catch((error: Error) => error);
+    if (stop.aborted) return;
     if (late instanceof Error) {
       const formerSource = isRefusedBySource(late) ? 'refuses' : 'gone';
       if (formerSource === 'refuses' && state.report.formerSource !== formerSource)

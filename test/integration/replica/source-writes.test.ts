@@ -213,6 +213,24 @@ test('a former source that refuses the password does not count as gone', { skip 
   outputOf(await runReplica(sites, 'status'));
 });
 
+test('a silent former source does not hold up the end of the follower', { skip }, async (t) => {
+  const sites = await startSites(t);
+  outputOf(await runReplica(sites, 'promote'));
+  sites.source.link.fault = 'silent';
+  const file = join(sites.replica.cluster.folder, 'follower-status');
+  const patient = ['--dial-timeout=1h', '--command-timeout=1h'];
+  const follower = startFollower(t, sites, `--status-file=${file}`, ...patient);
+  await follower.waitFor('the replica was promoted');
+  await until('its status', () => readFileSync(file, 'utf8'));
+
+  let code: number | undefined;
+  void follower.stop().then((ended) => (code = ended));
+
+  await until('its end', () => code !== undefined);
+  assert.equal(code, 0, follower.output);
+  assert.doesNotMatch(readFileSync(file, 'utf8'), /gone/);
+});
+
 async function changePassword(site: Site): Promise<void> {
   await site.client().ask(methods.Auth.UserChangePassword, { name: 'root', password: 'another' });
 }
