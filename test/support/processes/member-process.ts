@@ -46,6 +46,8 @@ export class MemberProcess {
   #child: ChildProcess | undefined;
   #exited: Promise<string> = Promise.resolve('never started');
   #ready: Promise<void> = Promise.resolve();
+  /** The signal or code of the last exit. A member that a signal ends logs nothing. */
+  #end: string | undefined;
 
   constructor(config: MemberConfig) {
     this.config = config;
@@ -94,6 +96,7 @@ export class MemberProcess {
       env: { PATH: process.env['PATH'] ?? '', HOME: process.env['HOME'] ?? '' },
     });
     this.#child = child;
+    this.#end = undefined;
     running.add(child);
     this.#exited = new Promise((resolve) => {
       child.once('error', (error) => resolve(error.message));
@@ -101,7 +104,7 @@ export class MemberProcess {
       child.once('close', (code, signal) => resolve(signal ?? `code ${code}`));
     }).then((how) => {
       running.delete(child);
-      if (this.#child === child) this.#child = undefined;
+      if (this.#child === child) [this.#child, this.#end] = [undefined, how as string];
       return how as string;
     });
     this.#ready = this.#watchOutput(child);
@@ -158,7 +161,8 @@ export class MemberProcess {
 
   logTail(lines = 15): string {
     const text = this.logText().trimEnd().split('\n').slice(-lines).join('\n');
-    return `--- log of ${this.name} (${this.config.kind})\n${text}`;
+    const end = this.#end === undefined ? '' : `, ended by ${this.#end}`;
+    return `--- log of ${this.name} (${this.config.kind}${end})\n${text}`;
   }
 
   /** Copies output to the log file before inspecting it. Resolves on the "ready to serve" line. */
