@@ -144,7 +144,11 @@ async function readAccess(reader: SecretReader, cluster: EtcdCluster): Promise<O
   }
   const isLoginRefused = conditionIn(status, 'AuthReady')?.reason === 'OperatorRefused';
   const found = {
-    isEnabled: conditionIn(status, 'AuthReady')?.reason === 'Enabled',
+    // A new cluster requires authentication from its first request.
+    isEnabled:
+      status === undefined
+        ? cluster.spec.auth?.enabled === true
+        : conditionIn(status, 'AuthReady')?.reason === 'Enabled',
     users: new Map(users.map(({ name, roles }) => [name, roles])),
     roles: new Map(),
   };

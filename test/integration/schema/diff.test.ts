@@ -68,6 +68,15 @@ for (const [first = 'helm', next = 'helm'] of pairs) {
   });
 }
 
+test('a new cluster that waits for the Secret of root is not called open', () => {
+  const spec = { auth: { enabled: true, rootCredentialsSecretRef: { name: 'absent' } } };
+  const manifest = { apiVersion, kind: 'EtcdCluster', metadata: { name: 'unborn' }, spec };
+  writeFileSync(join(cwd, file), JSON.stringify(manifest));
+  const said = run(`kubectl etcd diff -f ${file} 2>&1 || true`).toString();
+  assert.match(said, /Secret absent does not exist/);
+  assert.doesNotMatch(said, /full access/);
+});
+
 test('an item that leaves a list is a change', async () => {
   const withVariables = (...names: readonly string[]) => ({
     podTemplate: { spec: { env: names.map((name) => ({ name, value: '1' })) } },
