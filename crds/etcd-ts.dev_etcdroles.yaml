@@ -88,8 +88,11 @@ spec:
                         maxLength: 1024
                       prefix:
                         type: string
-                        description: All keys that begin with it; '' is every key.
+                        description: All keys that begin with it.
                         maxLength: 1024
+                      allKeys:
+                        type: boolean
+                        description: Every key, if true.
                       access:
                         type: string
                         description: What the role may do with these keys.
@@ -100,8 +103,11 @@ spec:
                     required:
                       - access
                     x-kubernetes-validations:
-                      - rule: "has(self.prefix) ? !has(self.key) && !has(self.rangeEnd) : has(self.key)"
-                        message: either prefix, or key with or without rangeEnd
+                      - rule: "[has(self.prefix), has(self.key), has(self.allKeys) && self.allKeys].exists_one(isGiven,
+                          isGiven) && (has(self.key) || !has(self.rangeEnd))"
+                        message: "either prefix, or key with or without rangeEnd, or allKeys: true"
+                      - rule: "!has(self.prefix) || self.prefix.size() > 0"
+                        message: "prefix is empty: to grant every key, write allKeys: true"
                       - rule: "!has(self.key) || self.key.size() > 0"
                         message: a key has at least one byte
                       - rule: "!has(self.rangeEnd) || (has(self.key) && self.key < self.rangeEnd)"

@@ -8,6 +8,8 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { apiVersion } from '../../../src/operator/api/etcd-cluster.ts';
 import { file, startApplying, ways } from '../../support/operator/ways-to-apply.ts';
+import { repositoryRoot } from '../../support/processes/peers.ts';
+import { until } from '../../support/until.ts';
 
 const { cwd, run, stop } = await startApplying();
 after(stop);
@@ -29,17 +31,14 @@ function applier(command: string, kind: string) {
 
 const restore = (more: string) => `bootstrap: { restore: { backupRef: { name: b }, ${more} } }`;
 const ofPrefix = (prefix: string) => restore(`keys: { prefix: ${prefix} }`);
+const role = (prefix: string) =>
+  `clusterRef: db, permissions: [{ access: Read, prefix: ${prefix} }]`;
 const backup = 'clusterRef: db, destination: { pvc: { claimName: c } }';
 
 const fields: readonly (readonly [kind: string, path: RegExp, spec: typeof ofPrefix, string])[] = [
   ['EtcdCluster', /keys\.prefix/, ofPrefix, '/a/'],
   ['EtcdCluster', /auth\.enabled/, (value) => `auth: { enabled: ${value} }`, 'true'],
-  [
-    'EtcdRole',
-    /permissions\[0\]/,
-    (value) => `clusterRef: db, permissions: [{ access: Read, prefix: ${value} }]`,
-    '/a/',
-  ],
+  ['EtcdRole', /permissions\[0\]/, role, '/a/'],
   [
     'EtcdBackup',
     /encryption/,
@@ -66,3 +65,34 @@ for (const command of updates) {
     }
   });
 }
+
+for (const command of updates) {
+  test(`${command} gives no role an empty prefix in quotes`, () => {
+    const apply = applier(command, 'EtcdRole');
+    assert.throws(() => applier(command, 'EtcdRole')(role('""')), /allKeys: true/);
+    apply(role('/a/'));
+    assert.throws(() => apply(role('""')), /allKeys: true/);
+    apply('clusterRef: db, permissions: [{ access: Read, allKeys: true }]');
+  });
+}
+
+test('a stored role with an empty prefix can be applied again, reported on and deleted', async () => {
+  const crd = `'${repositoryRoot}'/crds/etcd-ts.dev_etcdroles.yaml`;
+  const apply = applier(clientSide.apply, 'EtcdRole');
+  run(`sed 's/self.prefix.size() > 0/true/' ${crd} | kubectl replace -f -`);
+  await until('the rule is gone', () => apply(role('""')) ?? true);
+  run(`kubectl replace -f ${crd}`);
+  await until('the rule is back', () => {
+    assert.throws(() => applier(clientSide.apply, 'EtcdRole')(role('""')), /allKeys: true/);
+    return true;
+  });
+  const patch = (json: string, flags = '') =>
+    run(`kubectl patch -f ${file} --type=merge -p '${json}' ${flags}`);
+  apply(role('""'));
+  apply(`${role('""')}, reclaimPolicy: Retain`);
+  patch('{"metadata":{"finalizers":["etcd-ts.dev/access"]}}');
+  patch('{"status":{"observedGeneration":2}}', '--subresource=status');
+  run(`kubectl delete -f ${file} --wait=false`);
+  patch('{"metadata":{"finalizers":null}}');
+  assert.throws(() => run(`kubectl get -f ${file}`), /NotFound/);
+});

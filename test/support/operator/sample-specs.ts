@@ -175,6 +175,7 @@ export const samples: Readonly<Record<string, readonly object[]>> = {
   EtcdRole: [
     { ...declared, roleName: 'r', permissions: [{ key: 'a', rangeEnd: 'b', access: 'Read' }] },
     { ...declared, permissions: [{ prefix: 'a', access: 'Write' }] },
+    { ...declared, permissions: [{ allKeys: true, access: 'Read' }] },
   ],
   EtcdUser: [
     { ...declared, userName: 'u', roles: ['r'], passwordSecretRef: { ...secret, key: 'k' } },

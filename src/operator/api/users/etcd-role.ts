@@ -1,6 +1,15 @@
 import type { KubernetesObject } from '@kubernetes/client-node';
 import { clusterColumn, metadataOf, type Resource } from '../resource.ts';
-import { checked, choice, list, object, operatorDefault, type Parsed, text } from '../schema.ts';
+import {
+  checked,
+  choice,
+  flag,
+  list,
+  object,
+  operatorDefault,
+  type Parsed,
+  text,
+} from '../schema.ts';
 import { readSpec } from '../validate.ts';
 import {
   declaredColumns,
@@ -24,16 +33,26 @@ const permission = checked(
   object('', {
     key: key('One key, or with rangeEnd the first of a range.'),
     rangeEnd: key('The exclusive end of the range.'),
-    prefix: key("All keys that begin with it; '' is every key."),
+    prefix: key('All keys that begin with it.'),
+    allKeys: flag('Every key, if true.').exactOptional(),
     access: choice('What the role may do with these keys.', ['Read', 'Write', 'ReadWrite']),
   }),
   {
     rules: [
       {
-        rule: 'has(self.prefix) ? !has(self.key) && !has(self.rangeEnd) : has(self.key)',
-        message: 'either prefix, or key with or without rangeEnd',
-        holds: ({ prefix, key, rangeEnd }) =>
-          prefix === undefined ? key !== undefined : (key ?? rangeEnd) === undefined,
+        rule:
+          '[has(self.prefix), has(self.key), has(self.allKeys) && self.allKeys]' +
+          '.exists_one(isGiven, isGiven) && (has(self.key) || !has(self.rangeEnd))',
+        message: 'either prefix, or key with or without rangeEnd, or allKeys: true',
+        holds: ({ prefix, key, rangeEnd, allKeys }) =>
+          [prefix !== undefined, key !== undefined, allKeys].filter(Boolean).length === 1 &&
+          (key !== undefined || rangeEnd === undefined),
+      },
+      {
+        // It is often a variable that was not set. A stored role that has it still gets every key.
+        rule: '!has(self.prefix) || self.prefix.size() > 0',
+        message: 'prefix is empty: to grant every key, write allKeys: true',
+        holds: ({ prefix }) => prefix !== '',
       },
       {
         rule: '!has(self.key) || self.key.size() > 0',

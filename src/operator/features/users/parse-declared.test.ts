@@ -16,7 +16,7 @@ test('users and roles get their defaults, and other kinds are skipped', () => {
     declared: { userName: 'a', roles: [], passwordSecretRef: { name: 'login', key: 'password' } },
   });
   const permissions = [
-    { prefix: '', access: 'Read' },
+    { allKeys: true, access: 'Read' },
     { key: 'a', rangeEnd: 'b', access: 'Write' },
   ];
   const role = parseDeclared(object('EtcdRole', { roleName: 'r', permissions }));
@@ -42,6 +42,10 @@ for (const [kind, spec, problem] of [
   ['EtcdRole', { reclaimPolicy: 'Keep' }, 'spec.reclaimPolicy must be Delete or Retain'],
   ['EtcdRole', permission({}), /: either prefix, or key/],
   ['EtcdRole', permission({ prefix: 'a', key: 'a' }), /: either prefix, or key/],
+  ['EtcdRole', permission({ allKeys: false }), /: either prefix, or key/],
+  ['EtcdRole', permission({ allKeys: true, prefix: 'a' }), /: either prefix, or key/],
+  ['EtcdRole', permission({ allKeys: true, rangeEnd: 'a' }), /: either prefix, or key/],
+  ['EtcdRole', permission({ prefix: '' }), /: prefix is empty: .* allKeys: true$/],
   ['EtcdRole', permission({ key: '' }), 'spec.permissions[0]: a key has at least one byte'],
   ['EtcdRole', permission({ key: 'b', rangeEnd: 'b' }), /rangeEnd must come after key/],
   ['EtcdRole', permission({ key: 'b', access: 'All' }), /must be Read or Write or ReadWrite/],

@@ -9,6 +9,8 @@ const rows: readonly [Range, key: string, rangeEnd: string, words: string][] = [
   [{ key: 'a' }, 'a', '', 'read key "a"'],
   [{ key: 'a', rangeEnd: 'c' }, 'a', 'c', 'read keys from "a" up to "c"'],
   [{ prefix: '/app/' }, '/app/', '/app0', 'read keys that begin with "/app/"'],
+  [{ allKeys: true }, '\0', '\0', 'read every key'],
+  [{ key: 'a', allKeys: false }, 'a', '', 'read key "a"'],
   [{ prefix: '' }, '\0', '\0', 'read every key'],
   [{ prefix: 'é' }, '\u00c3\u00a9', '\u00c3\u00aa', 'read keys that begin with "é"'],
   [{ key: 'ключ' }, Buffer.from('ключ').toString('latin1'), '', 'read key "ключ"'],

@@ -6,7 +6,7 @@ const zero = '\0';
 
 /** Converts a permission to etcd's form. Keys are never empty, so the smallest is a zero byte. */
 export function permissionOf(declared: DeclaredPermission): Permission {
-  const { key, rangeEnd, prefix, access } = declared;
+  const { key, rangeEnd, allKeys, prefix = allKeys ? '' : undefined, access } = declared;
   if (prefix === undefined) {
     return { key: bytesAsText(key ?? ''), rangeEnd: bytesAsText(rangeEnd ?? ''), access };
   }
