@@ -106,13 +106,16 @@ spec:
                       - rule: "[has(self.prefix), has(self.key), has(self.allKeys) && self.allKeys].exists_one(isGiven,
                           isGiven) && (has(self.key) || !has(self.rangeEnd))"
                         message: "either prefix, or key with or without rangeEnd, or allKeys: true"
-                      - rule: "!has(self.prefix) || self.prefix.size() > 0"
-                        message: "prefix is empty: to grant every key, write allKeys: true"
                       - rule: "!has(self.key) || self.key.size() > 0"
                         message: a key has at least one byte
                       - rule: "!has(self.rangeEnd) || (has(self.key) && self.key < self.rangeEnd)"
                         message: rangeEnd must come after key
                   maxItems: 256
+                  x-kubernetes-validations:
+                    - rule: self.all(one, !has(one.prefix) || one.prefix != '') || (oldSelf.hasValue() && oldSelf.value()
+                        == self)
+                      optionalOldSelf: true
+                      message: "a prefix is empty: to grant every key, write allKeys: true"
               required:
                 - clusterRef
               x-kubernetes-validations:

@@ -29,6 +29,8 @@ export type Report = Readonly<Record<Severity, (text: string) => void>>;
 export type Rule<T> = {
   readonly rule: string;
   readonly message: string;
+  /** The rule also runs without a stored value, and `oldSelf` is then empty. */
+  readonly optionalOldSelf?: true;
   readonly holds?: (value: T) => boolean;
 };
 
@@ -43,7 +45,7 @@ export type Checks<T> = {
 export const checksOf = z.registry<{ readonly checks: object }>();
 
 export function checked<S extends z.ZodType>(schema: S, checks: Checks<Parsed<S>>): S {
-  const rules = checks.rules?.map(({ rule, message }) => ({ rule, message }));
+  const rules = checks.rules?.map(({ holds: _holds, ...forApiServer }) => forApiServer);
   const copy = schema.meta(rules ? { 'x-kubernetes-validations': rules } : {});
   const before: Checks<Parsed<S>> = checksOf.get(schema)?.checks ?? {};
   const review = (value: Parsed<S>, report: Report): void => {

@@ -79,7 +79,7 @@ for (const command of updates) {
 test('a stored role with an empty prefix can be applied again, reported on and deleted', async () => {
   const crd = `'${repositoryRoot}'/crds/etcd-ts.dev_etcdroles.yaml`;
   const apply = applier(clientSide.apply, 'EtcdRole');
-  run(`sed 's/self.prefix.size() > 0/true/' ${crd} | kubectl replace -f -`);
+  run(`sed 's/oldSelf.hasValue() && /true || &/' ${crd} | kubectl replace -f -`);
   await until('the rule is gone', () => apply(role('""')) ?? true);
   run(`kubectl replace -f ${crd}`);
   await until('the rule is back', () => {
@@ -90,6 +90,7 @@ test('a stored role with an empty prefix can be applied again, reported on and d
     run(`kubectl patch -f ${file} --type=merge -p '${json}' ${flags}`);
   apply(role('""'));
   apply(`${role('""')}, reclaimPolicy: Retain`);
+  assert.throws(() => apply(role('""').replace('Read', 'Write')), /allKeys: true/);
   patch('{"metadata":{"finalizers":["etcd-ts.dev/access"]}}');
   patch('{"status":{"observedGeneration":2}}', '--subresource=status');
   run(`kubectl delete -f ${file} --wait=false`);

@@ -49,12 +49,6 @@ const permission = checked(
           (key !== undefined || rangeEnd === undefined),
       },
       {
-        // It is often a variable that was not set. A stored role that has it still gets every key.
-        rule: '!has(self.prefix) || self.prefix.size() > 0',
-        message: 'prefix is empty: to grant every key, write allKeys: true',
-        holds: ({ prefix }) => prefix !== '',
-      },
-      {
         rule: '!has(self.key) || self.key.size() > 0',
         message: 'a key has at least one byte',
         holds: ({ key }) => key !== '',
@@ -68,14 +62,28 @@ const permission = checked(
   },
 );
 
+/**
+ * An empty prefix is often a variable that was not set. A stored role that has one keeps every key.
+ * The rule exempts it by itself, because Kubernetes 1.30 would refuse each write of its status.
+ */
+const permissions = checked(list('Permissions that are not listed are revoked.', permission, 256), {
+  rules: [
+    {
+      rule:
+        "self.all(one, !has(one.prefix) || one.prefix != '') || " +
+        '(oldSelf.hasValue() && oldSelf.value() == self)',
+      optionalOldSelf: true,
+      message: 'a prefix is empty: to grant every key, write allKeys: true',
+      holds: (all) => all.every(({ prefix }) => prefix !== ''),
+    },
+  ],
+});
+
 const roleSpec = checked(
   object('The role as etcd should have it.', {
     ...declaredFields,
     roleName: nameInEtcd,
-    permissions: operatorDefault(
-      list('Permissions that are not listed are revoked.', permission, 256),
-      [],
-    ),
+    permissions: operatorDefault(permissions, []),
   }),
   { rules: identityRules('roleName') },
 );

@@ -45,7 +45,7 @@ for (const [kind, spec, problem] of [
   ['EtcdRole', permission({ allKeys: false }), /: either prefix, or key/],
   ['EtcdRole', permission({ allKeys: true, prefix: 'a' }), /: either prefix, or key/],
   ['EtcdRole', permission({ allKeys: true, rangeEnd: 'a' }), /: either prefix, or key/],
-  ['EtcdRole', permission({ prefix: '' }), /: prefix is empty: .* allKeys: true$/],
+  ['EtcdRole', permission({ prefix: '' }), /: a prefix is empty: .* allKeys: true$/],
   ['EtcdRole', permission({ key: '' }), 'spec.permissions[0]: a key has at least one byte'],
   ['EtcdRole', permission({ key: 'b', rangeEnd: 'b' }), /rangeEnd must come after key/],
   ['EtcdRole', permission({ key: 'b', access: 'All' }), /must be Read or Write or ReadWrite/],
