@@ -134,6 +134,9 @@ class Round {
   remove(fact: Fact): void {
     if (fact[0] === 'password') this.#noteOwn(fact[1], undefined);
     if (fact[0] === 'password' || !this.#own.facts.has(slotOf(fact))) {
+      // Another follower's addition may enter the log just before this round. Without its mark it
+      // would count as made by hand, and stay.
+      if (this.#mayBeAdded(fact)) this.changes.push(removalOf(fact));
       this.changes.push(...this.#marksOf(fact).map((one) => unmark(one.fact)));
       return;
     }
@@ -174,6 +177,13 @@ class Round {
       // A grant would not replace every permission for the same range.
       this.#make(fact, state, own === undefined ? [addition] : [removalOf(own), addition]);
     }
+  }
+
+  /** False for what no round adds, and for the role root, whose deletion etcd refuses outright. */
+  #mayBeAdded(fact: Fact): boolean {
+    const state = this.#stateOf(fact);
+    if (state === 'missing' || state === 'surplus' || fact[0] === 'password') return false;
+    return this.#own.ownerOf(fact) === undefined && !(fact[0] === 'role' && fact[1] === root);
   }
 
   #addPassword(fact: PasswordFact, own: string | undefined, owner: Cause | undefined): void {

@@ -196,6 +196,35 @@ test('entries that reach the log after a later deletion are taken back', async (
   }
 });
 
+test("an addition that another follower's removal overtakes in the log is not left behind", async () => {
+  /** Makes `count` rounds, and returns the next one's changes without making them. */
+  const heldRound = async (sites: UserSites, count: number) => {
+    let held: ChangeUsersRequestInit['changes'];
+    const before = (_step: string, { changes = [] }: ChangeUsersRequestInit) => {
+      if (changes.length === 0 || count-- > 0) return;
+      held = changes;
+      throw new Error('held');
+    };
+    await sites.follow({ before }).catch(() => {});
+    assert.ok(held !== undefined);
+    return held;
+  };
+  for (const [added, removed] of [
+    [['user bob b0', 'grant bob root'], '-grant bob root'],
+    [['role s', 'permit s k'], '-permit s k'],
+  ] as const) {
+    const sites = await following();
+    const { source, replica } = sites;
+    source.change(...added);
+    const addition = await heldRound(sites, 1);
+    source.change(removed);
+    const removal = await heldRound(sites, 0);
+    for (const change of [...addition, ...removal]) replica.machine.apply(change);
+    assert.equal(await sites.follow(), '');
+    assert.equal(replica.users, source.users);
+  }
+});
+
 test("Go etcd's rights are copied at once, and only a hidden change puts passwords in doubt", async () => {
   const sites = await following(goEtcd);
   const { source, replica } = sites;
