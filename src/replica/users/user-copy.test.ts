@@ -196,7 +196,7 @@ test('entries that reach the log after a later deletion are taken back', async (
   }
 });
 
-test("an addition that another follower's removal overtakes in the log is not left behind", async () => {
+test('a right that one follower adds just before another drops its mark does not stay', async () => {
   /** Makes `count` rounds, and returns the next one's changes without making them. */
   const heldRound = async (sites: UserSites, count: number) => {
     let held: ChangeUsersRequestInit['changes'];
