@@ -2,7 +2,7 @@
 export const servedEtcdVersion = '3.7.0';
 
 /** The version of etcd-ts; `npm run gen` copies it from package.json. */
-export const etcdTsVersion = '0.9.0';
+export const etcdTsVersion = '0.10.0';
 
 /** The newest format of a data directory that this release opens. */
 export const dataFormat = 4;

@@ -2132,7 +2132,7 @@ spec:
                   maximum: 9
                 version:
                   type: string
-                  description: Image tag of the members, such as v0.9.0. Without it a new cluster gets that of the
+                  description: Image tag of the members, such as v0.10.0. Without it a new cluster gets that of the
                     operator and keeps it when the operator is upgraded. A version of etcd, such as
                     v3.5.21, is ignored with a warning in the status, unless imageRegistry is set.
                     For any other tag, use image.

@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 spec:
   minAvailable: 1
   selector:
@@ -28,9 +28,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 
 ---
 # Source: etcd-operator/templates/aggregated-roles.yaml
@@ -41,9 +41,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [etcd-ts.dev]
@@ -60,9 +60,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [etcd-ts.dev]
@@ -78,9 +78,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 rules:
   - apiGroups: [etcd-ts.dev]
     resources: [etcdclusters]
@@ -190,9 +190,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -210,9 +210,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -231,9 +231,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -254,9 +254,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -277,9 +277,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -299,9 +299,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -321,9 +321,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -343,9 +343,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 spec:
   selector:
     app.kubernetes.io/name: etcd-operator
@@ -365,9 +365,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 spec:
   replicas: 2
   selector:
@@ -379,9 +379,9 @@ spec:
       labels:
         app.kubernetes.io/name: etcd-operator
         app.kubernetes.io/instance: etcd-operator
-        app.kubernetes.io/version: "v0.9.0"
+        app.kubernetes.io/version: "v0.10.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: etcd-operator-0.9.0
+        helm.sh/chart: etcd-operator-0.10.0
         # The NetworkPolicy of a cluster admits the operator by this label.
         etcd-ts.dev/operator: "true"
     spec:
@@ -395,11 +395,11 @@ spec:
       terminationGracePeriodSeconds: 15
       containers:
         - name: operator
-          image: ghcr.io/etcd-ts/etcd-ts:v0.9.0
+          image: ghcr.io/etcd-ts/etcd-ts:v0.10.0
           imagePullPolicy: IfNotPresent
           command: [etcd-ts, operator]
           args:
-            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.9.0
+            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.10.0
             - --shared-lease-namespace=default
             - --fast-failover=true
             - --leader-elect=true

@@ -8,9 +8,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 
 ---
 # Source: etcd-operator/templates/rbac.yaml
@@ -22,9 +22,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 rules:
   - apiGroups: [etcd-ts.dev]
     resources: [etcdclusters]
@@ -135,9 +135,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 rules:
   - apiGroups: [etcd-ts.dev]
     resources: [etcdclusters]
@@ -249,9 +249,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -271,9 +271,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -293,9 +293,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -315,9 +315,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -337,9 +337,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
 spec:
   selector:
     app.kubernetes.io/name: etcd-operator
@@ -359,9 +359,9 @@ metadata:
   labels:
     app.kubernetes.io/name: etcd-operator
     app.kubernetes.io/instance: etcd-operator
-    app.kubernetes.io/version: "v0.9.0"
+    app.kubernetes.io/version: "v0.10.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: etcd-operator-0.9.0
+    helm.sh/chart: etcd-operator-0.10.0
   annotations:
     etcd-ts.dev/crd-left-alone: "true"
 spec:
@@ -375,9 +375,9 @@ spec:
       labels:
         app.kubernetes.io/name: etcd-operator
         app.kubernetes.io/instance: etcd-operator
-        app.kubernetes.io/version: "v0.9.0"
+        app.kubernetes.io/version: "v0.10.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: etcd-operator-0.9.0
+        helm.sh/chart: etcd-operator-0.10.0
         # The NetworkPolicy of a cluster admits the operator by this label.
         etcd-ts.dev/operator: "true"
     spec:
@@ -391,11 +391,11 @@ spec:
       terminationGracePeriodSeconds: 15
       containers:
         - name: operator
-          image: ghcr.io/etcd-ts/etcd-ts:v0.9.0
+          image: ghcr.io/etcd-ts/etcd-ts:v0.10.0
           imagePullPolicy: IfNotPresent
           command: [etcd-ts, operator]
           args:
-            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.9.0
+            - --default-image=ghcr.io/etcd-ts/etcd-ts:v0.10.0
             - --watch-namespace=a,b
             - --fast-failover=true
             - --leader-elect=true

@@ -14,6 +14,7 @@ export const releases: readonly { version: string; commit: string; format: numbe
   { version: '0.6.0', commit: '26914480', format: 3 },
   { version: '0.7.0', commit: 'e5d0424d', format: 3 },
   { version: '0.8.0', commit: 'b31e276c', format: 4 },
+  { version: '0.9.0', commit: '6416f8b7', format: 4 },
 ];
 
 const folder = join(repositoryRoot, '.cache/released');

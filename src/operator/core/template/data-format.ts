@@ -19,8 +19,8 @@ function opens(reader: number | undefined, writer: number | undefined): boolean 
   if (reader === undefined || writer === undefined) return undefined;
   if (reader >= writer) return true;
   if (reader < firstOfFormat3) return false;
-  // Up to 0.9, only a replica has a later format, and image.ts guards that.
-  return writer <= release(0, 9) ? true : undefined;
+  // Up to 0.10, only a replica has a later format, and image.ts guards that.
+  return writer <= release(0, 10) ? true : undefined;
 }
 
 const firstOfFormat3 = release(0, 3);

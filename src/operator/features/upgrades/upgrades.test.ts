@@ -258,6 +258,7 @@ const rebuilt = 'retain-volume main-2, remove-member main-2';
 for (const [from, to, size, expected] of [
   ['v0.9.0', 'v0.9.1', 3, 'ensure-member main-2'],
   ['v0.8.0', 'v0.9.0', 3, 'ensure-member main-2'],
+  ['v0.9.0', 'v0.10.0', 3, 'ensure-member main-2'],
   ['v0.7.0', 'v0.9.0', 1, 'ensure-member main-0'],
   ['v0.2.0', 'v0.9.0', 3, rebuilt],
   ['v0.9.0', 'v0.99.0', 3, rebuilt],
