@@ -5,6 +5,7 @@ export const outageReasons = Object.freeze({
   LogStalled: 'its log does not sync',
   ApplyStalled: 'it applies no entries',
   CommitStalled: 'no quorum commits its entries',
+  Damaged: 'its store is damaged',
 });
 
 export type OutageCause = keyof typeof outageReasons;

@@ -30,6 +30,7 @@ import { ReplicaRole } from './replica/replica-role.ts';
 import { SnapshotInbox } from './snapshot-inbox.ts';
 import { applySnapshotMembers, copyMembers } from './snapshot-members.ts';
 import { type OpenedDatabase, StateReaders } from './state-readers.ts';
+import { StoreDamage } from './store-damage.ts';
 
 /**
  * Holds the current state machine. A snapshot from the leader replaces all of it, so callers must
@@ -46,6 +47,7 @@ import { type OpenedDatabase, StateReaders } from './state-readers.ts';
  * start that finds one loads the received database again. docs/adr/0020-snapshots.md has the rest.
  */
 export class LiveState {
+  readonly damage = new StoreDamage();
   readonly #settings: StateSettings;
   readonly #inbox: SnapshotInbox;
   readonly #readers: StateReaders;

@@ -36,6 +36,7 @@ export const sentences = {
   LogStalled: cannotServe('LogStalled', 'its disk'),
   ApplyStalled: cannotServe('ApplyStalled', 'its disk and its log'),
   CommitStalled: cannotServe('CommitStalled', "the other members' disks"),
+  Damaged: cannotServe('Damaged', 'its disk'),
   Silent: ({ view }, node) => {
     if (view?.kind === 'foreign') return view.reason;
     if (view?.kind !== 'unreachable') return 'the operator has not connected to it yet';

@@ -520,6 +520,7 @@ export const messages: Readonly<Record<string, MessageDescriptor>> = {
     { name: 'full_volume_bytes', jsonName: 'fullVolumeBytes', number: 17, type: 'uint64', repeated: false },
     { name: 'outage', jsonName: 'outage', number: 18, type: 'message', repeated: false, typeName: 'etcdts.v1.Outage' },
     { name: 'is_replica', jsonName: 'isReplica', number: 19, type: 'bool', repeated: false },
+    { name: 'damage', jsonName: 'damage', number: 20, type: 'string', repeated: false },
   ],
   'etcdts.v1.Outage': [
     { name: 'cause', jsonName: 'cause', number: 1, type: 'string', repeated: false },

@@ -265,6 +265,8 @@ export interface ObserveResponse {
   readonly outage: Outage | undefined;
   /** Whether the member's data is that of a replica. */
   readonly isReplica: boolean;
+  /** What the member has found damaged in its store, in one sentence; empty without a finding. */
+  readonly damage: string;
 }
 export type ObserveResponseInit = {
   readonly header?: ResponseHeaderInit | undefined;
@@ -286,6 +288,7 @@ export type ObserveResponseInit = {
   readonly fullVolumeBytes?: number | undefined;
   readonly outage?: OutageInit | undefined;
   readonly isReplica?: boolean | undefined;
+  readonly damage?: string | undefined;
 };
 
 export function encodeObserveResponse(m: ObserveResponseInit): Uint8Array {
@@ -316,6 +319,7 @@ function newObserveResponse(): Draft<ObserveResponse> {
     fullVolumeBytes: 0,
     outage: undefined,
     isReplica: false,
+    damage: '',
   };
 }
 
@@ -408,6 +412,10 @@ export function readObserveResponse(r: Reader, into: ObserveResponse | undefined
         m.isReplica = r.bool();
         break;
       }
+      case 162: {
+        m.damage = r.string();
+        break;
+      }
       default:
         r.skip(tag);
     }
@@ -416,6 +424,9 @@ export function readObserveResponse(r: Reader, into: ObserveResponse | undefined
 }
 
 export function writeObserveResponse(w: Writer, m: ObserveResponseInit): void {
+  if (m.damage !== undefined && m.damage !== '') {
+    w.string(m.damage); w.byte(1); w.byte(162);
+  }
   if (m.isReplica !== undefined && m.isReplica !== false) {
     w.bool(m.isReplica); w.byte(1); w.byte(152);
   }
@@ -491,7 +502,7 @@ export function writeObserveResponse(w: Writer, m: ObserveResponseInit): void {
 }
 
 export interface Outage {
-  /** NoLeader, Unheard, LogStalled, ApplyStalled or CommitStalled. */
+  /** NoLeader, Unheard, LogStalled, ApplyStalled, CommitStalled or Damaged. */
   readonly cause: string;
   /** How long the member has been unable to serve. */
   readonly seconds: number;
